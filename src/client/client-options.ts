@@ -6,25 +6,25 @@ import type { ClientTls } from "./secure-credentials.ts";
 export interface ClientOptions extends MessageLimits {
   /** `host:port`, or URLs that begin with `http`, `https`, `unix` or `unixs`. */
   readonly endpoints: readonly string[];
-  /** How long to wait for one endpoint before the next is tried; at most 500 are used. */
+  /** How long to wait for one endpoint before others are tried, too. More than 500 counts as 500. */
   readonly dialTimeoutMs: number;
   /** Timeout of a call. */
   readonly callTimeoutMs: number;
   /** How long a call waits for a connection to any endpoint; until its own timeout when omitted. */
   readonly connectTimeoutMs?: number | undefined;
   /**
-   * Idle time before a keepalive ping is sent, at least 5,000; when omitted, 10,000 with several
-   * endpoints, else no pings.
+   * Idle time before a keepalive ping is sent, at least 5,000. When it is omitted, a client with
+   * several endpoints uses 10,000, and a client with one endpoint sends no pings.
    */
   readonly keepAliveMs?: number | undefined;
-  /** Timeout of the answer to a ping, after which the connection is closed. */
+  /** Timeout of the response to a ping, after which the connection is closed. */
   readonly keepAliveTimeoutMs?: number | undefined;
   /**
-   * With it, endpoints without a scheme use TLS too; without it, https endpoints are verified with
-   * the system's certificate authorities.
+   * The TLS settings. If they are given, endpoints without a scheme use TLS, too. If they are
+   * omitted, https endpoints are verified with the system's certificate authorities.
    */
   readonly tls?: ClientTls | undefined;
-  /** For a cluster with authentication enabled. */
+  /** The user to log in as, for a cluster with authentication enabled. */
   readonly user?:
     | {
         readonly name: string;
@@ -36,8 +36,8 @@ export interface ClientOptions extends MessageLimits {
   /** A token that was issued elsewhere, such as a JWT, instead of `user`. It is never renewed. */
   readonly token?: string | undefined;
   /**
-   * The variables that select a proxy, such as `HTTPS_PROXY` and `NO_PROXY`; those of the process
-   * when omitted.
+   * The variables that select a proxy, such as `HTTPS_PROXY` and `NO_PROXY`; the environment of the
+   * process when omitted.
    */
   readonly proxyVariables?: Readonly<Record<string, string | undefined>> | undefined;
 }
@@ -55,10 +55,11 @@ export interface CallOptions {
 
 /** Options of a call that may change something. */
 export interface RequestOptions extends CallOptions {
-  /** Repeats the call like a read when its answer was lost, so that it may be executed twice. */
+  /** Repeats the call like a read when its response was lost. It may then be executed twice. */
   readonly idempotent?: boolean | undefined;
 }
 
+/** The names that `checkOptions` accepts for a client. */
 export const CLIENT_OPTIONS = [
   "endpoints",
   "dialTimeoutMs",
@@ -73,6 +74,8 @@ export const CLIENT_OPTIONS = [
   "responseBytesMax",
   "proxyVariables",
 ] as const satisfies readonly (keyof ClientOptions)[];
+
+/** The names that `checkOptions` accepts for a call. */
 export const REQUEST_OPTIONS = [
   "timeoutMs",
   "signal",

@@ -1,10 +1,18 @@
 /**
- * An etcd client: a method for each call of etcd's API. `members/` chooses the member that gets a
- * call, and `calls/` sends it. A call for one endpoint (status, hash, defragmentation, snapshot) is
- * sent only to that endpoint.
+ * An etcd client: a method for each call of etcd's API. `Etcd` and `walnut/etcd3` are built on it.
  *
- * An ID or a revision may be text. The encoder of the request converts it, or rejects the call with
- * a `TypeError`.
+ * The client assumes that any request can be lost, lose its response, or be executed late. Its
+ * parts deal with that:
+ *
+ * - `members/selection.ts` chooses the member that gets the calls, and moves on when it fails. A
+ *   call for one endpoint, such as `status` or `snapshot`, is sent only to that endpoint.
+ * - `calls/unary-calls.ts` sends a call, and repeats it only if that is safe.
+ * - `watch.ts` resumes a watch on a new stream, without skipping or repeating an event.
+ * - `session.ts` renews a lease, and gives it up before the server can let it expire. `mutex.ts`
+ *   explains what happens then to a lock.
+ *
+ * A program may pass an ID or a revision as text. The methods only cast it, because the encoder of
+ * the request converts the text, or rejects the call with a `TypeError`.
  */
 import { AuthDefinition } from "../base/proto/generated/etcdserverpb/auth.ts";
 import {
@@ -53,7 +61,7 @@ import {
   type StatusResponse,
 } from "../base/proto/generated/etcdserverpb/maintenance.ts";
 import type { WatchCreateRequest } from "../base/proto/generated/etcdserverpb/watch.ts";
-import { type Chunks, inChunks } from "./calls/chunks.ts";
+import { chunkedMethod, type Chunks } from "./calls/chunks.ts";
 import { keepLeaseAlive } from "./calls/lease-keep-alive.ts";
 import { Login } from "./calls/login.ts";
 import { SharedRenewals } from "./calls/shared-renewals.ts";
@@ -78,7 +86,9 @@ import type { WatchStreams } from "./watch-stream.ts";
 export type { CallOptions, ClientOptions, RequestOptions } from "./client-options.ts";
 
 export class Client {
+  /** The stream that carries the renewals of all leases of this client. */
   readonly renewals: SharedRenewals;
+
   readonly #watches: SharedWatches;
   readonly #selection: Selection;
   readonly #calls: UnaryCalls;
@@ -89,12 +99,15 @@ export class Client {
   constructor(options: ClientOptions) {
     checkOptions(options, CLIENT_OPTIONS, "Client");
     this.#limits = options;
+
+    // Calls need the login for their token, and the login is itself a call.
     const { authenticate } = AuthDefinition.methods;
     const login = new Login(options, ({ name, password, loginOptions }) => {
       return this.#calls.toAny(AuthDefinition, authenticate, { name, password }, loginOptions?.());
     });
     const members = new Members(options);
     this.#selection = new Selection(members, login, options.dialTimeoutMs);
+
     const parts = { members, selection: this.#selection, login };
     this.#calls = new UnaryCalls(options, parts);
     this.#streams = new Streams(options, parts);
@@ -107,26 +120,24 @@ export class Client {
   }
 
   /**
-   * Returns the encoded `RangeResponse`: millions of decoded pairs take many times that memory.
+   * Reads a range, and returns the `RangeResponse` still encoded. Millions of decoded key-values
+   * would take many times as much memory.
    *
-   * A response that `fits` is received whole, as one chunk. A larger one is received at the pace of
-   * its reader, within the call's timeout. If the call then fails, it is not repeated, and the
-   * chunks throw an `RpcError`.
+   * A response that `fits` is received whole, as one chunk. A larger response is received at the
+   * pace of its reader, within the call's timeout. If the call then fails, it is not repeated, and
+   * the chunks throw an `RpcError`.
    */
   rangeChunks(request: RangeRequest, fits: (bytes: number) => boolean): Promise<Chunks> {
-    return this.#calls.toAny(
-      KVDefinition,
-      inChunks(KVDefinition.methods.range, fits, this.#limits),
-      request,
-    );
+    const method = chunkedMethod(KVDefinition.methods.range, fits, this.#limits);
+    return this.#calls.toAny(KVDefinition, method, request);
   }
 
   /**
-   * The parts of a range as they arrive; the last one has the header and the count. Needs a server
-   * of 3.7.
+   * Yields the parts of a range as they arrive. The last part has the header and the count. The
+   * server must run 3.7.
    */
   rangeStream(request: RangeRequest): AsyncGenerator<RangeStreamResponse> {
-    return this.#streams.responses(KVDefinition, KVDefinition.methods.rangeStream, request);
+    return this.#streams.fromAny(KVDefinition, KVDefinition.methods.rangeStream, request);
   }
 
   put(request: PutRequest, options?: RequestOptions): Promise<PutResponse> {
@@ -167,9 +178,9 @@ export class Client {
   }
 
   /**
-   * Renews a lease immediately, and then each time a third of its TTL has passed. Ends when the
-   * lease has ended; leaving the loop or aborting the signal ends the renewals. With several
-   * endpoints, it continues on another member when one cannot serve.
+   * Renews a lease immediately, and then each time a third of its TTL has passed. The loop ends
+   * when the lease has ended. Leaving the loop or aborting the signal ends the renewals. With
+   * several endpoints, the renewals move to another member when their member cannot serve.
    *
    * @throws RpcError when no member has renewed the lease for its TTL; with one endpoint, also when
    *   the stream fails
@@ -207,15 +218,13 @@ export class Client {
     });
   }
 
-  /** @param endpoint the leader's: other members reject the call */
+  /** @param endpoint the endpoint of the current leader, because other members reject the call */
   moveLeader(endpoint: string, target: bigint | string): Promise<MoveLeaderResponse> {
     return this.#calls.toEndpoint(
       endpoint,
       MaintenanceDefinition,
       MaintenanceDefinition.methods.moveLeader,
-      {
-        targetID: target as bigint,
-      },
+      { targetID: target as bigint },
     );
   }
 
@@ -224,8 +233,9 @@ export class Client {
   }
 
   /**
-   * Any unary call, with the codec of `method`. etcd's own reads, and others with `isRead`, are
-   * repeated on another member when their answer was lost.
+   * Makes any unary call, with the codec of `method`. A read is repeated on another member when its
+   * response was lost. The client knows etcd's own reads, and `isRead` marks another method as a
+   * read.
    *
    * @throws RpcError
    */
@@ -238,7 +248,7 @@ export class Client {
     return this.#calls.toAny(service, method, request, options, isRead);
   }
 
-  /** A call of the Auth service. @param method one of `AuthDefinition.methods` */
+  /** Calls a method of the Auth service, which must be one of `AuthDefinition.methods`. */
   auth<Request, Response>(
     method: Method<Request, Response>,
     request: Request,
@@ -270,9 +280,7 @@ export class Client {
       endpoint,
       MaintenanceDefinition,
       MaintenanceDefinition.methods.hashKV,
-      {
-        revision: revision as number,
-      },
+      { revision: revision as number },
     );
   }
 
@@ -287,46 +295,45 @@ export class Client {
   }
 
   /**
-   * The parts of `db` as they arrive, followed by its SHA-256. A slow reader slows the server down.
+   * Yields the parts of the member's `db` as they arrive, followed by its SHA-256. A slow reader
+   * slows the server down.
    *
-   * @param timeoutMs for the whole snapshot; no timeout when omitted
+   * @param timeoutMs the timeout for the whole snapshot; there is no timeout when it is omitted
    */
   snapshot(
     endpoint: string,
     timeoutMs = Number.POSITIVE_INFINITY,
   ): AsyncGenerator<SnapshotResponse> {
     const { snapshot } = MaintenanceDefinition.methods;
-    return this.#streams.responsesOf(endpoint, MaintenanceDefinition, snapshot, {}, timeoutMs);
+    return this.#streams.fromEndpoint(endpoint, MaintenanceDefinition, snapshot, {}, timeoutMs);
   }
 
   /**
-   * Starts to watch when its answers are read. @param observer is notified of each connection and
-   * of its loss
+   * Returns a watch, which sends its request only when it is first read.
+   *
+   * @param observer is notified each time the watch connects or loses its connection
    */
   watch(request: WatchCreateRequest, observer?: WatchObserver): Watch {
     return new Watch(request, this.#watches, observer);
   }
 
   /**
-   * Streams for watch requests, of which one at a time is open. Their answers are encoded
-   * `WatchResponse`s.
+   * Returns a source of new watch streams. A `Watch` or a `SharedWatches` that is built on it does
+   * not share a stream with the watches of `watch`.
    */
   watchStreams(): WatchStreams {
-    const read = RangeRequest.create({
+    const cheapRead = RangeRequest.create({
       key: Uint8Array.of(0),
       serializable: true,
       countOnly: true,
     });
     const readRevision = async (key: Uint8Array): Promise<number> => {
-      // A watch takes an empty key for the smallest one, and a read rejects it.
-      const { header } = await this.range({
-        ...read,
-        key: key.length > 0 ? key : read.key,
-        serializable: false,
-      });
+      // A watch treats an empty key as the smallest key, but a read rejects an empty key.
+      const readableKey = key.length > 0 ? key : cheapRead.key;
+      const { header } = await this.range({ ...cheapRead, key: readableKey, serializable: false });
       return header!.revision;
     };
-    return { ...this.#streams.forWatches(() => this.range(read)), readRevision };
+    return { ...this.#streams.forWatches(() => this.range(cheapRead)), readRevision };
   }
 
   /** Ends all calls and watches, and closes the connections. */

@@ -1,29 +1,29 @@
 /**
  * Elects one leader at a time among the sessions that campaign under a name. The leader publishes a
- * value that all can read. etcd's clients can take part in the same elections.
+ * value that all clients can read.
  *
- * As with a mutex, a leader that is cut off may believe for a while that it still leads: add
- * `isLeading` to its transactions.
+ * This is the counterpart of `concurrency.Election` in etcd's Go client, which can take part in the
+ * same elections. An election is a lock whose keys have values (`session-queue.ts`).
+ *
+ * A leader can therefore lose its leadership as a holder loses its lock, which `mutex.ts` explains.
+ * It must stop when `session.signal` is aborted, and should add `isLeading` to its transactions.
  */
 import { utf8FromText } from "../base/binary/text.ts";
+import { prefixEnd } from "../base/key-ranges.ts";
 import type { Compare, RangeResponse } from "../base/proto/generated/etcdserverpb/kv.ts";
 import { Event_EventType, type KeyValue } from "../base/proto/generated/mvccpb/kv.ts";
 import { SessionError } from "./errors.ts";
 import { changesOf } from "./key-changes.ts";
-import { prefixEnd } from "../base/key-ranges.ts";
 import { headOf, prefixOf } from "./queue-requests.ts";
 import { repeat, throwIfUnreachable } from "./repeat.ts";
 import { Place, type WaitOptions } from "./session-queue.ts";
 import type { Session } from "./session.ts";
 
-/** Text is encoded as UTF-8. */
-const bytesOf = (value: string | Uint8Array): Uint8Array =>
-  typeof value === "string" ? utf8FromText(value) : value;
-
 export class Election {
   readonly session: Session;
-  /** The key of this session's candidacy; the oldest key is the leader's. */
+  /** The key of this session's candidacy. The oldest key is the leader's. */
   readonly key: Uint8Array;
+  /** This object's part in the queue of candidates, which carries out its calls. */
   readonly place: Place;
 
   constructor(session: Session, name: string | Uint8Array) {
@@ -33,20 +33,23 @@ export class Election {
   }
 
   /**
-   * A store revision at which this session was the leader; 0 before that. Later leaders have larger
-   * revisions.
+   * A store revision at which this session was the leader, or 0 if it never was. Later leaders have
+   * larger revisions.
    */
   get revision(): number {
     return this.place.revision;
   }
 
-  /** Condition for transactions that may run only while this session's candidacy exists. */
+  /**
+   * A condition for transactions, which is true while this session's candidacy exists. It is also
+   * true for a candidate that still waits, so use it only after `campaign` has returned.
+   */
   get isLeading(): Compare {
     return this.place.exists;
   }
 
   /**
-   * Becomes a candidate with a value and waits until elected. If the session is a candidate
+   * Becomes a candidate with a value, and waits until elected. If the session is a candidate
    * already, its value is changed.
    *
    * @throws SessionError `SESSION_OVER`, or `QUEUE_LEFT` after `resign`; the signal's reason, after
@@ -57,94 +60,117 @@ export class Election {
   }
 
   /**
-   * Changes the leader's value without a new election. @throws SessionError `ELECTION_NOT_LEADER`;
-   * RpcError
+   * Changes the leader's value without a new election.
+   *
+   * @throws SessionError `ELECTION_NOT_LEADER`; RpcError
    */
   async proclaim(value: string | Uint8Array): Promise<void> {
-    if (await this.place.put(bytesOf(value))) return;
-    throw new SessionError("ELECTION_NOT_LEADER", "election: not leader");
+    const wasChanged = await this.place.put(bytesOf(value));
+    if (!wasChanged) throw new SessionError("ELECTION_NOT_LEADER", "election: not leader");
   }
 
   /**
-   * Gives up leadership or candidacy; does nothing if this session is not a candidate. @throws
-   * RpcError
+   * Gives up the leadership or the candidacy. Does nothing if this session is not a candidate.
+   *
+   * @throws RpcError
    */
   async resign(): Promise<void> {
     if (this.place.hasKey) await this.place.leave();
   }
 
-  /** The leader's key and value; undefined without a leader. @throws RpcError */
+  /**
+   * Returns the leader's key and value, or undefined if there is no leader.
+   *
+   * @throws RpcError
+   */
   async leader(options: WaitOptions = {}): Promise<KeyValue | undefined> {
-    return (await this.#readHead(options.signal, throwIfUnreachable)).kvs[0];
+    const { kvs } = await this.#readLeader(options.signal, throwIfUnreachable);
+    return kvs[0];
   }
 
   /**
-   * Yields each leader and each of its values, starting with the current one. Values in between may
-   * be skipped, the newest never is. Ends with the signal.
+   * Yields each leader and each of its values, starting with the current value. Values in between
+   * may be skipped, but the newest value never is. The signal ends the loop without an error.
    *
-   * Each answer is that of a read of the leader's key, with the header of the value's revision.
-   * `more` and `count` of later values of the same leader are those of the first read, as in etcd's
-   * client.
+   * Each result has the form of a response to a read of the leader's key, with the header of the
+   * value's revision. As in etcd's Go client, the later values of a leader have the `more` and
+   * `count` of the first read.
    *
    * @throws SessionError `WATCH_LOST`; RpcError
    */
   async *observe({ signal }: WaitOptions = {}): AsyncGenerator<RangeResponse> {
     try {
-      for (;;) yield* this.#observeLeader(signal);
+      for (;;) yield* this.#observeOneLeader(signal);
     } catch (error) {
       if (signal?.aborted !== true) throw error;
     }
   }
 
-  #readHead(
+  /** Reads the head of the queue, and repeats the read during an outage. */
+  #readLeader(
     signal: AbortSignal | undefined,
-    onFailure?: (error: Error) => void,
+    onOutage?: (error: Error) => void,
   ): Promise<RangeResponse> {
     const request = headOf(this.place.prefix);
-    return repeat(
-      () => this.session.client.range(request, { timeoutMs: Infinity, signal }),
-      signal,
-      onFailure,
-    );
+    const read = (): Promise<RangeResponse> =>
+      this.session.client.range(request, { timeoutMs: Infinity, signal });
+    return repeat(read, signal, onOutage);
   }
 
-  /** Observes one leader until its key is deleted. */
-  async *#observeLeader(signal: AbortSignal | undefined): AsyncGenerator<RangeResponse> {
-    const found = await this.#readHead(signal);
-    const first = found.kvs.length > 0 ? found : await this.#firstPut(found, signal);
-    if (first === undefined) return; // compacted: read again
-    yield { ...first, more: false, count: 0 };
-    const { key } = first.kvs[0]!;
-    const startRevision = first.header?.revision ?? 0;
-    for await (const news of changesOf(this.session.client, { key, startRevision }, signal)) {
-      if (news instanceof Error) continue; // the watch reconnects by itself
-      const { header, events } = news;
+  /**
+   * Yields the values of the current or the next leader. Returns when that leader's key is deleted,
+   * or when a compaction ends the watch. The caller then starts again with a new read.
+   */
+  async *#observeOneLeader(signal: AbortSignal | undefined): AsyncGenerator<RangeResponse> {
+    const firstRead = await this.#readLeader(signal);
+    const hasLeader = firstRead.kvs.length > 0;
+    const leader = hasLeader ? firstRead : await this.#waitForLeader(firstRead, signal);
+    if (leader === undefined) return;
+    yield { ...leader, more: false, count: 0 };
+
+    const { key } = leader.kvs[0]!;
+    const startRevision = leader.header?.revision ?? 0;
+    for await (const update of changesOf(this.session.client, { key, startRevision }, signal)) {
+      // An error reports a lost connection, after which the watch reconnects by itself.
+      if (update instanceof Error) continue;
+
+      const { header, events } = update;
       for (const { type, kv } of events) {
         if (type === Event_EventType.DELETE) return;
-        yield { ...found, header, kvs: [kv!] };
+        yield { ...firstRead, header, kvs: [kv!] };
       }
     }
   }
 
-  /** The first key that is put after there was no leader. */
-  async #firstPut(
-    empty: RangeResponse,
+  /**
+   * Waits for the first key that is put after a read has found no leader.
+   *
+   * @returns that key in the form of a read's response; undefined if a compaction ended the watch
+   */
+  async #waitForLeader(
+    emptyRead: RangeResponse,
     signal: AbortSignal | undefined,
   ): Promise<RangeResponse | undefined> {
     const { prefix } = this.place;
     const request = {
       key: prefix,
       rangeEnd: prefixEnd(prefix),
-      startRevision: empty.header?.revision ?? 0,
+      startRevision: emptyRead.header?.revision ?? 0,
     };
-    for await (const news of changesOf(this.session.client, request, signal)) {
-      if (news instanceof Error) continue; // the watch reconnects by itself
-      const { header, events } = news;
+    for await (const update of changesOf(this.session.client, request, signal)) {
+      // An error reports a lost connection, after which the watch reconnects by itself.
+      if (update instanceof Error) continue;
+
+      const { header, events } = update;
       const kv = events.find(({ type }) => type === Event_EventType.PUT)?.kv;
       if (kv !== undefined && header !== undefined) {
-        return { ...empty, header: { ...header, revision: kv.modRevision }, kvs: [kv] };
+        return { ...emptyRead, header: { ...header, revision: kv.modRevision }, kvs: [kv] };
       }
     }
     return undefined;
   }
+}
+
+function bytesOf(value: string | Uint8Array): Uint8Array {
+  return typeof value === "string" ? utf8FromText(value) : value;
 }

@@ -1,6 +1,7 @@
 /**
- * The client for programs: strings in, strings out. `Client` below it has every field of etcd's
- * messages.
+ * The entry point of the client for programs, whose calls take and return strings. This file opens
+ * and closes the connection, and `etcd/` has the calls. They are built on `Client`, which has every
+ * field of etcd's messages.
  */
 import { Client } from "./client.ts";
 import { checkCallOptions, Connection } from "./etcd/connection.ts";
@@ -14,7 +15,7 @@ import type { ClientTls } from "./secure-credentials.ts";
 
 /** Certificates and keys in PEM format, as text or bytes. */
 export interface EtcdTls {
-  /** Certificate authorities that may sign the server's certificate; default: those of the system. */
+  /** Certificate authorities that may sign the server's certificate; default: the system's. */
   readonly ca?: string | Uint8Array | undefined;
   /** Certificate of this client, for servers that require one. */
   readonly cert?: string | Uint8Array | undefined;
@@ -31,13 +32,13 @@ export interface EtcdOptions {
   /** User and password, if authentication is enabled. */
   readonly user?: string | undefined;
   readonly password?: string | undefined;
-  /** For URLs with `https:`. */
+  /** The TLS settings for URLs with `https:`. */
   readonly tls?: EtcdTls | undefined;
   /** Milliseconds until a call fails, if it has no `timeoutMs` of its own; default 5,000. */
   readonly timeoutMs?: number | undefined;
   /**
-   * The variables that select a proxy, such as `HTTPS_PROXY`; default: those of the process. `{}`
-   * for no proxy.
+   * The variables that select a proxy, such as `HTTPS_PROXY`; default: the environment of the
+   * process. Pass `{}` to use no proxy.
    */
   readonly proxyVariables?: Readonly<Record<string, string | undefined>> | undefined;
 }
@@ -49,6 +50,7 @@ const OPTIONS = [
   "timeoutMs",
   "proxyVariables",
 ] as const satisfies readonly (keyof EtcdOptions)[];
+
 const TLS_OPTIONS = [
   "ca",
   "cert",
@@ -58,9 +60,11 @@ const TLS_OPTIONS = [
 ] as const satisfies readonly (keyof EtcdTls)[];
 
 const TIMEOUT_MS_DEFAULT = 5_000;
-/** How long to wait for a member that did not respond before the others are tried as well. */
+
+/** How long to wait for a member that does not respond, before other members are tried too. */
 const DIAL_TIMEOUT_MS = 2_000;
-/** Servers disconnect clients that ping more often than each 5 seconds. */
+
+/** Servers disconnect clients that ping more often than every 5 seconds. */
 const KEEP_ALIVE = { keepAliveMs: 10_000, keepAliveTimeoutMs: 5_000 };
 
 /**
@@ -76,22 +80,23 @@ export class Etcd extends Keyspace<string> {
   readonly users: Users;
 
   /**
-   * A client that connects with its first call. `Etcd.connect` reports a wrong address or password
-   * at once.
+   * Creates a client that connects at its first call. Use `Etcd.connect` to learn of a wrong
+   * address or password at once.
    *
-   * @param urls of one or more members of the cluster, such as `http://127.0.0.1:2379`
+   * @param urls the URLs of one or more members of the cluster, such as `http://127.0.0.1:2379`
    * @throws TypeError for an unknown option
    */
   constructor(urls: string | readonly string[], options: EtcdOptions = {}) {
     checkOptions(options, OPTIONS, "Etcd");
     const { user, password, tls, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
-    if ((user === undefined) !== (password === undefined)) {
-      throw new TypeError("Etcd: set both user and password");
-    }
+    const hasHalfOfLogin = (user === undefined) !== (password === undefined);
+    if (hasHalfOfLogin) throw new TypeError("Etcd: set both user and password");
+
     const endpoints = typeof urls === "string" ? [urls] : urls;
     if (endpoints.length === 0) {
       throw new TypeError("Etcd: expected the URL of at least one member");
     }
+
     const client = new Client({
       endpoints,
       dialTimeoutMs: DIAL_TIMEOUT_MS,
@@ -106,7 +111,7 @@ export class Etcd extends Keyspace<string> {
   }
 
   /**
-   * Connects to a cluster. Parameters as for the constructor.
+   * Connects to a cluster, and logs in if there is a user. The parameters are the constructor's.
    *
    * @throws EtcdError `NOT_CONNECTED` with the reason for each URL, `LOGIN_FAILED`; TypeError
    */
@@ -127,8 +132,8 @@ export class Etcd extends Keyspace<string> {
   }
 
   /**
-   * Grants a lease and renews it until it is released: keys that are put with it are deleted when
-   * it ends.
+   * Grants a lease and renews it until it is released. The keys that are put with the lease are
+   * deleted when it ends.
    */
   async lease(options: LeaseOptions = {}): Promise<Lease> {
     checkCallOptions(options, "lease", LEASE_OPTIONS);
@@ -136,20 +141,21 @@ export class Etcd extends Keyspace<string> {
   }
 
   /**
-   * Releases all locks and leases, ends all watches, lets the writes under way finish, and closes
-   * the connection. Waits for two seconds at most: after that, a lease lasts until its TTL has
+   * Releases all locks and leases, ends all watches, lets the writes in flight finish, and closes
+   * the connection. It waits for two seconds at most. After that, a lease lasts until its TTL has
    * passed, and a write may still be executed.
    */
   close(): Promise<void> {
     return this.connection.close();
   }
 
-  /** Like `close`, for `await using`. */
+  /** Calls `close`, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
 }
 
+/** Checks the TLS options, and converts their texts to the bytes that `Client` takes. */
 function clientTls(tls: EtcdTls): ClientTls {
   checkOptions(tls, TLS_OPTIONS, "Etcd: tls");
   const { ca, cert, key, serverName, anyServer } = tls;

@@ -1,6 +1,6 @@
 /**
- * What an endpoint serves beside gRPC: HTTP pages such as `/metrics`, and its certificates.
- * Connects as the client does, also through a proxy.
+ * Fetches what an endpoint serves beside gRPC: HTTP pages such as `/metrics`, and its certificates.
+ * The functions connect as a `Client` does, with the same TLS settings and through the same proxy.
  */
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
@@ -26,10 +26,16 @@ export { summaryOf } from "../net/tls/certificate-summary.ts";
 /** The options of a client that decide how it connects. */
 export type DialOptions = Pick<ClientOptions, "tls" | "proxyVariables">;
 
-/** etcd's largest page, the metrics with all histograms, has less than a tenth of it. */
+/** The HTTP status and the body of a page. */
+interface Page {
+  readonly status: number;
+  readonly text: string;
+}
+
+/** etcd's largest page, the metrics with all histograms, has less than a tenth of this size. */
 const PAGE_BYTES_MAX = 16 * 1024 * 1024;
 
-/** A port accepts this client with HTTP/2, but does not answer its HTTP/1.1. */
+/** A port accepts this client with HTTP/2, but does not respond to its HTTP/1.1 requests. */
 export class GrpcOnlyError extends Error {
   constructor(cause: unknown) {
     const detail =
@@ -54,17 +60,16 @@ export async function fetchPage(
   options: DialOptions,
   signal: AbortSignal,
   headers: Readonly<Record<string, string>> = {},
-): Promise<{ readonly status: number; readonly text: string }> {
+): Promise<Page> {
   const { target } = parseEndpoint(endpoint);
   const security = usesTls(endpoint, options) ? securityOf(target, options.tls) : undefined;
   try {
-    return await requestPage(
-      await connect(target, security, options, signal),
-      { target, security, path, headers },
-      signal,
-    );
+    const socket = await connect(target, security, options, signal);
+    return await requestPage(socket, { target, security, path, headers }, signal);
   } catch (error) {
     if (signal.aborted || !mayBeGrpcOnly(error as Error)) throw error;
+
+    // The port serves only gRPC if a second connection, with HTTP/2, gets a response.
     const address = parseTarget(target);
     const hasGrpc = await answersHttp2(address, proxyOf(address, options), security, signal);
     throw hasGrpc ? new GrpcOnlyError(error) : error;
@@ -72,18 +77,22 @@ export async function fetchPage(
 }
 
 /**
- * A port for gRPC alone rejects the protocol in the handshake, answers with a frame of HTTP/2, or
- * closes the connection.
+ * Whether the error of an HTTP/1.1 request could come from a port that serves only gRPC. Such a
+ * port rejects the protocol in the TLS handshake, responds with an HTTP/2 frame, or closes the
+ * connection.
  */
 function mayBeGrpcOnly(error: NodeJS.ErrnoException): boolean {
   if (error instanceof HandshakeError) {
     return error.cause instanceof Error && isClosure(error.cause);
   }
-  const isOtherProtocol = error.message.startsWith("Parse Error: Expected HTTP/");
+
+  const sentOtherProtocol = error.message.startsWith("Parse Error: Expected HTTP/");
+  // Node says "aborted" if the connection was closed after the response had begun.
+  const closedWithoutResponse = isClosure(error) && error.message !== "aborted";
+  if (sentOtherProtocol || closedWithoutResponse) return true;
+
   const cause = error.cause instanceof Error ? error.cause : error;
-  // Node's word for a response that has begun.
-  const isUnanswered = isClosure(error) && error.message !== "aborted";
-  return isOtherProtocol || isUnanswered || maybeAlert(cause) === "no application protocol";
+  return maybeAlert(cause) === "no application protocol";
 }
 
 interface PageRequest {
@@ -93,12 +102,12 @@ interface PageRequest {
   readonly headers: Readonly<Record<string, string>>;
 }
 
-/** Closes the socket. */
+/** Sends the request on a connected socket, reads the whole page, and closes the socket. */
 async function requestPage(
   socket: Socket,
   { target, security, path, headers }: PageRequest,
   signal: AbortSignal,
-): Promise<{ readonly status: number; readonly text: string }> {
+): Promise<Page> {
   try {
     const request = get({
       createConnection: () => socket,
@@ -106,8 +115,12 @@ async function requestPage(
       headers: { ...headers, host: authorityOf(target) },
       signal,
     });
-    request.on("error", () => undefined); // after the head, the response has the error, too
-    socket.resume(); // paused after the answer of a proxy
+    // This listener can drop an error: `once` reports it before the head of the response, and the
+    // response reports it after that.
+    request.on("error", () => undefined);
+    // The socket is paused if the response of a proxy was read from it.
+    socket.resume();
+
     const [response] = (await once(request, "response")) as [IncomingMessage];
     let text = "";
     for await (const part of response.setEncoding("utf8")) {
@@ -119,18 +132,21 @@ async function requestPage(
     return { status: response.statusCode!, text };
   } catch (error) {
     if (signal.aborted) throw signal.reason;
-    const isUnanswered = security !== undefined && socket.bytesRead === 0;
-    throw isUnanswered
-      ? explainHandshake(error as Error, "complete", security.ownCertificate?.())
-      : error;
+
+    // With TLS 1.3, a server rejects the client's certificate only after the client has completed
+    // its part of the handshake. So a failure before the first byte is explained like a
+    // handshake's.
+    const mayBeTlsRejection = security !== undefined && socket.bytesRead === 0;
+    if (!mayBeTlsRejection) throw error;
+    throw explainHandshake(error as Error, "complete", security.ownCertificate?.());
   } finally {
     socket.destroy();
   }
 }
 
 /**
- * The certificates that a port sends, its own first. They are not verified, so that an expired one
- * is seen, too; nothing follows the handshake.
+ * Returns the certificates that a port sends, with the port's own certificate first. They are not
+ * verified, so that an expired certificate can be seen, too. Nothing is sent after the handshake.
  *
  * @throws Error of the connection, or the signal's reason
  */
@@ -140,47 +156,44 @@ export async function certificatesAt(
   signal: AbortSignal,
 ): Promise<X509Certificate[]> {
   const { target } = parseEndpoint(url);
-  let sent: X509Certificate[] = [];
+  let certificates: X509Certificate[] = [];
   const security: Security = {
     ...securityOf(target, { ...options.tls, anyServer: true }),
     rejectionReason: (socket) => {
-      sent = sentBy(socket);
+      certificates = sentBy(socket);
       return undefined;
     },
   };
-  (await connect(target, security, options, signal)).destroy();
-  return sent;
+  const socket = await connect(target, security, options, signal);
+  socket.destroy();
+  return certificates;
 }
 
-/**
- * The certificates in a PEM file of the options. Like the client, skips the blocks that cannot be
- * parsed.
- */
+/** Returns the certificates in a PEM file of the client's options. */
 export function certificatesIn(file: Uint8Array | undefined): X509Certificate[] {
-  const blocks =
-    file === undefined ? [] : pemBlocks(file).filter(({ label }) => label === "CERTIFICATE");
+  if (file === undefined) return [];
+  const blocks = pemBlocks(file).filter(({ label }) => label === "CERTIFICATE");
   return blocks.flatMap(({ bytes }) => {
     try {
       return [new X509Certificate(bytes)];
     } catch {
+      // The client, too, skips a block that cannot be parsed.
       return [];
     }
   });
 }
 
+/** Opens a connection for HTTP/1.1 to `host:port` or `unix:path`. */
 function connect(
-  text: string,
+  target: string,
   security: Security | undefined,
   options: DialOptions,
   signal: AbortSignal,
 ): Promise<Socket> {
-  const target = parseTarget(text);
-  return dial(
-    target,
-    proxyOf(target, options),
-    security && { ...security, protocol: "http/1.1" },
-    signal,
-  );
+  const address = parseTarget(target);
+  const http1Security: Security | undefined =
+    security === undefined ? undefined : { ...security, protocol: "http/1.1" };
+  return dial(address, proxyOf(address, options), http1Security, signal);
 }
 
 function proxyOf(target: Target, { proxyVariables }: DialOptions): Proxy | undefined {

@@ -1,5 +1,8 @@
-/** Follows one key, such as that of a lock, which other clients can delete at any time. */
-import { RangeRequest } from "../base/proto/generated/etcdserverpb/kv.ts";
+/**
+ * Follows the changes of a key that other clients can delete at any time, such as the key of a
+ * lock. A waiter learns here that the key ahead is gone, and a holder that its own key is gone.
+ */
+import { RangeRequest, type RangeResponse } from "../base/proto/generated/etcdserverpb/kv.ts";
 import {
   WatchCreateRequest,
   type WatchResponse,
@@ -10,15 +13,19 @@ import { isClosed, SessionError } from "./errors.ts";
 import { repeat } from "./repeat.ts";
 import { pause } from "./timers.ts";
 
-/** Pause after a key could not be read or watched for another reason than an outage. */
+/** The pause after a key could not be read or watched, for another reason than an outage. */
 const DENIED_RETRY_MS = 1_000;
 
 /**
- * What `Watch.read` returns after `startRevision`, until the history is compacted. A watch of the
- * next revision would keep the server from reporting progress on the whole stream.
+ * Yields what `Watch.read` returns, but only with the events _after_ `request.startRevision`. An
+ * `Error` among the results reports a lost connection. The loop ends if the history is compacted.
  *
- * @throws the signal's reason; SessionError `WATCH_LOST` when the server canceled it for another
- *   reason; RpcError
+ * The watch starts at `startRevision` and drops the events of that revision. A watch of the next
+ * revision, which may not exist yet, would keep the server from reporting progress to the whole
+ * stream.
+ *
+ * @throws the signal's reason; SessionError `WATCH_LOST` if the server cancels the watch for
+ *   another reason than a compaction; RpcError
  */
 export async function* changesOf(
   client: Pick<Client, "watch">,
@@ -26,19 +33,23 @@ export async function* changesOf(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<WatchResponse | Error> {
   const watch = client.watch({ ...WatchCreateRequest.create(), ...request });
-  const after = request.startRevision ?? 0;
+  const seenRevision = request.startRevision ?? 0;
   const close = (): void => watch.close();
   signal?.throwIfAborted();
   signal?.addEventListener("abort", close);
+
   try {
     for (;;) {
-      const news = await watch.read();
-      if (news === undefined) break;
-      if (news instanceof Error) yield news;
-      else if (!news.canceled) {
-        yield { ...news, events: news.events.filter(({ kv }) => kv!.modRevision > after) };
-      } else if (news.compactRevision === 0) {
-        throw new SessionError("WATCH_LOST", news.cancelReason);
+      const update = await watch.read();
+      if (update === undefined) break;
+
+      if (update instanceof Error) {
+        yield update;
+      } else if (!update.canceled) {
+        const events = update.events.filter(({ kv }) => kv!.modRevision > seenRevision);
+        yield { ...update, events };
+      } else if (update.compactRevision === 0) {
+        throw new SessionError("WATCH_LOST", update.cancelReason);
       }
     }
     signal?.throwIfAborted();
@@ -49,35 +60,40 @@ export async function* changesOf(
 }
 
 /**
- * Waits for a change of a key after `revision`. Unless it has seen a deletion, the key must be read
- * again. That includes a lost connection, after which older versions of etcd leave out a deletion
- * at the revision of a compaction.
+ * Waits until a key may have changed after `revision`.
  *
- * @throws as `changesOf`
+ * The result is `unknown` after a put, a compaction or a reconnect, and the caller must then read
+ * the key again. A reconnect counts because older versions of etcd leave out a deletion at the
+ * revision of a compaction when the watch resumes.
+ *
+ * @param onOutage is called with the error each time the watch loses its connection
+ * @throws the same errors as `changesOf`
  */
 export async function nextChange(
   client: Pick<Client, "watch">,
   key: Uint8Array,
   revision: number,
   signal: AbortSignal,
-  onFailure: (error: Error) => void = () => undefined,
+  onOutage?: (error: Error) => void,
 ): Promise<"deleted" | "unknown"> {
   let wasDisconnected = false;
-  for await (const news of changesOf(client, { key, startRevision: revision }, signal)) {
-    if (news instanceof Error) {
+  for await (const update of changesOf(client, { key, startRevision: revision }, signal)) {
+    if (update instanceof Error) {
       wasDisconnected = true;
-      onFailure(news);
+      onOutage?.(update);
       continue;
     }
-    if (news.events.some(({ type }) => type === Event_EventType.DELETE)) return "deleted";
-    if (news.events.length > 0 || wasDisconnected) break;
+    if (update.events.some(({ type }) => type === Event_EventType.DELETE)) return "deleted";
+    if (update.events.length > 0 || wasDisconnected) break;
   }
   return "unknown";
 }
 
 /**
- * Waits until a key that existed at `revision` is deleted. Does not fail. @returns false if the
- * signal or the client's end came first
+ * Waits until a key that existed at `revision` is deleted. This is how the holder of a lock notices
+ * that its key is gone. The wait outlasts outages and denied permissions, and never rejects.
+ *
+ * @returns true if the key was deleted; false if the signal was aborted or the client closed first
  */
 export async function untilDeleted(
   client: Pick<Client, "range" | "watch">,
@@ -85,19 +101,22 @@ export async function untilDeleted(
   revision: number,
   signal: AbortSignal,
 ): Promise<boolean> {
-  let seen = revision;
+  const readKey = (): Promise<RangeResponse> =>
+    client.range({ ...RangeRequest.create(), key }, { signal });
+
+  let seenRevision = revision;
   while (!signal.aborted) {
     try {
-      // If the key cannot be watched, it is polled: the read below shows whether it is still there.
-      const change = await nextChange(client, key, seen, signal).catch(() => "failed");
+      // An error of the watch is dropped, because the read below then polls the key instead.
+      const change = await nextChange(client, key, seenRevision, signal).catch(() => "failed");
       if (change === "deleted") return true;
-      const { kvs, header } = await repeat(
-        () => client.range({ ...RangeRequest.create(), key }, { signal }),
-        signal,
-      );
-      const [pair] = kvs;
-      if (pair === undefined || pair.createRevision > revision) return true;
-      seen = header!.revision;
+
+      // A key with a later create revision was deleted, too, and then created again.
+      const { kvs, header } = await repeat(readKey, signal);
+      const [keyValue] = kvs;
+      if (keyValue === undefined || keyValue.createRevision > revision) return true;
+
+      seenRevision = header!.revision;
       if (change === "failed") await pause(DENIED_RETRY_MS, signal);
     } catch (error) {
       if (isClosed(error)) break;

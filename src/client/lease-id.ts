@@ -1,7 +1,12 @@
-/** The ID of a lease as a program passes it. */
+/** Converts the lease IDs that programs pass. */
 import { exactBigint } from "../base/input/exact-integers.ts";
 
-/** In the signed form that responses have, so that the two can be compared. @throws TypeError */
+/**
+ * Returns a lease ID as a signed 64-bit integer. Responses have that form, so the result can be
+ * compared with the ID in a response.
+ *
+ * @throws TypeError if `id` is not an exact integer
+ */
 export function exactLeaseId(id: unknown): bigint {
   return BigInt.asIntN(64, exactBigint(id, "the ID of a lease"));
 }

@@ -1,77 +1,99 @@
 /**
- * Keeps a lease alive, for all three interfaces.
+ * Keeps one lease alive, and decides when it is lost. `Client`, `Etcd` and `walnut/etcd3` all renew
+ * their leases with this class.
  *
- * Invariants:
+ * The danger is a program that believes in its lease after the server has let the lease expire,
+ * because other clients may hold its locks by then. The server counts the TTL from when a renewal
+ * arrives, and the client cannot know that time. So the client counts from when the renewal was
+ * _sent_, and gives up `EXPIRY_MARGIN_MS` early. The lease is therefore lost here before it expires
+ * at the server. (etcd's Go client counts from when the response arrives.)
  *
- * - The lease is renewed after each third of its TTL, unless its holder wants that more often; a
- *   line that fails is reopened.
- * - The TTL counts from when a renewal was sent, so the lease is lost here before it expires at the
- *   server: others may hold a lock that depends on it from then on. The loss is reported once, and
- *   not after `stop`.
+ * The lease is renewed after each third of its TTL, unless its holder wants more renewals. They go
+ * through a `RenewalLine`, which is this lease's share of a gRPC stream. A line that fails is
+ * reopened after a pause, but only a successful renewal postpones the loss.
+ *
+ * The loss is final. It is reported once, and never after `stop`.
  */
 import type { RenewalLine, RenewalListener } from "./calls/shared-renewals.ts";
 import { isRejection } from "./errors.ts";
 import { after, monotonicNow, startTimer, stopTimer, type Timer } from "./timers.ts";
 
-/** Pause before a line is reopened. */
+const RENEWALS_PER_TTL_DEFAULT = 3;
+
+/** The pause before a line that has failed is reopened. */
 const RETRY_MS = 100;
-/** The longest pause after a rejection. It is longer, because each attempt may check a password. */
+
+/**
+ * The longest pause after the server has rejected a renewal. It is longer than `RETRY_MS`, because
+ * each attempt may make the server check a password.
+ */
 const REJECTED_RETRY_MS_MAX = 1_000;
-/** A timer fires a little late, so a lease is given up this much earlier. */
-const MARGIN_MS = 50;
-/**
- * Fake timers fire faster than a server answers. Without a limit, a test that runs all timers would
- * never end.
- */
-const UNANSWERED_MAX = 4;
+
+/** A timer fires a little late, so a lease is given up this long before its TTL has passed. */
+const EXPIRY_MARGIN_MS = 50;
 
 /**
- * Why a lease is lost: the server does not have it, no renewal succeeded in time, or one failed for
- * good.
+ * No further renewal is scheduled while this many have no response. A test's fake timers fire
+ * faster than a server responds, so without a limit, a test that runs all timers would never end.
  */
-export type LeaseLoss = "not-found" | "expired" | "failed";
+const PENDING_RENEWALS_MAX = 4;
 
-/** The holder of a lease. */
+/** Why a lease is lost. */
+export type LeaseLoss =
+  /** The server has responded that it does not have the lease. */
+  | "not-found"
+  /** No renewal has succeeded within the TTL. */
+  | "expired"
+  /** A line has failed, and the holder did not want a retry. */
+  | "failed";
+
+/** The object that owns a lease. It provides the lines, and is told what happens to the lease. */
 export interface LeaseHolder<Response> {
+  /** Opens a line, which reports its responses and its failure to `listener`. */
   open(listener: RenewalListener<Response>): RenewalLine | Promise<RenewalLine>;
   onRenewed(response: Response): void;
-  /** A line has failed. @returns whether to open another one */
+  /** Called when a line has failed. Returns true to open a new line, or false to lose the lease. */
   onFailure(error: Error): boolean;
   onLoss(loss: LeaseLoss): void;
   /**
-   * The end of the lease after renewals that others have made for this holder, in monotonic
-   * milliseconds.
+   * Returns until when a `LeaseDeputy` has extended the lease for this holder, in monotonic
+   * milliseconds. It is asked just before the lease would be given up as expired.
    */
   renewedUntil?(): number | undefined;
-  /** 3 by default. With more, the lease outlasts a longer outage. */
+  /** How often to renew within a TTL. With more renewals, the lease outlasts a longer outage. */
   readonly renewalsPerTtl?: number | undefined;
-  /** Replaces the timer between two renewals. @returns a function that stops it */
+  /** Replaces the timer between two renewals. It returns a function that stops the timer. */
   startTimer?: (delayMs: number, run: () => void) => () => void;
 }
 
 /** One line of renewals, from the attempt to open it until it fails. */
 interface Attempt {
-  /** Undefined while it is being opened. */
+  /** The line, or undefined while it is being opened. */
   line: RenewalLine | undefined;
-  /** When each unanswered renewal was sent, the oldest first, in monotonic milliseconds. */
-  readonly unanswered: number[];
+  /** When each renewal without a response was sent, oldest first, in monotonic milliseconds. */
+  readonly pendingSendTimes: number[];
 }
 
 type RenewalState =
-  | { readonly kind: "waiting" } //                             not started, or between two lines
-  | { readonly kind: "renewing"; readonly attempt: Attempt } // a line is open, or being opened
-  | { readonly kind: "over" }; //                               lost or stopped, which is final
+  /** The renewals have not started, or a line has failed and the next line is not due yet. */
+  | { readonly kind: "waiting" }
+  /** A line is open, or is being opened. */
+  | { readonly kind: "renewing"; readonly attempt: Attempt }
+  /** The lease is lost, or `stop` was called. This state is final. */
+  | { readonly kind: "over" };
 
 export class LeaseRenewal<Response extends { readonly TTL: number | string }> {
   readonly #holder: LeaseHolder<Response>;
-  #id = 0n;
+  #leaseId = 0n;
   #ttlMs = 0;
   #state: RenewalState = { kind: "waiting" };
+
   /** When the newest successful renewal was sent, in monotonic milliseconds. */
   #renewedAt = Number.NEGATIVE_INFINITY;
-  #expiry: Timer | undefined;
-  /** Stops the timer of the next renewal or line, if one is planned. */
-  #cancelNext: (() => void) | undefined;
+  /** Gives the lease up when it fires. Each successful renewal restarts it. */
+  #expiryTimer: Timer | undefined;
+  /** Stops the timer that sends the next renewal or opens the next line, if there is a timer. */
+  #stopNextStepTimer: (() => void) | undefined;
 
   constructor(holder: LeaseHolder<Response>) {
     this.#holder = holder;
@@ -82,38 +104,49 @@ export class LeaseRenewal<Response extends { readonly TTL: number | string }> {
     return this.#state.kind === "over";
   }
 
-  /** The time until the lease is given up, unless a renewal succeeds before. */
+  /**
+   * The time until the lease is given up, unless a renewal succeeds before. It is -Infinity until a
+   * grant or a renewal is recorded, and it ignores the renewals of a deputy.
+   */
   get msLeft(): number {
-    return this.#renewedAt + this.#ttlMs - MARGIN_MS - monotonicNow();
+    return this.#renewedAt + this.#ttlMs - EXPIRY_MARGIN_MS - monotonicNow();
   }
 
   /**
-   * Renews the lease at once, and then until it is over. @param ttlSeconds counts from now until
-   * `onRenewed` is called
+   * Renews the lease at once, and then periodically until it is lost or `stop` is called.
+   *
+   * @param ttlSeconds the lease is lost unless a grant or a renewal is recorded within this time
    */
-  start(id: bigint, ttlSeconds: number): void {
-    this.#id = id;
+  start(leaseId: bigint, ttlSeconds: number): void {
+    this.#leaseId = leaseId;
     this.#ttlMs = ttlSeconds * 1000;
-    this.#expireAt(monotonicNow() + this.#ttlMs);
-    void this.#connect();
+    this.#setExpiry(monotonicNow() + this.#ttlMs);
+    void this.#openLine();
   }
 
-  /** Records a successful grant or renewal. @param sentAt in monotonic milliseconds */
+  /**
+   * Records a successful grant or renewal, which postpones the loss.
+   *
+   * @param sentAt when its request was sent, in monotonic milliseconds
+   */
   onRenewed(sentAt: number, ttlSeconds: number): void {
     this.#renewedAt = Math.max(this.#renewedAt, sentAt);
     this.#ttlMs = ttlSeconds * 1000;
-    this.#expireAt(this.#renewedAt + this.#ttlMs);
+    this.#setExpiry(this.#renewedAt + this.#ttlMs);
   }
 
+  /** Ends the renewals for good, without reporting a loss. */
   stop(): void {
-    stopTimer(this.#expiry);
-    this.#disconnect({ kind: "over" });
+    stopTimer(this.#expiryTimer);
+    this.#closeLine({ kind: "over" });
   }
 
-  async #connect(): Promise<void> {
+  /** Opens a line, and sends its first renewal at once. */
+  async #openLine(): Promise<void> {
     if (this.isOver) return;
-    const attempt: Attempt = { line: undefined, unanswered: [] };
+    const attempt: Attempt = { line: undefined, pendingSendTimes: [] };
     this.#state = { kind: "renewing", attempt };
+
     try {
       const line = await this.#holder.open({
         onResponse: (response) => this.#onResponse(attempt, response),
@@ -124,86 +157,112 @@ export class LeaseRenewal<Response extends { readonly TTL: number | string }> {
         return;
       }
       attempt.line = line;
-      this.#send(attempt);
+      this.#sendRenewal(attempt);
     } catch (error) {
       this.#onError(attempt, error as Error);
     }
   }
 
-  /** A line that was given up may still report something, which is ignored. */
+  /** Whether a line is still in use. An earlier line may still report, and is then ignored. */
   #isCurrent(attempt: Attempt): boolean {
     return this.#state.kind === "renewing" && this.#state.attempt === attempt;
   }
 
-  #disconnect(next: RenewalState): void {
-    const before = this.#state;
-    this.#state = next;
-    this.#unplan();
-    if (before.kind === "renewing") before.attempt.line?.close();
+  #closeLine(nextState: RenewalState): void {
+    const previousState = this.#state;
+    this.#state = nextState;
+    this.#cancelNextStep();
+    if (previousState.kind === "renewing") previousState.attempt.line?.close();
   }
 
-  #send(attempt: Attempt): void {
-    attempt.unanswered.push(monotonicNow());
-    this.#planRenewal(attempt, this.#intervalOf(this.#ttlMs));
-    attempt.line?.send(this.#id);
+  /** Sends a renewal, and schedules the next renewal without waiting for the response. */
+  #sendRenewal(attempt: Attempt): void {
+    attempt.pendingSendTimes.push(monotonicNow());
+    this.#scheduleRenewal(attempt, this.#renewalIntervalMs(this.#ttlMs));
+    attempt.line?.send(this.#leaseId);
   }
 
-  #intervalOf(ttlMs: number): number {
-    return ttlMs / (this.#holder.renewalsPerTtl ?? 3);
+  #renewalIntervalMs(ttlMs: number): number {
+    return ttlMs / (this.#holder.renewalsPerTtl ?? RENEWALS_PER_TTL_DEFAULT);
   }
 
-  #planRenewal(attempt: Attempt, delayMs: number): void {
-    this.#unplan();
-    if (attempt.unanswered.length >= UNANSWERED_MAX) return; // the next response plans it
-    const start = this.#holder.startTimer ?? after;
-    this.#cancelNext = start(delayMs, () => this.#send(attempt));
+  #scheduleRenewal(attempt: Attempt, delayMs: number): void {
+    this.#cancelNextStep();
+    // At this limit, `#onResponse` schedules the renewal.
+    if (attempt.pendingSendTimes.length >= PENDING_RENEWALS_MAX) return;
+
+    const startRenewalTimer = this.#holder.startTimer ?? after;
+    this.#stopNextStepTimer = startRenewalTimer(delayMs, () => this.#sendRenewal(attempt));
   }
 
-  #unplan(): void {
-    this.#cancelNext?.();
-    this.#cancelNext = undefined;
+  #cancelNextStep(): void {
+    this.#stopNextStepTimer?.();
+    this.#stopNextStepTimer = undefined;
   }
 
   #onResponse(attempt: Attempt, response: Response): void {
     if (!this.#isCurrent(attempt)) return;
     const now = monotonicNow();
-    const ttlSeconds = Number(response.TTL ?? this.#ttlMs / 1000); // a mock may leave it out
-    if (ttlSeconds <= 0) return this.#lose("not-found");
-    const ttlMs = ttlSeconds * 1000;
-    const sentAt = attempt.unanswered.shift() ?? now; // a mock may answer unasked
-    const isPlanned = this.#cancelNext !== undefined;
-    if (!isPlanned || ttlMs !== this.#ttlMs) {
-      this.#planRenewal(attempt, sentAt + this.#intervalOf(ttlMs) - now);
+
+    // A TTL of 0 means that the server does not have the lease. A mock may leave the TTL out.
+    const ttlSeconds = Number(response.TTL ?? this.#ttlMs / 1000);
+    if (ttlSeconds <= 0) {
+      this.#lose("not-found");
+      return;
     }
-    if (now - sentAt >= ttlMs) return; // it proves nothing any more
+    const ttlMs = ttlSeconds * 1000;
+
+    // Responses come in the order of their requests. A mock may also respond without a request.
+    const sentAt = attempt.pendingSendTimes.shift() ?? now;
+    const isRenewalScheduled = this.#stopNextStepTimer !== undefined;
+    const hasTtlChanged = ttlMs !== this.#ttlMs;
+    if (!isRenewalScheduled || hasTtlChanged) {
+      this.#scheduleRenewal(attempt, sentAt + this.#renewalIntervalMs(ttlMs) - now);
+    }
+
+    // A response that has taken a whole TTL does not prove that the lease still exists.
+    if (now - sentAt >= ttlMs) return;
     this.onRenewed(sentAt, ttlSeconds);
     this.#holder.onRenewed(response);
   }
 
   #onError(attempt: Attempt, error: Error): void {
     if (!this.#isCurrent(attempt)) return;
-    this.#disconnect({ kind: "waiting" });
+    this.#closeLine({ kind: "waiting" });
+
     const mayRetry = this.#holder.onFailure(error);
-    if (this.isOver) return; // the holder has stopped it
+    // The holder may have called `stop` in `onFailure`.
+    if (this.isOver) return;
+
     if (mayRetry) {
-      this.#cancelNext = after(this.#retryDelayAfter(error), () => void this.#connect());
-    } else this.#lose("failed");
+      this.#stopNextStepTimer = after(this.#retryDelayAfter(error), () => void this.#openLine());
+    } else {
+      this.#lose("failed");
+    }
   }
 
   #retryDelayAfter(error: Error): number {
-    // The interface of npm `etcd3` wraps the client's errors.
-    if (!isRejection(error) && !isRejection(error.cause)) return RETRY_MS;
-    return Math.min(this.#ttlMs / 10, REJECTED_RETRY_MS_MAX);
+    // `walnut/etcd3` wraps the client's errors, so the rejection may be the cause.
+    const wasRejected = isRejection(error) || isRejection(error.cause);
+    return wasRejected ? Math.min(this.#ttlMs / 10, REJECTED_RETRY_MS_MAX) : RETRY_MS;
   }
 
-  #expireAt(end: number): void {
-    stopTimer(this.#expiry);
+  /** Restarts the expiry timer, for a lease that the server keeps at least until `leaseEnd`. */
+  #setExpiry(leaseEnd: number): void {
+    stopTimer(this.#expiryTimer);
     if (this.isOver) return;
-    this.#expiry = startTimer(end - MARGIN_MS - monotonicNow(), () => {
-      const later = this.#holder.renewedUntil?.() ?? 0;
-      if (later - MARGIN_MS > monotonicNow()) this.#expireAt(later);
-      else this.#lose("expired");
-    });
+    const delayMs = leaseEnd - EXPIRY_MARGIN_MS - monotonicNow();
+    this.#expiryTimer = startTimer(delayMs, () => this.#onExpiry());
+  }
+
+  /** Gives the lease up, unless a deputy has renewed it meanwhile. */
+  #onExpiry(): void {
+    const extendedEnd = this.#holder.renewedUntil?.() ?? 0;
+    if (extendedEnd - EXPIRY_MARGIN_MS > monotonicNow()) {
+      this.#setExpiry(extendedEnd);
+    } else {
+      this.#lose("expired");
+    }
   }
 
   #lose(loss: LeaseLoss): void {

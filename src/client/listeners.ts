@@ -1,10 +1,13 @@
-/** Calls the listeners of a program from things that work in the background. */
+/**
+ * Calls a program's listeners from work in the background, such as a watch or the renewals of a
+ * lease. A listener that throws must not disturb that work.
+ */
 import type { EventEmitter } from "node:events";
 import { afterTurn } from "./timers.ts";
 
 /**
- * Runs listeners of the program. An error of one of them is thrown outside of the caller, as an
- * uncaught exception: it is no failure of the connection.
+ * Runs a function that calls listeners of the program. If a listener throws, its error is thrown
+ * again later, as an uncaught exception. The caller would take it for a failure of the connection.
  */
 export function callListeners(run: () => void): void {
   try {
@@ -16,6 +19,7 @@ export function callListeners(run: () => void): void {
   }
 }
 
+/** Emits an event through `callListeners`. */
 export function emit(
   emitter: Pick<EventEmitter, "emit">,
   event: string,
@@ -25,12 +29,14 @@ export function emit(
 }
 
 /**
- * Without a listener, the process gets a warning: an exception would end it, and silence would hide
- * that something is over.
+ * Emits the error that has ended the emitter's work. If nobody listens to `error`, the process gets
+ * a warning instead. An exception would end the process, and silence would hide that the work is
+ * over.
  */
 export function reportError(emitter: EventEmitter, error: Error): void {
-  if (emitter.listenerCount("error") > 0) emit(emitter, "error", error);
-  else {
+  if (emitter.listenerCount("error") > 0) {
+    emit(emitter, "error", error);
+  } else {
     process.emitWarning(
       `${emitter.constructor.name} ended: ${error.message}; listen to "error" to handle this`,
     );

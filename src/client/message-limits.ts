@@ -1,9 +1,12 @@
-/** Limits on the size of each message that a client sends and receives, with gRPC's errors. */
+/**
+ * Limits on the size of each message that a client sends and receives. The errors have the status
+ * and the texts of Go's gRPC library.
+ */
 import { GrpcStatus } from "../net/grpc/status.ts";
 import { RpcError, UnsentError } from "./errors.ts";
 
-/** Largest request that etcd's client sends. */
-const REQUEST_BYTES_MAX = 2 * 1024 * 1024;
+/** etcd's Go client has the same default. */
+const REQUEST_BYTES_MAX_DEFAULT = 2 * 1024 * 1024;
 
 /** The limits among the options of a client. */
 export interface MessageLimits {
@@ -13,27 +16,30 @@ export interface MessageLimits {
   readonly responseBytesMax?: number | undefined;
 }
 
-/** Returns the message. @throws RpcError if it is too large */
-export function checkRequest(
+/**
+ * Checks the size of an encoded request, and returns the request.
+ *
+ * @throws UnsentError if the request is too large
+ */
+export function checkRequestSize(
   message: Uint8Array,
-  { requestBytesMax = REQUEST_BYTES_MAX }: MessageLimits,
+  { requestBytesMax = REQUEST_BYTES_MAX_DEFAULT }: MessageLimits,
 ): Uint8Array {
   if (message.length <= requestBytesMax) return message;
-  throw new UnsentError(
-    GrpcStatus.resourceExhausted,
-    `trying to send ${larger(message.length, requestBytesMax)}`,
-  );
+  const text = `trying to send ${tooLargeText(message.length, requestBytesMax)}`;
+  throw new UnsentError(GrpcStatus.resourceExhausted, text);
 }
 
-/** The error for a response of this size, if it is too large. */
-export function excessOf(
+/** Returns the error for a response of this size, or undefined if the size is allowed. */
+export function responseSizeError(
   bytes: number,
-  { responseBytesMax: max = Infinity }: MessageLimits,
+  { responseBytesMax = Infinity }: MessageLimits,
 ): RpcError | undefined {
-  return bytes <= max
-    ? undefined
-    : new RpcError(GrpcStatus.resourceExhausted, `grpc: received ${larger(bytes, max)}`);
+  if (bytes <= responseBytesMax) return undefined;
+  const text = `grpc: received ${tooLargeText(bytes, responseBytesMax)}`;
+  return new RpcError(GrpcStatus.resourceExhausted, text);
 }
 
-const larger = (bytes: number, bytesMax: number): string =>
-  `message larger than max (${bytes} vs. ${bytesMax})`;
+function tooLargeText(bytes: number, bytesMax: number): string {
+  return `message larger than max (${bytes} vs. ${bytesMax})`;
+}

@@ -1,33 +1,45 @@
-/** Checks of options that programs in JavaScript pass: a misspelt name is an error, not ignored. */
+/**
+ * Checks the options that a program passes. No compiler checks a program in JavaScript, so a
+ * misspelt option would otherwise be ignored silently.
+ */
 import { describe } from "./etcd/values.ts";
 
-const TIMEOUTS = ["timeoutMs", "callTimeoutMs", "connectTimeoutMs"];
+/** The values of these options are checked, too. */
+const TIMEOUT_OPTIONS = ["timeoutMs", "callTimeoutMs", "connectTimeoutMs"];
 
 /**
- * @param known the allowed names
- * @param where the function that takes the options, for the error's text
- * @throws TypeError that names the unknown option and the allowed ones
+ * Checks that all options have known names, and that each timeout is a number.
+ *
+ * @param functionName the function that takes the options, for the text of the error
+ * @throws TypeError; for an unknown option, its text lists the known options
  */
 export function checkOptions(
   options: object | undefined,
-  known: readonly string[],
-  where: string,
+  knownNames: readonly string[],
+  functionName: string,
 ): void {
   if (options === undefined) return;
   if (options === null || typeof options !== "object") {
-    throw new TypeError(`${where}: options must be an object, found ${describe(options)}`);
+    throw new TypeError(`${functionName}: options must be an object, found ${describe(options)}`);
   }
+
   for (const name of Object.keys(options)) {
-    if (!known.includes(name)) {
+    if (!knownNames.includes(name)) {
       throw new TypeError(
-        `${where}: unknown option "${name}"; the options are ${known.join(", ")}`,
+        `${functionName}: unknown option "${name}"; the options are ${knownNames.join(", ")}`,
       );
     }
-    const value: unknown = TIMEOUTS.includes(name) ? (Reflect.get(options, name) ?? 0) : 0;
-    if (typeof value !== "number" || Number.isNaN(value)) {
-      throw new TypeError(
-        `${where}: ${name} must be a number of milliseconds, found ${describe(value)}`,
-      );
+    if (TIMEOUT_OPTIONS.includes(name)) {
+      checkTimeout(Reflect.get(options, name), name, functionName);
     }
+  }
+}
+
+function checkTimeout(value: unknown, name: string, functionName: string): void {
+  if (value === undefined || value === null) return;
+  if (typeof value !== "number" || Number.isNaN(value)) {
+    throw new TypeError(
+      `${functionName}: ${name} must be a number of milliseconds, found ${describe(value)}`,
+    );
   }
 }

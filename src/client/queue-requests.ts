@@ -1,9 +1,13 @@
 /**
- * The keys of a queue of sessions, and the requests that read and change them. `session-key.ts` and
- * `session-queue.ts` send them.
+ * Builds the requests that read and change the queue of a lock or an election. `session-queue.ts`
+ * explains the queue. It and `session-key.ts` send the requests.
+ *
+ * A session's key always has the same name, but it can be deleted and created again. So a request
+ * that means one particular key identifies it by its create revision.
  */
 import { concatBytes } from "../base/binary/bytes.ts";
 import { utf8FromText } from "../base/binary/text.ts";
+import { prefixEnd } from "../base/key-ranges.ts";
 import {
   Compare,
   Compare_CompareResult,
@@ -18,30 +22,32 @@ import {
   type TxnResponse,
 } from "../base/proto/generated/etcdserverpb/kv.ts";
 import type { KeyValue } from "../base/proto/generated/mvccpb/kv.ts";
-import { prefixEnd } from "../base/key-ranges.ts";
 
-/** @param name of a mutex or an election; text is encoded as UTF-8 */
+/** Returns `NAME/`, the prefix of all keys of a lock or an election. Text is encoded as UTF-8. */
 export function prefixOf(name: string | Uint8Array): Uint8Array {
-  return concatBytes([typeof name === "string" ? utf8FromText(name) : name, utf8FromText("/")]);
+  const nameBytes = typeof name === "string" ? utf8FromText(name) : name;
+  return concatBytes([nameBytes, utf8FromText("/")]);
 }
 
-/** True while the key is the one that was created at this revision; with 0, while it does not exist. */
-export function isCreatedAt(key: Uint8Array, revision: number): Compare {
+/**
+ * Returns a condition that is true while the key exists with this create revision. With revision 0,
+ * the condition is true while the key does not exist.
+ */
+export function isCreatedAt(key: Uint8Array, createRevision: number): Compare {
   return {
     ...Compare.create(),
     key,
     result: Compare_CompareResult.EQUAL,
     target: Compare_CompareTarget.CREATE,
-    targetUnion: { $case: "createRevision", value: revision },
+    targetUnion: { $case: "createRevision", value: createRevision },
   };
 }
 
-/** Reads one key. */
-export function pairAt(key: Uint8Array): RangeRequest {
+export function readKeyRequest(key: Uint8Array): RangeRequest {
   return { ...RangeRequest.create(), key };
 }
 
-/** Reads the head of the queue: the key with this prefix that was created first. */
+/** The request reads the head of the queue, which is the key that was created first. */
 export function headOf(prefix: Uint8Array): RangeRequest {
   return {
     ...RangeRequest.create(),
@@ -54,93 +60,102 @@ export function headOf(prefix: Uint8Array): RangeRequest {
 }
 
 /**
- * Reads the key that was created at this revision, and then the one directly before it in the
- * queue.
+ * The request reads the key with this create revision, followed by the key directly ahead of it in
+ * the queue. If the first key of the response has another create revision, the own key is gone.
  */
-export function ownAndPreviousOf(prefix: Uint8Array, created: number): RangeRequest {
+export function ownAndPreviousRequest(prefix: Uint8Array, createRevision: number): RangeRequest {
   return {
     ...headOf(prefix),
     sortOrder: RangeRequest_SortOrder.DESCEND,
-    maxCreateRevision: created,
+    maxCreateRevision: createRevision,
     limit: 2,
   };
 }
 
-/** Creates the key, or reads it if it exists, and reads the head. It may be repeated. */
+/**
+ * The transaction creates the key, or reads the key if it exists, and then reads the head. It is
+ * safe to repeat. `tryAcquire` of etcd's Go `Mutex` sends the same transaction.
+ */
 export function joinRequest(
   prefix: Uint8Array,
   key: Uint8Array,
   value: Uint8Array,
   lease: bigint,
 ): TxnRequest {
-  const head = readOf(headOf(prefix));
+  const readHead = rangeOperation(headOf(prefix));
   return {
     compare: [isCreatedAt(key, 0)],
-    success: [putOf(key, value, lease), head],
-    failure: [readOf(pairAt(key)), head],
+    success: [putOperation(key, value, lease), readHead],
+    failure: [rangeOperation(readKeyRequest(key)), readHead],
   };
 }
 
 /** What the response to a `joinRequest` says. */
-export interface Joined {
+export interface JoinResult {
   /** The store revision of the response. */
   readonly revision: number;
   /** The create revision of the session's key. */
-  readonly created: number;
+  readonly createRevision: number;
   /** The session's key, if it existed before the request. */
   readonly existing: KeyValue | undefined;
+  /** The oldest key of the queue, which may be the session's key. */
   readonly head: KeyValue | undefined;
 }
 
-/** Reads the response to a `joinRequest`. */
-export function joinedOf(response: TxnResponse): Joined {
+export function joinResultOf(response: TxnResponse): JoinResult {
   const revision = response.header?.revision ?? 0;
-  const existing = pairIn(response, 0);
+  const existing = firstKeyValueOf(response, 0);
   return {
     revision,
-    created: existing?.createRevision ?? revision,
+    createRevision: existing?.createRevision ?? revision,
     existing,
-    head: pairIn(response, 1),
+    head: firstKeyValueOf(response, 1),
   };
 }
 
-/** Changes the value of the key that was created at this revision. */
+/** The transaction changes the value of the key, if the key still has this create revision. */
 export function updateRequest(
   key: Uint8Array,
-  created: number,
+  createRevision: number,
   value: Uint8Array,
   lease: bigint,
 ): TxnRequest {
-  return { compare: [isCreatedAt(key, created)], success: [putOf(key, value, lease)], failure: [] };
+  return {
+    compare: [isCreatedAt(key, createRevision)],
+    success: [putOperation(key, value, lease)],
+    failure: [],
+  };
 }
 
-/** Deletes one key, without a condition. */
-export function deletionOf(key: Uint8Array): DeleteRangeRequest {
+/** The request deletes one key, without a condition. */
+export function deleteKeyRequest(key: Uint8Array): DeleteRangeRequest {
   return { ...DeleteRangeRequest.create(), key };
 }
 
 /**
- * Deletes the key that was created at this revision. So a request that arrives late spares the key
- * of a later join.
+ * The transaction deletes the key, if the key still has this create revision. So a request that
+ * arrives late spares the key of a later join. etcd's Go `Mutex` deletes without a condition.
  */
-export function leaveRequest(key: Uint8Array, created: number): TxnRequest {
-  const deletion: RequestOp = { request: { $case: "requestDeleteRange", value: deletionOf(key) } };
-  return { compare: [isCreatedAt(key, created)], success: [deletion], failure: [] };
+export function leaveRequest(key: Uint8Array, createRevision: number): TxnRequest {
+  const deletion: RequestOp = {
+    request: { $case: "requestDeleteRange", value: deleteKeyRequest(key) },
+  };
+  return { compare: [isCreatedAt(key, createRevision)], success: [deletion], failure: [] };
 }
 
-function putOf(key: Uint8Array, value: Uint8Array, lease: bigint): RequestOp {
+function putOperation(key: Uint8Array, value: Uint8Array, lease: bigint): RequestOp {
   return { request: { $case: "requestPut", value: { ...PutRequest.create(), key, value, lease } } };
 }
 
-function readOf(value: RangeRequest): RequestOp {
-  return { request: { $case: "requestRange", value } };
+function rangeOperation(request: RangeRequest): RequestOp {
+  return { request: { $case: "requestRange", value: request } };
 }
 
 /**
- * The first pair of a transaction's read; undefined if the operation was not a read or found
- * nothing.
+ * Returns the first key-value that an operation of a transaction has read. Returns undefined if the
+ * operation was not a read, or has found nothing.
  */
-function pairIn({ responses }: TxnResponse, at: number): KeyValue | undefined {
-  const response = responses[at]?.response;
+function firstKeyValueOf({ responses }: TxnResponse, operationIndex: number): KeyValue | undefined {
+  const response = responses[operationIndex]?.response;
   return response?.$case === "responseRange" ? response.value.kvs[0] : undefined;
 }

@@ -1,49 +1,69 @@
-/** Repeats calls that may be executed twice, for as long as that can cure their errors. */
+/**
+ * Retries requests for as long as an outage lasts. `calls/unary-calls.ts` gives up after a few
+ * attempts, but a lock or a lease must outlast a longer outage. A request that is retried here may
+ * be executed twice, so it must be safe to repeat.
+ */
 import { isTransient } from "./errors.ts";
 import { pause, startTimer } from "./timers.ts";
 import { unreachableIn } from "./unreachable.ts";
 
+/** The pause between two attempts. */
 export const REPEAT_MS = 200;
 
-/** Whether an outage explains the error, or the `RpcError` that has caused it. */
+/**
+ * Whether an outage explains an error or one of its causes, so that a later attempt may succeed.
+ * Endpoints or TLS settings that are certainly wrong are no outage.
+ */
 export function isCurable(error: unknown): boolean {
   const unreachable = unreachableIn(error);
   if (unreachable !== undefined) return !unreachable.isRejected;
-  return isTransient(error) || (error instanceof Error && isCurable(error.cause));
+  if (isTransient(error)) return true;
+  return error instanceof Error && isCurable(error.cause);
 }
 
-/** For `repeat` in a call that is no wait: it obeys the client's `connectTimeoutMs`. */
+/**
+ * Throws the error if it says that no endpoint could be reached. A call that is not meant to wait
+ * for ever passes this function to `repeat`, and so obeys the client's `connectTimeoutMs`.
+ */
 export function throwIfUnreachable(error: Error): void {
   if (unreachableIn(error) !== undefined) throw error;
 }
 
-/** @throws the first error that is not curable; the signal's reason */
+/**
+ * Calls `send` until it succeeds, with a pause after each failure that an outage explains.
+ *
+ * @param onOutage is called with each such failure, and may throw to end the retries
+ * @throws the first error that no outage explains; the signal's reason
+ */
 export async function repeat<Result>(
-  call: () => Promise<Result>,
+  send: () => Promise<Result>,
   signal: AbortSignal | undefined,
-  onFailure?: (error: Error) => void,
+  onOutage?: (error: Error) => void,
 ): Promise<Result> {
   for (;;) {
     signal?.throwIfAborted();
     try {
-      return await call();
+      return await send();
     } catch (error) {
       if (!isCurable(error)) throw error;
-      onFailure?.(error as Error);
+      onOutage?.(error as Error);
     }
     await pause(REPEAT_MS, signal);
   }
 }
 
 /**
- * Repeats a release whose first attempt fails, until the client is closed. It does not fail. Its
- * pauses do not keep the process alive, since a lease ends by itself.
+ * Retries the release of a lock or a lease if an outage has made its first attempt fail. The
+ * retries end at a success, or at another kind of error, such as that of a closed client.
+ *
+ * The returned promise never rejects. The pauses do not keep the process alive, because a lease
+ * also ends by itself.
  */
 export async function insist(
-  first: Promise<unknown>,
-  again: () => Promise<unknown>,
+  firstAttempt: Promise<unknown>,
+  sendAgain: () => Promise<unknown>,
 ): Promise<void> {
-  let attempt = first;
+  let attempt = firstAttempt;
   for (;;) {
     try {
       await attempt;
@@ -53,6 +73,6 @@ export async function insist(
       if (!isCurable(error)) return;
     }
     await new Promise<void>((resolve) => startTimer(REPEAT_MS, resolve).unref());
-    attempt = again();
+    attempt = sendAgain();
   }
 }

@@ -1,87 +1,97 @@
 /**
- * The key of one session in the queue of a lock or an election. All `Mutex`es and `Election`s of
- * that session and name share one `SessionKey`, which alone creates and deletes the key.
+ * The key of one session in the queue of a lock or an election. All `Mutex`es and `Election`s with
+ * the same session and name share one `SessionKey`, which alone creates and deletes the key.
  *
- * The danger is a key that its program does not know of. The session keeps it alive, so it blocks
- * the queue for ever. There is one rule: **the key is removed when nobody wants it.** A call wants
- * it while it is under way. A holder wants the key that it was granted, but not one that has
- * replaced it.
+ * There are two dangers. A key that the program does not know of is kept alive by its session, and
+ * so blocks the queue for ever. And a careless deletion takes the lock from another `Mutex` of the
+ * session. One rule prevents both: **the key is removed when nobody wants it.** A call wants the
+ * key while the call is in progress. A holder wants the key that it was granted, but not a later
+ * key with the same name. Create revisions tell such keys apart.
  *
- * Invariants:
+ * The rule must also hold when a request is lost, loses its response, or is executed late. A _join_
+ * is the transaction that creates the key unless it exists.
  *
- * - A join, the request that may create the key, is never canceled, so that the key can be removed
- *   after its response.
- * - A join without a response may be executed at any time. The key is then watched until a later
- *   call is granted it. A watch without an end would delete the keys of another `Session` with the
- *   same lease.
+ * - A join is never canceled, so that the key can be removed after the join's response.
+ * - A join without a response may be executed at any later time. The key is then watched, until a
+ *   later call is granted the key. A watch without an end would delete the keys of another
+ *   `Session` that has the same lease.
  * - A deletion names the key's create revision, and no join is sent until that key is gone. So a
- *   deletion that arrives late never takes the key from a later call. On a full database it cannot
- *   name one, and no join overtakes it.
- * - Joins and deletions are sent one after another. One that hangs is overtaken, so any response
- *   may be outdated.
+ *   deletion that arrives late never takes the key from a later call. If the database is full, a
+ *   deletion cannot name a revision, and the next join waits until that deletion has ended.
+ * - Joins and deletions are sent one after another. But a request that hangs is overtaken after
+ *   `PREVIOUS_REQUEST_WAIT_MS`, so any response may be outdated.
  */
 import type { Client } from "./client.ts";
 import { hadNoEffect, reasonOf, RpcError } from "./errors.ts";
 import { nextChange } from "./key-changes.ts";
 import {
-  deletionOf,
-  type Joined,
-  joinedOf,
+  deleteKeyRequest,
   joinRequest,
+  type JoinResult,
+  joinResultOf,
   leaveRequest,
-  pairAt,
+  readKeyRequest,
 } from "./queue-requests.ts";
 import { insist, repeat } from "./repeat.ts";
 import { monotonicNow, untilAny, within } from "./timers.ts";
 
-/** How long a request waits for the one before it. */
-const TURN_MS = 1_000;
+/** How long a join or a deletion waits for the request before it. */
+const PREVIOUS_REQUEST_WAIT_MS = 1_000;
 
-/** No key has this create revision, so a condition with it is always false. */
+/** No key has this create revision, so a comparison with it is always false. */
 export const NEVER_CREATED = -1;
 
-/** What a queue needs of a session. */
+/** What a queue needs of a session. A `Session` has it, and so has a lease of `walnut/etcd3`. */
 export interface Candidate {
   readonly client: Pick<Client, "txn" | "range" | "deleteRange" | "watch">;
   readonly leaseId: bigint;
-  /** Aborted when the lease has ended, or is no longer renewed. */
+  /** Is aborted when the lease has ended, or is no longer renewed. */
   readonly signal: AbortSignal;
 }
 
-/** What the session knows of its key. `created` is the key's create revision. */
+/**
+ * What the session knows of its key. Each change makes a new object, so that a request can see by
+ * identity whether the state has changed while it waited for its response.
+ */
 type KeyState =
-  | { readonly kind: "outside"; readonly created: typeof NEVER_CREATED } // no key is known
-  | { readonly kind: "queued"; readonly created: number } //  the key has no holder
-  // The program was told that the key is at the head.
-  | { readonly kind: "held"; readonly created: number }
-  // A deletion is due, and cannot be called back.
-  | { readonly kind: "leaving"; readonly created: number };
+  /** No key is known. */
+  | { readonly kind: "outside"; readonly createRevision: typeof NEVER_CREATED }
+  /** A response has shown the key, and the key has no holder. */
+  | { readonly kind: "queued"; readonly createRevision: number }
+  /** The program was told that the key is at the head of the queue. */
+  | { readonly kind: "held"; readonly createRevision: number }
+  /** The key will be deleted, even if a new call begins meanwhile. */
+  | { readonly kind: "leaving"; readonly createRevision: number };
 
-const OUTSIDE: KeyState = { kind: "outside", created: NEVER_CREATED };
+const OUTSIDE: KeyState = { kind: "outside", createRevision: NEVER_CREATED };
 
-/** The keys that are in use, by session and name. */
+/** The `SessionKey`s that are in use, by their session and the bytes of their key. */
 const keysBySession = new WeakMap<Candidate, Map<string, SessionKey>>();
 
 export class SessionKey {
   readonly #session: Candidate;
   readonly #key: Uint8Array;
   #state = OUTSIDE;
-  /** The calls that are under way, each with the number of the last join before it began. */
+  /** The calls in progress, each with the number of the last join that was sent before it began. */
   readonly #calls = new Map<object, number>();
-  /** Ends with the newest request, and never rejects. */
-  #lastTurn: Promise<unknown> = Promise.resolve();
-  /** Ends with the last of the deletions without a condition, and never rejects. */
-  #plainDeletions: Promise<unknown> = Promise.resolve();
-  #joinsSent = 0;
+
+  /** Resolves when the newest request of `#enqueue` has ended. It never rejects. */
+  #lastRequest: Promise<unknown> = Promise.resolve();
+  /** Resolves when all deletions without a condition have ended. It never rejects. */
+  #unconditionalDeletions: Promise<unknown> = Promise.resolve();
+
+  /** How many joins were sent. Joins are numbered from 1, so this is also the last number. */
+  #sentJoinCount = 0;
   /**
-   * The numbers of the joins to watch for: they are under way, or have failed so that they may
-   * still be executed.
+   * The numbers of the joins that may still create a key, which must then be noticed. Such a join
+   * is in flight, or has failed with an error that leaves its outcome open.
    */
-  readonly #unansweredJoins = new Set<number>();
-  #joinsUnderWay = 0;
-  #removalsUnderWay = 0;
-  /** Ends the watch for late keys, if there is one. */
-  #lateWatch: AbortController | undefined;
+  readonly #uncertainJoins = new Set<number>();
+  /** Ends the watch for keys that uncertain joins create late. It is undefined without a watch. */
+  #lateKeyWatch: AbortController | undefined;
+
+  #joinsInFlight = 0;
+  #removalsInProgress = 0;
 
   private constructor(session: Candidate, key: Uint8Array) {
     this.#session = session;
@@ -89,200 +99,230 @@ export class SessionKey {
   }
 
   /**
-   * The one object for this session and key. It is dropped when it has nothing to do, so only a
-   * call may keep it.
+   * Returns the one `SessionKey` for this session and key. An idle `SessionKey` is dropped and
+   * later replaced, so keep the result only while a call is registered with `addCall`.
    */
   static of(session: Candidate, key: Uint8Array): SessionKey {
     const keys = keysBySession.getOrInsertComputed(session, () => new Map());
     return keys.getOrInsertComputed(key.join(), () => new SessionKey(session, key));
   }
 
-  /** Whether a call is under way, or the key has a holder. */
+  /** Whether a call is in progress, or the key has a holder. */
   get isWanted(): boolean {
     return this.#calls.size > 0 || this.#state.kind === "held";
   }
 
-  /** From now on, this call wants the key. */
+  /** Registers a call, which wants the key from now on. Any object can stand for the call. */
   addCall(call: object): void {
-    this.#calls.set(call, this.#joinsSent);
+    this.#calls.set(call, this.#sentJoinCount);
   }
 
-  /** This call wants the key no longer. `removeIfUnwanted` must follow. */
+  /** Records that a call no longer wants the key. `removeIfUnwanted` must follow. */
   endCall(call: object): void {
     this.#calls.delete(call);
   }
 
   /**
-   * A call has seen this key at the head, and becomes its holder. @returns false if the key was
-   * replaced since
+   * Makes a call the holder of the key that it has seen at the head of the queue.
+   *
+   * @returns false if the key with this create revision has been removed or replaced since
    */
-  hold(call: object, created: number): boolean {
-    if (this.#state.created !== created) return false;
-    this.#state = { kind: "held", created };
+  hold(call: object, createRevision: number): boolean {
+    if (this.#state.createRevision !== createRevision) return false;
+    this.#state = { kind: "held", createRevision };
+
+    // Stop watching for the joins that were sent before this call began. The header says why.
     const lastEarlierJoin = this.#calls.get(call)!;
-    for (const join of this.#unansweredJoins) {
-      if (join <= lastEarlierJoin) this.#unansweredJoins.delete(join);
+    for (const joinNumber of this.#uncertainJoins) {
+      if (joinNumber <= lastEarlierJoin) this.#uncertainJoins.delete(joinNumber);
     }
-    this.#lateWatch?.abort();
-    this.#lateWatch = undefined;
+    this.#lateKeyWatch?.abort();
+    this.#lateKeyWatch = undefined;
     return true;
   }
 
-  /** The holders of this key, or of any key, want it no longer. `removeIfUnwanted` must follow. */
-  release(created = this.#state.created): void {
-    if (this.#state.kind === "held" && this.#state.created === created) {
-      this.#state = { kind: "queued", created };
+  /**
+   * Records that the holders no longer want the key. `removeIfUnwanted` must follow.
+   *
+   * @param createRevision releases only the key with this revision; by default, the current key
+   */
+  release(createRevision = this.#state.createRevision): void {
+    if (this.#state.kind === "held" && this.#state.createRevision === createRevision) {
+      this.#state = { kind: "queued", createRevision };
     }
   }
 
   /**
-   * Creates the key unless it exists. @param signal of the call; it cancels only a join that was
-   * not sent yet
+   * Creates the key unless it exists, and reads the head of the queue.
+   *
+   * @param signal the signal of the call, which cancels the join only if it was not sent yet
    */
-  join(prefix: Uint8Array, value: Uint8Array, signal: AbortSignal): Promise<Joined> {
-    return this.#inTurn(async () => {
+  join(prefix: Uint8Array, value: Uint8Array, signal: AbortSignal): Promise<JoinResult> {
+    return this.#enqueue(async () => {
+      // The old key must be gone first, or its deletion could take the key from this call.
       await this.#deleteIfLeaving();
-      await this.#plainDeletions;
+      await this.#unconditionalDeletions;
       signal.throwIfAborted();
       return this.#sendJoin(prefix, value);
     });
   }
 
   /**
-   * Applies the rule. The result may be ignored.
+   * Removes the key if nobody wants it. The caller may ignore the returned promise.
    *
    * @throws RpcError of the first attempt; after an outage, the removal is repeated in the
    *   background
    */
   removeIfUnwanted(): Promise<void> {
-    // The last of these calls applies the rule when it ends.
+    // The last call in progress comes here again when it ends.
     if (this.#calls.size > 0) return Promise.resolve();
-    // Decided at once, so that a call directly after a release goes to the end of the queue.
-    this.#leaveIfUnwanted();
-    const attempt = (): Promise<void> => this.#inTurn(() => this.#attemptRemoval());
+
+    // Decide at once, so that a call directly after a release goes to the end of the queue.
+    this.#markLeavingIfUnwanted();
+
+    const attempt = (): Promise<void> => this.#enqueue(() => this.#attemptRemoval());
     const firstAttempt = attempt();
-    this.#removalsUnderWay++;
-    void insist(firstAttempt, attempt).then(() => this.#endRemoval());
+    this.#removalsInProgress++;
+    void insist(firstAttempt, attempt).then(() => this.#onRemovalEnded());
     return firstAttempt;
   }
 
-  #inTurn<Result>(send: () => Promise<Result>): Promise<Result> {
-    const result = within(this.#lastTurn, monotonicNow() + TURN_MS).then(send);
-    this.#lastTurn = Promise.allSettled([result]);
+  /** Runs `send` when the previous request has ended, or has been waited for long enough. */
+  #enqueue<Result>(send: () => Promise<Result>): Promise<Result> {
+    const result = within(this.#lastRequest, monotonicNow() + PREVIOUS_REQUEST_WAIT_MS).then(send);
+    this.#lastRequest = Promise.allSettled([result]);
     return result;
   }
 
-  async #sendJoin(prefix: Uint8Array, value: Uint8Array): Promise<Joined> {
+  async #sendJoin(prefix: Uint8Array, value: Uint8Array): Promise<JoinResult> {
     const { client, leaseId } = this.#session;
-    const before = this.#state;
-    const join = ++this.#joinsSent;
-    this.#unansweredJoins.add(join);
-    this.#joinsUnderWay++;
+    const stateAtSend = this.#state;
+    this.#sentJoinCount++;
+    const joinNumber = this.#sentJoinCount;
+    this.#uncertainJoins.add(joinNumber);
+    this.#joinsInFlight++;
+
     try {
-      const joined = joinedOf(
-        await client.txn(joinRequest(prefix, this.#key, value, leaseId), { timeoutMs: Infinity }),
-      );
-      const wasWatchedFor = this.#unansweredJoins.delete(join);
-      this.#noteKey(joined.created, before);
-      if (!wasWatchedFor && joined.existing === undefined) void this.removeIfUnwanted();
-      return joined;
+      const request = joinRequest(prefix, this.#key, value, leaseId);
+      const result = joinResultOf(await client.txn(request, { timeoutMs: Infinity }));
+      const wasWatchedFor = this.#uncertainJoins.delete(joinNumber);
+      this.#recordKey(result.createRevision, stateAtSend);
+
+      // If `hold` has stopped watching for this join, nobody else notices the key that it creates.
+      const hasCreatedKey = result.existing === undefined;
+      if (hasCreatedKey && !wasWatchedFor) void this.removeIfUnwanted();
+      return result;
     } catch (error) {
       const mayBeExecuted = error instanceof RpcError && !hadNoEffect(error);
-      if (!mayBeExecuted) this.#unansweredJoins.delete(join);
+      if (!mayBeExecuted) this.#uncertainJoins.delete(joinNumber);
       throw error;
     } finally {
-      this.#joinsUnderWay--;
+      this.#joinsInFlight--;
     }
   }
 
-  /** @param signal discards the response @returns the revision of the read */
-  async #read(signal?: AbortSignal): Promise<number> {
-    const before = this.#state;
-    const { kvs, header } = await this.#session.client.range(pairAt(this.#key));
+  /**
+   * Reads the key, and records it if it exists.
+   *
+   * @param signal discards the response, but does not cancel the request
+   * @returns the store revision of the read
+   */
+  async #readKey(signal?: AbortSignal): Promise<number> {
+    const stateAtSend = this.#state;
+    const { kvs, header } = await this.#session.client.range(readKeyRequest(this.#key));
     signal?.throwIfAborted();
-    if (kvs[0] !== undefined) this.#noteKey(kvs[0].createRevision, before);
+    if (kvs[0] !== undefined) this.#recordKey(kvs[0].createRevision, stateAtSend);
     return header!.revision;
   }
 
   /**
-   * A response has shown a key. If that has replaced the known one, its holders no longer count.
-   *
-   * @param before the state when the request was sent
+   * Records a key that a response has shown. If that key has replaced the known key, the holders of
+   * the known key no longer count.
    */
-  #noteKey(created: number, before: KeyState): void {
-    if (created === this.#state.created) return;
-    // A lower revision alone does not show that the response is outdated: a restore lowers
+  #recordKey(createRevision: number, stateAtSend: KeyState): void {
+    if (createRevision === this.#state.createRevision) return;
+
+    // A lower revision alone does not show that the response is outdated, because a restore lowers
     // revisions, too.
-    const isOutdated = this.#state !== before && created < this.#state.created;
-    if (!isOutdated) this.#state = { kind: "queued", created };
+    const hasStateChanged = this.#state !== stateAtSend;
+    const isOutdated = hasStateChanged && createRevision < this.#state.createRevision;
+    if (!isOutdated) this.#state = { kind: "queued", createRevision };
   }
 
-  #leaveIfUnwanted(): void {
+  #markLeavingIfUnwanted(): void {
     if (this.isWanted || this.#state.kind !== "queued") return;
-    this.#state = { kind: "leaving", created: this.#state.created };
+    this.#state = { kind: "leaving", createRevision: this.#state.createRevision };
   }
 
+  /** Looks for a key that the session does not know of, and deletes the key if nobody wants it. */
   async #attemptRemoval(): Promise<void> {
     if (this.#calls.size === 0) {
-      if (this.#unansweredJoins.size > 0) void this.#watchForLateKeys();
-      // The key may be from a join without a response, or from an earlier process with this lease.
-      if (this.#state.kind === "outside") await this.#read();
+      if (this.#uncertainJoins.size > 0) void this.#watchForLateKeys();
+      // An unknown key may come from an uncertain join, or from an earlier process with this lease.
+      if (this.#state.kind === "outside") await this.#readKey();
     }
-    this.#leaveIfUnwanted();
+    this.#markLeavingIfUnwanted();
     await this.#deleteIfLeaving();
   }
 
   async #deleteIfLeaving(): Promise<void> {
-    const state = this.#state;
-    if (state.kind !== "leaving") return;
-    const { client } = this.#session;
+    const stateAtSend = this.#state;
+    if (stateAtSend.kind !== "leaving") return;
+
     try {
-      await client.txn(leaveRequest(this.#key, state.created));
+      await this.#session.client.txn(leaveRequest(this.#key, stateAtSend.createRevision));
     } catch (error) {
       if (reasonOf(error) !== "DATABASE_FULL") throw error;
-      // Older versions of etcd reject each transaction while the database is full.
-      if (this.#state === state) await this.#deleteWithoutCondition();
+      // Older versions of etcd reject every transaction while the database is full.
+      if (this.#state === stateAtSend) await this.#deleteWithoutCondition();
     }
-    if (this.#state === state) this.#state = OUTSIDE;
+    if (this.#state === stateAtSend) this.#state = OUTSIDE;
   }
 
+  /** Deletes the key whatever its create revision is, and makes later joins wait for that. */
   #deleteWithoutCondition(): Promise<unknown> {
-    const deletion = this.#session.client.deleteRange(deletionOf(this.#key));
-    this.#plainDeletions = Promise.allSettled([this.#plainDeletions, deletion]).then(
-      () => undefined,
-    );
+    const deletion = this.#session.client.deleteRange(deleteKeyRequest(this.#key));
+    const allDeletions = Promise.allSettled([this.#unconditionalDeletions, deletion]);
+    this.#unconditionalDeletions = allDeletions.then(() => undefined);
     return deletion;
   }
 
-  /** A member that was cut off may execute a join much later, also after a holder's key was deleted. */
+  /**
+   * Watches the key, and removes each unwanted key that appears. A member that was cut off may
+   * execute a join much later, even after a holder's key was deleted.
+   */
   async #watchForLateKeys(): Promise<void> {
-    if (this.#lateWatch !== undefined) return;
+    if (this.#lateKeyWatch !== undefined) return;
     const stop = new AbortController();
-    this.#lateWatch = stop;
+    this.#lateKeyWatch = stop;
+
     try {
       await untilAny([stop.signal, this.#session.signal], async (signal) => {
         for (;;) {
-          const revision = await repeat(() => this.#read(signal), signal);
+          const revision = await repeat(() => this.#readKey(signal), signal);
           if (this.#state.kind === "queued") void this.removeIfUnwanted();
           await nextChange(this.#session.client, this.#key, revision, signal);
         }
       });
     } catch {
-      // A signal is the normal end. No repeat cures any other error: a late key then ends with the
-      // lease.
-      if (this.#lateWatch === stop) this.#lateWatch = undefined;
+      // An aborted signal is the normal end of the watch. Any other error is no outage, so a retry
+      // would not help. A late key then remains until the lease ends.
+      if (this.#lateKeyWatch === stop) this.#lateKeyWatch = undefined;
     }
   }
 
   /**
-   * Drops this object once it knows nothing and does nothing, since a session may use any number of
-   * names.
+   * Drops this object from `keysBySession` if it knows no key and has no work left. A session may
+   * use any number of names, so these objects would otherwise pile up.
    */
-  #endRemoval(): void {
-    this.#removalsUnderWay--;
-    const tasks =
-      this.#calls.size + this.#removalsUnderWay + this.#joinsUnderWay + this.#unansweredJoins.size;
-    const isBusy = tasks > 0 || this.#lateWatch !== undefined;
+  #onRemovalEnded(): void {
+    this.#removalsInProgress--;
+    const isBusy =
+      this.#calls.size > 0 ||
+      this.#removalsInProgress > 0 ||
+      this.#joinsInFlight > 0 ||
+      this.#uncertainJoins.size > 0 ||
+      this.#lateKeyWatch !== undefined;
     if (!isBusy && this.#state.kind === "outside") {
       keysBySession.get(this.#session)!.delete(this.#key.join());
     }

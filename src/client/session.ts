@@ -1,9 +1,15 @@
 /**
- * A lease that is renewed as long as its holder lives. Keys attached to it are deleted when the
- * process ends, or when it is cut off for longer than the TTL.
+ * A lease that is renewed as long as its holder lives. The keys that are attached to the lease are
+ * deleted when the process ends, or when it is cut off for longer than the TTL.
  *
- * Invariant: without a renewal for a whole TTL the session has ended. `ended` resolves once and is
- * final.
+ * This is the counterpart of `concurrency.Session` in etcd's Go client. A session ends when:
+ *
+ * - no renewal has succeeded for a whole TTL (`lease-renewal.ts` has the exact time);
+ * - a renewal shows that the server no longer has the lease;
+ * - the program calls `close` or `orphan`, or closes the client.
+ *
+ * The end is final: `signal` is aborted, `ended` resolves, and no further renewal is sent. From
+ * then on, other clients may hold the session's locks. `mutex.ts` explains what a holder must do.
  */
 import type { LeaseKeepAliveResponse } from "../base/proto/generated/etcdserverpb/lease.ts";
 import type { Client } from "./client.ts";
@@ -14,18 +20,21 @@ import { LeaseRenewal } from "./lease-renewal.ts";
 import { insist, repeat, throwIfUnreachable } from "./repeat.ts";
 import { manyListeners, monotonicNow, unlessAborted } from "./timers.ts";
 
-/** The default of etcd's client. */
+/** A session of etcd's Go client has the same default. */
 const TTL_SECONDS_DEFAULT = 60;
 
-/** The lease of a session: a new one by default. */
+/** Options of `Session.open`, which grants a new lease by default. */
 export interface SessionOptions {
   /** TTL of the lease in seconds; 60 when omitted or not positive. The server may grant more. */
   readonly ttlSeconds?: number | undefined;
-  /** Uses an existing lease, for example that of a previous process. */
+  /** Uses an existing lease, for example the lease of a previous process. */
   readonly leaseId?: bigint | string | undefined;
-  /** For a new lease: see `LeaseHolder`. */
+  /**
+   * How often a new lease is renewed within its TTL; 3 when omitted. With more renewals, the lease
+   * outlasts a longer outage.
+   */
   readonly renewalsPerTtl?: number | undefined;
-  /** Cancels the opening. */
+  /** Cancels `Session.open`. It has no effect on the session afterwards. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -36,12 +45,14 @@ export class Session {
   readonly leaseId: bigint;
   /** Resolves when the lease has ended, or is no longer renewed. */
   readonly ended: Promise<void>;
+
   readonly #ttlSeconds: number;
-  readonly #covered: CoveredLease | undefined;
   readonly #renewal: LeaseRenewal<LeaseKeepAliveResponse>;
-  readonly #end = manyListeners();
-  /** Called when it is known until when the lease lasts. */
-  #onKnown: (() => void) | undefined;
+  /** The additional renewals by another thread, if the client has a `LeaseDeputy`. */
+  readonly #deputyRenewals: CoveredLease | undefined;
+  readonly #endController = manyListeners();
+  /** Ends the wait of `#untilRenewedOrEnded`. */
+  #wakeRenewalWaiter: (() => void) | undefined;
 
   private constructor(
     client: Client,
@@ -49,32 +60,36 @@ export class Session {
     ttlSeconds: number,
     renewalsPerTtl?: number,
   ) {
-    this.#renewal = new LeaseRenewal({
-      renewalsPerTtl,
-      open: (listener) => client.renewals.open(listener),
-      onRenewed: ({ TTL }) => {
-        this.#covered?.onRenewed(TTL);
-        this.#onKnown?.();
-      },
-      onFailure: (error) => this.#mayRetry(error),
-      onLoss: () => this.orphan(),
-      renewedUntil: () => this.#covered?.renewedUntil(),
-    });
     this.client = client;
     this.leaseId = leaseId;
     this.#ttlSeconds = ttlSeconds;
-    this.#covered = leaseDeputies.get(client)?.cover(leaseId, ttlSeconds);
+    this.#renewal = new LeaseRenewal({
+      renewalsPerTtl,
+      open: (listener) => client.renewals.open(listener),
+      onRenewed: ({ TTL }) => this.#onRenewed(TTL),
+      onFailure: (error) => this.#mayRetryRenewal(error),
+      onLoss: () => this.orphan(),
+      renewedUntil: () => this.#deputyRenewals?.renewedUntil(),
+    });
+    this.#deputyRenewals = leaseDeputies.get(client)?.cover(leaseId, ttlSeconds);
     this.ended = new Promise((resolve) => this.signal.addEventListener("abort", () => resolve()));
+
     this.#renewal.start(leaseId, ttlSeconds);
   }
 
-  /** @throws RpcError when the lease is not granted */
+  /**
+   * Grants a lease, or takes over the lease `options.leaseId`, and starts to renew it.
+   *
+   * @throws RpcError when the lease is not granted
+   */
   static async open(client: Client, options: SessionOptions = {}): Promise<Session> {
     const { ttlSeconds = 0, leaseId, signal, renewalsPerTtl } = options;
     const ttl = ttlSeconds > 0 ? ttlSeconds : TTL_SECONDS_DEFAULT;
     if (leaseId !== undefined) {
       return Session.of(client, { ID: exactLeaseId(leaseId), TTL: ttl }, -Infinity, signal);
     }
+
+    // A grant is safe to repeat, because a lease that nobody renews expires.
     const grant = async (): Promise<Session> => {
       const sentAt = monotonicNow();
       const granted = await client.leaseGrant(
@@ -86,7 +101,14 @@ export class Session {
     return repeat(grant, signal, throwIfUnreachable);
   }
 
-  /** Unless the grant was sent just now, only a renewal shows how long the lease lasts. */
+  /**
+   * Returns a session for a lease that was already granted.
+   *
+   * Unless the grant was sent just now, only a renewal shows how long the lease lasts. The call
+   * then waits for that renewal, and returns a session that has ended if the lease is lost.
+   *
+   * @param sentAt when the grant was sent, in monotonic milliseconds; -Infinity if that is unknown
+   */
   static async of(
     client: Client,
     { ID, TTL }: Lease,
@@ -96,9 +118,12 @@ export class Session {
   ): Promise<Session> {
     const session = new Session(client, ID, TTL, renewalsPerTtl);
     try {
-      const isFresh = monotonicNow() - sentAt < (TTL * 1000) / 3;
-      if (isFresh) session.#renewal.onRenewed(sentAt, TTL);
-      else await unlessAborted(session.#untilKnown(), signal);
+      const isGrantRecent = monotonicNow() - sentAt < (TTL * 1000) / 3;
+      if (isGrantRecent) {
+        session.#renewal.onRenewed(sentAt, TTL);
+      } else {
+        await unlessAborted(session.#untilRenewedOrEnded(), signal);
+      }
       return session;
     } catch (error) {
       session.orphan();
@@ -106,9 +131,9 @@ export class Session {
     }
   }
 
-  /** Aborted with `SESSION_OVER` when `ended` resolves. */
+  /** Is aborted with `SESSION_OVER` when the session ends. Pass it to work that needs a lock. */
   get signal(): AbortSignal {
-    return this.#end.signal;
+    return this.#endController.signal;
   }
 
   /** The time until the session ends, unless a renewal succeeds before. */
@@ -125,38 +150,50 @@ export class Session {
     return this.#renewal.isOver;
   }
 
-  /** Stops the renewals. The lease and the keys attached to it remain until its TTL has passed. */
+  /**
+   * Ends the session without revoking the lease. The renewals stop, and the lease and its keys
+   * remain until the TTL has passed. The session calls this itself when its lease is lost.
+   */
   orphan(): void {
     this.#renewal.stop();
-    this.#covered?.stop();
-    this.#onKnown?.();
-    this.#end.abort(new SessionError("SESSION_OVER", "session expired"));
+    this.#deputyRenewals?.stop();
+    this.#wakeRenewalWaiter?.();
+    this.#endController.abort(new SessionError("SESSION_OVER", "session expired"));
   }
 
   /**
-   * Revokes the lease, which deletes the keys attached to it. @throws RpcError when the server did
-   * not confirm it; after an outage, the revocation is repeated in the background
+   * Ends the session and revokes the lease, which deletes the keys that are attached to it.
+   *
+   * @throws RpcError when the server did not confirm the revocation; after an outage, the
+   *   revocation is repeated in the background
    */
   async close(): Promise<void> {
     this.orphan();
-    const first = this.client.leaseRevoke(this.leaseId, { timeoutMs: this.#ttlSeconds * 1000 });
-    void insist(first, () => this.client.leaseRevoke(this.leaseId));
-    await first;
+    const firstAttempt = this.client.leaseRevoke(this.leaseId, { timeoutMs: this.ttlMs });
+    void insist(firstAttempt, () => this.client.leaseRevoke(this.leaseId));
+    await firstAttempt;
+  }
+
+  #onRenewed(ttlSeconds: number): void {
+    this.#deputyRenewals?.onRenewed(ttlSeconds);
+    this.#wakeRenewalWaiter?.();
   }
 
   /**
+   * Decides whether to go on after a renewal has failed.
+   *
    * A denied renewal does not end the lease, and the permission may return before the TTL is over.
-   * Only a lease that is not known to last is given up at once.
+   * So a rejection ends the session at once only if the lease is not known to last any longer.
    */
-  #mayRetry(error: Error): boolean {
+  #mayRetryRenewal(error: Error): boolean {
     if (isClosed(error)) return false;
     return !isRejection(error) || this.msLeft > 0;
   }
 
-  /** Resolves with the next renewal, or with the end of the session. */
-  #untilKnown(): Promise<void> {
+  /** Resolves at the next successful renewal, or at the end of the session. */
+  #untilRenewedOrEnded(): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
-    this.#onKnown = resolve;
+    this.#wakeRenewalWaiter = resolve;
     return promise;
   }
 }

@@ -1,11 +1,17 @@
 /**
- * The watches of a client, which share a gRPC stream. When the stream is lost, each continues at
- * its revision on the next one, at any endpoint that answers.
+ * Puts the watches of a client on a shared gRPC stream. When a stream is lost, each of its watches
+ * resumes at its own revision on a new stream, at any endpoint that responds.
  *
- * New watches go to the current stream. A stream is retired when its token has expired, or before a
- * proxy would end it for the size of its requests. It then takes no new watches, but keeps those
- * that it has, because their revisions may have been compacted meanwhile. A stream is closed with
- * its last watch.
+ * A move to another stream is a risk, because the watch's revision may have been compacted
+ * meanwhile. So a stream keeps its watches as long as it can, and a client may have several
+ * streams:
+ *
+ * - New watches go to the _current_ stream.
+ * - That stream is _retired_ when its token has expired, or before a proxy would end it for the
+ *   size of its requests. A retired stream keeps its watches, but takes no new watches.
+ * - If there are too many streams, the oldest are _drained_: each watch moves to the current stream
+ *   at a time when its revision is current.
+ * - A stream is closed when its last watch is removed.
  */
 import type { WatchResponse } from "../base/proto/generated/etcdserverpb/watch.ts";
 import { kibibytes } from "../base/units.ts";
@@ -20,193 +26,218 @@ import {
   type WatchStreams,
 } from "./watch-stream.ts";
 
-/** Pause before a lost stream is reopened. */
+/** The pause before a new stream replaces a lost stream. */
 export const WATCH_RETRY_MS = 100;
 
-/**
- * With more streams, the watches of the older ones move to the newest as soon as their revision is
- * current.
- */
+/** If there are more streams than this, the oldest streams are drained. */
 const STREAMS_MAX = 16;
 
-/** nginx ends a stream after 1 MiB of requests. The other half is left for progress requests. */
-const REQUEST_BYTES_MAX = kibibytes(512);
-/** What the requests that create and cancel a watch take besides its keys, at most. */
-const WATCH_BYTES = 64;
+/**
+ * A stream is retired when the requests of its watches exceed this size. nginx ends a stream after
+ * 1 MiB of requests, and the other half of that is left for progress requests.
+ */
+const STREAM_REQUEST_BYTES_MAX = kibibytes(512);
 
-/** Proxies end a stream that is silent for long: nginx after 60 s. */
+/** An upper bound for the requests that create and cancel one watch, without its keys. */
+const WATCH_OVERHEAD_BYTES = 64;
+
+/** Proxies end a stream that is silent for long. nginx does so after 60 s. */
 const PROGRESS_TIMING: ProgressTiming = { intervalMs: 10_000, answerMs: 1_000 };
+
+/** The stream that a watch is on, and its route there. */
+interface Assignment {
+  readonly stream: WatchStream;
+  readonly route: Route;
+}
 
 export class SharedWatches {
   readonly #source: WatchStreams;
   readonly #startsEarly: boolean;
   readonly #timing: ProgressTiming;
-  readonly #restores: RestoreCheck;
-  readonly #places = new Map<
-    Subscription,
-    { readonly stream: WatchStream; readonly route: Route }
-  >();
-  /** All streams, the oldest first. */
+  readonly #restoreCheck: RestoreCheck;
+
+  readonly #assignments = new Map<Subscription, Assignment>();
+  /** All streams, oldest first. */
   readonly #streams = new Set<WatchStream>();
-  /** The stream that takes new watches, if there is one. */
-  #current: WatchStream | undefined;
-  /** The requests of all watches that the current stream has had. */
-  #currentBytes = 0;
-  readonly #owner: StreamOwner = {
-    onFailed: (route, error) => this.#fail(route, error),
-    onCanceled: (stream, route, answer) => void this.#onCanceled(stream, route, answer),
-    onBehind: (route) => this.#restores.add(route),
+  /** The stream that takes new watches, if there is such a stream. */
+  #currentStream: WatchStream | undefined;
+  /** The size of the requests of all watches that the current stream has ever had. */
+  #currentStreamBytes = 0;
+
+  readonly #streamOwner: StreamOwner = {
+    onFailed: (route, error) => this.#failWatch(route, error),
+    onCanceled: (stream, route, response) => void this.#onCanceled(stream, route, response),
+    onServerBehind: (route) => this.#restoreCheck.add(route),
     onMovable: (route) => this.add(route.subscription),
-    onBlocking: (routes) => this.#moveApart(routes),
+    onBlocking: (routes) => this.#moveToSeparateStream(routes),
   };
 
   /**
-   * @param startsEarly requests each watch one revision early: a server answers no request for
-   *   progress while a watch of the stream begins at a revision that does not exist yet
+   * @param startsEarly requests each watch one revision early, and drops that revision's events. A
+   *   server responds to no progress request while a watch of the stream starts at a revision that
+   *   does not exist yet.
    */
   constructor(source: WatchStreams, startsEarly = false, timing = PROGRESS_TIMING) {
     this.#source = source;
     this.#startsEarly = startsEarly;
     this.#timing = timing;
-    this.#restores = new RestoreCheck(source, (route, cancellation) =>
-      this.#end(route, cancellation),
+    this.#restoreCheck = new RestoreCheck(source, (route, cancellation) =>
+      this.#endWatch(route, cancellation),
     );
   }
 
   /**
-   * Watches from `subscription.next` on, on the current stream.
+   * Watches from `subscription.next` on, on the current stream. A watch that is already on a stream
+   * leaves that stream first.
    *
-   * @param delayMs before that stream is opened, if there is none
+   * @param delayMs the pause before a stream is opened, if there is no current stream
+   * @param tokenRejections how many streams in a row have rejected the watch for their tokens
    */
-  add(subscription: Subscription, delayMs = 0, refusals = 0): void {
+  add(subscription: Subscription, delayMs = 0, tokenRejections = 0): void {
     this.remove(subscription);
-    if (this.#current === undefined) {
-      this.#current = this.#open(delayMs);
-      this.#currentBytes = 0;
+    if (this.#currentStream === undefined) {
+      this.#currentStream = this.#openStream(delayMs);
+      this.#currentStreamBytes = 0;
     }
-    const stream = this.#current;
-    const route = new Route(subscription, this.#startsEarly, refusals);
-    this.#currentBytes += requestBytesOf(route);
-    if (this.#currentBytes > REQUEST_BYTES_MAX) this.#retire(stream);
-    this.#put(route, stream);
+
+    const stream = this.#currentStream;
+    const route = new Route(subscription, this.#startsEarly, tokenRejections);
+    this.#currentStreamBytes += requestBytesOf(route);
+    if (this.#currentStreamBytes > STREAM_REQUEST_BYTES_MAX) this.#retireStream(stream);
+    this.#assign(route, stream);
   }
 
-  /** It receives nothing afterwards, unless it is added again. */
+  /** Takes a watch off its stream. It receives nothing afterwards, unless it is added again. */
   remove(subscription: Subscription): void {
-    const place = this.#places.get(subscription);
-    if (place === undefined) return;
-    this.#places.delete(subscription);
-    place.stream.remove(place.route);
-    if (place.stream.routes.size === 0) this.#close(place.stream);
+    const assignment = this.#assignments.get(subscription);
+    if (assignment === undefined) return;
+
+    const { stream, route } = assignment;
+    this.#assignments.delete(subscription);
+    stream.remove(route);
+    if (stream.routes.size === 0) this.#closeStream(stream);
   }
 
-  /**
-   * Requests the revision up to which all events were sent; it arrives as an answer if the stream
-   * is open.
-   */
+  /** Implements `Watch.requestProgress`. */
   requestProgress(subscription: Subscription): void {
-    const place = this.#places.get(subscription);
-    place?.stream.requestProgress(place.route);
+    const assignment = this.#assignments.get(subscription);
+    assignment?.stream.requestProgress(assignment.route);
   }
 
-  #put(route: Route, stream: WatchStream): void {
-    this.#places.set(route.subscription, { stream, route });
+  #assign(route: Route, stream: WatchStream): void {
+    this.#assignments.set(route.subscription, { stream, route });
     stream.add(route);
   }
 
-  /** Moves watches to a new stream, which takes no others. */
-  #moveApart(routes: readonly Route[]): void {
-    const stream = this.#open(0);
+  /** Moves watches to a new stream, which takes no other watches. */
+  #moveToSeparateStream(routes: readonly Route[]): void {
+    const stream = this.#openStream(0);
     for (const { subscription } of routes) {
       this.remove(subscription);
-      this.#put(new Route(subscription, this.#startsEarly, 0), stream);
+      this.#assign(new Route(subscription, this.#startsEarly, 0), stream);
     }
   }
 
-  #open(delayMs: number): WatchStream {
-    const stream = new WatchStream(this.#owner, this.#timing);
+  #openStream(delayMs: number): WatchStream {
+    const stream = new WatchStream(this.#streamOwner, this.#timing);
     this.#streams.add(stream);
-    for (const old of [...this.#streams].slice(0, -STREAMS_MAX)) {
-      if (!isWorthDraining(old)) continue;
-      this.#retire(old);
-      old.drain();
-    }
+    this.#drainSurplusStreams();
     stream
       .run(this.#source, delayMs)
-      .catch((thrown: unknown) => this.#onLoss(stream, this.#source.asError(thrown)));
+      .catch((thrown: unknown) => this.#onStreamLost(stream, this.#source.asError(thrown)));
     return stream;
   }
 
-  #retire(stream: WatchStream): void {
-    if (this.#current === stream) this.#current = undefined;
+  #drainSurplusStreams(): void {
+    const surplusStreams = [...this.#streams].slice(0, -STREAMS_MAX);
+    for (const stream of surplusStreams) {
+      if (!isWorthDraining(stream)) continue;
+      this.#retireStream(stream);
+      stream.drain();
+    }
   }
 
-  #close(stream: WatchStream): void {
-    this.#retire(stream);
+  #retireStream(stream: WatchStream): void {
+    if (this.#currentStream === stream) this.#currentStream = undefined;
+  }
+
+  #closeStream(stream: WatchStream): void {
+    this.#retireStream(stream);
     this.#streams.delete(stream);
     stream.close();
   }
 
-  #fail({ subscription }: Route, error: Error): void {
+  #failWatch({ subscription }: Route, error: Error): void {
     this.remove(subscription);
     subscription.fail(error);
   }
 
-  #end({ subscription }: Route, cancellation: WatchResponse): void {
+  #endWatch({ subscription }: Route, cancellation: WatchResponse): void {
     this.remove(subscription);
     subscription.receive(cancellation, 0);
   }
 
-  /** Also called for a stream that was closed here, which has no watches left. */
-  #onLoss(stream: WatchStream, error: Error): void {
-    const mayContinue = survivorsOf(stream, error);
-    this.#close(stream);
+  /**
+   * Moves the watches of a lost stream to the current stream, or fails them. It is also called for
+   * a stream that `remove` has closed, which has no watches left.
+   */
+  #onStreamLost(stream: WatchStream, error: Error): void {
+    const mayResume = resumeRuleAfter(error, stream);
+    this.#closeStream(stream);
+
     for (const route of stream.routes) {
-      if (mayContinue(route)) {
+      if (mayResume(route)) {
         this.add(route.subscription, WATCH_RETRY_MS);
         route.subscription.receive(error, 0);
       } else {
-        this.#fail(route, error);
+        this.#failWatch(route, error);
       }
     }
   }
 
   /**
-   * A watch that was refused or ended for its token is tried on a new stream. Any other one ends
-   * with this answer.
+   * Handles a watch that the server has rejected or ended. If an expired token is the cause, the
+   * watch is tried on a new stream. Otherwise it ends with the server's response.
    */
-  async #onCanceled(stream: WatchStream, route: Route, answer: WatchResponse): Promise<void> {
-    const { subscription } = route;
-    const refusals = answer.created ? route.refusals : 0; // this stream had accepted the watch
-    const mayBeForToken = answer.cancelReason !== "" && refusals < TOKEN_RENEWALS_MAX;
-    const isForToken = mayBeForToken && (await stream.hasStaleToken(answer.cancelReason));
-    if (route.state.kind === "removed") return; // it was closed or has moved meanwhile
-    if (isForToken) {
-      this.#retire(stream);
-      this.add(subscription, refusals * WATCH_RETRY_MS, refusals + 1);
+  async #onCanceled(stream: WatchStream, route: Route, response: WatchResponse): Promise<void> {
+    // If this stream had accepted the watch, the series of rejections starts anew.
+    const wasRejected = response.created;
+    const rejections = wasRejected ? route.tokenRejections : 0;
+    const mayRetry = response.cancelReason !== "" && rejections < TOKEN_RENEWALS_MAX;
+    const needsNewToken = mayRetry && (await stream.hasStaleToken(response.cancelReason));
+
+    // The watch may have been closed or moved during that check.
+    if (route.state.kind === "removed") return;
+
+    if (needsNewToken) {
+      this.#retireStream(stream);
+      this.add(route.subscription, rejections * WATCH_RETRY_MS, rejections + 1);
     } else {
-      this.#end(route, answer);
+      this.#endWatch(route, response);
     }
   }
 }
 
-const requestBytesOf = (route: Route): number => route.keyBytes + WATCH_BYTES;
-
-/**
- * The watches of a stream that is still well filled would only fill another one, and so move for
- * ever.
- */
-function isWorthDraining({ routes }: WatchStream): boolean {
-  const bytes = [...routes].reduce((sum, route) => sum + requestBytesOf(route), 0);
-  return bytes < REQUEST_BYTES_MAX / 2;
+function requestBytesOf(route: Route): number {
+  return route.keyBytes + WATCH_OVERHEAD_BYTES;
 }
 
-/** Which watches may continue on another stream after this error has ended theirs. */
-function survivorsOf(stream: WatchStream, error: Error): (route: Route) => boolean {
+/**
+ * Whether a stream is less than half full. The watches of a fuller stream would only fill the next
+ * stream, and so would move for ever.
+ */
+function isWorthDraining({ routes }: WatchStream): boolean {
+  let requestBytes = 0;
+  for (const route of routes) requestBytes += requestBytesOf(route);
+  return requestBytes < STREAM_REQUEST_BYTES_MAX / 2;
+}
+
+/** Returns a function that says whether a watch may resume after this error has ended its stream. */
+function resumeRuleAfter(error: Error, stream: WatchStream): (route: Route) => boolean {
   if (isTransient(error)) return () => true;
   if (reasonOf(error) !== "REQUEST_TOO_LARGE") return () => false;
-  // The error does not name the request, so the largest one that the server has not confirmed takes
-  // the blame.
-  const largest = stream.largestUnconfirmed;
-  return (route) => route.state.kind === "unsent" || route.keyBytes < largest;
+
+  // The error does not name the request, so the largest unconfirmed request takes the blame.
+  const blamedKeyBytes = stream.largestUnconfirmedKeyBytes;
+  return (route) => route.state.kind === "unsent" || route.keyBytes < blamedKeyBytes;
 }

@@ -1,24 +1,31 @@
 /**
- * One run of a software transaction, for `Etcd` and for `walnut/etcd3`: what it has read and
- * written, and the conditions for its commit. The caller sends the requests, in the messages of its
- * own interface.
+ * One attempt of a software transaction (STM), for `Etcd` and for `walnut/etcd3`.
+ *
+ * As with `concurrency.STM` in etcd's Go client, the program's function reads keys from the store,
+ * while its writes are only collected. One etcd transaction then commits the writes, on the
+ * condition that nothing has changed that the isolation level protects. If the condition fails, the
+ * function runs again with a new attempt.
+ *
+ * This class remembers the reads and the writes, and computes the conditions. Its caller sends the
+ * requests, in the messages of the caller's own interface.
  *
  * Invariants:
  *
- * - A key is read from the store once.
- * - A key has one put at most, and none before a delete of it: etcd rejects other transactions.
+ * - Each key is read from the store only once.
+ * - The writes have at most one put of each key, and no put of a key that they also delete, because
+ *   etcd rejects such a transaction.
  */
-import { hasKey } from "../base/key-ranges.ts";
 import { latin1FromBytes } from "../base/binary/text.ts";
+import { hasKey } from "../base/key-ranges.ts";
 
 /**
  * What a transaction is protected from.
  *
- * - `SerializableSnapshot`: reads are of one revision, and neither the keys that were read nor
- *   those that are written have changed since
- * - `Serializable`: reads are of one revision, and the keys that were read have not changed
- * - `RepeatableReads`: the keys that were read have not changed
- * - `ReadCommitted`: nothing
+ * - `SerializableSnapshot`: all reads see one revision. Neither the keys that were read nor the
+ *   keys that are written have changed since.
+ * - `Serializable`: all reads see one revision, and the keys that were read have not changed.
+ * - `RepeatableReads`: the keys that were read have not changed.
+ * - `ReadCommitted`: the commit has no condition.
  */
 export const Isolation = {
   SerializableSnapshot: 0,
@@ -28,53 +35,63 @@ export const Isolation = {
 } as const;
 export type Isolation = (typeof Isolation)[keyof typeof Isolation];
 
-/** Keys as in etcd's requests: without `rangeEnd` one key, with a zero byte all from `key` on. */
-interface Keys {
+/**
+ * A key or a range of keys, as in etcd's requests. Without `rangeEnd`, it is one key. If `rangeEnd`
+ * is a zero byte, it is all keys from `key` on.
+ */
+interface KeyOrRange {
   readonly key: Uint8Array;
   readonly rangeEnd?: Uint8Array | undefined;
 }
 
-/** A put or a delete. The caller adds what it needs to send it. */
-export interface StmWrite extends Keys {
+/** A put or a delete. The caller extends this type with what it needs to send the write. */
+export interface StmWrite extends KeyOrRange {
   readonly kind: "put" | "delete";
 }
 
-/** A comparison of the revision of the last change of keys. That of a missing key is 0. */
-export interface StmCondition extends Keys {
+/** A comparison of the mod revision of keys. A key that does not exist has the mod revision 0. */
+export interface StmCondition extends KeyOrRange {
   readonly operator: "=" | "<";
   readonly modRevision: number;
 }
 
-/** Reads keys. */
+/** Reads keys for an attempt, and interprets the responses of the caller's interface. */
 export interface StmStore<Response> {
-  /** @param revision undefined for the newest */
+  /** Reads one key at a revision, or at the newest revision if `revision` is undefined. */
   range(key: Uint8Array, revision: number | undefined): Promise<Response>;
-  /** The revision of the store when it answered. */
+  /** Returns the store revision in the header of a response. */
   revisionOf(response: Response): number;
-  /** 0 if the key does not exist. */
+  /** Returns the mod revision of the key in a response, or 0 if the key does not exist. */
   modRevisionOf(response: Response): number;
+}
+
+interface StmRead<Response> {
+  readonly key: Uint8Array;
+  readonly response: Promise<Response>;
 }
 
 export class StmAttempt<Response, Write extends StmWrite> {
   readonly #store: StmStore<Response>;
   readonly #isolation: Isolation;
-  /** By the keys as latin1. */
-  readonly #reads = new Map<
-    string,
-    { readonly key: Uint8Array; readonly response: Promise<Response> }
-  >();
-  /** In order. Those of one key by the key as latin1, deletes of ranges by themselves. */
-  readonly #writes = new Map<string | Write, Write>();
-  readonly #deletedRanges: Write[] = [];
-  /** Sets the revision of all reads, except for the weaker isolations. */
+
+  /** The reads, by their key as latin1. */
+  readonly #reads = new Map<string, StmRead<Response>>();
+  /** The read whose revision all later reads use. Only the two serializable levels set it. */
   #firstRead: Promise<Response> | undefined;
+
+  /**
+   * The writes, in their order. The write of a single key is stored under that key as latin1, so
+   * that a later write replaces it. The delete of a range is stored under itself.
+   */
+  readonly #writes = new Map<string | Write, Write>();
+  readonly #rangeDeletes: Write[] = [];
 
   constructor(store: StmStore<Response>, isolation: Isolation) {
     this.#store = store;
     this.#isolation = isolation;
   }
 
-  /** The writes to commit, in order. */
+  /** The writes to commit, in their order. */
   get writes(): readonly Write[] {
     return [...this.#writes.values()];
   }
@@ -83,63 +100,85 @@ export class StmAttempt<Response, Write extends StmWrite> {
     return Array.from(this.#reads.values(), ({ key }) => key);
   }
 
-  /** The last write of a key. If there is one, it answers a read. */
+  /**
+   * Returns this attempt's last write of a key, if there is such a write. The caller then serves a
+   * read from that write, and does not call `read`.
+   */
   written(key: Uint8Array): Write | undefined {
-    return (
-      this.#writes.get(latin1FromBytes(key)) ??
-      this.#deletedRanges.find((range) => includes(range, key))
-    );
+    const writeOfKey = this.#writes.get(latin1FromBytes(key));
+    return writeOfKey ?? this.#rangeDeletes.find((range) => includesKey(range, key));
   }
 
-  /** The key as it is stored. If this fails, so does `conditions`, unless the key is forgotten. */
+  /**
+   * Reads a key from the store, or returns the response of its earlier read. If the read fails,
+   * `conditions` fails too, unless `forget` is called for the key.
+   */
   read(key: Uint8Array): Promise<Response> {
-    const name = latin1FromBytes(key);
-    const copy = Buffer.from(key); // the caller may use its bytes again
-    const read = this.#reads.get(name) ?? { key: copy, response: this.#readStored(copy) };
-    this.#reads.set(name, read);
+    const read = this.#reads.getOrInsertComputed(latin1FromBytes(key), () => {
+      // The key is copied, because the caller may reuse its bytes.
+      const keyCopy = Buffer.from(key);
+      return { key: keyCopy, response: this.#readFromStore(keyCopy) };
+    });
     return read.response;
   }
 
-  /** The commit does not depend on the read of this key, and the next read asks the store again. */
+  /** Drops the read of a key. The commit does not depend on it, and `read` asks the store again. */
   forget(key: Uint8Array): void {
     this.#reads.delete(latin1FromBytes(key));
   }
 
   /**
-   * Replaces earlier writes of single keys that it includes. @throws TypeError for a put in a
-   * deleted range
+   * Adds a write, which replaces the earlier writes of single keys that it includes.
+   *
+   * @throws TypeError for a put into a range that this attempt deletes
    */
   write(write: Write): void {
     if (isRange(write)) {
-      for (const [name, earlier] of this.#writes) {
-        if (!isRange(earlier) && includes(write, earlier.key)) this.#writes.delete(name);
-      }
-      this.#writes.set(write, write);
-      this.#deletedRanges.push(write);
-      return;
+      this.#addRangeDelete(write);
+    } else {
+      this.#addWriteOfKey(write);
     }
-    if (write.kind === "put" && this.#deletedRanges.some((range) => includes(range, write.key))) {
+  }
+
+  /** Returns the conditions that must hold at the commit. It waits for the reads. */
+  async conditions(): Promise<StmCondition[]> {
+    const onReads = await this.#conditionsOnReads();
+    const onWrites = await this.#conditionsOnWrites();
+    return [...onReads, ...onWrites];
+  }
+
+  #addRangeDelete(rangeDelete: Write): void {
+    for (const [mapKey, earlier] of this.#writes) {
+      const isReplaced = !isRange(earlier) && includesKey(rangeDelete, earlier.key);
+      if (isReplaced) this.#writes.delete(mapKey);
+    }
+    this.#writes.set(rangeDelete, rangeDelete);
+    this.#rangeDeletes.push(rangeDelete);
+  }
+
+  #addWriteOfKey(write: Write): void {
+    const isPutIntoDeletedRange =
+      write.kind === "put" && this.#rangeDeletes.some((range) => includesKey(range, write.key));
+    if (isPutIntoDeletedRange) {
       const key = JSON.stringify(Buffer.from(write.key).toString());
       throw new TypeError(
         `the transaction deletes a range and then puts ${key} in it, which etcd rejects`,
       );
     }
-    const name = latin1FromBytes(write.key);
-    this.#writes.delete(name);
-    this.#writes.set(name, write);
+
+    // Deleting the earlier write first puts the new write at the end of the map's order.
+    const mapKey = latin1FromBytes(write.key);
+    this.#writes.delete(mapKey);
+    this.#writes.set(mapKey, write);
   }
 
-  /** What must hold for the writes to be applied. Waits for the reads. */
-  async conditions(): Promise<StmCondition[]> {
-    return [...(await this.#readsUnchanged()), ...(await this.#writesUnchanged())];
-  }
-
-  #readStored(key: Uint8Array): Promise<Response> {
+  #readFromStore(key: Uint8Array): Promise<Response> {
     const store = this.#store;
-    const hasSnapshot =
+    const readsOneRevision =
       this.#isolation === Isolation.SerializableSnapshot ||
       this.#isolation === Isolation.Serializable;
-    if (!hasSnapshot) return store.range(key, undefined);
+    if (!readsOneRevision) return store.range(key, undefined);
+
     if (this.#firstRead === undefined) {
       this.#firstRead = store.range(key, undefined);
       return this.#firstRead;
@@ -147,7 +186,8 @@ export class StmAttempt<Response, Write extends StmWrite> {
     return this.#firstRead.then((first) => store.range(key, store.revisionOf(first)));
   }
 
-  async #readsUnchanged(): Promise<StmCondition[]> {
+  /** Returns the conditions that no key has changed since it was read. */
+  async #conditionsOnReads(): Promise<StmCondition[]> {
     if (this.#isolation === Isolation.ReadCommitted) return [];
     return Promise.all(
       [...this.#reads.values()].map(async ({ key, response }) => ({
@@ -158,11 +198,14 @@ export class StmAttempt<Response, Write extends StmWrite> {
     );
   }
 
-  /** A key that was read has a condition already, and servers limit their number. */
-  async #writesUnchanged(): Promise<StmCondition[]> {
-    if (this.#isolation !== Isolation.SerializableSnapshot || this.#firstRead === undefined) {
-      return [];
-    }
+  /**
+   * Returns the conditions that no written key has changed since the first read. A key that was
+   * read is left out: it has a condition already, and servers limit the number of conditions.
+   */
+  async #conditionsOnWrites(): Promise<StmCondition[]> {
+    if (this.#isolation !== Isolation.SerializableSnapshot) return [];
+    if (this.#firstRead === undefined) return [];
+
     const modRevision = this.#store.revisionOf(await this.#firstRead) + 1;
     return this.writes
       .filter((write) => isRange(write) || !this.#reads.has(latin1FromBytes(write.key)))
@@ -170,10 +213,10 @@ export class StmAttempt<Response, Write extends StmWrite> {
   }
 }
 
-function isRange({ rangeEnd }: Keys): boolean {
+function isRange({ rangeEnd }: KeyOrRange): boolean {
   return rangeEnd !== undefined && rangeEnd.length > 0;
 }
 
-function includes(range: Keys, key: Uint8Array): boolean {
+function includesKey(range: KeyOrRange, key: Uint8Array): boolean {
   return hasKey({ key: range.key, rangeEnd: range.rangeEnd! }, key);
 }

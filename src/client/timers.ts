@@ -1,6 +1,6 @@
 /**
- * The timers of `walnut/client` and `walnut/etcd3`, which keep working when a test replaces the
- * global ones.
+ * Timers and waits for `walnut/client` and `walnut/etcd3`. They use Node's real timers, so the
+ * client keeps working when a program's test replaces the global timers with fake ones.
  */
 import { setMaxListeners } from "node:events";
 import { afterTurn, monotonicNow, startTimer, stopTimer } from "../net/channel/real-time.ts";
@@ -10,19 +10,20 @@ export { afterTurn, monotonicNow, startTimer, stopTimer };
 /** A running timer. */
 export type Timer = ReturnType<typeof startTimer>;
 
-/** Resolves after a time, or immediately when the signal is aborted. */
-export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
+/** Resolves after a delay, or as soon as the signal is aborted. It never rejects. */
+export async function pause(delayMs: number, signal?: AbortSignal): Promise<void> {
   const never = new Promise<never>(() => undefined);
   try {
-    await within(never, monotonicNow() + ms, signal);
+    await within(never, monotonicNow() + delayMs, signal);
   } catch {
-    // Only the signal can fail this wait, and the caller looks at it.
+    // Only the signal can fail this wait, and the caller checks the signal itself.
   }
 }
 
 /**
- * The result of `work`, which goes on after the signal. @throws the error of `work`; the signal's
- * reason
+ * Returns the result of `work`. The signal ends only this wait, and the work continues.
+ *
+ * @throws the error of `work`; the signal's reason
  */
 export function unlessAborted<Result>(
   work: Promise<Result>,
@@ -32,9 +33,10 @@ export function unlessAborted<Result>(
 }
 
 /**
- * The result of `work`, or undefined if it takes until the deadline. The work goes on.
+ * Returns the result of `work`, or undefined if the deadline comes first. The deadline and the
+ * signal end only this wait, and the work continues.
  *
- * @param deadline in monotonic milliseconds
+ * @param deadline a time in monotonic milliseconds, or Infinity
  * @throws the error of `work`; the signal's reason
  */
 export async function within<Result>(
@@ -42,45 +44,55 @@ export async function within<Result>(
   deadline: number,
   signal?: AbortSignal,
 ): Promise<Result | undefined> {
-  const { promise: ended, resolve } = Promise.withResolvers<undefined>();
-  const end = (): void => resolve(undefined);
-  const timer = deadline === Infinity ? undefined : startTimer(deadline - monotonicNow(), end);
-  if (signal?.aborted === true) end();
-  signal?.addEventListener("abort", end);
+  const { promise: waitEnded, resolve } = Promise.withResolvers<undefined>();
+  const endWait = (): void => resolve(undefined);
+  const timer = deadline === Infinity ? undefined : startTimer(deadline - monotonicNow(), endWait);
+  if (signal?.aborted === true) endWait();
+  signal?.addEventListener("abort", endWait);
+
   try {
-    const result = await Promise.race([work, ended]);
+    const result = await Promise.race([work, waitEnded]);
     signal?.throwIfAborted();
     return result;
   } finally {
     stopTimer(timer);
-    signal?.removeEventListener("abort", end);
+    signal?.removeEventListener("abort", endWait);
   }
 }
 
-/** A controller whose signal any number of waits may listen to, without Node's warning of a leak. */
+/**
+ * Returns a controller whose signal may have any number of listeners, without Node's warning about
+ * a leak.
+ */
 export function manyListeners(): AbortController {
   const controller = new AbortController();
   setMaxListeners(Number.MAX_SAFE_INTEGER, controller.signal);
   return controller;
 }
 
-/** @returns a function that stops the timer */
+/** Calls `run` after a delay. Returns a function that stops the timer. */
 export function after(delayMs: number, run: () => void): () => void {
   const timer = startTimer(delayMs, run);
   return () => stopTimer(timer);
 }
 
-/** Runs `work` with a signal that is aborted with the first of these. */
+/**
+ * Runs `work` with a signal that is aborted as soon as any of `signals` is, with the same reason.
+ *
+ * @throws the error of `work`; the reason of a signal that is aborted already, without running
+ *   `work`
+ */
 export async function untilAny<Result>(
   signals: readonly (AbortSignal | undefined)[],
   work: (signal: AbortSignal) => Promise<Result>,
 ): Promise<Result> {
-  const stop = new AbortController();
-  const abort = (): void => stop.abort(signals.find((signal) => signal?.aborted)!.reason);
+  const combined = new AbortController();
+  const abort = (): void => combined.abort(signals.find((signal) => signal?.aborted)!.reason);
   for (const signal of signals) signal?.throwIfAborted();
   for (const signal of signals) signal?.addEventListener("abort", abort);
+
   try {
-    return await work(stop.signal);
+    return await work(combined.signal);
   } finally {
     for (const signal of signals) signal?.removeEventListener("abort", abort);
   }

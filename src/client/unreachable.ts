@@ -1,21 +1,26 @@
-/** The error of a call for which no endpoint could be reached in time. */
+/**
+ * The error of a call for which no endpoint could be reached in time.
+ *
+ * Its message is that of etcd's client, `context deadline exceeded`, which names no cause. So the
+ * error also says what has happened at each endpoint, and gives advice if TLS has failed.
+ */
 import { lookupRemark } from "../base/platform/node/names.ts";
 import { HandshakeError, type HandshakeFault } from "../net/channel/handshake-error.ts";
 import { GrpcStatus } from "../net/grpc/status.ts";
 import { UnsentError } from "./errors.ts";
 
-/** What happened at one endpoint. */
-export interface Attempt {
-  /** As given by the user. */
+/** What has happened when the client tried to connect to one endpoint. */
+export interface ConnectionAttempt {
+  /** The endpoint as the user gave it. */
   readonly endpoint: string;
   /** Why the last attempt to connect has failed; undefined if it has not ended yet. */
   readonly failure: Error | undefined;
-  /** `host:port` of the proxy, if one was used. */
+  /** `host:port` of the proxy, if a proxy was used. */
   readonly proxy?: string | undefined;
 }
 
-/** What the system's error codes mean; the other errors have a readable message. */
-const MEANINGS: Readonly<Record<string, string>> = {
+/** The texts for the system's error codes. All other errors have a readable message. */
+const TEXT_BY_ERROR_CODE: Readonly<Record<string, string>> = {
   ECONNREFUSED: "connection refused",
   ECONNRESET: "connection reset",
   EHOSTUNREACH: "no route to host",
@@ -27,38 +32,64 @@ const MEANINGS: Readonly<Record<string, string>> = {
   EACCES: "permission denied",
 };
 
-/** The way out of each fault of TLS, and the flags with which a command takes it. */
-const WAYS_OUT: Readonly<Record<HandshakeFault, readonly [text: string, flags?: string]>> = {
-  "needs-tls": [
-    "Use https:// in the endpoint, and give the server's authority",
-    "--cacert, or --cluster-dir",
-  ],
-  "has-no-tls": ["Use http:// in the endpoint, or check its port", "--endpoints"],
-  "tls-versions": ["Check the member's --tls-min-version, --tls-max-version and --cipher-suites"],
-  "server-authority": [
-    "Give the authority that has signed the server's certificate",
-    "--cacert, or --cluster-dir",
-  ],
-  "server-name": [
-    "Use a host that the server's certificate names, or add this host to that certificate",
-    "--endpoints",
-  ],
-  "server-validity": ["Renew the server's certificate, or correct the clock of this machine"],
-  "server-certificate": ["Replace the server's certificate"],
-  "no-certificate": ["Give a certificate and its key", "--cert and --key, or --cluster-dir"],
-  "client-authority": [
-    "Give a certificate from an authority in the member's --trusted-ca-file",
-    "--cert and --key",
-  ],
-  "client-validity": ["Renew the client's certificate, or correct the clock that is wrong"],
-  "client-certificate": [
-    'Find the reason in the member\'s log, under "rejected connection", and give another certificate',
-    "--cert and --key",
-  ],
+/** What a user can do about a failed TLS handshake. */
+interface TlsAdvice {
+  readonly text: string;
+  /** The flags of the `walnut` command that carry out the advice. A program is not shown these. */
+  readonly flags?: string;
+}
+
+const ADVICE_BY_FAULT: Readonly<Record<HandshakeFault, TlsAdvice>> = {
+  "needs-tls": {
+    text: "Use https:// in the endpoint, and give the server's authority",
+    flags: "--cacert, or --cluster-dir",
+  },
+  "has-no-tls": {
+    text: "Use http:// in the endpoint, or check its port",
+    flags: "--endpoints",
+  },
+  "tls-versions": {
+    text: "Check the member's --tls-min-version, --tls-max-version and --cipher-suites",
+  },
+  "server-authority": {
+    text: "Give the authority that has signed the server's certificate",
+    flags: "--cacert, or --cluster-dir",
+  },
+  "server-name": {
+    text: "Use a host that the server's certificate names, or add this host to that certificate",
+    flags: "--endpoints",
+  },
+  "server-validity": {
+    text: "Renew the server's certificate, or correct the clock of this machine",
+  },
+  "server-certificate": {
+    text: "Replace the server's certificate",
+  },
+  "no-certificate": {
+    text: "Give a certificate and its key",
+    flags: "--cert and --key, or --cluster-dir",
+  },
+  "client-authority": {
+    text: "Give a certificate from an authority in the member's --trusted-ca-file",
+    flags: "--cert and --key",
+  },
+  "client-validity": {
+    text: "Renew the client's certificate, or correct the clock that is wrong",
+  },
+  "client-certificate": {
+    text: 'Find the reason in the member\'s log, under "rejected connection", and give another certificate',
+    flags: "--cert and --key",
+  },
 };
 
+/** Matches the channel's errors for a server that responds with another protocol than HTTP/2. */
+const NOT_HTTP2 = /speaks HTTP\/1\.1 only|does not speak HTTP\/2/;
+
+/** Matches the scheme and the port of an endpoint, between which its host stands. */
+const SCHEME_AND_PORT = /^\w+:\/\/|:\d+\/?$/g;
+
 /**
- * No endpoint was reached in time, or each has no address or has rejected the client's TLS
+ * No endpoint was reached in time, or each endpoint has no address or has rejected the client's TLS
  * settings. The call was not sent. The message is that of etcd's client.
  */
 export class UnreachableError extends UnsentError {
@@ -66,73 +97,84 @@ export class UnreachableError extends UnsentError {
   isRejected = false;
   override readonly name = "UnreachableError";
   /**
-   * Why, for each endpoint: `HOST:PORT: connection refused`, or `HOST:PORT through proxy HOST:PORT:
-   * connection refused`. After a fault of TLS, the way out follows.
+   * The cause for each endpoint, such as `HOST:PORT: connection refused`, or `HOST:PORT through
+   * proxy HOST:PORT: connection refused`. If TLS has failed, advice follows.
    */
   readonly reason: string;
   /** Whether a proxy was used for any endpoint. */
   readonly isProxied: boolean;
-  /** `reason` with the flags of the commands; undefined without a fault of TLS. */
+  /** `reason` with the flags of the `walnut` command; undefined unless TLS has failed. */
   readonly tlsAdvice: string | undefined;
-  /** Whether the port of an endpoint was closed. A proxy that refuses says nothing about that. */
+  /** Whether the port of an endpoint was closed. A closed port of a proxy does not count. */
   readonly isRefused: boolean;
-  /** Whether a port has answered, but neither with TLS nor with HTTP/2 where the URL needs that. */
+  /** Whether a port has responded, but not with the TLS or the HTTP/2 that its URL needs. */
   readonly hasOtherProtocol: boolean;
 
-  constructor(attempts: readonly Attempt[]) {
+  constructor(attempts: readonly ConnectionAttempt[]) {
     const causes = attempts.map(describeAttempt).join("; ");
-    const faults = [
-      ...new Set(
-        attempts.flatMap(({ failure }) => (failure instanceof HandshakeError ? failure.fault : [])),
-      ),
-    ];
-    const reason = [causes, ...faults.map((fault) => WAYS_OUT[fault][0])].join(". ");
-    const cause = attempts.find(({ failure }) => failure !== undefined)?.failure;
+    const tlsFaults = distinctTlsFaults(attempts);
+    const reason = [causes, ...tlsFaults.map((fault) => ADVICE_BY_FAULT[fault].text)].join(". ");
+    const firstFailure = attempts.find(({ failure }) => failure !== undefined)?.failure;
     super(GrpcStatus.deadlineExceeded, "context deadline exceeded", {
-      cause: new Error(reason, { cause }),
+      cause: new Error(reason, { cause: firstFailure }),
     });
+
     this.reason = reason;
     this.tlsAdvice =
-      faults.length === 0 ? undefined : [causes, ...faults.map(withFlags)].join(". ");
-    this.isRefused = attempts.some(
-      ({ failure, proxy }) => proxy === undefined && codeOf(failure) === "ECONNREFUSED",
-    );
-    this.hasOtherProtocol =
-      faults.includes("has-no-tls") || /speaks HTTP\/1\.1 only|does not speak HTTP\/2/.test(causes);
+      tlsFaults.length === 0 ? undefined : [causes, ...tlsFaults.map(withFlags)].join(". ");
+    this.isRefused = attempts.some(foundPortClosed);
+    this.hasOtherProtocol = tlsFaults.includes("has-no-tls") || NOT_HTTP2.test(causes);
     this.isProxied = attempts.some(({ proxy }) => proxy !== undefined);
   }
 }
 
-/** The error, or its cause: a login and some commands wrap it. */
+/**
+ * Returns the `UnreachableError` that an error is, or has among its causes. A login and some
+ * commands wrap it in errors of their own.
+ */
 export function unreachableIn(error: unknown): UnreachableError | undefined {
   if (error instanceof UnreachableError) return error;
   return error instanceof Error ? unreachableIn(error.cause) : undefined;
 }
 
-/** The cause of a fault of TLS, and the way out for a command; undefined for other errors. */
+/**
+ * Returns the cause of a TLS failure, with advice for the user of a command. Returns undefined for
+ * any other error.
+ */
 export function tlsAdviceOf(error: unknown): string | undefined {
-  return error instanceof HandshakeError
-    ? `${error.message}. ${withFlags(error.fault)}`
-    : unreachableIn(error)?.tlsAdvice;
+  if (error instanceof HandshakeError) return `${error.message}. ${withFlags(error.fault)}`;
+  return unreachableIn(error)?.tlsAdvice;
 }
 
-/** The way out of a fault of TLS, for a command. */
+/** Returns the advice for a TLS failure, followed by the flags of the command that carry it out. */
 export function withFlags(fault: HandshakeFault): string {
-  const [text, flags] = WAYS_OUT[fault];
+  const { text, flags } = ADVICE_BY_FAULT[fault];
   return flags === undefined ? text : `${text} (${flags})`;
 }
 
-function describeAttempt({ endpoint, failure, proxy }: Attempt): string {
-  const remark =
-    failure === undefined
-      ? lookupRemark((proxy ?? endpoint).replaceAll(/^\w+:\/\/|:\d+\/?$/g, ""))
-      : "";
-  return `${endpoint}${proxy === undefined ? "" : ` through proxy ${proxy}`}: ${reasonOf(failure)}${remark}`;
+function distinctTlsFaults(attempts: readonly ConnectionAttempt[]): HandshakeFault[] {
+  const faults = new Set<HandshakeFault>();
+  for (const { failure } of attempts) {
+    if (failure instanceof HandshakeError) faults.add(failure.fault);
+  }
+  return [...faults];
 }
 
-function reasonOf(failure: Error | undefined): string {
-  if (failure === undefined) return "no answer";
-  return MEANINGS[codeOf(failure)] ?? failure.message;
+function foundPortClosed({ failure, proxy }: ConnectionAttempt): boolean {
+  return proxy === undefined && errorCodeOf(failure) === "ECONNREFUSED";
 }
 
-const codeOf = (failure: NodeJS.ErrnoException | undefined): string => failure?.code ?? "";
+function describeAttempt({ endpoint, failure, proxy }: ConnectionAttempt): string {
+  const route = proxy === undefined ? endpoint : `${endpoint} through proxy ${proxy}`;
+  if (failure !== undefined) {
+    return `${route}: ${TEXT_BY_ERROR_CODE[errorCodeOf(failure)] ?? failure.message}`;
+  }
+
+  // The attempt has not ended, perhaps because the lookup of the host name hangs.
+  const host = (proxy ?? endpoint).replaceAll(SCHEME_AND_PORT, "");
+  return `${route}: no answer${lookupRemark(host)}`;
+}
+
+function errorCodeOf(failure: NodeJS.ErrnoException | undefined): string {
+  return failure?.code ?? "";
+}

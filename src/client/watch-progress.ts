@@ -1,56 +1,76 @@
 /**
- * Decides whether the answer to a progress request proves that a watch has received all events up
- * to its revision. A watch that believed a wrong answer would resume too late, and skip events.
+ * Decides whether the response to a progress request proves that a watch has received all events up
+ * to the response's revision. A watch that believed a wrong response would resume too late, and
+ * skip events.
  *
- * An answer can be ahead of a watch's events in two ways:
+ * A progress response can be ahead of a watch's events in two ways:
  *
- * - Older versions of etcd, such as 3.4.23, answer at once with the store's revision, whatever they
- *   still have to send. They even answer on a stream without watches, which newer servers never do.
- *   So each stream begins with a request.
- * - The request was made before the watch's own, and its answer was overtaken by the watch's
- *   confirmation.
+ * - Older versions of etcd, such as 3.4.23, respond at once with the store's revision, even while
+ *   they still have events to send. They also respond on a stream without watches, which newer
+ *   servers never do. So each stream tests its server with a progress request before its first
+ *   watch.
+ * - The progress request was sent before the watch's own request, and so does not cover the watch.
+ *   Its response can still arrive after the watch's confirmation.
  */
 
 /** Where a watch begins in the history of its stream. */
 export interface WatchBeginning {
   /** The number of progress requests that were sent before the watch's own request. */
-  readonly requestsBefore: number;
-  /** The store revision in its confirmation. */
-  readonly confirmedAt: number;
+  readonly progressRequestsBefore: number;
+  /** The store revision in the watch's confirmation. */
+  readonly confirmedRevision: number;
 }
 
+/** The result of a stream's test of its server. */
+type ServerBehavior =
+  /** Neither a confirmation nor a response to the test has arrived. */
+  | "untested"
+  /** The server has responded to the test, so its progress responses prove nothing. */
+  | "responds-early"
+  /** The server has ignored the test, so it sends progress responses only after the events. */
+  | "responds-after-events";
+
+/** Follows the progress requests and responses of one stream. */
 export class ProgressProof {
-  #server:
-    | "untested" //       no watch is confirmed yet, and the first request has no answer
-    | "answers-early" //  it has answered before it had a watch
-    | "answers-in-order" = "untested";
-  /** Both without the first request, which is the test. */
-  #requests = 0;
-  #answers = 0;
+  #server: ServerBehavior = "untested";
+  /** These counts leave out the test and its response. */
+  #requestCount = 0;
+  #responseCount = 0;
 
-  get requests(): number {
-    return this.#requests;
+  get requestCount(): number {
+    return this.#requestCount;
   }
 
+  /** Called for each progress request except the test. */
   onRequest(): void {
-    this.#requests++;
+    this.#requestCount++;
   }
 
-  /** An older server sends its answers and its confirmations in the order of their requests. */
+  /**
+   * Called for each confirmation of a watch. An older server sends progress responses and
+   * confirmations in the order of their requests, so it would have responded to the test by now.
+   */
   onConfirmation(): void {
-    if (this.#server === "untested") this.#server = "answers-in-order";
+    if (this.#server === "untested") this.#server = "responds-after-events";
   }
 
-  onAnswer(): void {
-    if (this.#server === "untested") this.#server = "answers-early";
-    else this.#answers++;
+  /** Called for each progress response. */
+  onResponse(): void {
+    if (this.#server === "untested") {
+      this.#server = "responds-early";
+    } else {
+      this.#responseCount++;
+    }
   }
 
-  /** Whether the last answer, which has this revision, holds for a watch. */
-  holdsFor({ requestsBefore, confirmedAt }: WatchBeginning, revision: number): boolean {
-    if (this.#server !== "answers-in-order") return false;
-    // An answer does not name its request, and a server drops some. But each of these shows a
-    // request after the watch's.
-    return revision > confirmedAt || this.#answers > requestsBefore;
+  /** Whether the last progress response, which has this revision, is proof for a watch. */
+  holdsFor(watch: WatchBeginning, revision: number): boolean {
+    if (this.#server !== "responds-after-events") return false;
+
+    // A response does not name its request, and a server drops some requests. But each of these
+    // two facts shows that the response belongs to a request after the watch's own.
+    const isNewerThanConfirmation = revision > watch.confirmedRevision;
+    const exceedsEarlierRequests = this.#responseCount > watch.progressRequestsBefore;
+    return isNewerThanConfirmation || exceedsEarlierRequests;
   }
 }

@@ -1,10 +1,14 @@
 /**
- * Notices that a cluster was restored to an older revision. A server accepts a watch of a revision
- * that it has not reached, and leaves out all changes until then. Such a watch ends here as it
- * would after a restore with `--mark-compacted`, so that its owner reads the keys again.
+ * Notices that a cluster was restored to an older revision.
  *
- * Invariant: only a linearizable read ends a watch, because a member that lags has an older
- * revision, too.
+ * The danger is a watch that resumes at a revision which the restored store has not reached. The
+ * server accepts such a watch, and silently leaves out all changes until that revision. So the
+ * client ends the watch, as the server would after a restore with `--mark-compacted`, and the
+ * watch's owner reads the keys again.
+ *
+ * A watch is checked when its confirmation has a lower revision than the watch has seen before.
+ * That alone never ends it, because a member that lags has a lower revision, too. Only a
+ * linearizable read decides.
  */
 import { WatchResponse } from "../base/proto/generated/etcdserverpb/watch.ts";
 import { isCurable, REPEAT_MS } from "./repeat.ts";
@@ -12,66 +16,73 @@ import { pause } from "./timers.ts";
 import type { Route } from "./watch-route.ts";
 import type { WatchStreams } from "./watch-stream.ts";
 
+/** Ends a watch with a cancellation that the client has made up. */
+type EndWatch = (route: Route, cancellation: WatchResponse) => void;
+
 export class RestoreCheck {
   readonly #source: WatchStreams;
-  readonly #onRestored: (route: Route, cancellation: WatchResponse) => void;
+  readonly #endWatch: EndWatch;
   /**
-   * They share the next read. One that is under way may be older than the revisions that they have
-   * seen.
+   * The watches that share the next read. They cannot use a read that is already in flight, because
+   * that read may be older than the revisions that they have seen.
    */
-  #waiting: Route[] = [];
+  #waitingRoutes: Route[] = [];
   #isRunning = false;
 
-  constructor(
-    source: WatchStreams,
-    onRestored: (route: Route, cancellation: WatchResponse) => void,
-  ) {
+  constructor(source: WatchStreams, endWatch: EndWatch) {
     this.#source = source;
-    this.#onRestored = onRestored;
+    this.#endWatch = endWatch;
   }
 
-  /** Checks a confirmed watch. It goes on meanwhile. */
+  /** Checks a confirmed watch in the background. The watch keeps receiving events meanwhile. */
   add(route: Route): void {
-    this.#waiting.push(route);
-    if (!this.#isRunning) void this.#run();
+    this.#waitingRoutes.push(route);
+    if (!this.#isRunning) void this.#checkWaitingRoutes();
   }
 
-  async #run(): Promise<void> {
+  async #checkWaitingRoutes(): Promise<void> {
     this.#isRunning = true;
-    while (this.#waiting.length > 0) {
-      // A watch that has moved is checked after its next confirmation.
-      const routes = this.#waiting.filter(isConfirmed);
-      this.#waiting = [];
-      if (routes.length > 0) await this.#check(routes);
+    while (this.#waitingRoutes.length > 0) {
+      // A watch that has moved to another stream is checked after its next confirmation.
+      const routes = this.#waitingRoutes.filter(isConfirmed);
+      this.#waitingRoutes = [];
+      if (routes.length > 0) await this.#checkWithOneRead(routes);
     }
     this.#isRunning = false;
   }
 
-  /** Does not fail. */
-  async #check(routes: readonly Route[]): Promise<void> {
+  /** Reads the store's revision, and ends each watch that has seen a higher one. Never rejects. */
+  async #checkWithOneRead(routes: readonly Route[]): Promise<void> {
     let revision: number | undefined;
     try {
       revision = await this.#source.readRevision?.(routes[0]!.subscription.request.key);
     } catch (error) {
-      // A refused read proves nothing, but the key of another watch may be readable.
-      const isOutage = isCurable(error);
-      this.#waiting = this.#waiting.concat(isOutage ? routes : routes.slice(1));
-      if (isOutage) await pause(REPEAT_MS);
+      if (isCurable(error)) {
+        this.#waitingRoutes = this.#waitingRoutes.concat(routes);
+        await pause(REPEAT_MS);
+      } else {
+        // A rejected read proves nothing, but the key of the next watch may be readable.
+        this.#waitingRoutes = this.#waitingRoutes.concat(routes.slice(1));
+      }
     }
     if (revision === undefined) return;
+
     for (const route of routes) {
-      const seen = route.subscription.storeRevision;
-      if (isConfirmed(route) && revision < seen) {
-        this.#onRestored(route, cancellationAt(revision, seen));
+      const seenRevision = route.subscription.storeRevision;
+      if (isConfirmed(route) && revision < seenRevision) {
+        this.#endWatch(route, restoreCancellation(revision, seenRevision));
       }
     }
   }
 }
 
-const isConfirmed = ({ state }: Route): boolean => state.kind === "confirmed";
+function isConfirmed({ state }: Route): boolean {
+  return state.kind === "confirmed";
+}
 
-function cancellationAt(revision: number, seen: number): WatchResponse {
-  const cancelReason = `the cluster was restored or replaced: it is at revision ${revision}, and was at ${seen}`;
+/** Returns a cancellation that looks like the server's for a compaction at `revision`. */
+function restoreCancellation(revision: number, seenRevision: number): WatchResponse {
+  const cancelReason = `the cluster was restored or replaced: it is at revision ${revision}, and was at ${seenRevision}`;
   return WatchResponse.fromPartial({
     header: { revision },
     canceled: true,

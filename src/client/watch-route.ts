@@ -1,10 +1,16 @@
 /**
- * One watch on one stream: it turns the server's answers into those of the subscription, and moves
- * its revision on.
+ * A `Route` is one watch on one stream. The watch itself is a `Subscription`, which outlasts its
+ * streams and gets a new route on each of them.
  *
- * Invariant: `next` of a subscription is the revision after the last one whose events it has all
- * received: no gaps, no duplicates. Fragments are joined first, because the stream may be lost
- * between them.
+ * The route passes the server's responses to the subscription, and advances the subscription's
+ * `next`, the revision at which the watch resumes:
+ *
+ * - after events, to the revision after the last event;
+ * - after a progress notification, to the revision after the notification's;
+ * - after a confirmation, likewise, but only if the watch has no start revision yet.
+ *
+ * Invariant: the subscription has received all events before `next`, and none from `next` on. So
+ * the fragments of a response are joined first, because the stream may be lost between them.
  */
 import type {
   WatchCreateRequest,
@@ -13,112 +19,130 @@ import type {
 import type { Event } from "../base/proto/generated/mvccpb/kv.ts";
 import type { WatchBeginning } from "./watch-progress.ts";
 
-/** An answer of the server to a watch. */
+/** A response of the server to a watch. */
 export interface WatchAnswer extends WatchResponse {
   /**
-   * Set on the answer to a progress request if events up to its revision may still follow, as with
-   * etcd 3.4.23.
+   * Is set on the response to a progress request if events up to its revision may still follow, as
+   * with etcd 3.4.23.
    */
   readonly mayBeEarly?: true;
 }
 
-/** One watch, seen from the streams. It outlasts them. */
+/** What the streams know of one watch. */
 export interface Subscription {
   readonly request: WatchCreateRequest;
-  /** The revision to continue at; 0 until the server has confirmed a watch of new changes. */
+  /** The revision at which to resume. For a watch of new changes, it is 0 until a confirmation. */
   next: number;
-  /** The highest store revision that its earlier streams have shown; 0 on the first. */
+  /**
+   * The highest store revision that the watch's earlier streams have shown, or 0 on its first
+   * stream. A confirmation with a lower revision may mean that the cluster was restored.
+   */
   storeRevision: number;
-  /** Gets each answer, a confirmation on each stream, and the error of each stream that is lost. */
-  receive(news: WatchAnswer | Error, bytes: number): void;
-  /** The last call, unless the server has canceled the watch. */
+  /**
+   * Receives each response, a confirmation on each stream, and the error of each lost stream.
+   * `bytes` is the encoded size, or 0 for errors, cancellations and responses to progress
+   * requests.
+   */
+  receive(update: WatchAnswer | Error, bytes: number): void;
+  /** Called when the watch cannot continue on any stream. No other call follows. */
   fail(error: Error): void;
 }
 
 /** How far a watch has come on its stream. */
 export type RouteState =
-  /** Its request waits for the stream, or for its turn. */
+  /** The watch's request waits for the stream to open, or for an earlier confirmation. */
   | { readonly kind: "unsent" }
-  /** Its request was sent, after so many progress requests. */
-  | { readonly kind: "unconfirmed"; readonly requestsBefore: number }
-  /** The server sends its events with this ID. */
+  /** The watch's request was sent, after this many progress requests. */
+  | { readonly kind: "unconfirmed"; readonly progressRequestsBefore: number }
+  /** The server sends the watch's events with this ID. */
   | ({ readonly kind: "confirmed"; readonly id: number } & WatchBeginning)
-  /** The server has refused or ended it. */
+  /** The server has rejected or ended the watch. */
   | { readonly kind: "canceled" }
-  /** It has left the stream, and receives nothing more. */
+  /** The watch has left the stream, and receives nothing more from it. */
   | { readonly kind: "removed" };
 
 export class Route {
   readonly subscription: Subscription;
-  /** How many streams in a row have refused the watch because of their tokens. */
-  readonly refusals: number;
-  /** The start revision in its request; 0 for only new changes. */
+  /** How many streams in a row have rejected the watch because their tokens had expired. */
+  readonly tokenRejections: number;
+  /** The start revision in the request on this stream. It is 0 for a watch of only new changes. */
   readonly requestedRevision: number;
-  /** The stream changes it. */
+  /** Only the route's `WatchStream` changes the state. */
   state: RouteState = { kind: "unsent" };
-  /** The subscription's requests for progress that are not answered yet. */
-  progressWanted = 0;
+  /** How many of the subscription's own progress requests have no response yet. */
+  pendingProgressRequests = 0;
+
   readonly #startsEarly: boolean;
-  #fragments: Event[] = [];
+  /** The events and the size of the fragments that have arrived of an incomplete response. */
+  #fragmentEvents: Event[] = [];
   #fragmentBytes = 0;
 
-  /** @param startsEarly requests the watch one revision early, and drops the events of that revision */
-  constructor(subscription: Subscription, startsEarly: boolean, refusals: number) {
+  /**
+   * @param startsEarly requests the watch one revision early, and drops the events of that
+   *   revision. The constructor of `SharedWatches` says why.
+   */
+  constructor(subscription: Subscription, startsEarly: boolean, tokenRejections: number) {
     this.subscription = subscription;
     this.#startsEarly = startsEarly;
-    this.refusals = refusals;
+    this.tokenRejections = tokenRejections;
     const { next } = subscription;
     this.requestedRevision = startsEarly && next > 1 ? next - 1 : next;
   }
 
-  /** The part of its request's size that varies. */
+  /** The size of the keys in the watch's request. The rest of a request is small. */
   get keyBytes(): number {
     const { key, rangeEnd } = this.subscription.request;
     return key.length + rangeEnd.length;
   }
 
   /**
-   * Takes an answer for this watch: its confirmation, events, a fragment of them, or a progress
-   * notification.
+   * Handles a response for this watch: its confirmation, events, a fragment of events, or a
+   * progress notification.
    */
-  deliver(answer: WatchResponse, bytes: number): void {
-    this.#fragments = this.#fragments.concat(answer.events);
+  deliver(response: WatchResponse, bytes: number): void {
+    this.#fragmentEvents = this.#fragmentEvents.concat(response.events);
     this.#fragmentBytes += bytes;
-    if (answer.fragment) return;
+    if (response.fragment) return;
+
     const totalBytes = this.#fragmentBytes;
-    answer.events = this.#fragments;
-    this.#fragments = [];
+    response.events = this.#fragmentEvents;
+    this.#fragmentEvents = [];
     this.#fragmentBytes = 0;
-    if (answer.events.length > 0) this.#deliverEvents(answer, totalBytes);
-    else this.#deliverNotice(answer, totalBytes);
+
+    if (response.events.length > 0) {
+      this.#deliverEvents(response, totalBytes);
+    } else {
+      this.#deliverWithoutEvents(response, totalBytes);
+    }
   }
 
-  /** Notes that the watch has received all events up to the revision of this answer. */
+  /** Records that the watch has received all events up to the revision of this response. */
   advanceTo({ header }: WatchResponse): void {
     this.subscription.next = Math.max(this.subscription.next, (header?.revision ?? 0) + 1);
   }
 
-  /** Notes a revision that the store has reached. Only a restore can take it back. */
-  noteStoreRevision(revision: number): void {
+  /** Records a revision that the store has reached. Only a restore can put the store behind it. */
+  recordStoreRevision(revision: number): void {
     this.subscription.storeRevision = Math.max(this.subscription.storeRevision, revision);
   }
 
-  #deliverEvents(answer: WatchResponse, bytes: number): void {
+  #deliverEvents(response: WatchResponse, bytes: number): void {
     const { subscription } = this;
-    // Not the header's revision, which is ahead of the events while a watch catches up.
-    const last = answer.events.at(-1)!.kv!.modRevision;
+    // The header's revision cannot be used, because it is ahead of the events while a watch catches
+    // up.
+    const lastRevision = response.events.at(-1)!.kv!.modRevision;
     if (this.#startsEarly) {
-      answer.events = answer.events.filter(({ kv }) => kv!.modRevision >= subscription.next);
+      response.events = response.events.filter(({ kv }) => kv!.modRevision >= subscription.next);
     }
-    subscription.next = last + 1;
-    if (answer.events.length > 0) subscription.receive(answer, bytes);
+    subscription.next = lastRevision + 1;
+    if (response.events.length > 0) subscription.receive(response, bytes);
   }
 
-  #deliverNotice(answer: WatchResponse, bytes: number): void {
-    // A confirmation has the revision of the store, which a watch of old changes has not reached
-    // yet.
+  /** Delivers a confirmation or a progress notification. */
+  #deliverWithoutEvents(response: WatchResponse, bytes: number): void {
+    // A confirmation has the store's revision, which a watch of old changes has not reached yet.
     const watchesOnlyNewChanges = this.subscription.next === 0;
-    if (!answer.created || watchesOnlyNewChanges) this.advanceTo(answer);
-    this.subscription.receive(answer, bytes);
+    if (!response.created || watchesOnlyNewChanges) this.advanceTo(response);
+    this.subscription.receive(response, bytes);
   }
 }

@@ -1,78 +1,91 @@
 /**
- * One gRPC stream with watches: it sends their requests, and hands each answer to its watch. It is
- * never reopened: `shared-watches.ts` puts its watches on another stream.
+ * One gRPC stream with watches. It sends their requests, and hands each response to its watch. A
+ * stream is never reopened: when it is lost, `shared-watches.ts` puts its watches on a new stream.
  *
- * Invariants:
- *
- * - A member confirms watches in the order of their requests. `etcd grpc-proxy` does not, so it
- *   gets one at a time.
- * - A stream is always read, so that no watch waits for another.
- * - A stream asks for progress at intervals. So a proxy does not take it for dead, and a quiet
+ * - A confirmation does not name its request. A member confirms watches in the order of their
+ *   requests, so the stream matches them by that order. `etcd grpc-proxy` does not keep the order,
+ *   so it gets one request at a time. The first confirmation shows which kind the server is.
+ * - The stream is always read, so that no watch waits for the reader of another watch.
+ * - The stream polls for progress at intervals. So a proxy does not take it for dead, and a quiet
  *   watch does not have to resume at an old revision, which may be compacted. `watch-progress.ts`
- *   decides which answers to believe.
- * - A stream whose server is silent sends one ping, and then asks at doubling intervals. Only a
- *   request finds a dead connection, but each one restarts the timeout with which a proxy ends the
- *   streams of a member that hangs. The request for a new watch is never held back.
+ *   decides which responses to believe, and `watch-silence.ts` what to send if there is none.
  */
+import { WatchRequest, type WatchResponse } from "../base/proto/generated/etcdserverpb/watch.ts";
 import type { StreamCall } from "../net/channel/stream-call.ts";
 import { GrpcStatus } from "../net/grpc/status.ts";
-import { WatchRequest, type WatchResponse } from "../base/proto/generated/etcdserverpb/watch.ts";
 import { RpcError } from "./errors.ts";
 import { pause, startTimer, stopTimer, type Timer } from "./timers.ts";
 import { ProgressProof } from "./watch-progress.ts";
 import { decodeWatchResponse } from "./watch-response.ts";
 import { Route } from "./watch-route.ts";
+import { WatchSilence } from "./watch-silence.ts";
 
-/** The watch ID of the answer to a progress request, which concerns all watches of the stream. */
+/**
+ * The watch ID in the response to a progress request, which concerns all watches of the stream. The
+ * rejection of a new watch has this ID, too.
+ */
 export const ALL_WATCHES = -1;
-/** The ID that a stream asks for first. A member grants it, and the proxy chooses another. */
+
+/**
+ * The ID that a stream requests for its first watch, to learn the kind of its server. A member
+ * grants this ID, whereas `etcd grpc-proxy` chooses another ID.
+ */
 const PROBE_ID = 2 ** 30;
+
 /** The ID of the watch that serves as a ping. */
 const PING_ID = PROBE_ID + 1;
-/** In a request, it lets the server choose the ID. */
+
+/** A request with this ID lets the server choose the ID. */
 const ANY_ID = 0;
 
-/** When a stream asks for progress by itself. */
+/** When a stream polls for progress. */
 export interface ProgressTiming {
+  /** The pause between the end of one poll and the next poll. */
   readonly intervalMs: number;
-  /** After this time without an answer, the stream looks for the cause. */
+  /** How long a poll waits for its response. Without a response, the stream looks for the cause. */
   readonly answerMs: number;
 }
 
-/** A stream of encoded `WatchResponse`s. */
+/** An open gRPC stream, which takes encoded `WatchRequest`s and yields encoded `WatchResponse`s. */
 export interface WatchCall extends Pick<StreamCall, "write" | "cancel">, AsyncIterable<Uint8Array> {
-  /** Whether a new stream has another token, which may remove this reason to refuse a watch. */
-  readonly isStale?: ((reason: string) => Promise<boolean>) | undefined;
-  /** The error for an answer of this size, which ends only its own watch. */
-  readonly excessOf?: ((bytes: number) => Error | undefined) | undefined;
+  /**
+   * Returns whether the server may have canceled a watch with this reason because the stream's
+   * token has expired. A new stream would then have another token.
+   */
+  readonly hasStaleToken?: ((cancelReason: string) => Promise<boolean>) | undefined;
+  /** Returns an error if a response of this size is too large. It ends only that one watch. */
+  readonly responseSizeError?: ((bytes: number) => Error | undefined) | undefined;
 }
 
-/** Opens streams for watch requests. */
+/** Opens gRPC streams for watches. */
 export interface WatchStreams {
-  /** Opens a stream to any endpoint that answers. */
+  /** Opens a stream to any endpoint that responds. */
   readonly open: (signal?: AbortSignal) => Promise<WatchCall>;
-  /** The error that has ended the last stream, or prevented it, as an `RpcError`. */
+  /** Converts what `open` or a stream has thrown into an `RpcError`. */
   readonly asError: (thrown: unknown) => Error;
-  /** The store revision, from a linearizable read of this key. Without it, a restore is not noticed. */
+  /**
+   * Returns the store revision, from a linearizable read of this key. Without this function, a
+   * restore of the cluster is not noticed.
+   */
   readonly readRevision?: ((key: Uint8Array) => Promise<number>) | undefined;
 }
 
-/** Decides what becomes of a watch that does not stay on its stream. */
+/** Decides what becomes of a watch that cannot, or should not, stay on its stream. */
 export interface StreamOwner {
   /** The watch cannot continue on any stream. */
   onFailed(route: Route, error: Error): void;
-  /** The server has refused or ended the watch. */
-  onCanceled(stream: WatchStream, route: Route, answer: WatchResponse): void;
+  /** The server has rejected or ended the watch. */
+  onCanceled(stream: WatchStream, route: Route, response: WatchResponse): void;
   /**
-   * The server that has confirmed this watch is behind the last one: it lags, or the cluster was
-   * restored.
+   * The watch's confirmation has a lower revision than its earlier streams have shown. Either the
+   * member lags, or the cluster was restored.
    */
-  onBehind(route: Route): void;
-  /** The stream is draining, and the revision of this watch is current: it can move without a risk. */
+  onServerBehind(route: Route): void;
+  /** The stream is draining, and the watch's `next` is current, so it can move without a risk. */
   onMovable(route: Route): void;
   /**
-   * These watches keep the server from reporting progress to the others: they need a stream of
-   * their own.
+   * These watches keep the server from reporting progress to the stream's other watches, so they
+   * need a stream of their own.
    */
   onBlocking(routes: readonly Route[]): void;
 }
@@ -84,118 +97,137 @@ type StreamState =
 
 export class WatchStream {
   readonly #owner: StreamOwner;
-  #state: StreamState = { kind: "opening" };
-  readonly #stopOpening = new AbortController();
-  /** Known from the first confirmation. */
-  #server: "unknown" | "member" | "proxy" = "unknown";
-  #isDraining = false;
   readonly #timing: ProgressTiming;
-  readonly #proof = new ProgressProof();
-  #progressTimer: Timer | undefined;
-  /** Since the stream has last asked by itself. */
-  #hasProgressAnswer = false;
-  /** Whether the server has sent anything since the stream has last asked by itself. */
-  #contact: "heard" | "unheard" | "pinged" = "heard";
-  /** After a ping: the number of intervals between two requests, and how many of them are left. */
-  #silence = { intervals: 0, left: 0 };
-  /** The highest store revision that an answer has shown. */
+  readonly #stopOpening = new AbortController();
+  #state: StreamState = { kind: "opening" };
+  /** `proxy` is `etcd grpc-proxy`. The kind is unknown until the server has accepted a watch. */
+  #serverKind: "unknown" | "member" | "proxy" = "unknown";
+  /** The highest store revision that a response has shown. */
   #newestRevision = 0;
+  #isDraining = false;
+
+  /** All watches of the stream, in any state but `removed`. */
   readonly #routes = new Set<Route>();
-  readonly #unsent = new Set<Route>();
-  /** The oldest first; also those that were removed since, because the server still confirms them. */
-  readonly #unconfirmed: Route[] = [];
-  readonly #confirmed = new Map<number, Route>();
+  readonly #unsentRoutes = new Set<Route>();
+  /**
+   * The watches whose requests have no confirmation yet, oldest first. A removed watch stays in
+   * this queue, because the server still confirms it.
+   */
+  readonly #unconfirmedRoutes: Route[] = [];
+  readonly #confirmedRoutesById = new Map<number, Route>();
+
+  readonly #progressProof = new ProgressProof();
+  readonly #silence = new WatchSilence();
+  /** Runs `#startPoll` and `#endPoll` alternately. */
+  #pollTimer: Timer | undefined;
+  /** Whether a progress response has arrived since the last poll began. */
+  #hasProgressResponse = false;
 
   constructor(owner: StreamOwner, timing: ProgressTiming) {
     this.#owner = owner;
     this.#timing = timing;
   }
 
-  /** Its watches. They remain after `close`, until they are removed. */
+  /** The stream's watches. They remain after `close`, until they are removed. */
   get routes(): ReadonlySet<Route> {
     return this.#routes;
   }
 
-  /** `keyBytes` of the largest request that was sent and is not confirmed. */
-  get largestUnconfirmed(): number {
-    return this.#unconfirmed.reduce((most, route) => Math.max(most, route.keyBytes), 0);
+  /** The `keyBytes` of the largest request that was sent and is not confirmed. */
+  get largestUnconfirmedKeyBytes(): number {
+    return this.#unconfirmedRoutes.reduce((largest, route) => Math.max(largest, route.keyBytes), 0);
   }
 
-  /** Opens the stream after a delay, and reads it until it is closed. @throws why it was lost */
+  /**
+   * Opens the stream after a delay, and reads it until it is closed or lost.
+   *
+   * @throws the error that has ended the stream; `close` usually causes an error, too
+   */
   async run(source: WatchStreams, delayMs: number): Promise<void> {
     const { signal } = this.#stopOpening;
     if (delayMs > 0) await pause(delayMs, signal);
     signal.throwIfAborted();
+
     const call = await source.open(signal);
     if (this.#state.kind === "closed") {
       call.cancel();
       return;
     }
     this.#state = { kind: "open", call };
-    this.#planProgress(this.#timing.intervalMs, () => this.#askForProgress());
-    this.#sendUnsent();
+    this.#setPollTimer(this.#timing.intervalMs, () => this.#startPoll());
+    this.#sendUnsentRoutes();
+
     for await (const message of call) {
-      this.#onAnswer(await decodeWatchResponse(message), message.length);
-      this.#onContact();
+      this.#onResponse(await decodeWatchResponse(message), message.length);
+      this.#endSilence();
     }
     throw new RpcError(GrpcStatus.unavailable, "the server ended the stream");
   }
 
   close(): void {
-    const before = this.#state;
+    const previousState = this.#state;
     this.#state = { kind: "closed" };
     this.#stopOpening.abort();
-    stopTimer(this.#progressTimer);
-    if (before.kind === "open") before.call.cancel();
+    stopTimer(this.#pollTimer);
+    if (previousState.kind === "open") previousState.call.cancel();
   }
 
   add(route: Route): void {
     this.#routes.add(route);
-    this.#unsent.add(route);
-    this.#sendUnsent();
+    this.#unsentRoutes.add(route);
+    this.#sendUnsentRoutes();
   }
 
-  /** A watch that is not confirmed yet has no ID, so it is canceled when its confirmation arrives. */
+  /**
+   * Takes a watch off the stream, and cancels it at the server. A watch that is not confirmed yet
+   * has no ID, so it is canceled when its confirmation arrives.
+   */
   remove(route: Route): void {
-    const before = route.state;
+    const previousState = route.state;
     route.state = { kind: "removed" };
     this.#routes.delete(route);
-    this.#unsent.delete(route);
-    if (before.kind !== "confirmed") return;
-    this.#confirmed.delete(before.id);
-    // `etcd grpc-proxy` makes up the revision in its confirmations.
-    if (this.#server === "member") route.noteStoreRevision(this.#newestRevision);
-    // After its last watch, the owner closes the whole stream.
-    if (this.#routes.size > 0) this.#sendCancel(before.id);
+    this.#unsentRoutes.delete(route);
+    if (previousState.kind !== "confirmed") return;
+
+    this.#confirmedRoutesById.delete(previousState.id);
+    // Only a member's revisions count, because `etcd grpc-proxy` makes up the revision in its
+    // confirmations.
+    if (this.#serverKind === "member") route.recordStoreRevision(this.#newestRevision);
+    // The last watch needs no cancellation, because the owner then closes the whole stream.
+    if (this.#routes.size > 0) this.#sendCancelRequest(previousState.id);
   }
 
-  /** The answer is passed to this watch. Does nothing unless the stream is open. */
+  /** Requests progress, and passes the response to this watch. The stream must be open for that. */
   requestProgress(route: Route): void {
     if (this.#state.kind !== "open") return;
-    route.progressWanted++;
-    // Otherwise the request follows that of the watch.
-    if (route.state.kind !== "unsent") this.#sendProgressRequest();
+    route.pendingProgressRequests++;
+    // For an unsent watch, `#sendCreateRequest` sends the progress request after the watch's own.
+    if (route.state.kind !== "unsent") this.#maybeRequestProgress();
   }
 
-  /** Reports each watch as movable as soon as its revision is current. */
+  /** Starts to empty the stream. Each watch is reported as movable once its `next` is current. */
   drain(): void {
     this.#isDraining = true;
-    this.#sendProgressRequest();
+    this.#maybeRequestProgress();
   }
 
-  /** Whether the server has refused a watch for this reason because the stream's token has expired. */
-  async hasStaleToken(reason: string): Promise<boolean> {
+  /** Whether an expired token of this stream may explain why the server has canceled a watch. */
+  async hasStaleToken(cancelReason: string): Promise<boolean> {
     if (this.#state.kind !== "open") return false;
-    return (await this.#state.call.isStale?.(reason)) === true;
+    return (await this.#state.call.hasStaleToken?.(cancelReason)) === true;
   }
 
-  #sendUnsent(): void {
-    for (const route of this.#unsent) {
+  /** Sends the requests of the waiting watches, as far as the server can take them. */
+  #sendUnsentRoutes(): void {
+    for (const route of this.#unsentRoutes) {
       if (this.#state.kind !== "open") return;
-      if (this.#server !== "member" && this.#unconfirmed.length > 0) return;
-      this.#unsent.delete(route);
+      const mustAwaitConfirmation =
+        this.#serverKind !== "member" && this.#unconfirmedRoutes.length > 0;
+      if (mustAwaitConfirmation) return;
+
+      this.#unsentRoutes.delete(route);
       try {
-        this.#sendCreate(route);
+        this.#sendCreateRequest(route);
       } catch (error) {
         this.#owner.onFailed(route, error as Error);
       }
@@ -203,31 +235,34 @@ export class WatchStream {
   }
 
   /** @throws if the request is invalid or too large */
-  #sendCreate(route: Route, id = ANY_ID): void {
+  #sendCreateRequest(route: Route, requestedId = ANY_ID): void {
     const { subscription, requestedRevision: startRevision } = route;
-    const isFirst = this.#server === "unknown";
-    // The test of `ProgressProof`: the stream has no watch yet.
-    if (isFirst) this.#send({ $case: "progressRequest", value: {} });
-    const watchId = isFirst ? PROBE_ID : id;
+    const isFirstWatch = this.#serverKind === "unknown";
+    // This request on a stream without watches is the test that `watch-progress.ts` describes.
+    if (isFirstWatch) this.#send({ $case: "progressRequest", value: {} });
+
+    const watchId = isFirstWatch ? PROBE_ID : requestedId;
     this.#send({
       $case: "createRequest",
       value: { ...subscription.request, watchId, startRevision },
     });
-    route.state = { kind: "unconfirmed", requestsBefore: this.#proof.requests };
-    this.#unconfirmed.push(route);
-    if (route.progressWanted > 0) this.#sendProgressRequest();
+    route.state = { kind: "unconfirmed", progressRequestsBefore: this.#progressProof.requestCount };
+    this.#unconfirmedRoutes.push(route);
+
+    if (route.pendingProgressRequests > 0) this.#maybeRequestProgress();
   }
 
-  #sendCancel(watchId: number): void {
+  #sendCancelRequest(watchId: number): void {
     this.#send({ $case: "cancelRequest", value: { watchId } });
   }
 
-  #sendProgressRequest(): void {
-    if (this.#state.kind === "open" && this.#contact !== "pinged") this.#writeProgressRequest();
+  /** Sends a progress request, unless the stream is not open or holds such requests back. */
+  #maybeRequestProgress(): void {
+    if (this.#state.kind === "open" && !this.#silence.isHoldingBack) this.#sendProgressRequest();
   }
 
-  #writeProgressRequest(): void {
-    this.#proof.onRequest();
+  #sendProgressRequest(): void {
+    this.#progressProof.onRequest();
     this.#send({ $case: "progressRequest", value: {} });
   }
 
@@ -237,170 +272,223 @@ export class WatchStream {
     }
   }
 
-  /** The timer does not keep the process alive. */
-  #planProgress(delayMs: number, step: () => void): void {
-    this.#progressTimer = startTimer(delayMs, step).unref();
+  /** Starts the timer for the next step of polling. The timer does not keep the process alive. */
+  #setPollTimer(delayMs: number, step: () => void): void {
+    this.#pollTimer = startTimer(delayMs, step).unref();
   }
 
-  #askForProgress(): void {
-    this.#hasProgressAnswer = false;
-    if (this.#contact === "heard") this.#contact = "unheard";
-    this.#planProgress(this.#timing.answerMs, () => this.#checkProgress());
-    // `etcd grpc-proxy` does not support the request.
-    if (this.#server === "member") this.#sendProgressRequest();
-    if (this.#contact === "pinged" && --this.#silence.left === 0) {
-      this.#writeProgressRequest();
-      this.#keepSilent(2 * this.#silence.intervals);
-    }
-  }
+  /** Sends the periodic progress request. */
+  #startPoll(): void {
+    this.#hasProgressResponse = false;
+    this.#silence.onPoll();
+    this.#setPollTimer(this.#timing.answerMs, () => this.#endPoll());
 
-  #keepSilent(intervals: number): void {
-    this.#contact = "pinged";
-    this.#silence = { intervals, left: intervals };
-  }
-
-  #checkProgress(): void {
-    this.#planProgress(this.#timing.intervalMs, () => this.#askForProgress());
-    if (this.#server !== "member" || this.#hasProgressAnswer) return;
-    const blocking = blockersAmong([...this.#confirmed.values()], this.#newestRevision);
-    if (blocking.length > 0) {
-      this.#owner.onBlocking(blocking);
+    // `etcd grpc-proxy` does not support progress requests.
+    if (this.#serverKind === "member") this.#maybeRequestProgress();
+    if (this.#silence.isPauseOver) {
       this.#sendProgressRequest();
+      this.#silence.startLongerPause();
     }
-    if (this.#contact === "unheard") this.#ping();
+  }
+
+  /** Schedules the next poll. If this poll has no response, deals with the two possible causes. */
+  #endPoll(): void {
+    this.#setPollTimer(this.#timing.intervalMs, () => this.#startPoll());
+    if (this.#serverKind !== "member" || this.#hasProgressResponse) return;
+
+    // A watch of a future revision may keep the server from responding.
+    const confirmedRoutes = [...this.#confirmedRoutesById.values()];
+    const blockingRoutes = findBlockingRoutes(confirmedRoutes, this.#newestRevision);
+    if (blockingRoutes.length > 0) {
+      this.#owner.onBlocking(blockingRoutes);
+      this.#maybeRequestProgress();
+    }
+
+    // The member may hang, or the connection may be dead.
+    if (this.#silence.needsPing) this.#ping();
   }
 
   /**
-   * A server may drop a request for progress, but it answers each request for a watch. So this
-   * copies a watch, which the user may make, and cancels the copy when it is confirmed.
+   * Sends a request to which a working server always responds: the request for a watch. It copies a
+   * confirmed watch, for which the user has the permission, and cancels the copy once confirmed.
    */
   #ping(): void {
-    const [model] = this.#confirmed.values();
-    if (model !== undefined) {
-      const copy = new Route({ ...model.subscription, next: 0 }, false, 0);
-      this.#sendCreate(copy, PING_ID);
+    const [original] = this.#confirmedRoutesById.values();
+    if (original !== undefined) {
+      const copy = new Route({ ...original.subscription, next: 0 }, false, 0);
+      this.#sendCreateRequest(copy, PING_ID);
       this.remove(copy);
     }
-    // Without a confirmed watch, the request for another one does as well.
-    if (this.#unconfirmed.length > 0) this.#keepSilent(2);
+    // If there is no watch to copy, the request of an unconfirmed watch serves as the ping.
+    if (this.#unconfirmedRoutes.length > 0) this.#silence.onPing();
   }
 
-  /** After a ping, sends the request for progress that was held back or dropped. */
-  #onContact(): void {
-    const wasPinged = this.#contact === "pinged";
-    this.#contact = "heard";
-    if (wasPinged) this.#sendProgressRequest();
+  /**
+   * Records that the server has sent something. After a ping, this sends the progress request that
+   * the stream has held back or the server has dropped.
+   */
+  #endSilence(): void {
+    const wasHoldingBack = this.#silence.isHoldingBack;
+    this.#silence.onResponse();
+    if (wasHoldingBack) this.#maybeRequestProgress();
   }
 
-  #onAnswer(answer: WatchResponse, bytes: number): void {
-    this.#newestRevision = Math.max(this.#newestRevision, revisionOf(answer));
-    if (answer.created) return this.#onConfirmation(answer, bytes);
-    if (answer.watchId === ALL_WATCHES) return this.#onProgress(answer);
-    const route = this.#confirmed.get(answer.watchId);
-    if (route === undefined) return; // it was removed while this answer was on its way
-    if (answer.canceled) {
-      this.#confirmed.delete(answer.watchId);
-      // A server keeps a compacted watch until the client cancels it, and reports no progress on
-      // the stream meanwhile.
-      if (answer.compactRevision !== 0) this.#sendCancel(answer.watchId);
-      // Servers give no reason for a compaction. With a reason, the watch has lost its permission,
-      // and the compact revision is only there for etcd's Go client.
-      const compactRevision = answer.cancelReason === "" ? answer.compactRevision : 0;
-      this.#onCanceled(route, { ...answer, compactRevision });
-    } else {
-      this.#deliver(route, answer, bytes);
-      if (!answer.fragment) this.#moveIfDraining(route, answer);
+  #onResponse(response: WatchResponse, bytes: number): void {
+    this.#newestRevision = Math.max(this.#newestRevision, revisionOf(response));
+    if (response.created) {
+      this.#onConfirmation(response, bytes);
+      return;
     }
-  }
+    if (response.watchId === ALL_WATCHES) {
+      this.#onProgressResponse(response);
+      return;
+    }
 
-  /** A refusal is a confirmation, too, with `canceled` and without an ID. */
-  #onConfirmation(answer: WatchResponse, bytes: number): void {
-    const { watchId: id } = answer;
-    const route = this.#unconfirmed.shift();
+    const route = this.#confirmedRoutesById.get(response.watchId);
+    // The watch may have been removed while this response was on its way.
     if (route === undefined) return;
-    if (this.#server === "unknown" && id !== ALL_WATCHES) {
-      this.#server = id === PROBE_ID ? "member" : "proxy";
+
+    if (response.canceled) {
+      this.#onCancellation(route, response);
+    } else {
+      this.#deliver(route, response, bytes);
+      if (!response.fragment) this.#moveIfDraining(route, response);
     }
-    this.#proof.onConfirmation();
-    this.#sendUnsent();
+  }
+
+  /**
+   * Handles the response to the oldest unconfirmed request. A rejection is such a response, too: it
+   * has `created` and `canceled`, and no ID.
+   */
+  #onConfirmation(response: WatchResponse, bytes: number): void {
+    const { watchId } = response;
+    const route = this.#unconfirmedRoutes.shift();
+    if (route === undefined) return;
+
+    if (this.#serverKind === "unknown" && watchId !== ALL_WATCHES) {
+      this.#serverKind = watchId === PROBE_ID ? "member" : "proxy";
+    }
+    this.#progressProof.onConfirmation();
+    this.#sendUnsentRoutes();
+
     const { state } = route;
     if (state.kind !== "unconfirmed") {
-      // It was removed meanwhile.
-      if (!answer.canceled) this.#sendCancel(id);
-    } else if (answer.canceled) {
-      this.#onCanceled(route, answer);
-    } else {
-      route.state = {
-        kind: "confirmed",
-        id,
-        requestsBefore: state.requestsBefore,
-        confirmedAt: revisionOf(answer),
-      };
-      this.#confirmed.set(id, route);
-      const { next, storeRevision } = route.subscription;
-      // A watch that still waits for a future revision has missed nothing. One of the very next
-      // revision continues a read.
-      if (revisionOf(answer) < storeRevision && next <= storeRevision + 1) {
-        this.#owner.onBehind(route);
-      }
-      this.#deliver(route, answer, bytes);
+      // The watch was removed while it had no ID, so it can be canceled only now.
+      if (!response.canceled) this.#sendCancelRequest(watchId);
+      return;
     }
+    if (response.canceled) {
+      this.#reportCanceled(route, response);
+      return;
+    }
+
+    route.state = {
+      kind: "confirmed",
+      id: watchId,
+      progressRequestsBefore: state.progressRequestsBefore,
+      confirmedRevision: revisionOf(response),
+    };
+    this.#confirmedRoutesById.set(watchId, route);
+    if (mayMissEvents(route, response)) this.#owner.onServerBehind(route);
+    this.#deliver(route, response, bytes);
   }
 
-  #onCanceled(route: Route, answer: WatchResponse): void {
+  /** Handles the server's cancellation of a confirmed watch. */
+  #onCancellation(route: Route, response: WatchResponse): void {
+    this.#confirmedRoutesById.delete(response.watchId);
+
+    // A server keeps a compacted watch until the client cancels it, and reports no progress on the
+    // stream meanwhile.
+    if (response.compactRevision !== 0) this.#sendCancelRequest(response.watchId);
+
+    // Servers give no reason for a compaction. With a reason, the watch has lost its permission,
+    // and the compact revision is only there for etcd's Go client.
+    const compactRevision = response.cancelReason === "" ? response.compactRevision : 0;
+    this.#reportCanceled(route, { ...response, compactRevision });
+  }
+
+  #reportCanceled(route: Route, response: WatchResponse): void {
     route.state = { kind: "canceled" };
-    this.#owner.onCanceled(this, route, answer);
+    this.#owner.onCanceled(this, route, response);
   }
 
-  #deliver(route: Route, answer: WatchResponse, bytes: number): void {
-    const excess = this.#state.kind === "open" ? this.#state.call.excessOf?.(bytes) : undefined;
-    if (excess === undefined) route.deliver(answer, bytes);
-    else this.#owner.onFailed(route, excess);
-  }
-
-  /** The answer says nothing about a watch that the server has not confirmed. */
-  #onProgress(answer: WatchResponse): void {
-    // Hundreds of mirrors may each ask at once. It is enough that one answer in each interval moves
-    // all watches on.
-    const isForAll = !this.#hasProgressAnswer || this.#isDraining;
-    this.#hasProgressAnswer = true;
-    this.#proof.onAnswer();
-    for (const route of this.#confirmed.values()) {
-      if (!isForAll && route.progressWanted === 0) continue;
-      const { state, subscription } = route;
-      const isProven =
-        state.kind === "confirmed" && this.#proof.holdsFor(state, revisionOf(answer));
-      if (isProven) route.advanceTo(answer);
-      if (route.progressWanted > 0) {
-        route.progressWanted--;
-        const isReached = subscription.next > revisionOf(answer);
-        subscription.receive(isReached ? answer : { ...answer, mayBeEarly: true }, 0);
-      }
-      this.#moveIfDraining(route, answer);
+  /** Passes a response to its watch, or fails the watch if the response is too large. */
+  #deliver(route: Route, response: WatchResponse, bytes: number): void {
+    const sizeError =
+      this.#state.kind === "open" ? this.#state.call.responseSizeError?.(bytes) : undefined;
+    if (sizeError === undefined) {
+      route.deliver(response, bytes);
+    } else {
+      this.#owner.onFailed(route, sizeError);
     }
   }
 
-  #moveIfDraining(route: Route, answer: WatchResponse): void {
+  /** Handles the response to a progress request. It says nothing about unconfirmed watches. */
+  #onProgressResponse(response: WatchResponse): void {
+    // Hundreds of mirrors may each request progress at once. It is enough that one response in each
+    // interval advances all watches, so the later responses go only to the watches that have asked.
+    const isForAllRoutes = !this.#hasProgressResponse || this.#isDraining;
+    this.#hasProgressResponse = true;
+    this.#progressProof.onResponse();
+
+    for (const route of this.#confirmedRoutesById.values()) {
+      if (isForAllRoutes || route.pendingProgressRequests > 0) this.#applyProgress(route, response);
+    }
+  }
+
+  /** Advances a watch if the progress response is proof, and passes it on if the watch has asked. */
+  #applyProgress(route: Route, response: WatchResponse): void {
+    const { state, subscription } = route;
+    const revision = revisionOf(response);
+    const isProven = state.kind === "confirmed" && this.#progressProof.holdsFor(state, revision);
+    if (isProven) route.advanceTo(response);
+
+    if (route.pendingProgressRequests > 0) {
+      route.pendingProgressRequests--;
+      const hasAllEvents = subscription.next > revision;
+      subscription.receive(hasAllEvents ? response : { ...response, mayBeEarly: true }, 0);
+    }
+    this.#moveIfDraining(route, response);
+  }
+
+  #moveIfDraining(route: Route, response: WatchResponse): void {
     if (!this.#isDraining || route.state.kind !== "confirmed") return;
-    const isCurrent = route.subscription.next > revisionOf(answer);
+    const isCurrent = route.subscription.next > revisionOf(response);
     if (isCurrent) this.#owner.onMovable(route);
   }
 }
 
-const revisionOf = ({ header }: WatchResponse): number => header?.revision ?? 0;
+function revisionOf({ header }: WatchResponse): number {
+  return header?.revision ?? 0;
+}
+
+/** Whether a confirmation suggests a restore, after which the watch would miss events. */
+function mayMissEvents({ subscription }: Route, confirmation: WatchResponse): boolean {
+  const { next, storeRevision } = subscription;
+  const isServerBehind = revisionOf(confirmation) < storeRevision;
+  // A watch that still waits for a future revision has missed nothing. A watch of the very next
+  // revision does not count as such a watch, because it continues a read.
+  const waitsForFutureRevision = next > storeRevision + 1;
+  return isServerBehind && !waitsForFutureRevision;
+}
 
 /**
- * A server answers no progress request while a watch of the stream begins at a revision that does
+ * Returns the watches that keep the server from reporting progress, if that harms other watches. A
+ * server responds to no progress request while a watch of the stream starts at a revision that does
  * not exist yet.
  *
- * @param newest the highest store revision that the stream knows of
- * @returns the watches that do so, if others suffer from it
+ * @param newestRevision the highest store revision that the stream knows of
  */
-function blockersAmong(routes: readonly Route[], newest: number): Route[] {
-  const farAhead = routes.filter(({ requestedRevision }) => requestedRevision > newest + 1);
-  if (farAhead.length > 0) return farAhead.length < routes.length ? farAhead : [];
-  // A watch of the very next revision blocks only until the next write, which harms only a watch
+function findBlockingRoutes(routes: readonly Route[], newestRevision: number): Route[] {
+  const farAhead = routes.filter(({ requestedRevision }) => requestedRevision > newestRevision + 1);
+  if (farAhead.length > 0) {
+    const hasOtherRoutes = farAhead.length < routes.length;
+    return hasOtherRoutes ? farAhead : [];
+  }
+
+  // A watch of the very next revision blocks only until the next write. That harms only a watch
   // that is behind now.
-  const isAnyBehind = routes.some(({ subscription }) => subscription.next <= newest);
-  return isAnyBehind ? routes.filter(({ requestedRevision }) => requestedRevision > newest) : [];
+  const isAnyBehind = routes.some(({ subscription }) => subscription.next <= newestRevision);
+  if (!isAnyBehind) return [];
+  return routes.filter(({ requestedRevision }) => requestedRevision > newestRevision);
 }

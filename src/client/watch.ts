@@ -1,102 +1,131 @@
 /**
- * A watch that survives reconnects: when its stream is lost, it continues at the same revision on
- * any endpoint that answers. Every watch of `walnut/client` and `walnut/etcd3` is one of these.
+ * A watch that survives reconnects. Every watch of `walnut/client` and `walnut/etcd3` is a `Watch`.
  *
- * Invariants: events arrive in order, without gaps and without duplicates; a watch that the server
- * cancels is not reopened; a watch whose reader is slow leaves the stream until it is read, so that
- * memory stays bounded.
+ * A watch remembers one number, `next`: the first revision of which it may have missed an event.
+ * When its stream is lost, it resumes at that revision, on any endpoint that responds. If `next`
+ * were too high, events would be skipped. If it is too low, it may have been compacted, which ends
+ * the watch. So the client raises `next` as soon as it has proof, and never without proof.
+ *
+ * - This file buffers the responses for the watch's reader.
+ * - `shared-watches.ts` puts the watches of a client on streams, and moves them between streams.
+ * - `watch-stream.ts` runs one gRPC stream, and `watch-route.ts` is one watch on one stream.
+ * - `watch-progress.ts` decides which progress responses are proof.
+ * - `watch-restores.ts` ends a watch whose cluster was restored to an older revision.
+ *
+ * Invariants:
+ *
+ * - Events arrive in order, without gaps and without duplicates.
+ * - A watch that the server cancels is not reopened, unless an expired token is the cause.
+ * - A watch whose reader is slow leaves its stream until the reader has caught up, so that its
+ *   memory stays bounded.
  */
+import { exactNumber } from "../base/input/exact-integers.ts";
 import type {
   WatchCreateRequest,
   WatchResponse,
 } from "../base/proto/generated/etcdserverpb/watch.ts";
-import { exactNumber } from "../base/input/exact-integers.ts";
 import { mebibytes } from "../base/units.ts";
 import { isClosed } from "./errors.ts";
 import { SharedWatches } from "./shared-watches.ts";
 import type { Subscription, WatchAnswer } from "./watch-route.ts";
 import { ALL_WATCHES, type WatchStreams } from "./watch-stream.ts";
 
+/** A watch pauses when its reader is behind by more than this. */
 const UNREAD_BYTES_MAX = mebibytes(16);
-/** An estimate of what a decoded answer or event takes besides its bytes. */
-const OBJECT_BYTES = 500;
 
-/**
- * Called at each connection, when the server has confirmed the watch, and when the connection is
- * lost.
- */
+/** An estimate of the memory that a decoded response or event takes besides its encoded bytes. */
+const OBJECT_OVERHEAD_BYTES = 500;
+
+/** Is told when a watch connects and when it loses its connection. */
 export interface WatchObserver {
+  /** Called when the server has confirmed the watch, at first and after each lost connection. */
   connected(confirmation: WatchResponse): void;
   disconnected(error: Error): void;
 }
 
-/** What the reader of a watch gets: an answer, or the error with which a connection was lost. */
-type News = WatchAnswer | Error;
+/** What the reader of a watch gets: a response, or the error with which a connection was lost. */
+type WatchUpdate = WatchAnswer | Error;
 
 type WatchState =
-  | { readonly kind: "paused" } //   on no stream: nobody reads it yet, or too much is unread
-  | { readonly kind: "watching" } // on a stream, or on its way to the next one
-  | { readonly kind: "ended" } //    closed, or canceled by the server
+  /** The watch is on no stream, because nobody reads it, or because too much is unread. */
+  | { readonly kind: "paused" }
+  /** The watch is on a stream, or on its way to the next stream. */
+  | { readonly kind: "watching" }
+  /** The program has closed the watch, or the server has canceled it. */
+  | { readonly kind: "ended" }
+  /** The watch cannot continue on any stream. */
   | { readonly kind: "failed"; readonly error: Error };
 
 export class Watch {
-  readonly #shared: SharedWatches;
+  readonly #sharedWatches: SharedWatches;
   readonly #request: WatchCreateRequest;
   readonly #subscription: Subscription;
   readonly #observer: WatchObserver | undefined;
-  /** A loop over `answers` that is left keeps these for the next one. */
-  readonly #unread: { readonly news: News; readonly bytes: number }[] = [];
-  #unreadBytes = 0;
   #state: WatchState = { kind: "paused" };
-  /** What the reader was told last. A move to another stream is no loss of the connection. */
+
+  /** The updates that wait for the reader. They outlast a loop over `answers` that is left. */
+  readonly #unread: { readonly update: WatchUpdate; readonly bytes: number }[] = [];
+  #unreadBytes = 0;
+  /** Ends the wait of `read`. */
+  #wakeReader: (() => void) | undefined;
+
+  /**
+   * Whether a confirmation was queued for the reader since the last lost connection. A planned move
+   * to another stream does not count as a lost connection.
+   */
   #isConnected = false;
   #resumedAt = 0;
-  #wake: (() => void) | undefined;
 
-  /** @param streams `WatchStreams` give the watch a stream of its own */
+  /** @param streams with `WatchStreams` in place of `SharedWatches`, the watch has its own stream */
   constructor(
     request: WatchCreateRequest,
     streams: SharedWatches | WatchStreams,
     observer?: WatchObserver,
   ) {
-    this.#shared = streams instanceof SharedWatches ? streams : new SharedWatches(streams);
+    this.#sharedWatches = streams instanceof SharedWatches ? streams : new SharedWatches(streams);
     this.#request = request;
     this.#observer = observer;
     this.#subscription = {
-      // Walnut sends a notification before it compacts. With older versions of etcd, they are the
-      // only proof of progress.
+      // Progress notifications are always requested, because they keep `next` current. Walnut sends
+      // a notification before it compacts, and older versions of etcd give no other proof.
       request: { ...request, progressNotify: true },
       next: exactNumber(request.startRevision ?? 0, "the start revision of a watch"),
       storeRevision: 0,
-      receive: (news, bytes) => this.#receive(news, bytes),
+      receive: (update, bytes) => this.#receive(update, bytes),
       fail: (error) => this.#end({ kind: "failed", error }),
     };
   }
 
-  /** The revision at which the server is to continue. */
+  /** The revision at which the watch would resume on a new stream. */
   get next(): number {
     return this.#subscription.next;
   }
 
-  /** What `next` was at the last confirmation that was passed to the reader. */
+  /** The value that `next` had at the last confirmation that was queued for the reader. */
   get resumedAt(): number {
     return this.#resumedAt;
   }
 
   /**
-   * The server's answers, without the confirmation that the watcher was created. A cancellation by
-   * the server is the last one; after `close`, or when the client is closed, there are no more.
+   * Yields the server's responses, without the confirmations that the watch was created. If the
+   * server cancels the watch, its cancellation is the last response. The loop also ends after
+   * `close`, and when the client is closed.
    *
    * @throws RpcError when the stream fails with an error that a retry cannot fix
    */
   async *answers(): AsyncGenerator<WatchAnswer> {
     try {
       for (;;) {
-        const news = await this.read();
-        if (news === undefined) return;
-        if (news instanceof Error) this.#observer?.disconnected(news);
-        else if (news.created && !news.canceled) this.#observer?.connected(news);
-        else yield news;
+        const update = await this.read();
+        if (update === undefined) return;
+
+        if (update instanceof Error) {
+          this.#observer?.disconnected(update);
+        } else if (update.created && !update.canceled) {
+          this.#observer?.connected(update);
+        } else {
+          yield update;
+        }
       }
     } catch (error) {
       // Closing the client is the normal end of its watches.
@@ -107,92 +136,107 @@ export class Watch {
   }
 
   /**
-   * The next answer, confirmation or loss of the connection; undefined at the end. Calls must not
-   * overlap.
+   * Returns the next response or confirmation, or the error with which a connection was lost.
+   * Returns undefined when the watch has ended. Calls must not overlap.
+   *
+   * @throws RpcError when the stream fails with an error that a retry cannot fix
    */
   async read(): Promise<WatchAnswer | Error | undefined> {
     while (this.#unread.length === 0) {
       if (this.#state.kind === "failed") throw this.#state.error;
       if (this.#state.kind === "ended") return undefined;
+
       const woken = new Promise<void>((resolve) => {
-        this.#wake = resolve;
+        this.#wakeReader = resolve;
       });
       if (this.#state.kind === "paused") {
         this.#state = { kind: "watching" };
-        this.#shared.add(this.#subscription);
+        this.#sharedWatches.add(this.#subscription);
       }
       await woken;
     }
-    const { news, bytes } = this.#unread.shift()!;
+
+    const { update, bytes } = this.#unread.shift()!;
     this.#unreadBytes -= bytes;
-    return news;
+    return update;
   }
 
   /**
-   * Requests the revision up to which all events were sent; it arrives as an answer if the stream
-   * is open.
+   * Asks the server for the revision up to which it has sent all events. The revision arrives as a
+   * response without events. Nothing is requested unless the watch's stream is open.
    */
   requestProgress(): void {
-    this.#shared.requestProgress(this.#subscription);
+    this.#sharedWatches.requestProgress(this.#subscription);
   }
 
+  /** Ends the watch, and drops the responses that are still unread. */
   close(): void {
     this.#unread.length = 0;
     this.finish();
   }
 
-  /** Ends the watch after what it has received. */
+  /** Ends the watch. The reader still gets the responses that have already arrived. */
   finish(): void {
     this.#end({ kind: "ended" });
   }
 
-  #receive(news: News, bytes: number): void {
-    if (news instanceof Error) this.#onDisconnection(news);
-    else if (this.#isForReader(news)) this.#onAnswer(news, bytes);
+  #receive(update: WatchUpdate, bytes: number): void {
+    if (update instanceof Error) {
+      this.#onDisconnected(update);
+    } else if (this.#isForReader(update)) {
+      this.#onResponse(update, bytes);
+    }
   }
 
-  #onDisconnection(error: Error): void {
+  #onDisconnected(error: Error): void {
     this.#isConnected = false;
-    // Only the newest error is kept, so that a long outage takes no memory.
-    if (this.#unread.at(-1)?.news instanceof Error) this.#unread.pop();
-    this.#keep(error, 0);
+    // Of several errors in a row, only the newest is kept, so that a long outage takes no memory.
+    if (this.#unread.at(-1)?.update instanceof Error) this.#unread.pop();
+    this.#enqueue(error, 0);
   }
 
+  /**
+   * Whether the reader gets a response. It gets neither the confirmation after a planned move to
+   * another stream, nor progress notifications that it has not asked for.
+   */
   #isForReader({ created, canceled, events, watchId }: WatchResponse): boolean {
     if (canceled) return true;
     if (created) return !this.#isConnected;
-    const isNotification = events.length === 0 && watchId !== ALL_WATCHES;
-    return !isNotification || this.#request.progressNotify;
+    const isProgressNotification = events.length === 0 && watchId !== ALL_WATCHES;
+    return !isProgressNotification || this.#request.progressNotify;
   }
 
-  #onAnswer(answer: WatchResponse, bytes: number): void {
-    if (answer.created) {
+  #onResponse(response: WatchResponse, bytes: number): void {
+    if (response.created) {
       this.#isConnected = true;
       this.#resumedAt = this.next;
     }
-    if (answer.watchId !== ALL_WATCHES) answer.watchId = this.#request.watchId;
-    this.#keep(answer, bytes + OBJECT_BYTES * (1 + answer.events.length));
-    if (answer.canceled) this.finish();
+
+    // The watch has another ID on each stream. The reader sees only the ID in its own request.
+    if (response.watchId !== ALL_WATCHES) response.watchId = this.#request.watchId;
+    this.#enqueue(response, bytes + OBJECT_OVERHEAD_BYTES * (1 + response.events.length));
+    if (response.canceled) this.finish();
   }
 
-  #keep(news: News, bytes: number): void {
-    // Checked before this one is counted: one large answer does not show that the reader is slow.
+  #enqueue(update: WatchUpdate, bytes: number): void {
+    // The limit is checked before this update is counted, because one large response does not show
+    // that the reader is slow.
     if (this.#unreadBytes > UNREAD_BYTES_MAX) this.#pause();
-    this.#unread.push({ news, bytes });
+    this.#unread.push({ update, bytes });
     this.#unreadBytes += bytes;
-    this.#wake?.();
+    this.#wakeReader?.();
   }
 
-  /** Leaves the stream until the reader has read all that is unread, and asks for more. */
+  /** Leaves the stream. `read` resumes the watch when nothing is unread any more. */
   #pause(): void {
     if (this.#state.kind !== "watching") return;
     this.#state = { kind: "paused" };
-    this.#shared.remove(this.#subscription);
+    this.#sharedWatches.remove(this.#subscription);
   }
 
-  #end(state: WatchState): void {
-    this.#state = state;
-    this.#shared.remove(this.#subscription);
-    this.#wake?.();
+  #end(finalState: WatchState): void {
+    this.#state = finalState;
+    this.#sharedWatches.remove(this.#subscription);
+    this.#wakeReader?.();
   }
 }

@@ -1,20 +1,28 @@
-/** A unary method whose response is not decoded, and need not fit into memory. */
+/**
+ * Turns a unary method into a method whose response is not decoded, and need not fit into memory.
+ * `Client.rangeChunks` uses it for very large ranges.
+ */
 import { asRpcError } from "../errors.ts";
-import { excessOf, type MessageLimits } from "../message-limits.ts";
+import { type MessageLimits, responseSizeError } from "../message-limits.ts";
 import type { Method } from "./wire.ts";
 
-/** An encoded message, cut anywhere. */
+/** The pieces of one encoded message. A piece may end anywhere, even inside a field. */
 export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
-/** @param fits whether a response of this size can be held */
-export function inChunks<Request>(
+/**
+ * Returns a method that sends the same request, and returns the response as chunks.
+ *
+ * @param fits says whether a response of this size may be held in memory. Such a response is one
+ *   chunk, and a larger response is received at the pace of its reader.
+ */
+export function chunkedMethod<Request>(
   { name, requestType }: Method<Request, unknown>,
   fits: (bytes: number) => boolean,
   limits: MessageLimits,
 ): Method<Request, Chunks> {
   const take = (chunks: AsyncIterable<Uint8Array>, bytes: number): Chunks => {
-    const excess = excessOf(bytes, limits);
-    if (excess !== undefined) throw excess;
+    const sizeError = responseSizeError(bytes, limits);
+    if (sizeError !== undefined) throw sizeError;
     return withRpcErrors(chunks);
   };
   return {
@@ -25,6 +33,7 @@ export function inChunks<Request>(
   };
 }
 
+/** Yields the chunks, and converts an error of the channel into an `RpcError`. */
 async function* withRpcErrors(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   try {
     yield* chunks;

@@ -1,9 +1,12 @@
 /**
- * What each error of etcd 3.4 to 3.7 says about the request and the member. The text decides,
- * because statuses differ between versions; an unknown text is judged by its status.
+ * Classifies the errors of etcd 3.4 to 3.7. The client's retries depend on two facts about an
+ * error: whether the request may have had an effect, and whether the member is at fault.
  *
- * Invariant: `mayHaveEffect` is false only if etcd checks before it proposes the request, or before
- * it applies any of it.
+ * The text of an error decides, because its status differs between versions. Only an error with an
+ * unknown text is classified by its status.
+ *
+ * Invariant: `mayHaveEffect` is false only if etcd makes its check before it proposes the request,
+ * or before it applies any part of the request.
  */
 import { GrpcStatus, NO_CONNECTION_TEXT } from "../../net/grpc/status.ts";
 
@@ -29,6 +32,7 @@ export type ErrorReason =
   | "MEMBER_IS_LEARNER"
   | "CLUSTER_CORRUPT";
 
+/** What an error says about its request and its member. */
 export interface Meaning {
   /** Whether a write that failed this way may have been executed, or may still be. */
   readonly mayHaveEffect: boolean;
@@ -37,17 +41,21 @@ export interface Meaning {
   readonly reason?: ErrorReason;
 }
 
+/** The request itself is wrong or not allowed, and was not executed. */
 const REJECTED: Meaning = { mayHaveEffect: false, isMemberFault: false };
-const REFUSED: Meaning = { mayHaveEffect: false, isMemberFault: true };
+/** The member cannot serve now, and has not executed the request. */
+const NOT_SERVED: Meaning = { mayHaveEffect: false, isMemberFault: true };
+/** The member or the connection has failed, perhaps after the request was proposed. */
 const INTERRUPTED: Meaning = { mayHaveEffect: true, isMemberFault: true };
+/** The request may have been executed, and nothing suggests that another member would do better. */
 const UNKNOWN: Meaning = { mayHaveEffect: true, isMemberFault: false };
 
 const rejected = (reason: ErrorReason): Meaning => ({ ...REJECTED, reason });
-const refused = (reason: ErrorReason): Meaning => ({ ...REFUSED, reason });
+const notServed = (reason: ErrorReason): Meaning => ({ ...NOT_SERVED, reason });
 
 const BY_TEXT: ReadonlyMap<string, Meaning> = new Map([
-  // The write that exceeds the quota is applied, and then reported with the same text as those that
-  // are refused.
+  // The write that exceeds the quota is applied, and then reported with the same text as the later
+  // writes, which are rejected.
   ["etcdserver: mvcc: database space exceeded", { ...UNKNOWN, reason: "DATABASE_FULL" }],
   ["etcdserver: request is too large", rejected("REQUEST_TOO_LARGE")],
   ["etcdserver: too many operations in txn request", rejected("TOO_MANY_OPERATIONS")],
@@ -68,19 +76,19 @@ const BY_TEXT: ReadonlyMap<string, Meaning> = new Map([
   ["etcdserver: unhealthy cluster", REJECTED],
   ["etcdserver: cluster version not found during downgrade", REJECTED],
 
-  ["etcdserver: no leader", refused("NO_LEADER")],
-  // During a transfer of leadership, or on a leader that was removed.
-  ["raft proposal dropped", refused("NO_LEADER")],
-  // A renewal at a leader that is cut off, or whose disk hangs.
-  ["not a primary lessor", refused("NO_LEADER")],
-  ["etcdserver: rpc not supported for learner", refused("MEMBER_IS_LEARNER")],
-  ["etcdserver: too many requests", refused("TOO_MANY_REQUESTS")],
-  ["etcdserver: corrupt cluster", refused("CLUSTER_CORRUPT")],
-  ["etcdserver: not capable", REFUSED],
-  // From a Walnut whose autopilot waits.
-  [NO_CONNECTION_TEXT, REFUSED],
+  ["etcdserver: no leader", notServed("NO_LEADER")],
+  // Raft drops proposals during a transfer of leadership, and on a leader that was removed.
+  ["raft proposal dropped", notServed("NO_LEADER")],
+  // A lease renewal gets this error from a leader that is cut off, or whose disk hangs.
+  ["not a primary lessor", notServed("NO_LEADER")],
+  ["etcdserver: rpc not supported for learner", notServed("MEMBER_IS_LEARNER")],
+  ["etcdserver: too many requests", notServed("TOO_MANY_REQUESTS")],
+  ["etcdserver: corrupt cluster", notServed("CLUSTER_CORRUPT")],
+  ["etcdserver: not capable", NOT_SERVED],
+  // A Walnut member sends this error while its autopilot waits.
+  [NO_CONNECTION_TEXT, NOT_SERVED],
 
-  // Sent with the status UNKNOWN by some calls of some versions.
+  // Some calls of some versions send these errors with the status UNKNOWN.
   ["context canceled", INTERRUPTED],
   ["context deadline exceeded", INTERRUPTED],
   ["etcdserver: request cancelled", INTERRUPTED],
@@ -88,19 +96,21 @@ const BY_TEXT: ReadonlyMap<string, Meaning> = new Map([
   ["etcdserver: leader changed", INTERRUPTED],
   ["raft: stopped", INTERRUPTED],
 
-  // Made by the channel after the request was sent, with statuses that otherwise mean a rejection.
+  // The channel creates these errors after the request was sent, with statuses that otherwise mean
+  // a rejection.
   ["Bandwidth exhausted or memory limit exceeded", INTERRUPTED],
   ["Too many responses received", UNKNOWN],
   ["No message received", UNKNOWN],
 
-  // A proxy that loses its member, or its patience, ends the call without a gRPC status.
+  // A proxy that loses its member, or times out, ends the call without a gRPC status.
   ["the gRPC response ended without a status", INTERRUPTED],
   ["Received HTTP status code 408", INTERRUPTED],
 ]);
 
-const BY_START: readonly (readonly [start: string, meaning: Meaning])[] = [
-  // The limits of gRPC: this client's for requests, the server's for requests, and the server's for
-  // responses.
+/** The errors whose texts have variable ends. */
+const BY_PREFIX: readonly (readonly [prefix: string, meaning: Meaning])[] = [
+  // These are gRPC's size limits: the client's limit for requests, the server's limit for requests,
+  // and the server's limit for responses.
   ["trying to send message larger than max", rejected("REQUEST_TOO_LARGE")],
   ["grpc: received message larger than max", rejected("REQUEST_TOO_LARGE")],
   ["grpc: trying to send message larger than max", UNKNOWN],
@@ -110,7 +120,7 @@ const BY_START: readonly (readonly [start: string, meaning: Meaning])[] = [
   ["bcrypt: ", REJECTED],
 ];
 
-/** With any other status, the server has rejected the request. */
+/** The meanings of unknown texts. With any other status, the server has rejected the request. */
 const BY_STATUS: ReadonlyMap<number, Meaning> = new Map([
   [GrpcStatus.cancelled, INTERRUPTED],
   [GrpcStatus.deadlineExceeded, INTERRUPTED],
@@ -120,16 +130,12 @@ const BY_STATUS: ReadonlyMap<number, Meaning> = new Map([
   [GrpcStatus.internal, UNKNOWN],
 ]);
 
-export function meaningOf({
-  status,
-  text,
-}: {
-  readonly status: number;
-  readonly text: string;
-}): Meaning {
+/** Classifies an error by its whole text, or else by the start of its text, or else by its status. */
+export function meaningOf(error: { readonly status: number; readonly text: string }): Meaning {
+  const { status, text } = error;
   return (
     BY_TEXT.get(text) ??
-    BY_START.find(([start]) => text.startsWith(start))?.[1] ??
+    BY_PREFIX.find(([prefix]) => text.startsWith(prefix))?.[1] ??
     BY_STATUS.get(status) ??
     REJECTED
   );

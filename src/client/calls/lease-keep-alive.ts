@@ -1,4 +1,9 @@
-/** The renewals of one lease, for a loop. */
+/**
+ * Implements `Client.leaseKeepAlive`, which presents the renewals of one lease as a loop.
+ *
+ * A `LeaseRenewal` reports through callbacks. They only fill an inbox and wake the loop. Even a
+ * renewal that is due is sent by the loop, so a loop that nobody reads any more keeps no lease.
+ */
 import type { LeaseKeepAliveResponse } from "../../base/proto/generated/etcdserverpb/lease.ts";
 import { GrpcStatus } from "../../net/grpc/status.ts";
 import { isTransient, RpcError } from "../errors.ts";
@@ -9,76 +14,81 @@ import type { Streams } from "./streams.ts";
 import { LEADER_WAIT_MS } from "./unary-calls.ts";
 
 /**
- * The first renewal gets this much more time than a call, so that a failed connection reports its
- * own reason.
+ * The first renewal gets this much more time than a call, so that a connection that fails can
+ * report its own reason before the lease is given up.
  */
 const CONNECT_REPORT_MS = 500;
 
-/** What the renewal has reported while the loop was waiting, or was not being read. */
+/** What the `LeaseRenewal` has reported while the loop was waiting, or was not being read. */
 interface Inbox {
+  /** The newest response that the loop has not yielded yet. */
   response: LeaseKeepAliveResponse | undefined;
-  /** Sends the renewal that is due. */
-  sendDue: (() => void) | undefined;
+  /** Sends the next renewal. It is set when that renewal is due. */
+  sendDueRenewal: (() => void) | undefined;
   /** The last failure since the last response. */
   error: Error | undefined;
   loss: LeaseLoss | undefined;
 }
 
-/** See `Client.leaseKeepAlive`. */
+/** Renews a lease and yields each response. `Client.leaseKeepAlive` says when the loop ends. */
 export async function* keepLeaseAlive(
   { parts, options }: Streams,
   renewals: SharedRenewals,
-  id: bigint,
+  leaseId: bigint,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<LeaseKeepAliveResponse> {
+  const { hasChoice } = parts.selection;
   const inbox: Inbox = {
     response: undefined,
-    sendDue: undefined,
+    sendDueRenewal: undefined,
     error: undefined,
     loss: undefined,
   };
-  const firstMs = Math.min(
-    options.callTimeoutMs,
-    parts.selection.hasChoice ? LEADER_WAIT_MS : Infinity,
-  );
-  let wake = (): void => undefined;
-  const report = (news: Partial<Inbox>): void => {
-    Object.assign(inbox, news);
-    wake();
+  let wakeLoop = (): void => undefined;
+  const report = (changes: Partial<Inbox>): void => {
+    Object.assign(inbox, changes);
+    wakeLoop();
   };
+
   const renewal = new LeaseRenewal<LeaseKeepAliveResponse>({
     open: (listener) => renewals.open(listener),
     onRenewed: (response) => report({ response, error: undefined }),
     onFailure: (error) => {
-      report({ error, sendDue: undefined });
-      return parts.selection.hasChoice && isTransient(error);
+      report({ error, sendDueRenewal: undefined });
+      return hasChoice && isTransient(error);
     },
     onLoss: (loss) => report({ loss }),
-    // Only the loop sends renewals, so one that is not read any more keeps no lease.
-    startTimer: (delayMs, sendDue) => after(delayMs, () => report({ sendDue })),
+    startTimer: (delayMs, sendDueRenewal) => after(delayMs, () => report({ sendDueRenewal })),
   });
   const stop = (): void => {
     renewal.stop();
-    wake();
+    wakeLoop();
   };
   signal?.throwIfAborted();
   signal?.addEventListener("abort", stop);
+
   try {
-    renewal.start(id, (firstMs + CONNECT_REPORT_MS) / 1000);
+    // The TTL is unknown until the first response, so the timeout for that response stands in.
+    const firstResponseMs = Math.min(options.callTimeoutMs, hasChoice ? LEADER_WAIT_MS : Infinity);
+    renewal.start(leaseId, (firstResponseMs + CONNECT_REPORT_MS) / 1000);
+
     while (!renewal.isOver) {
-      const { response, sendDue } = inbox;
+      const { response, sendDueRenewal } = inbox;
       inbox.response = undefined;
-      inbox.sendDue = undefined;
-      sendDue?.();
+      inbox.sendDueRenewal = undefined;
+      sendDueRenewal?.();
+
       if (response === undefined) {
         const { promise, resolve } = Promise.withResolvers<void>();
-        wake = resolve;
+        wakeLoop = resolve;
         await promise;
       } else {
         yield response;
       }
     }
+
     signal?.throwIfAborted();
+    // A lease that the server no longer has is the normal end of the loop.
     if (inbox.loss === "not-found") return;
     throw inbox.error ?? new RpcError(GrpcStatus.deadlineExceeded, "no renewal in time");
   } finally {

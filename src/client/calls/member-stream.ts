@@ -1,23 +1,28 @@
 /**
- * A stream to one member. It tells the selection when it waits for an answer and when it fails, and
- * ends with UNAVAILABLE when the client leaves the member.
+ * A gRPC stream to one member, which takes part in the client's failover.
+ *
+ * The stream tells the `Selection` when it waits for a response and when it fails, so that the
+ * member is checked. If the client then leaves the member, the stream ends with UNAVAILABLE, and
+ * its owner can open a new stream at the new member.
  */
 import type { StreamCall } from "../../net/channel/stream-call.ts";
 import { asRpcError, isMemberFault, type RpcError } from "../errors.ts";
 import type { Member } from "../members/member.ts";
-import type { Work } from "../members/open-work.ts";
+import { NOT_WAITING, type OpenCall } from "../members/open-calls.ts";
 import type { Selection } from "../members/selection.ts";
 import { monotonicNow } from "../timers.ts";
 import { streamEvents, type StreamTrace } from "./tracing.ts";
 
-export class MemberStream implements Work, AsyncIterable<Uint8Array> {
+export class MemberStream implements OpenCall, AsyncIterable<Uint8Array> {
   readonly member: Member;
-  waitingSince = Number.POSITIVE_INFINITY;
+  /** When the first request since the last response was written, or `NOT_WAITING`. */
+  waitingSince = NOT_WAITING;
+
   readonly #call: StreamCall;
   readonly #path: string;
-  /** Undefined if the stream stays at its member. */
+  /** The selection that tracks the stream. It is undefined if the stream is pinned to its member. */
   #selection: Selection | undefined;
-  #isOver = false;
+  #hasEnded = false;
 
   constructor(member: Member, call: StreamCall, path: string, selection: Selection | undefined) {
     this.member = member;
@@ -25,71 +30,72 @@ export class MemberStream implements Work, AsyncIterable<Uint8Array> {
     this.#path = path;
     this.#selection = selection;
     selection?.track(this);
-    this.#publish("open", undefined);
+    this.#publishTrace("open", undefined);
   }
 
   write(message: Uint8Array): boolean {
-    if (this.waitingSince === Number.POSITIVE_INFINITY) {
+    if (this.waitingSince === NOT_WAITING) {
       this.waitingSince = monotonicNow();
       this.#selection?.track(this);
     }
     return this.#call.write(message);
   }
 
-  /** No more requests follow. */
+  /** Tells the server that no more requests follow. */
   end(): void {
     this.#call.end();
   }
 
-  /** From now on the stream stays at its member: it cannot be continued at another. */
-  stay(): void {
+  /** Takes the stream out of the failover, because no other member could continue it. */
+  pinToMember(): void {
     this.#selection?.untrack(this);
     this.#selection = undefined;
   }
 
-  leave(error: RpcError): void {
-    this.#finish(error);
+  /** Ends the stream with the error, which its reader then gets. */
+  onMemberLeft(error: RpcError): void {
+    this.#markEnded(error);
     this.#call.abort(error);
   }
 
+  /** Ends a stream that is no longer needed. */
   cancel(): void {
-    this.#finish(undefined);
+    this.#markEnded(undefined);
     this.#call.cancel();
   }
 
-  /** @throws RpcError */
+  /**
+   * Yields the encoded responses. Leaving the loop cancels the stream.
+   *
+   * @throws RpcError
+   */
   async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
     try {
       for await (const message of this.#call) {
-        this.waitingSince = Number.POSITIVE_INFINITY;
+        this.waitingSince = NOT_WAITING;
         yield message;
       }
     } catch (thrown) {
       const error = asRpcError(thrown);
-      if (isMemberFault(error)) this.#selection?.fail(this.member, error);
-      this.#finish(error);
+      if (isMemberFault(error)) this.#selection?.reportFault(this.member, error);
+      this.#markEnded(error);
       throw error;
     } finally {
       this.cancel();
     }
   }
 
-  #finish(error: Error | undefined): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
-    this.stay();
-    this.#publish("close", error);
+  #markEnded(error: Error | undefined): void {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
+    this.pinToMember();
+    this.#publishTrace("close", error);
   }
 
-  #publish(event: StreamTrace["event"], error: Error | undefined): void {
+  #publishTrace(event: StreamTrace["event"], error: Error | undefined): void {
     if (!streamEvents.hasSubscribers) return;
     const [, service = "", method = ""] = this.#path.split("/");
-    streamEvents.publish({
-      event,
-      service,
-      method,
-      endpoint: this.member.name,
-      error,
-    } satisfies StreamTrace);
+    const trace: StreamTrace = { event, service, method, endpoint: this.member.name, error };
+    streamEvents.publish(trace);
   }
 }

@@ -12,7 +12,7 @@ import type { Streams } from "./streams.ts";
 
 test("renewals that queue up on a stream that is answered slowly move to a bounded number of others", async () => {
   let streams = 0;
-  const openLasting = () => {
+  const openLongLived = () => {
     const answers = new PassThrough({ objectMode: true });
     let left = streams++ === 0 ? 1 : Infinity;
     const write = (bytes: Uint8Array) => {
@@ -29,7 +29,7 @@ test("renewals that queue up on a stream that is answered slowly move to a bound
     };
     return Promise.resolve({ call });
   };
-  const renewals = new SharedRenewals({ options: {}, openLasting } as unknown as Streams);
+  const renewals = new SharedRenewals({ options: {}, openLongLived } as unknown as Streams);
   const renewed = new Set<bigint>();
   const lines = Array.from({ length: 100 }, () =>
     renewals.open({

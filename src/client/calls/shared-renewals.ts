@@ -1,16 +1,18 @@
 /**
- * The renewals of all leases of a client, on one gRPC stream. Each holder has a line, which behaves
- * like a stream of its own: it gets one response to each request, and fails with the stream.
+ * Carries the renewals of all leases of a client on one gRPC stream.
  *
- * Sharing must not cost a lease. So when a renewal is due and the lease's last one is still
- * unanswered:
+ * Each holder of a lease opens a _line_, which behaves like a stream of its own: it gets one
+ * response to each request, and it fails when the shared stream fails.
  *
- * - If the stream has been silent since, a second stream gets the same requests. The first to
- *   respond is kept.
- * - If the stream has answered others since, it is only slow, and the line moves to a spare stream.
+ * The danger of sharing is that one bad stream, or one bad lease, costs all other leases. So:
  *
- * Invariant: an expired token ends no line, and a lease that the user may not renew ends only its
- * own.
+ * - If a renewal is due while the lease's previous renewal is overdue, and the stream has been
+ *   _silent_ since that renewal, a second stream gets the same requests. The stream that responds
+ *   first is kept.
+ * - If the stream has sent other responses since, it is only _slow_. The line then moves to a spare
+ *   stream.
+ * - An expired token fails no line. The stream is reopened with a new token.
+ * - A lease that the user may not renew fails only its own lines.
  */
 import {
   LeaseDefinition,
@@ -22,31 +24,35 @@ import { monotonicNow } from "../timers.ts";
 import { type Credentials, TOKEN_RENEWALS_MAX } from "./login.ts";
 import type { MemberStream } from "./member-stream.ts";
 import type { Streams } from "./streams.ts";
-import { type Wire, wire } from "./wire.ts";
+import { type WireFormat, wireFormatOf } from "./wire.ts";
 
-/** A renewal is overdue when it has been unanswered for this long. */
+/** A renewal is overdue when it has had no response for this long. */
 const OVERDUE_MS = 500;
+
 /**
  * The number of spare streams. A follower of etcd forwards the renewals of a stream one at a time,
- * so one can be too slow.
+ * so a single stream can be too slow for many leases.
  */
 const SPARES_MAX = 32;
 
+/** Receives what happens on one line. */
 export interface RenewalListener<Response = LeaseKeepAliveResponse> {
   onResponse(response: Response): void;
-  /** The line is closed. */
+  /** Called when the line has failed. The line is closed by then. */
   onError(error: Error): void;
 }
 
+/** One holder's share of a stream of renewals. */
 export interface RenewalLine {
-  send(id: bigint): void;
+  /** Sends a renewal. It does nothing if the line is closed. */
+  send(leaseId: bigint): void;
   close(): void;
 }
 
-/** A renewal without a response. */
-interface Renewal {
+/** A renewal that has no response yet. */
+interface PendingRenewal {
   readonly listener: RenewalListener;
-  /** In monotonic milliseconds. */
+  /** When the renewal was sent, in monotonic milliseconds. */
   readonly sentAt: number;
 }
 
@@ -58,131 +64,154 @@ interface RenewalStream {
     | { readonly kind: "open"; readonly call: MemberStream; readonly credentials: Credentials };
 }
 
-/** How the stream treats the renewals of one lease. */
+/** How promptly the stream responds to the renewals of one lease. */
 type Pace =
-  | "timely" // none is overdue
-  | "slow" //   one is overdue, but the stream has answered since it was sent
-  | "silent"; // one is overdue, and the stream has answered nothing since
+  /** No renewal of the lease is overdue. */
+  | "timely"
+  /** A renewal is overdue, but the stream has sent other responses since that renewal. */
+  | "slow"
+  /** A renewal is overdue, and the stream has sent nothing since that renewal. */
+  | "silent";
 
 export class SharedRenewals {
   readonly #source: Streams;
-  readonly #wire: Wire<{ ID: bigint }, LeaseKeepAliveResponse>;
-  /** The open lines, with the leases that each has renewed. */
-  readonly #lines = new Map<RenewalListener, Set<bigint>>();
+  readonly #wireFormat: WireFormat<{ ID: bigint }, LeaseKeepAliveResponse>;
+
+  /** The open lines by their listeners, each with the IDs of the leases that it has renewed. */
+  readonly #leasesByLine = new Map<RenewalListener, Set<bigint>>();
   /**
-   * The unanswered renewals of each lease, the oldest first; also those of closed lines, which the
-   * server still answers.
+   * The renewals without a response, by lease ID and oldest first. The renewals of a closed line
+   * stay here, because the server still responds to them.
    */
-  readonly #pending = new Map<bigint, Renewal[]>();
-  /** The stream, and a second one until one of them responds. */
+  readonly #pendingByLease = new Map<bigint, PendingRenewal[]>();
+
+  /** The gRPC stream. After a silence there are two streams, until one of them responds. */
   readonly #streams = new Set<RenewalStream>();
   /**
-   * A denial ends the stream and does not name the lease. To find it, the pending leases are
-   * renewed one by one.
+   * How the pending renewals are sent. A denied permission ends the stream without naming the
+   * lease, so to find that lease, the pending leases are renewed one by one.
    */
   #mode: "all-at-once" | "one-by-one" = "all-at-once";
   /** How often the token was replaced since the last response. */
   #tokenRenewals = 0;
-  #answeredAt = Number.NEGATIVE_INFINITY;
+  #lastResponseAt = Number.NEGATIVE_INFINITY;
+
+  /** The objects for the spare streams. Each is created when the first line moves to it. */
   readonly #spares: SharedRenewals[] = [];
-  #movedLines = 0;
+  #movedLineCount = 0;
 
   constructor(source: Streams) {
     this.#source = source;
-    this.#wire = wire(LeaseDefinition, LeaseDefinition.methods.leaseKeepAlive, source.options);
+    const { leaseKeepAlive } = LeaseDefinition.methods;
+    this.#wireFormat = wireFormatOf(LeaseDefinition, leaseKeepAlive, source.options);
   }
 
-  /** Opens a line. It moves to a spare stream once at most. */
+  /** Opens a line. If the shared stream is slow, the line moves to a spare stream, at most once. */
   open(listener: RenewalListener): RenewalLine {
-    const first = this.#openHere(listener);
-    let current = first;
+    const sharedLine = this.#openLine(listener);
+    let spareLine: RenewalLine | undefined;
     return {
-      send: (id) => {
-        if (current === first && this.#shouldMove(listener, id)) {
-          current = this.#nextSpare().#openHere(listener);
+      send: (leaseId) => {
+        if (spareLine === undefined && this.#shouldMoveLine(listener, leaseId)) {
+          spareLine = this.#nextSpare().#openLine(listener);
         }
-        current.send(id);
+        const currentLine = spareLine ?? sharedLine;
+        currentLine.send(leaseId);
       },
-      // The first line stays open after a move, because its responses still count.
+      // The shared line stays open after a move, because its late responses still count.
       close: () => {
-        if (current !== first) current.close();
-        first.close();
+        spareLine?.close();
+        sharedLine.close();
       },
     };
   }
 
-  #openHere(listener: RenewalListener): RenewalLine {
-    this.#lines.set(listener, new Set());
-    return { send: (id) => this.#send(listener, id), close: () => this.#closeLine(listener) };
+  /** Opens a line that stays on this object's stream. */
+  #openLine(listener: RenewalListener): RenewalLine {
+    this.#leasesByLine.set(listener, new Set());
+    return {
+      send: (leaseId) => this.#sendRenewal(listener, leaseId),
+      close: () => this.#closeLine(listener),
+    };
   }
 
-  #shouldMove(listener: RenewalListener, id: bigint): boolean {
-    const waitsForOthers = this.#pending.size > 1;
-    return waitsForOthers && this.#lines.has(listener) && this.#paceOf(id) === "slow";
+  #shouldMoveLine(listener: RenewalListener, leaseId: bigint): boolean {
+    const waitsForOtherLeases = this.#pendingByLease.size > 1;
+    const isOpen = this.#leasesByLine.has(listener);
+    return waitsForOtherLeases && isOpen && this.#paceOf(leaseId) === "slow";
   }
 
-  /** The spares take lines in turn. */
+  /** Returns the spare for the next line that moves. The spares are used round robin. */
   #nextSpare(): SharedRenewals {
-    const turn = this.#movedLines % SPARES_MAX;
-    this.#movedLines++;
-    this.#spares[turn] ??= new SharedRenewals(this.#source);
-    return this.#spares[turn];
+    const index = this.#movedLineCount % SPARES_MAX;
+    this.#movedLineCount++;
+    this.#spares[index] ??= new SharedRenewals(this.#source);
+    return this.#spares[index];
   }
 
-  #paceOf(id: bigint): Pace {
-    const oldest = this.#pending.get(id)?.[0];
+  #paceOf(leaseId: bigint): Pace {
+    const oldest = this.#pendingByLease.get(leaseId)?.[0];
     if (oldest === undefined || monotonicNow() - oldest.sentAt < OVERDUE_MS) return "timely";
-    return this.#answeredAt >= oldest.sentAt ? "slow" : "silent";
+    return this.#lastResponseAt >= oldest.sentAt ? "slow" : "silent";
   }
 
-  #send(listener: RenewalListener, id: bigint): void {
-    const leases = this.#lines.get(listener);
-    if (leases === undefined) return; // the line is closed
-    leases.add(id);
-    const earlier = this.#pending.get(id) ?? [];
-    this.#pending.set(id, [...earlier, { listener, sentAt: monotonicNow() }]);
+  #sendRenewal(listener: RenewalListener, leaseId: bigint): void {
+    const leasesOfLine = this.#leasesByLine.get(listener);
+    // A closed line sends nothing.
+    if (leasesOfLine === undefined) return;
+    leasesOfLine.add(leaseId);
+    this.#pendingByLease.getOrInsert(leaseId, []).push({ listener, sentAt: monotonicNow() });
 
-    if (this.#mode === "all-at-once" || id === this.#firstPendingLease()) {
+    // A renewal that is not written here is written by `#writePendingRenewals`.
+    const maySendNow = this.#mode === "all-at-once" || leaseId === this.#firstPendingLease();
+    if (maySendNow) {
       for (const { state } of this.#streams) {
-        if (state.kind === "open") state.call.write(this.#wire.encode({ ID: id }));
+        if (state.kind === "open") this.#writeRenewal(state.call, leaseId);
       }
     }
+
     // Behind a proxy, a second stream may lead to a member that does not hang.
-    const streamsWanted = this.#paceOf(id) === "silent" ? 2 : 1;
-    if (this.#streams.size < streamsWanted) void this.#runStream();
+    const wantedStreamCount = this.#paceOf(leaseId) === "silent" ? 2 : 1;
+    if (this.#streams.size < wantedStreamCount) void this.#runStream();
+  }
+
+  #writeRenewal(call: MemberStream, leaseId: bigint): void {
+    call.write(this.#wireFormat.encode({ ID: leaseId }));
   }
 
   #firstPendingLease(): bigint | undefined {
-    const [id] = this.#pending.keys();
-    return id;
+    const [leaseId] = this.#pendingByLease.keys();
+    return leaseId;
   }
 
-  /** The streams end with the last line. */
+  /** Closes a line. When the last line is closed, the streams are canceled. */
   #closeLine(listener: RenewalListener): void {
-    const wasOpen = this.#lines.delete(listener);
-    if (!wasOpen || this.#lines.size > 0) return;
-    for (const stream of this.#streams) this.#cancel(stream);
-    this.#pending.clear();
+    const wasOpen = this.#leasesByLine.delete(listener);
+    if (!wasOpen || this.#leasesByLine.size > 0) return;
+
+    for (const stream of this.#streams) this.#cancelStream(stream);
+    this.#pendingByLease.clear();
     this.#mode = "all-at-once";
     this.#tokenRenewals = 0;
   }
 
-  #cancel(stream: RenewalStream): void {
+  #cancelStream(stream: RenewalStream): void {
     this.#streams.delete(stream);
     stream.stopOpening.abort();
     if (stream.state.kind === "open") stream.state.call.cancel();
   }
 
-  /** Opens a stream, and reads it until it fails or is canceled. Does not fail. */
+  /** Opens a stream, and reads it until it fails or is canceled. The promise never rejects. */
   async #runStream(): Promise<void> {
     const stream: RenewalStream = {
       stopOpening: new AbortController(),
       state: { kind: "opening" },
     };
     this.#streams.add(stream);
+
     try {
-      const { call, credentials } = await this.#source.openLasting(
-        this.#wire.path,
+      const { call, credentials } = await this.#source.openLongLived(
+        this.#wireFormat.path,
         stream.stopOpening.signal,
       );
       if (!this.#streams.has(stream)) {
@@ -190,92 +219,111 @@ export class SharedRenewals {
         return;
       }
       stream.state = { kind: "open", call, credentials };
-      this.#writePending(call);
+      this.#writePendingRenewals(call);
+
       for await (const bytes of call) {
         if (!this.#streams.has(stream)) return;
-        this.#keepOnly(stream);
-        this.#onResponse(call, this.#wire.decode(bytes));
+        this.#cancelStreamsExcept(stream);
+        this.#onResponse(call, this.#wireFormat.decode(bytes));
       }
-      // Only a response says that a lease has ended.
+      // The end of the stream is a failure, because only a response says that a lease has ended.
       throw new RpcError(GrpcStatus.unavailable, "the server ended the stream");
     } catch (error) {
       this.#onStreamError(stream, error as Error);
     }
   }
 
-  #keepOnly(winner: RenewalStream): void {
+  #cancelStreamsExcept(keptStream: RenewalStream): void {
     for (const stream of this.#streams) {
-      if (stream !== winner) this.#cancel(stream);
+      if (stream !== keptStream) this.#cancelStream(stream);
     }
   }
 
-  /** Writes the pending renewals: all of them, or those of the first lease. */
-  #writePending(call: MemberStream): void {
-    if (this.#pending.size === 0) this.#mode = "all-at-once";
-    for (const [ID, renewals] of this.#pending) {
-      for (const _ of renewals) call.write(this.#wire.encode({ ID }));
+  /** Writes the pending renewals of all leases, or in the mode `one-by-one`, of the first lease. */
+  #writePendingRenewals(call: MemberStream): void {
+    // If no lease is left to try, the search for a denied lease is over.
+    if (this.#pendingByLease.size === 0) this.#mode = "all-at-once";
+
+    for (const [leaseId, renewals] of this.#pendingByLease) {
+      for (const _ of renewals) this.#writeRenewal(call, leaseId);
       if (this.#mode === "one-by-one") return;
     }
   }
 
+  /** Passes a response to the line that has sent the lease's oldest pending renewal. */
   #onResponse(call: MemberStream, response: LeaseKeepAliveResponse): void {
-    this.#answeredAt = monotonicNow();
+    this.#lastResponseAt = monotonicNow();
     this.#tokenRenewals = 0;
-    const renewals = this.#pending.get(response.ID);
-    if (renewals === undefined) return this.#onUnaskedResponse(response);
+
+    const renewals = this.#pendingByLease.get(response.ID);
+    if (renewals === undefined) {
+      this.#onUnrequestedResponse(response);
+      return;
+    }
+
     const { listener } = renewals.shift()!;
     if (renewals.length === 0) {
-      this.#pending.delete(response.ID);
-      if (this.#mode === "one-by-one") this.#writePending(call);
+      this.#pendingByLease.delete(response.ID);
+      // This lease is not the denied lease, so the search goes on with the next lease.
+      if (this.#mode === "one-by-one") this.#writePendingRenewals(call);
     }
-    if (this.#lines.has(listener)) listener.onResponse(response);
+    if (this.#leasesByLine.has(listener)) listener.onResponse(response);
   }
 
-  /** `walnut/testing` reports the end of a lease unasked. */
-  #onUnaskedResponse(response: LeaseKeepAliveResponse): void {
+  /** Handles a response without a request, with which `walnut/testing` reports a lease's end. */
+  #onUnrequestedResponse(response: LeaseKeepAliveResponse): void {
     if (response.TTL > 0) return;
-    for (const [listener, leases] of this.#lines) {
-      if (leases.has(response.ID)) listener.onResponse(response);
+    for (const [listener, leaseIds] of this.#leasesByLine) {
+      if (leaseIds.has(response.ID)) listener.onResponse(response);
     }
   }
 
   #onStreamError(stream: RenewalStream, error: Error): void {
-    if (!this.#streams.has(stream)) return; // it was canceled, which has caused the error
+    // If the stream was canceled here, that has caused the error.
+    if (!this.#streams.has(stream)) return;
     this.#streams.delete(stream);
-    if (this.#streams.size > 0) return; // the other stream has the same requests
+    // If a second stream is left, it has the same requests.
+    if (this.#streams.size > 0) return;
 
     const { login } = this.#source.parts;
-    if (login.canRemedy(error) && this.#tokenRenewals < TOKEN_RENEWALS_MAX) {
-      // Newer versions of etcd check the token at each renewal, so a stream can outlive it.
+    const needsNewToken = login.mayNewTokenHelp(error) && this.#tokenRenewals < TOKEN_RENEWALS_MAX;
+    const isLeaseDenied =
+      this.#pendingByLease.size > 0 && error.message.endsWith("permission denied");
+    if (needsNewToken) {
+      // Newer versions of etcd check the token at each renewal, and a stream can outlive its token.
       this.#tokenRenewals++;
       login.forget(stream.state.kind === "open" ? stream.state.credentials : undefined);
-    } else if (this.#pending.size > 0 && error.message.endsWith("permission denied")) {
-      this.#onDenial(error);
+    } else if (isLeaseDenied) {
+      this.#onPermissionDenied(error);
     } else {
       this.#mode = "all-at-once";
-      this.#failLines([...this.#lines.keys()], error);
+      this.#failLines([...this.#leasesByLine.keys()], error);
     }
-    // A listener may have sent a renewal, and so have opened a stream already.
-    if (this.#pending.size > 0 && this.#streams.size === 0) void this.#runStream();
+
+    // Send the remaining renewals on a new stream, unless a listener has already opened a stream by
+    // sending a renewal.
+    if (this.#pendingByLease.size > 0 && this.#streams.size === 0) void this.#runStream();
   }
 
-  /** Fails the lines of the denied lease, or begins to search for it. */
-  #onDenial(error: Error): void {
-    if (this.#mode === "all-at-once" && this.#pending.size > 1) {
+  /** Fails the lines of the denied lease. If that lease is not known, starts the search for it. */
+  #onPermissionDenied(error: Error): void {
+    const hasSeveralSuspects = this.#mode === "all-at-once" && this.#pendingByLease.size > 1;
+    if (hasSeveralSuspects) {
       this.#mode = "one-by-one";
       return;
     }
-    const denied = this.#firstPendingLease()!;
-    this.#pending.delete(denied);
+
+    const deniedLease = this.#firstPendingLease()!;
+    this.#pendingByLease.delete(deniedLease);
     this.#mode = "all-at-once";
-    const listeners = [...this.#lines]
-      .filter(([, leases]) => leases.has(denied))
+    const listeners = [...this.#leasesByLine]
+      .filter(([, leaseIds]) => leaseIds.has(deniedLease))
       .map(([listener]) => listener);
     this.#failLines(listeners, error);
   }
 
-  /** All are closed first, because a listener may open a new line at once. */
   #failLines(listeners: readonly RenewalListener[], error: Error): void {
+    // Close all lines first, because a listener may open a new line at once.
     for (const listener of listeners) this.#closeLine(listener);
     for (const listener of listeners) listener.onError(error);
   }

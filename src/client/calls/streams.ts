@@ -1,14 +1,17 @@
-/** Calls with a stream of responses. */
+/**
+ * Opens the calls that have a stream of responses: watches, lease renewals, streamed ranges and
+ * snapshots. `unary-calls.ts` is the counterpart for calls with one response.
+ */
 import { WatchDefinition } from "../../base/proto/generated/etcdserverpb/watch.ts";
 import type { ClientOptions } from "../client-options.ts";
 import { asRpcError, isMemberFault } from "../errors.ts";
-import { checkRequest, excessOf } from "../message-limits.ts";
+import { checkRequestSize, responseSizeError } from "../message-limits.ts";
 import { monotonicNow } from "../timers.ts";
 import type { WatchStreams } from "../watch-stream.ts";
 import type { Credentials } from "./login.ts";
 import { MemberStream } from "./member-stream.ts";
 import type { ClientParts } from "./unary-calls.ts";
-import { type Method, type Service, wire } from "./wire.ts";
+import { type Method, type Service, wireFormatOf } from "./wire.ts";
 
 export class Streams {
   readonly options: ClientOptions;
@@ -20,18 +23,23 @@ export class Streams {
   }
 
   /**
-   * Opens a stream without an end that requires a leader: a member without one would send nothing,
-   * and no error.
+   * Opens a stream without a deadline, for watches or lease renewals. The stream requires a leader,
+   * because a member without a leader would otherwise send neither responses nor an error.
+   *
+   * @returns the stream, and the credentials with which it was opened
    */
-  async openLasting(
+  async openLongLived(
     path: string,
     signal?: AbortSignal,
   ): Promise<{ call: MemberStream; credentials: Credentials }> {
     const { selection, login } = this.parts;
-    const deadline = this.#deadline();
-    // So that an unreachable cluster is not reported as a failed login.
+    const deadline = this.#callDeadline();
+
+    // Connect before the login, so that an unreachable cluster is not reported as a failed login.
     await selection.choose(false, deadline, signal);
     const credentials = await login.credentials(deadline, signal);
+
+    // Choose again, because the client may have left the first member during the login.
     const member = await selection.choose(false, deadline, signal);
     const call = member.channel.stream({
       path,
@@ -41,17 +49,21 @@ export class Streams {
     return { call: new MemberStream(member, call, path, selection), credentials };
   }
 
-  /** @param read makes any call with the token, which replaces an expired one */
-  forWatches(read: () => Promise<unknown>): WatchStreams {
+  /**
+   * Returns a source of watch streams.
+   *
+   * @param readWithToken makes any unary call with the token, and so replaces an expired token
+   */
+  forWatches(readWithToken: () => Promise<unknown>): WatchStreams {
     const { options, parts } = this;
-    const { path } = wire(WatchDefinition, WatchDefinition.methods.watch, options);
+    const { path } = wireFormatOf(WatchDefinition, WatchDefinition.methods.watch, options);
     const open: WatchStreams["open"] = async (signal) => {
-      const { call, credentials } = await this.openLasting(path, signal);
+      const { call, credentials } = await this.openLongLived(path, signal);
       return {
         cancel: () => call.cancel(),
-        write: (message) => call.write(checkRequest(message, options)),
-        isStale: (reason) => parts.login.isStale(credentials, reason, read),
-        excessOf: (bytes) => excessOf(bytes, options),
+        write: (message) => call.write(checkRequestSize(message, options)),
+        hasStaleToken: (reason) => parts.login.isStale(credentials, reason, readWithToken),
+        responseSizeError: (bytes) => responseSizeError(bytes, options),
         [Symbol.asyncIterator]: () => call[Symbol.asyncIterator](),
       };
     };
@@ -59,45 +71,52 @@ export class Streams {
   }
 
   /**
-   * A read from any member. It is sent to another one if its member fails before the first
-   * response.
+   * Sends a read to any member, and yields its responses. If the member fails before the first
+   * response, the read is sent again. There are at most as many attempts as endpoints.
    */
-  async *responses<Request, Response>(
+  async *fromAny<Request, Response>(
     service: Service,
     method: Method<Request, Response>,
     request: Request,
   ): AsyncGenerator<Response> {
     const { members, selection, login } = this.parts;
-    const { path, encode, decode } = wire(service, method, this.options);
+    const { path, encode, decode } = wireFormatOf(service, method, this.options);
     const message = encode(request);
-    const deadline = this.#deadline();
-    for (let attempts = members.all.length; ;) {
+    const deadline = this.#callDeadline();
+    let attemptsLeft = members.all.length;
+    let hasResponse = false;
+
+    for (;;) {
       const member = await selection.choose(false, deadline);
       const { plain: metadata } = await login.credentials(deadline);
-      const stream = new MemberStream(
-        member,
-        member.channel.stream({ path, metadata, deadline }),
-        path,
-        selection,
-      );
+      const call = member.channel.stream({ path, metadata, deadline });
+      const stream = new MemberStream(member, call, path, selection);
       stream.write(message);
       stream.end();
+
       try {
         for await (const part of stream) {
-          attempts = 0;
-          stream.stay();
+          // Another member would start from the beginning, so the read can no longer move.
+          hasResponse = true;
+          stream.pinToMember();
           yield decode(part);
         }
         return;
       } catch (error) {
-        attempts--;
-        if (!isMemberFault(error) || attempts <= 0 || monotonicNow() >= deadline) throw error;
+        attemptsLeft--;
+        const mayRetry =
+          isMemberFault(error) && !hasResponse && attemptsLeft > 0 && monotonicNow() < deadline;
+        if (!mayRetry) throw error;
       }
     }
   }
 
-  /** The responses of the member at an endpoint. @param timeoutMs for all of them */
-  async *responsesOf<Request, Response>(
+  /**
+   * Sends a request to the member at an endpoint, and yields its responses.
+   *
+   * @param timeoutMs the timeout for all responses together
+   */
+  async *fromEndpoint<Request, Response>(
     endpoint: string,
     service: Service,
     method: Method<Request, Response>,
@@ -105,25 +124,24 @@ export class Streams {
     timeoutMs: number,
   ): AsyncGenerator<Response> {
     const { members, login } = this.parts;
-    const { path, encode, decode } = wire(service, method, this.options);
+    const { path, encode, decode } = wireFormatOf(service, method, this.options);
     const member = members.at(endpoint);
     const deadline = monotonicNow() + timeoutMs;
-    const startBy = Math.min(deadline, this.#deadline());
-    await members.connect([member], members.connectDeadline(startBy), startBy);
+
+    // The responses may take long, but connecting gets no more time than an ordinary call.
+    const startDeadline = Math.min(deadline, this.#callDeadline());
+    await members.connect([member], members.connectDeadline(startDeadline), startDeadline);
     const { plain: metadata } = await login.credentials(deadline);
-    const stream = new MemberStream(
-      member,
-      member.channel.stream({ path, metadata, deadline }),
-      path,
-      undefined,
-    );
+
+    const call = member.channel.stream({ path, metadata, deadline });
+    const stream = new MemberStream(member, call, path, undefined);
     stream.write(encode(request));
     stream.end();
     for await (const part of stream) yield decode(part);
   }
 
-  /** When a call that starts now must have ended, in monotonic milliseconds. */
-  #deadline(): number {
+  /** Returns the deadline of a call that starts now, in monotonic milliseconds. */
+  #callDeadline(): number {
     return monotonicNow() + this.options.callTimeoutMs;
   }
 }

@@ -1,27 +1,29 @@
 /**
- * Events for `node:diagnostics_channel`.
+ * Publishes what the client does on `node:diagnostics_channel`: its calls, its streams, and its
+ * choice of a member.
  *
  * Invariants:
  *
- * - No event has a key, a value, a password or a token: none has a request or a response.
- * - Without subscribers, no event is made.
+ * - No event contains a request or a response, so no event shows a key, a value, a password or a
+ *   token.
+ * - Without subscribers, no event is created.
  */
 import { channel, tracingChannel } from "node:diagnostics_channel";
 
 /**
- * A call with one response, on the tracing channel `walnut.client.call`. All its events have the
- * same object.
+ * A call with one response, on the tracing channel `walnut.client.call`. All events of one call
+ * have the same object.
  */
 export interface CallTrace {
-  /** Such as `etcdserverpb.KV`. */
+  /** The gRPC service, such as `etcdserverpb.KV`. */
   readonly service: string;
-  /** Such as `Put`. */
+  /** The gRPC method, such as `Put`. */
   readonly method: string;
   /** Size of the encoded request. */
   readonly requestBytes: number;
   /** Size of the encoded response, when the call has succeeded. */
   responseBytes: number | undefined;
-  /** The URL of the last attempt; undefined before the first. */
+  /** The URL of the last attempt; undefined before the first attempt. */
   endpoint: string | undefined;
   /** How often the request was sent so far. */
   attempts: number;
@@ -32,9 +34,9 @@ export interface CallTrace {
 /** A stream was opened or has ended, on the channel `walnut.client.stream`. */
 export interface StreamTrace {
   readonly event: "open" | "close";
-  /** Such as `etcdserverpb.Watch`. */
+  /** The gRPC service, such as `etcdserverpb.Watch`. */
   readonly service: string;
-  /** `Watch`, `LeaseKeepAlive`, `RangeStream` or `Snapshot`. */
+  /** The gRPC method: `Watch`, `LeaseKeepAlive`, `RangeStream` or `Snapshot`. */
   readonly method: string;
   readonly endpoint: string;
   /** What has ended the stream; undefined if it was complete, or no longer needed. */
@@ -44,19 +46,22 @@ export interface StreamTrace {
 /** The client has chosen a member, on the channel `walnut.client.member`. */
 export interface MemberTrace {
   readonly endpoint: string;
-  /** The member that it has left; undefined for the first choice. */
+  /** The member that the client has left; undefined for the first choice. */
   readonly previous: string | undefined;
-  /** Why it has left it, such as `etcdserver: no leader`. */
+  /** Why the client has left that member, such as `etcdserver: no leader`. */
   readonly reason: string | undefined;
 }
 
-const calls = tracingChannel<object, CallTrace>("walnut.client.call");
+const callEvents = tracingChannel<object, CallTrace>("walnut.client.call");
 export const streamEvents = channel("walnut.client.stream");
 export const memberEvents = channel("walnut.client.member");
 
-/** On Bun, a tracing channel has no `hasSubscribers` of its own. */
+/**
+ * Whether anybody subscribes to the events of calls. Each of the five channels is asked, because on
+ * Bun, a tracing channel has no `hasSubscribers` of its own.
+ */
 export function areCallsTraced(): boolean {
-  const { start, end, asyncStart, asyncEnd, error } = calls;
+  const { start, end, asyncStart, asyncEnd, error } = callEvents;
   return (
     start.hasSubscribers ||
     end.hasSubscribers ||
@@ -67,15 +72,15 @@ export function areCallsTraced(): boolean {
 }
 
 /**
- * Runs a call between its events. The response bypasses `tracePromise`, which would add it to the
- * trace.
+ * Runs a call, and publishes its events. The response is not returned through `tracePromise`,
+ * because that function would add the response to the trace.
  */
 export async function traceCall<Response>(
   trace: CallTrace,
   call: () => Promise<Response>,
 ): Promise<Response> {
   let response!: Response;
-  await calls.tracePromise(async () => {
+  await callEvents.tracePromise(async () => {
     response = await call();
   }, trace);
   return response;

@@ -1,14 +1,16 @@
 /**
- * Calls with one request and one response.
+ * Sends the calls that have one request and one response, and decides when to send them again.
  *
- * Invariants:
+ * The danger is a write that is executed twice, or that is reported as rejected although it was
+ * executed. A lost response does not show whether its request had an effect. So:
  *
- * - A write is sent again only if it is certain that it had no effect, or if its caller says that
- *   it is idempotent.
- * - A write of which any attempt may have had an effect fails with the error of that attempt.
- * - A read is sent again when its member cannot serve, also while it still waits for the answer.
- * - A token that is invalid, or older than the last change of users and roles, is renewed and the
- *   call sent again.
+ * - A write is sent again only if it certainly had no effect, or if its caller says that it is
+ *   idempotent.
+ * - If an earlier attempt of a write may have had an effect, a later rejection does not hide that.
+ *   The call fails with the error of the uncertain attempt.
+ * - A read is sent again when its member cannot serve, even while it still waits for the response.
+ * - If the token is invalid, or older than the last change of users and roles, the client logs in
+ *   again and repeats the call.
  */
 import { GrpcStatus } from "../../net/grpc/status.ts";
 import {
@@ -28,13 +30,13 @@ import {
 } from "../errors.ts";
 import type { Member } from "../members/member.ts";
 import type { Members } from "../members/members.ts";
-import type { Work } from "../members/open-work.ts";
+import type { OpenCall } from "../members/open-calls.ts";
 import type { Selection } from "../members/selection.ts";
 import { checkOptions } from "../options.ts";
 import { monotonicNow, pause } from "../timers.ts";
 import { ANONYMOUS, type Credentials, type Login, TOKEN_RENEWALS_MAX } from "./login.ts";
 import { areCallsTraced, type CallTrace, traceCall } from "./tracing.ts";
-import { isReadMethod, isReadRequest, type Method, type Service, wire } from "./wire.ts";
+import { isReadMethod, isReadRequest, type Method, type Service, wireFormatOf } from "./wire.ts";
 
 /** The parts of a client that calls and streams share. */
 export interface ClientParts {
@@ -43,27 +45,42 @@ export interface ClientParts {
   readonly login: Login;
 }
 
-/** How long a call waits for a leader at most: as long as etcd holds a request when it has none. */
+/** The longest wait of a call for a leader. etcd holds a request that long if it has no leader. */
 export const LEADER_WAIT_MS = 7_000;
 
-/** The pause before an attempt grows by this much with each failure after the first. */
+/** The first retry is sent at once. Each later retry waits this much longer than the last. */
 const RETRY_STEP_MS = 50;
 
-/** A timeout that is shorter says more about the caller than about the member. */
+/** A call gives up after this many failures for each endpoint of the client. */
+const FAILURES_PER_ENDPOINT_MAX = 2;
+
+/**
+ * A timeout counts against the member only after a wait of this length. A shorter timeout says more
+ * about the caller than about the member.
+ */
 const FAIR_WAIT_MS = 1_000;
 
+/** One call of a program, across all its attempts. */
 interface Call<Response> {
-  readonly name: string;
+  readonly methodName: string;
   readonly path: string;
+  /** The encoded request. */
   readonly message: Uint8Array;
   readonly decode: (bytes: Uint8Array) => Response;
   readonly oversize: Method<unknown, Response>["oversize"];
+  /** The deadline for all attempts together, in monotonic milliseconds. */
   readonly deadline: number;
   readonly signal: AbortSignal | undefined;
+  /** Whether the caller allows the request to be executed twice. */
   readonly isIdempotent: boolean;
-  /** Whether it changes nothing; undefined until `isRead` has looked at the request. */
+  /**
+   * Whether the request changes nothing. For a method that can write, this is undefined until the
+   * function `isRead` has decoded the request.
+   */
   isRead: boolean | undefined;
+  /** How often the call was repeated with a new token. */
   tokenRenewals: number;
+  /** The object for the tracing channel. It is undefined if that channel has no subscribers. */
   readonly trace: CallTrace | undefined;
 }
 
@@ -81,25 +98,29 @@ export class UnaryCalls {
   }
 
   /**
-   * Calls a member that can serve. @param isRead for a method that is not one of etcd's reads, but
-   * changes nothing
+   * Calls any member that can serve, and retries as far as the header's rules allow.
+   *
+   * @param isKnownRead marks a method that changes nothing, but is not among etcd's own reads
    */
   async toAny<Request, Response>(
     service: Service,
     method: Method<Request, Response>,
     request: Request,
     options: RequestOptions = {},
-    isRead = false,
+    isKnownRead = false,
   ): Promise<Response> {
     checkOptions(options, REQUEST_OPTIONS, method.name);
-    const call = this.#prepare(service, method, request, options);
-    if (isRead) call.isRead = true;
-    return call.trace === undefined
-      ? this.#sendToAny(call)
-      : traceCall(call.trace, () => this.#sendToAny(call));
+    const call = this.#prepareCall(service, method, request, options);
+    if (isKnownRead) call.isRead = true;
+
+    if (call.trace === undefined) return this.#sendToAny(call);
+    return traceCall(call.trace, () => this.#sendToAny(call));
   }
 
-  /** Calls the member at an endpoint, which need not be one of the client's. */
+  /**
+   * Calls the member at an endpoint, which need not be among the client's endpoints. The call is
+   * repeated only if its token is rejected.
+   */
   async toEndpoint<Request, Response>(
     endpoint: string,
     service: Service,
@@ -107,26 +128,27 @@ export class UnaryCalls {
     request: Request,
     options: CallOptions = {},
   ): Promise<Response> {
-    const call = this.#prepare(service, method, request, options);
-    const send = (): Promise<Response> => this.#sendTo(this.#members.at(endpoint), call);
+    const call = this.#prepareCall(service, method, request, options);
+    const send = (): Promise<Response> => this.#sendToMember(this.#members.at(endpoint), call);
     return call.trace === undefined ? send() : traceCall(call.trace, send);
   }
 
-  #prepare<Request, Response>(
+  /** Encodes the request, and starts the time of the call. */
+  #prepareCall<Request, Response>(
     service: Service,
     method: Method<Request, Response>,
     request: Request,
     { timeoutMs = this.#options.callTimeoutMs, signal, idempotent = false }: RequestOptions,
   ): Call<Response> {
     const { name, oversize } = method;
-    const { path, encode, decode } = wire(service, method, this.#options);
+    const { path, encode, decode } = wireFormatOf(service, method, this.#options);
     const message = encode(request);
-    const trace = areCallsTraced() ? traceOf(service, name, message) : undefined;
+    const trace = areCallsTraced() ? newTrace(service, name, message) : undefined;
     return {
-      name,
+      methodName: name,
       path,
       message,
-      decode: trace === undefined ? decode : tracingSize(decode, trace),
+      decode: trace === undefined ? decode : withSizeTracing(decode, trace),
       oversize,
       deadline: monotonicNow() + timeoutMs,
       signal,
@@ -137,15 +159,16 @@ export class UnaryCalls {
     };
   }
 
-  async #sendTo<Response>(member: Member, call: Call<Response>): Promise<Response> {
+  async #sendToMember<Response>(member: Member, call: Call<Response>): Promise<Response> {
     const { deadline, signal } = call;
     await this.#members.connect([member], deadline, deadline, signal);
     for (;;) {
       const credentials = await this.#login.credentials(deadline, signal);
       try {
-        return await this.#attempt(member, call, credentials, false);
+        return await this.#sendOnce(member, call, credentials, false);
       } catch (error) {
-        if (!this.#renewsToken(call, credentials, error)) throw error;
+        if (!this.#shouldRenewToken(call, error)) throw error;
+        this.#dropToken(call, credentials);
       }
     }
   }
@@ -153,135 +176,190 @@ export class UnaryCalls {
   async #sendToAny<Response>(call: Call<Response>): Promise<Response> {
     const { deadline, signal } = call;
     const selection = this.#selection;
-    let uncertain: RpcError | undefined;
+    let failureCount = 0;
+    /** The error of the last attempt that may have had an effect. */
+    let uncertainError: RpcError | undefined;
+
     try {
-      for (let failures = 0; ;) {
-        const needsLeader = isLogged(call);
-        let member =
-          selection.ready(needsLeader) ?? (await selection.choose(needsLeader, deadline, signal));
-        let credentials = call.name === "Authenticate" ? ANONYMOUS : this.#login.known;
+      for (;;) {
+        // 1. Choose a member. Most calls find it without an `await`.
+        const needsLeader = goesThroughLog(call);
+        let member = selection.maybeChooseNow(needsLeader);
+        if (member === undefined) member = await selection.choose(needsLeader, deadline, signal);
+
+        // 2. Get a token. The login itself needs none.
+        const isLogin = call.methodName === "Authenticate";
+        let credentials = isLogin ? ANONYMOUS : this.#login.cachedCredentials;
         if (credentials === undefined) {
           credentials = await this.#login.credentials(deadline, signal);
-          // The login may have left it.
+          // The client may have left the member during the login.
           member = await selection.choose(needsLeader, deadline, signal);
         }
+
+        // 3. Send the request, and decide about a retry if it fails.
         try {
-          return await this.#attempt(member, call, credentials, true);
+          return await this.#sendOnce(member, call, credentials, true);
         } catch (error) {
-          if (this.#renewsToken(call, credentials, error)) continue;
+          if (this.#shouldRenewToken(call, error)) {
+            this.#dropToken(call, credentials);
+            continue;
+          }
           if (!isMemberFault(error) || signal?.aborted === true) throw error;
-          if (!hadNoEffect(error) && !isRead(call)) uncertain = error;
-          failures++;
-          if (!(await this.#awaitsRetry(call, error, failures))) throw error;
+
+          const mayHaveWritten = !hadNoEffect(error) && !isRead(call);
+          if (mayHaveWritten) uncertainError = error;
+          failureCount++;
+          const shouldRetry = await this.#waitForRetry(call, error, failureCount);
+          if (!shouldRetry) throw error;
         }
       }
     } catch (error) {
-      const isRejection =
+      // The caller must not be told "no effect" if an earlier attempt may have had an effect.
+      const claimsNoEffect =
         error instanceof RpcError && hadNoEffect(error) && signal?.aborted !== true;
-      throw isRejection ? (uncertain ?? error) : error;
+      if (claimsNoEffect && uncertainError !== undefined) throw uncertainError;
+      throw error;
     }
   }
 
   /**
-   * Decides whether a call that a member has failed is sent again, and waits until that is
-   * worthwhile.
+   * Decides whether a call is sent again after a fault of its member, and waits until the next
+   * attempt is worthwhile.
+   *
+   * @returns false if the call must fail with this error
    */
-  async #awaitsRetry(call: Call<unknown>, error: RpcError, failures: number): Promise<boolean> {
+  async #waitForRetry(
+    call: Call<unknown>,
+    error: RpcError,
+    failureCount: number,
+  ): Promise<boolean> {
     const { deadline, signal } = call;
-    const { hasChoice } = this.#selection;
-    // The alarm CORRUPT stops the writes of all members.
-    const isSafe =
-      isRead(call) || (isTransient(error) && (call.isIdempotent || hadNoEffect(error)));
-    const isUseful = hasChoice || isRead(call) || error instanceof UnsentError;
-    const pauseMs = (failures - 1) * RETRY_STEP_MS;
-    if (!isSafe || !isUseful || failures >= 2 * this.#members.all.length) return false;
+    if (!isSafeToRetry(call, error)) return false;
+
+    // With one endpoint, a write that has reached the member is not sent there again.
+    const mayHelp = this.#selection.hasChoice || isRead(call) || error instanceof UnsentError;
+    if (!mayHelp) return false;
+    if (failureCount >= FAILURES_PER_ENDPOINT_MAX * this.#members.all.length) return false;
+
+    const pauseMs = (failureCount - 1) * RETRY_STEP_MS;
     if (monotonicNow() + pauseMs >= deadline) return false;
     if (pauseMs > 0) await pause(pauseMs, signal);
-    if (!isLogged(call) || reasonOf(error) !== "NO_LEADER") return true;
-    // Not sent to a fallback again: with little time left, a certain rejection could become an
-    // uncertain timeout.
-    return (
-      (await this.#selection.whenServing(
-        Math.min(deadline, monotonicNow() + LEADER_WAIT_MS),
-        signal,
-      )) !== undefined
-    );
+
+    const waitsForLeader = goesThroughLog(call) && reasonOf(error) === "NO_LEADER";
+    if (!waitsForLeader) return true;
+
+    // The write is sent again only to a member that serves, and not to a fallback. With little time
+    // left, a certain rejection could otherwise become an uncertain timeout.
+    const leaderDeadline = Math.min(deadline, monotonicNow() + LEADER_WAIT_MS);
+    const servingMember = await this.#selection.waitForServingMember(leaderDeadline, signal);
+    return servingMember !== undefined;
   }
 
-  #renewsToken(call: Call<unknown>, credentials: Credentials, error: unknown): boolean {
-    if (!this.#login.canRemedy(error) || call.tokenRenewals >= TOKEN_RENEWALS_MAX) return false;
+  #shouldRenewToken(call: Call<unknown>, error: unknown): boolean {
+    return this.#login.mayNewTokenHelp(error) && call.tokenRenewals < TOKEN_RENEWALS_MAX;
+  }
+
+  /** Drops a rejected token, so that the call's next attempt gets a new token. */
+  #dropToken(call: Call<unknown>, credentials: Credentials): void {
     call.tokenRenewals++;
     this.#login.forget(credentials);
-    return true;
   }
 
   /**
-   * Sends the request once. @param isChosen whether the member is the selection's, which is told
-   * how it does
+   * Makes one attempt of a call.
+   *
+   * @param isSelected whether the `Selection` has chosen the member. The selection is then told if
+   *   the member is slow or fails.
+   * @throws UnsentError if the member has failed before the request was sent; RpcError; the
+   *   signal's reason
    */
-  async #attempt<Response>(
+  async #sendOnce<Response>(
     member: Member,
     call: Call<Response>,
     credentials: Credentials,
-    isChosen: boolean,
+    isSelected: boolean,
   ): Promise<Response> {
     const { path, message, decode, oversize, deadline, signal, trace } = call;
     signal?.throwIfAborted();
     if (trace !== undefined) {
-      Object.assign(trace, { endpoint: member.name, attempts: trace.attempts + 1 });
+      trace.endpoint = member.name;
+      trace.attempts++;
     }
-    const isWatched = isChosen && this.#selection.hasChoice;
-    // A member without a leader would hold a write until its timeout, and leave its outcome
-    // unknown.
-    const metadata = isWatched && isLogged(call) ? credentials.requiringLeader : credentials.plain;
-    const sent = member.channel.call({ path, metadata, message, decode, oversize, deadline });
-    const leave = (error: RpcError): void => {
-      if (!sent.wasSent || call.isIdempotent || isRead(call)) sent.abort(error);
+
+    // If there are other members, a write requires a leader. A member without a leader would
+    // otherwise hold the write until its timeout, and leave its outcome unknown.
+    const canFailOver = isSelected && this.#selection.hasChoice;
+    const requiresLeader = canFailOver && goesThroughLog(call);
+    const metadata = requiresLeader ? credentials.requiringLeader : credentials.plain;
+    const attempt = member.channel.call({ path, metadata, message, decode, oversize, deadline });
+
+    // If the client leaves the member, end the attempt only if the call can be repeated. A write
+    // that was sent keeps waiting, because only its response shows whether it had an effect.
+    const onMemberLeft = (error: RpcError): void => {
+      const canBeRepeated = !attempt.wasSent || call.isIdempotent || isRead(call);
+      if (canBeRepeated) attempt.abort(error);
     };
-    const work: Work | undefined = isWatched
-      ? { member, waitingSince: monotonicNow(), leave }
+    const openCall: OpenCall | undefined = canFailOver
+      ? { member, waitingSince: monotonicNow(), onMemberLeft }
       : undefined;
-    if (work !== undefined) this.#selection.track(work);
-    const onAbort = (): void => sent.abort(signal!.reason as Error);
+    if (openCall !== undefined) this.#selection.track(openCall);
+
+    const onAbort = (): void => attempt.abort(signal!.reason as Error);
     signal?.addEventListener("abort", onAbort);
+
     try {
-      return await sent.answer;
+      return await attempt.answer;
     } catch (thrown) {
       signal?.throwIfAborted();
       const error = asRpcError(thrown);
       if (!isMemberFault(error)) throw error;
-      if (work !== undefined) this.#report(work, error);
-      throw sent.wasSent
-        ? error
-        : new UnsentError(error.status, error.text, { cause: error.cause });
+
+      if (openCall !== undefined) this.#reportToSelection(openCall, error);
+      if (attempt.wasSent) throw error;
+      throw new UnsentError(error.status, error.text, { cause: error.cause });
     } finally {
-      if (work !== undefined) this.#selection.untrack(work);
+      if (openCall !== undefined) this.#selection.untrack(openCall);
       signal?.removeEventListener("abort", onAbort);
     }
   }
 
-  #report({ member, waitingSince }: Work, error: RpcError): void {
-    const isHasty =
+  /** Tells the selection that an attempt has failed at its member. */
+  #reportToSelection({ member, waitingSince }: OpenCall, error: RpcError): void {
+    const isEarlyTimeout =
       error.status === GrpcStatus.deadlineExceeded && monotonicNow() - waitingSince < FAIR_WAIT_MS;
-    if (isHasty) this.#selection.doubt(member);
-    else this.#selection.fail(member, error);
+    if (isEarlyTimeout) {
+      this.#selection.reportDoubt(member);
+    } else {
+      this.#selection.reportFault(member, error);
+    }
   }
 }
 
+/** Whether the request changes nothing. It may decode the request, and remembers the result. */
 function isRead(call: Call<unknown>): boolean {
-  call.isRead ??= isReadRequest(call.name, call.message);
+  call.isRead ??= isReadRequest(call.methodName, call.message);
   return call.isRead;
 }
 
-/**
- * Whether the request goes through the log, and so needs a leader. A transaction is taken for a
- * write until it fails.
- */
-function isLogged(call: Call<unknown>): boolean {
-  return call.isRead !== true && call.name !== "Defragment";
+/** Whether a call may be sent again after a fault of its member. */
+function isSafeToRetry(call: Call<unknown>, error: RpcError): boolean {
+  if (isRead(call)) return true;
+  // The one fault that is not transient is the alarm CORRUPT, which stops the writes of all
+  // members.
+  if (!isTransient(error)) return false;
+  return call.isIdempotent || hadNoEffect(error);
 }
 
-function tracingSize<Response>(
+/**
+ * Whether the request goes through the raft log, and so needs a leader. A transaction counts as a
+ * write until a failure has made `isRead` decode it.
+ */
+function goesThroughLog(call: Call<unknown>): boolean {
+  return call.isRead !== true && call.methodName !== "Defragment";
+}
+
+/** Returns a decoder that also records the size of the response in the trace. */
+function withSizeTracing<Response>(
   decode: Call<Response>["decode"],
   trace: CallTrace,
 ): Call<Response>["decode"] {
@@ -291,12 +369,11 @@ function tracingSize<Response>(
   };
 }
 
-function traceOf({ fullName }: Service, method: string, request: Uint8Array): CallTrace {
-  const requestBytes = request.length;
+function newTrace(service: Service, methodName: string, request: Uint8Array): CallTrace {
   return {
-    service: fullName,
-    method,
-    requestBytes,
+    service: service.fullName,
+    method: methodName,
+    requestBytes: request.length,
     responseBytes: undefined,
     endpoint: undefined,
     attempts: 0,

@@ -1,4 +1,7 @@
-/** The methods of etcd's services: their paths and codecs, and which of them change nothing. */
+/**
+ * Describes the methods of etcd's services to the client: the path of each method, how its messages
+ * are encoded and checked, and whether it only reads.
+ */
 import type { BinaryWriter } from "../../base/proto/binary.ts";
 import { DeleteRangeRequest, TxnRequest } from "../../base/proto/generated/etcdserverpb/kv.ts";
 import {
@@ -6,84 +9,103 @@ import {
   AlarmRequest_AlarmAction,
 } from "../../base/proto/generated/etcdserverpb/maintenance.ts";
 import type { Oversize } from "../../net/channel/unary-call.ts";
-import { checkRequest, excessOf, type MessageLimits } from "../message-limits.ts";
+import { checkRequestSize, type MessageLimits, responseSizeError } from "../message-limits.ts";
 import { checkOptions } from "../options.ts";
+
+const DELETE_FIELDS = ["key", "rangeEnd", "prevKv"];
+
+/** Matches the names of the methods that never change anything. */
+const READ_METHODS =
+  /^(Range|Lease(TimeToLive|Leases)|MemberList|(Auth)?Status|Hash(KV)?|Authenticate|(User|Role)(Get|List))$/;
 
 interface Codec<Message> {
   encode(message: Message): BinaryWriter;
   decode(bytes: Uint8Array): Message;
 }
 
+/** A gRPC method, in the form of the generated definitions, such as `KVDefinition.methods.put`. */
 export interface Method<Request, Response> {
   readonly name: string;
   readonly requestType: Codec<Request>;
   readonly responseType: Pick<Codec<Response>, "decode">;
-  /** For a unary call whose response may not fit into memory. */
+  /** Receives the response of a unary call if that response does not fit into memory. */
   readonly oversize?: Oversize<Response>;
 }
 
+/** A gRPC service, such as `KVDefinition`. */
 export interface Service {
   readonly fullName: string;
 }
 
-/** A method with the limits of a client. */
-export interface Wire<Request, Response> {
+/** The HTTP/2 path of a method, and functions for its messages that enforce a client's limits. */
+export interface WireFormat<Request, Response> {
   readonly path: string;
+  /** @throws TypeError for an invalid request; UnsentError for a request that is too large */
   readonly encode: (message: Request) => Uint8Array;
+  /** @throws RpcError for a response that is too large */
   readonly decode: (bytes: Uint8Array) => Response;
 }
 
-export function wire<Request, Response>(
+export function wireFormatOf<Request, Response>(
   service: Service,
   method: Method<Request, Response>,
   limits: MessageLimits,
-): Wire<Request, Response> {
+): WireFormat<Request, Response> {
   return {
     path: `/${service.fullName}/${method.name}`,
-    encode: (message) =>
-      checkRequest(
-        method.requestType.encode(checkDeletes(method.requestType, message)).finish(),
-        limits,
-      ),
+    encode: (message) => {
+      checkDeleteFields(method.requestType, message);
+      return checkRequestSize(method.requestType.encode(message).finish(), limits);
+    },
     decode: (bytes) => {
-      const excess = excessOf(bytes.length, limits);
-      if (excess !== undefined) throw excess;
+      const sizeError = responseSizeError(bytes.length, limits);
+      if (sizeError !== undefined) throw sizeError;
       return method.responseType.decode(bytes);
     },
   };
 }
 
-/** @throws TypeError for a misnamed field, without which a delete would select other keys */
-function checkDeletes<Request>(type: unknown, message: Request): Request {
-  if (type === DeleteRangeRequest) {
-    checkOptions(message as object, ["key", "rangeEnd", "prevKv"], "delete");
+/**
+ * Checks the field names of a delete, also inside a transaction. The encoder would ignore a
+ * misnamed field, and without that field the delete would select other keys.
+ *
+ * @throws TypeError for an unknown field
+ */
+function checkDeleteFields(requestType: unknown, message: unknown): void {
+  if (requestType === DeleteRangeRequest) checkOptions(message as object, DELETE_FIELDS, "delete");
+  if (requestType !== TxnRequest) return;
+
+  const { success, failure } = message as TxnRequest;
+  for (const { request } of [...success, ...failure]) {
+    if (request?.$case === "requestDeleteRange") {
+      checkDeleteFields(DeleteRangeRequest, request.value);
+    } else if (request?.$case === "requestTxn") {
+      checkDeleteFields(TxnRequest, request.value);
+    }
   }
-  if (type !== TxnRequest) return message;
-  for (const { request } of [
-    ...(message as TxnRequest).success,
-    ...(message as TxnRequest).failure,
-  ]) {
-    if (request?.$case === "requestDeleteRange") checkDeletes(DeleteRangeRequest, request.value);
-    else if (request?.$case === "requestTxn") checkDeletes(TxnRequest, request.value);
-  }
-  return message;
 }
 
-const READS =
-  /^(Range|Lease(TimeToLive|Leases)|MemberList|(Auth)?Status|Hash(KV)?|Authenticate|(User|Role)(Get|List))$/;
-
-/** Whether no request of a method changes anything. */
-export const isReadMethod = (name: string): boolean => READS.test(name);
+/** Whether a method never changes anything, whatever its request is. */
+export function isReadMethod(methodName: string): boolean {
+  return READ_METHODS.test(methodName);
+}
 
 /**
- * Whether a request of another method changes nothing. Decodes it, so it is asked only after a
- * failure.
+ * Whether an encoded request changes nothing, although its method can write. That is so for a
+ * request that lists the alarms, and for a transaction of only ranges. This function decodes the
+ * request, so it is called only after a failure.
  */
-export function isReadRequest(name: string, message: Uint8Array): boolean {
-  if (name === "Alarm") return AlarmRequest.decode(message).action === AlarmRequest_AlarmAction.GET;
-  return name === "Txn" && onlyReads(TxnRequest.decode(message));
+export function isReadRequest(methodName: string, message: Uint8Array): boolean {
+  switch (methodName) {
+    case "Alarm":
+      return AlarmRequest.decode(message).action === AlarmRequest_AlarmAction.GET;
+    case "Txn":
+      return hasOnlyRanges(TxnRequest.decode(message));
+    default:
+      return false;
+  }
 }
 
-function onlyReads({ success, failure }: TxnRequest): boolean {
+function hasOnlyRanges({ success, failure }: TxnRequest): boolean {
   return [...success, ...failure].every(({ request }) => request?.$case === "requestRange");
 }

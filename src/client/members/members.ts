@@ -1,4 +1,7 @@
-/** The members of a client, one for each address, and waiting for a connection to them. */
+/**
+ * Keeps one `Member` for each address that a client uses, and waits for connections to them.
+ * `selection.ts` decides which member gets the calls.
+ */
 import { GrpcError, GrpcStatus } from "../../net/grpc/status.ts";
 import type { ClientOptions } from "../client-options.ts";
 import { parseEndpoint, splitEndpoints } from "../endpoint.ts";
@@ -9,8 +12,9 @@ import { Member } from "./member.ts";
 
 export class Members {
   readonly #options: ClientOptions;
-  /** Also those that only a call for one endpoint has named. */
+  /** Every member in use, including a member that only a call for one endpoint has named. */
   readonly #byTarget = new Map<string, Member>();
+  /** The value of `all`, which is computed at its first use. */
   #all: readonly Member[] | undefined;
   #isClosed = false;
 
@@ -18,47 +22,51 @@ export class Members {
     this.#options = options;
   }
 
-  /** Those of the client's endpoints, in their order. */
+  /** The members at the client's own endpoints, in their order and without duplicates. */
   get all(): readonly Member[] {
-    this.#all ??= [
-      ...new Set(splitEndpoints(this.#options.endpoints).map((each) => this.at(each))),
-    ];
+    if (this.#all === undefined) {
+      const members = splitEndpoints(this.#options.endpoints).map((endpoint) => this.at(endpoint));
+      this.#all = [...new Set(members)];
+    }
     return this.#all;
   }
 
-  /** @throws TypeError if a program without types has left the endpoint out */
-  at(text: string): Member {
-    if (typeof text !== "string") {
+  /**
+   * Returns the member at an endpoint, and creates it if the address is new.
+   *
+   * @throws TypeError if a program without types has left the endpoint out
+   */
+  at(endpointText: string): Member {
+    if (typeof endpointText !== "string") {
       throw new TypeError(
         'this call goes to one member: give its URL first, as in status("http://127.0.0.1:2379")',
       );
     }
-    const endpoint = parseEndpoint(text);
-    let member = this.#byTarget.get(endpoint.target);
-    if (member === undefined) {
-      member = new Member(endpoint, this.#options);
-      this.#byTarget.set(endpoint.target, member);
+
+    const endpoint = parseEndpoint(endpointText);
+    return this.#byTarget.getOrInsertComputed(endpoint.target, () => {
+      const member = new Member(endpoint, this.#options);
       if (this.#isClosed) member.channel.close();
-    }
-    return member;
+      return member;
+    });
   }
 
-  /** Until when a call that starts now waits for a connection. */
+  /** Returns until when a call that starts now may wait for a connection. */
   connectDeadline(callDeadline: number): number {
-    return Math.min(
-      callDeadline,
-      monotonicNow() + (this.#options.connectTimeoutMs ?? Number.POSITIVE_INFINITY),
-    );
+    const { connectTimeoutMs } = this.#options;
+    return Math.min(callDeadline, monotonicNow() + (connectTimeoutMs ?? Number.POSITIVE_INFINITY));
   }
 
   /**
-   * Waits until one of the members is connected. All are tried at once, so that an unreachable one
-   * delays nothing. The wait ends early if each has no address or rejects the client's TLS
-   * settings, with the error that the deadline would bring.
+   * Waits until any of the members is connected. All are tried at once, so that an unreachable
+   * member delays nothing.
    *
-   * @param deadline the call's, or an earlier one from `connectDeadline`
-   * @throws UnreachableError at the call's deadline; RpcError at an earlier one, or if the client
-   *   is closed; Error if the settings of the connections are invalid; the signal's reason
+   * If each member has no address or rejects the client's TLS settings, waiting cannot help. The
+   * wait then ends early, with the error that the deadline would bring.
+   *
+   * @param deadline the call's deadline, or an earlier deadline from `connectDeadline`
+   * @throws UnreachableError at the call's deadline; RpcError at an earlier deadline, or if the
+   *   client is closed; Error if the settings of the connections are invalid; the signal's reason
    */
   async connect(
     members: readonly Member[],
@@ -66,14 +74,18 @@ export class Members {
     callDeadline: number,
     signal?: AbortSignal,
   ): Promise<void> {
-    if (await connectsInTime(members, deadline, signal)) return;
-    const cause = new UnreachableError(members.map(({ attempt }) => attempt));
-    cause.isRejected = areRejected(members);
-    if (deadline >= callDeadline) throw cause;
+    const isConnected = await connectToAny(members, deadline, signal);
+    if (isConnected) return;
+
+    const unreachable = new UnreachableError(members.map((member) => member.connectionAttempt));
+    unreachable.isRejected = areAllRejected(members);
+    if (deadline >= callDeadline) throw unreachable;
+
+    // It is `connectTimeoutMs` that has ended the wait, and not the timeout of the call.
     const endpoints = members.map(({ name }) => name).join(", ");
-    const within = areRejected(members) ? "" : ` within ${this.#options.connectTimeoutMs} ms`;
-    const text = `no connection to ${endpoints}${within}: ${cause.reason}`;
-    throw new UnsentError(GrpcStatus.unavailable, text, { cause });
+    const timeLimit = unreachable.isRejected ? "" : ` within ${this.#options.connectTimeoutMs} ms`;
+    const text = `no connection to ${endpoints}${timeLimit}: ${unreachable.reason}`;
+    throw new UnsentError(GrpcStatus.unavailable, text, { cause: unreachable });
   }
 
   close(): void {
@@ -82,36 +94,49 @@ export class Members {
   }
 }
 
-const areRejected = (members: readonly Member[]): boolean =>
-  members.every(({ channel }) => channel.isRejected);
+/** Whether each member has no address, or has certainly rejected the client's TLS settings. */
+function areAllRejected(members: readonly Member[]): boolean {
+  return members.every(({ channel }) => channel.isRejected);
+}
 
-async function connectsInTime(
+/**
+ * Returns true as soon as any member is connected. Returns false at the deadline, or when all
+ * members are rejected.
+ *
+ * @throws the error of a closed channel or of invalid settings; the signal's reason
+ */
+async function connectToAny(
   members: readonly Member[],
   deadline: number,
   signal?: AbortSignal,
 ): Promise<boolean> {
-  const wait = manyListeners();
-  const stop = (): void => wait.abort();
+  const waits = manyListeners();
+  const stopWaits = (): void => waits.abort();
   const onFailure = (): void => {
-    if (areRejected(members)) stop();
+    if (areAllRejected(members)) stopWaits();
   };
-  signal?.addEventListener("abort", stop);
+  signal?.addEventListener("abort", stopWaits);
+
   try {
     signal?.throwIfAborted();
     await Promise.any(
-      members.map(({ channel }) => channel.whenReady(deadline, wait.signal, onFailure)),
+      members.map(({ channel }) => channel.whenReady(deadline, waits.signal, onFailure)),
     );
     return true;
   } catch (error) {
     signal?.throwIfAborted();
-    if (wait.signal.aborted) return false;
-    const isLate = (reason: unknown): boolean =>
-      reason instanceof GrpcError && reason.status === GrpcStatus.deadlineExceeded;
-    const final: unknown = (error as AggregateError).errors.find((reason) => !isLate(reason));
-    if (final !== undefined) throw asRpcError(final);
+    if (waits.signal.aborted) return false;
+
+    const otherError: unknown = (error as AggregateError).errors.find((each) => !isTimeout(each));
+    if (otherError !== undefined) throw asRpcError(otherError);
     return false;
   } finally {
-    signal?.removeEventListener("abort", stop);
-    stop(); // the first one decides
+    signal?.removeEventListener("abort", stopWaits);
+    // One connection is enough, so end the waits for the other members.
+    stopWaits();
   }
+}
+
+function isTimeout(error: unknown): boolean {
+  return error instanceof GrpcError && error.status === GrpcStatus.deadlineExceeded;
 }

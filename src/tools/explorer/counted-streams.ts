@@ -20,7 +20,7 @@ export function countedStreams(
       const call = await streams.open();
       return {
         write: (message) => call.write(message),
-        isStale: call.isStale,
+        hasStaleToken: call.hasStaleToken,
         cancel: () => call.cancel(),
         async *[Symbol.asyncIterator]() {
           for await (const message of call) {

@@ -172,7 +172,7 @@ function describeAttempt({ endpoint, failure, proxy }: ConnectionAttempt): strin
 
   // The attempt has not ended, perhaps because the lookup of the host name hangs.
   const host = (proxy ?? endpoint).replaceAll(SCHEME_AND_PORT, "");
-  return `${route}: no answer${lookupRemark(host)}`;
+  return `${route}: no response${lookupRemark(host)}`;
 }
 
 function errorCodeOf(failure: NodeJS.ErrnoException | undefined): string {

@@ -76,7 +76,7 @@ export class OpenCalls {
       if (member === this.#checker.currentMember) continue;
 
       this.#calls.delete(call);
-      const text = `${member.name} cannot serve: ${member.fault ?? "no answer"}`;
+      const text = `${member.name} cannot serve: ${member.fault ?? "no response"}`;
       call.onMemberLeft(new RpcError(GrpcStatus.unavailable, text));
     }
   }

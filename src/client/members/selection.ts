@@ -323,5 +323,5 @@ function traceOfMove(previous: Member | undefined, next: Member): MemberTrace {
 
 function reasonForLeaving(member: Member): string {
   if (member.fault !== undefined) return member.fault;
-  return member.channel.isReady ? "no answer" : "no connection";
+  return member.channel.isReady ? "no response" : "no connection";
 }

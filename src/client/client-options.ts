@@ -6,7 +6,7 @@ import type { ClientTls } from "./secure-credentials.ts";
 export interface ClientOptions extends MessageLimits {
   /** `host:port`, or URLs that begin with `http`, `https`, `unix` or `unixs`. */
   readonly endpoints: readonly string[];
-  /** How long to wait for one endpoint before others are tried, too. More than 500 counts as 500. */
+  /** How long to wait for one endpoint before others are tried. More than 500 counts as 500. */
   readonly dialTimeoutMs: number;
   /** Timeout of a call. */
   readonly callTimeoutMs: number;

@@ -7,9 +7,9 @@
  * - `members/selection.ts` chooses the member that gets the calls, and moves on when it fails. A
  *   call for one endpoint, such as `status` or `snapshot`, is sent only to that endpoint.
  * - `calls/unary-calls.ts` sends a call, and repeats it only if that is safe.
- * - `watch.ts` resumes a watch on a new stream, without skipping or repeating an event.
- * - `session.ts` renews a lease, and gives it up before the server can let it expire. `mutex.ts`
- *   explains what happens then to a lock.
+ * - `watches/watch.ts` resumes a watch on a new stream, without skipping or repeating an event.
+ * - `sessions/session.ts` renews a lease, and gives it up before the server can let it expire.
+ *   `sessions/mutex.ts` explains what happens then to a lock.
  *
  * A program may pass an ID or a revision as text. The methods only cast it, because the encoder of
  * the request converts the text, or rejects the call with a `TypeError`.
@@ -74,14 +74,14 @@ import {
   type ClientOptions,
   type RequestOptions,
 } from "./client-options.ts";
-import { exactLeaseId } from "./lease-id.ts";
+import { exactLeaseId } from "./sessions/lease-id.ts";
 import { Members } from "./members/members.ts";
 import { Selection } from "./members/selection.ts";
 import type { MessageLimits } from "./message-limits.ts";
 import { checkOptions } from "./options.ts";
-import { SharedWatches } from "./shared-watches.ts";
-import { Watch, type WatchObserver } from "./watch.ts";
-import type { WatchStreams } from "./watch-stream.ts";
+import { SharedWatches } from "./watches/shared-watches.ts";
+import { Watch, type WatchObserver } from "./watches/watch.ts";
+import type { WatchStreams } from "./watches/watch-stream.ts";
 
 export type { CallOptions, ClientOptions, RequestOptions } from "./client-options.ts";
 

@@ -53,16 +53,16 @@ export type { WriteOptions } from "./etcd/connection.ts";
 export { type CallOptions, Client, type ClientOptions, type RequestOptions } from "./client.ts";
 export type { ErrorReason } from "./calls/error-meanings.ts";
 export type { CallTrace, MemberTrace, StreamTrace } from "./calls/tracing.ts";
-export { Election } from "./election.ts";
+export { Election } from "./sessions/election.ts";
 export { type Endpoint, parseEndpoint } from "./endpoint.ts";
 export { LoginError, RpcError, SessionError } from "./errors.ts";
 export { EVERYTHING_FROM, prefixEnd, prefixRange } from "../base/key-ranges.ts";
-export { Mutex } from "./mutex.ts";
+export { Mutex } from "./sessions/mutex.ts";
 export type { ClientTls } from "./secure-credentials.ts";
-export { Session, type SessionOptions } from "./session.ts";
+export { Session, type SessionOptions } from "./sessions/session.ts";
 export { UnreachableError } from "./unreachable.ts";
-export type { Watch, WatchObserver } from "./watch.ts";
-export type { WatchAnswer } from "./watch-route.ts";
+export type { Watch, WatchObserver } from "./watches/watch.ts";
+export type { WatchAnswer } from "./watches/watch-route.ts";
 
 // The messages of `Client`. `create({ ... })` of each fills in the fields that are left out.
 export { AlarmRequest } from "../base/proto/generated/etcdserverpb/maintenance.ts";

@@ -64,14 +64,14 @@ export async function within<Result>(
  * Returns a controller whose signal may have any number of listeners, without Node's warning about
  * a leak.
  */
-export function manyListeners(): AbortController {
+export function sharedAbortController(): AbortController {
   const controller = new AbortController();
   setMaxListeners(Number.MAX_SAFE_INTEGER, controller.signal);
   return controller;
 }
 
 /** Calls `run` after a delay. Returns a function that stops the timer. */
-export function after(delayMs: number, run: () => void): () => void {
+export function runAfter(delayMs: number, run: () => void): () => void {
   const timer = startTimer(delayMs, run);
   return () => stopTimer(timer);
 }
@@ -82,7 +82,7 @@ export function after(delayMs: number, run: () => void): () => void {
  * @throws the error of `work`; the reason of a signal that is aborted already, without running
  *   `work`
  */
-export async function untilAny<Result>(
+export async function withAnySignal<Result>(
   signals: readonly (AbortSignal | undefined)[],
   work: (signal: AbortSignal) => Promise<Result>,
 ): Promise<Result> {

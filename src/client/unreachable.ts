@@ -121,7 +121,7 @@ export class UnreachableError extends UnsentError {
 
     this.reason = reason;
     this.tlsAdvice =
-      tlsFaults.length === 0 ? undefined : [causes, ...tlsFaults.map(withFlags)].join(". ");
+      tlsFaults.length === 0 ? undefined : [causes, ...tlsFaults.map(adviceWithFlags)].join(". ");
     this.isRefused = attempts.some(foundPortClosed);
     this.hasOtherProtocol = tlsFaults.includes("has-no-tls") || NOT_HTTP2.test(causes);
     this.isProxied = attempts.some(({ proxy }) => proxy !== undefined);
@@ -142,12 +142,12 @@ export function unreachableIn(error: unknown): UnreachableError | undefined {
  * any other error.
  */
 export function tlsAdviceOf(error: unknown): string | undefined {
-  if (error instanceof HandshakeError) return `${error.message}. ${withFlags(error.fault)}`;
+  if (error instanceof HandshakeError) return `${error.message}. ${adviceWithFlags(error.fault)}`;
   return unreachableIn(error)?.tlsAdvice;
 }
 
 /** Returns the advice for a TLS failure, followed by the flags of the command that carry it out. */
-export function withFlags(fault: HandshakeFault): string {
+export function adviceWithFlags(fault: HandshakeFault): string {
   const { text, flags } = ADVICE_BY_FAULT[fault];
   return flags === undefined ? text : `${text} (${flags})`;
 }

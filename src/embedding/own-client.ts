@@ -2,7 +2,7 @@
 import { withoutUndefined } from "../base/input/optional.ts";
 import { PEM_FILE, readLimitedFile } from "../base/platform/node/limited-file.ts";
 import { Etcd, type EtcdOptions, type EtcdTls } from "../client/etcd.ts";
-import { leaseDeputies } from "../client/lease-deputy.ts";
+import { leaseDeputies } from "../client/sessions/lease-deputy.ts";
 import { type ClientTls, maybeIssueOwnClient } from "../host/tls.ts";
 import type { RunningMember } from "./running-member.ts";
 

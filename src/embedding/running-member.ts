@@ -1,5 +1,5 @@
 /** What `Walnut` needs of a member, in whichever thread it runs. */
-import type { LeaseDeputy } from "../client/lease-deputy.ts";
+import type { LeaseDeputy } from "../client/sessions/lease-deputy.ts";
 
 /** The member that leads the cluster. */
 export interface Leader {

@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import test, { type TestContext } from "node:test";
 import { HANG_MS, until } from "../../src/base/test-support/until.ts";
 import { Etcd, type Mirror, WatchCreateRequest } from "../../src/client/exports.ts";
-import { SharedWatches } from "../../src/client/shared-watches.ts";
+import { SharedWatches } from "../../src/client/watches/shared-watches.ts";
 import { startEtcd, type TestEtcd } from "../../src/testing/exports.ts";
 
 const PATIENT = { timeoutMs: HANG_MS };

@@ -14,8 +14,8 @@ import {
   Session,
   WatchCreateRequest,
 } from "../../src/client/exports.ts";
-import { SharedWatches } from "../../src/client/shared-watches.ts";
-import { Watch } from "../../src/client/watch.ts";
+import { SharedWatches } from "../../src/client/watches/shared-watches.ts";
+import { Watch } from "../../src/client/watches/watch.ts";
 import { Relay } from "../campaigns/client/client-laws/relay.ts";
 import { older, skipWithoutOlder } from "../cluster/versions.ts";
 import { etcd as release, type ServerBinary, skipReason, underTest } from "../support/binaries.ts";
@@ -24,7 +24,7 @@ import { skipWithout } from "../support/tools.ts";
 import { NGINX, startNginx } from "../campaigns/api/sweep/nginx.ts";
 
 const skip = skipReason() || skipWithoutOlder() || skipWithout(NGINX, "nginx");
-const OFTEN = { intervalMs: 50, answerMs: 50 };
+const OFTEN = { intervalMs: 50, responseMs: 50 };
 
 interface Scene {
   /** Reaches the server directly. */
@@ -142,7 +142,7 @@ const PARTS: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
     const quiet = new Reader(watchesOf(client), "behind nginx");
     await until(() => quiet.connections === 1);
     // This one asks for no progress in time, and so shows when nginx's time is up.
-    const never = { intervalMs: HANG_MS, answerMs: HANG_MS };
+    const never = { intervalMs: HANG_MS, responseMs: HANG_MS };
     const silent = new Reader(
       new SharedWatches(client.watchStreams(), false, never),
       "behind nginx",

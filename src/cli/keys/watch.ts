@@ -15,7 +15,7 @@ import {
 } from "../../base/proto/generated/etcdserverpb/watch.ts";
 import { prefixEnd } from "../../base/key-ranges.ts";
 import { RpcError } from "../../client/errors.ts";
-import type { Watch } from "../../client/watch.ts";
+import type { Watch } from "../../client/watches/watch.ts";
 import { bytesFromRaw } from "../raw-text.ts";
 import type { Run, CommandContext } from "../command-line/command.ts";
 import { CommandFailure, ExitCode, rejectArguments } from "../command-line/failure.ts";

@@ -7,7 +7,7 @@ import { RangeRequest } from "../../base/proto/generated/etcdserverpb/kv.ts";
 import { WatchCreateRequest } from "../../base/proto/generated/etcdserverpb/watch.ts";
 import type { Client } from "../../client/client.ts";
 import { RpcError } from "../../client/errors.ts";
-import { Watch } from "../../client/watch.ts";
+import { Watch } from "../../client/watches/watch.ts";
 
 const ALL_KEYS = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 

@@ -130,7 +130,7 @@ const BY_STATUS: ReadonlyMap<number, Meaning> = new Map([
   [GrpcStatus.internal, UNKNOWN],
 ]);
 
-/** Classifies an error by its whole text, or else by the start of its text, or else by its status. */
+/** Classifies an error by its whole text, or else by its prefix, or else by its status. */
 export function meaningOf(error: { readonly status: number; readonly text: string }): Meaning {
   const { status, text } = error;
   return (

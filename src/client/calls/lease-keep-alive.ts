@@ -7,8 +7,8 @@
 import type { LeaseKeepAliveResponse } from "../../base/proto/generated/etcdserverpb/lease.ts";
 import { GrpcStatus } from "../../net/grpc/status.ts";
 import { isTransient, RpcError } from "../errors.ts";
-import { type LeaseLoss, LeaseRenewal } from "../lease-renewal.ts";
-import { after } from "../timers.ts";
+import { type LeaseLoss, LeaseRenewal } from "../sessions/lease-renewal.ts";
+import { runAfter } from "../timers.ts";
 import type { SharedRenewals } from "./shared-renewals.ts";
 import type { Streams } from "./streams.ts";
 import { LEADER_WAIT_MS } from "./unary-calls.ts";
@@ -58,7 +58,7 @@ export async function* keepLeaseAlive(
       return hasChoice && isTransient(error);
     },
     onLoss: (loss) => report({ loss }),
-    startTimer: (delayMs, sendDueRenewal) => after(delayMs, () => report({ sendDueRenewal })),
+    startTimer: (delayMs, sendDueRenewal) => runAfter(delayMs, () => report({ sendDueRenewal })),
   });
   const stop = (): void => {
     renewal.stop();

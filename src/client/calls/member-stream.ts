@@ -20,7 +20,7 @@ export class MemberStream implements OpenCall, AsyncIterable<Uint8Array> {
 
   readonly #call: StreamCall;
   readonly #path: string;
-  /** The selection that tracks the stream. It is undefined if the stream is pinned to its member. */
+  /** The selection that tracks the stream. It is undefined for a stream pinned to its member. */
   #selection: Selection | undefined;
   #hasEnded = false;
 

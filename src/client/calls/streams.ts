@@ -7,7 +7,7 @@ import type { ClientOptions } from "../client-options.ts";
 import { asRpcError, isMemberFault } from "../errors.ts";
 import { checkRequestSize, responseSizeError } from "../message-limits.ts";
 import { monotonicNow } from "../timers.ts";
-import type { WatchStreams } from "../watch-stream.ts";
+import type { WatchStreams } from "../watches/watch-stream.ts";
 import type { Credentials } from "./login.ts";
 import { MemberStream } from "./member-stream.ts";
 import type { ClientParts } from "./unary-calls.ts";

@@ -13,7 +13,7 @@
 import type { CallOptions, Client } from "../client.ts";
 import { hadNoEffect, isClosed, RpcError } from "../errors.ts";
 import { checkOptions } from "../options.ts";
-import { SharedWatches } from "../shared-watches.ts";
+import { SharedWatches } from "../watches/shared-watches.ts";
 import { monotonicNow, pause, within } from "../timers.ts";
 import { asEtcdError, EtcdError, isWorthRepeating } from "./errors.ts";
 

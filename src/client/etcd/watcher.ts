@@ -5,7 +5,7 @@ import { WatchCreateRequest } from "../../base/proto/generated/etcdserverpb/watc
 import { type Event, Event_EventType } from "../../base/proto/generated/mvccpb/kv.ts";
 import { isClosed } from "../errors.ts";
 import { monotonicNow, within } from "../timers.ts";
-import type { Watch } from "../watch.ts";
+import type { Watch } from "../watches/watch.ts";
 import type { CallOptions, Connection } from "./connection.ts";
 import type { Entry, KeyRange, View } from "./entries.ts";
 import { asEtcdError, cancellationOf, EtcdError } from "./errors.ts";

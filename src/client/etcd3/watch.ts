@@ -6,7 +6,7 @@
  */
 import { EventEmitter } from "node:events";
 import { startTimer } from "../timers.ts";
-import { WATCH_RETRY_MS } from "../shared-watches.ts";
+import { WATCH_RETRY_MS } from "../watches/shared-watches.ts";
 import { knownName } from "./builders/known-name.ts";
 import { emit, reportError } from "../listeners.ts";
 import { castGrpcErrorMessage } from "./errors/casts.ts";
@@ -177,7 +177,7 @@ export class Watcher extends EventEmitter {
   }
 
   /**
-   * For the stream of a mock. Those of the client do not fail: `client/shared-watches.ts`
+   * For the stream of a mock. Those of the client do not fail: `client/watches/shared-watches.ts`
    * reconnects below them.
    */
   #reopen(error: Error): void {

@@ -6,7 +6,7 @@ import { GrpcError, GrpcStatus } from "../../net/grpc/status.ts";
 import type { ClientOptions } from "../client-options.ts";
 import { parseEndpoint, splitEndpoints } from "../endpoint.ts";
 import { asRpcError, UnsentError } from "../errors.ts";
-import { manyListeners, monotonicNow } from "../timers.ts";
+import { sharedAbortController, monotonicNow } from "../timers.ts";
 import { UnreachableError } from "../unreachable.ts";
 import { Member } from "./member.ts";
 
@@ -110,7 +110,7 @@ async function connectToAny(
   deadline: number,
   signal?: AbortSignal,
 ): Promise<boolean> {
-  const waits = manyListeners();
+  const waits = sharedAbortController();
   const stopWaits = (): void => waits.abort();
   const onFailure = (): void => {
     if (areAllRejected(members)) stopWaits();

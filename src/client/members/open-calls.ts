@@ -30,7 +30,7 @@ export interface OpenCall {
   readonly member: Member;
   /** Since when the call waits for a response, in monotonic milliseconds, or `NOT_WAITING`. */
   waitingSince: number;
-  /** Called when the client has left the member. A call that can be repeated ends with the error. */
+  /** Called when the client has left the member. A repeatable call then ends with the error. */
   onMemberLeft(error: RpcError): void;
 }
 

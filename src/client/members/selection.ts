@@ -20,7 +20,7 @@
 import type { Login } from "../calls/login.ts";
 import { memberEvents, type MemberTrace } from "../calls/tracing.ts";
 import { reasonOf, type RpcError } from "../errors.ts";
-import { manyListeners, monotonicNow, pause, within } from "../timers.ts";
+import { sharedAbortController, monotonicNow, pause, within } from "../timers.ts";
 import type { Member } from "./member.ts";
 import type { Members } from "./members.ts";
 import { CHECK_INTERVAL_MS, type MemberChecker, type OpenCall, OpenCalls } from "./open-calls.ts";
@@ -186,7 +186,7 @@ export class Selection implements MemberChecker {
   check(): Promise<Member | undefined> {
     if (this.#isClosed) return Promise.resolve(undefined);
     if (this.#runningCheck === undefined) {
-      const stop = manyListeners();
+      const stop = sharedAbortController();
       const result = this.#runCheck(stop).finally(() => {
         this.#runningCheck = undefined;
       });

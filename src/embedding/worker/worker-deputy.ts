@@ -4,7 +4,7 @@
  */
 import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import { monotonicNow } from "../../base/platform/node/real-time.ts";
-import type { CoveredLease, LeaseDeputy } from "../../client/lease-deputy.ts";
+import type { CoveredLease, LeaseDeputy } from "../../client/sessions/lease-deputy.ts";
 import type { LeaseOrder, LeaseReport } from "./messages.ts";
 
 export class WorkerDeputy implements LeaseDeputy {

@@ -1,5 +1,5 @@
 /** Limits what a watch receives. */
-import type { WatchStreams } from "../../client/watch-stream.ts";
+import type { WatchStreams } from "../../client/watches/watch-stream.ts";
 
 /** Ends a watch that would cost the member, or this process, too much. */
 export class TooManyChanges extends Error {}

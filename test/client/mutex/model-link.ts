@@ -13,8 +13,8 @@ import {
 } from "../../../src/base/proto/generated/etcdserverpb/watch.ts";
 import type { CallOptions } from "../../../src/client/client-options.ts";
 import { RpcError } from "../../../src/client/errors.ts";
-import type { Session } from "../../../src/client/session.ts";
-import { manyListeners } from "../../../src/client/timers.ts";
+import type { Session } from "../../../src/client/sessions/session.ts";
+import { sharedAbortController } from "../../../src/client/timers.ts";
 import { GrpcStatus } from "../../../src/net/grpc/status.ts";
 import type { ModelServer } from "./model-server.ts";
 import { startTimer } from "./virtual-time.ts";
@@ -64,7 +64,11 @@ export class ModelLink {
         this.#call("plain deletion", () => server.delete(key)),
       watch: (request: WatchCreateRequest) => this.#watch(request),
     };
-    this.session = { client, leaseId, signal: manyListeners().signal } as unknown as Session;
+    this.session = {
+      client,
+      leaseId,
+      signal: sharedAbortController().signal,
+    } as unknown as Session;
   }
 
   deliver(message: Message): void {

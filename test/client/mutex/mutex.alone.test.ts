@@ -5,7 +5,7 @@ import { chooseSeed } from "../../support/random.ts";
 import { advance, loadWithVirtualTime, resetTime, untilIdle } from "./virtual-time.ts";
 
 const { playSchedule } = await loadWithVirtualTime(() => import("./schedule.ts"));
-const { Mutex } = await import("../../../src/client/mutex.ts");
+const { Mutex } = await import("../../../src/client/sessions/mutex.ts");
 const { ModelLink } = await import("./model-link.ts");
 const { createdIn, ModelServer } = await import("./model-server.ts");
 

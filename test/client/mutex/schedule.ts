@@ -9,7 +9,7 @@
  */
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../../src/base/test-support/seeded-random.ts";
-import { Mutex } from "../../../src/client/mutex.ts";
+import { Mutex } from "../../../src/client/sessions/mutex.ts";
 import { type Message, ModelLink } from "./model-link.ts";
 import { createdIn, ModelServer } from "./model-server.ts";
 import { advance, resetTime, untilIdle } from "./virtual-time.ts";

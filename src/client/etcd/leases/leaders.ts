@@ -1,6 +1,6 @@
 /** Who leads an election, for those who do not take part. */
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
-import { headOf, prefixOf } from "../../queue-requests.ts";
+import { readHeadRequest, queuePrefixOf } from "../../sessions/queue-requests.ts";
 import type { CallOptions, Connection } from "../connection.ts";
 import { View } from "../entries.ts";
 import { EtcdError } from "../errors.ts";
@@ -13,7 +13,7 @@ export async function readLeader(
   name: Uint8Array,
   options: CallOptions,
 ): Promise<KeyValue | undefined> {
-  const request = headOf(prefixOf(name));
+  const request = readHeadRequest(queuePrefixOf(name));
   return (await connection.read((client, limits) => client.range(request, limits), options)).kvs[0];
 }
 
@@ -27,7 +27,7 @@ export async function* observeLeaders(
   /** Revision of the value that was yielded last; 0 for "no leader". */
   let last: number | undefined;
   for (;;) {
-    const changes = await Watcher.open(connection, view, { prefix: prefixOf(name) }, options);
+    const changes = await Watcher.open(connection, view, { prefix: queuePrefixOf(name) }, options);
     try {
       for (;;) {
         const leader = await readLeader(connection, name, options);

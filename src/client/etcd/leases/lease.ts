@@ -1,9 +1,9 @@
 /** Leases that are renewed while the program runs, and say when they are lost. */
 import { type CallOptions, type Connection, ENDING_MS_MAX } from "../connection.ts";
 import { EtcdError } from "../errors.ts";
-import { exactLeaseId } from "../../lease-id.ts";
-import { insist } from "../../repeat.ts";
-import { Session } from "../../session.ts";
+import { exactLeaseId } from "../../sessions/lease-id.ts";
+import { retryInBackground } from "../../retries.ts";
+import { Session } from "../../sessions/session.ts";
 import { monotonicNow, within } from "../../timers.ts";
 import { describe } from "../values.ts";
 
@@ -115,7 +115,7 @@ export class Lease {
     this.#ended.abort(new EtcdError("CLIENT_CLOSED", "the lease was released"));
     const revoke = (): Promise<unknown> =>
       client.leaseRevoke(this.id, { timeoutMs: ENDING_MS_MAX, idempotent: true });
-    await insist(revoke(), revoke);
+    await retryInBackground(revoke(), revoke);
     releases.delete(this.#release);
   }
 }

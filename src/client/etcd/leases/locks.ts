@@ -1,13 +1,13 @@
 /** Locks and leaderships of a program. Each has a lease and a key of its own, and ends with either. */
 import type { Compare } from "../../../base/proto/generated/etcdserverpb/kv.ts";
-import { Election } from "../../election.ts";
+import { Election } from "../../sessions/election.ts";
 import { reasonOf, SessionError } from "../../errors.ts";
-import { untilDeleted } from "../../key-changes.ts";
-import { Mutex } from "../../mutex.ts";
-import { REPEAT_MS } from "../../repeat.ts";
-import type { Session } from "../../session.ts";
-import { LEAVE_MS, type Place } from "../../session-queue.ts";
-import { after, monotonicNow, pause, untilAny, within } from "../../timers.ts";
+import { untilDeleted } from "../../sessions/key-changes.ts";
+import { Mutex } from "../../sessions/mutex.ts";
+import { RETRY_PAUSE_MS } from "../../retries.ts";
+import type { Session } from "../../sessions/session.ts";
+import { LEAVE_WAIT_MS, type QueueParticipant } from "../../sessions/session-queue.ts";
+import { runAfter, monotonicNow, pause, withAnySignal, within } from "../../timers.ts";
 import type { Connection } from "../connection.ts";
 import type { View } from "../entries.ts";
 import { asEtcdError, EtcdError } from "../errors.ts";
@@ -22,7 +22,7 @@ abstract class Held {
    */
   readonly lost: Promise<EtcdError>;
   readonly #lease: Lease;
-  readonly #place: Place;
+  readonly #place: QueueParticipant;
 
   constructor(lease: Lease, queue: Mutex | Election) {
     this.#place = queue.place;
@@ -134,7 +134,7 @@ async function acquire<Queue extends Mutex | Election>(
   const { ttlSeconds, timeoutMs = Infinity, signal, value, waits = true } = options;
   const deadline = monotonicNow() + timeoutMs;
   const late = new AbortController();
-  const stopTimer = timeoutMs === Infinity ? undefined : after(timeoutMs, () => late.abort());
+  const stopTimer = timeoutMs === Infinity ? undefined : runAfter(timeoutMs, () => late.abort());
   try {
     for (;;) {
       signal?.throwIfAborted();
@@ -146,7 +146,7 @@ async function acquire<Queue extends Mutex | Election>(
       const queue = queueOf(lease.session);
       const { place } = queue;
       try {
-        const isHeld = await untilAny([signal, late.signal], (stop) =>
+        const isHeld = await withAnySignal([signal, late.signal], (stop) =>
           place.take(value, waits, { signal: stop }),
         );
         if (isHeld) {
@@ -156,7 +156,7 @@ async function acquire<Queue extends Mutex | Election>(
         await lease.release();
         return undefined;
       } catch (error) {
-        await within(lease.release(), monotonicNow() + LEAVE_MS);
+        await within(lease.release(), monotonicNow() + LEAVE_WAIT_MS);
         signal?.throwIfAborted();
         if (late.signal.aborted) throw timeoutOf(place, timeoutMs);
         const isLost =
@@ -165,14 +165,14 @@ async function acquire<Queue extends Mutex | Election>(
             : reasonOf(error) === "LEASE_NOT_FOUND";
         if (!isLost) throw asEtcdError(error, false);
       }
-      await pause(REPEAT_MS, signal);
+      await pause(RETRY_PAUSE_MS, signal);
     }
   } finally {
     stopTimer?.();
   }
 }
 
-function timeoutOf({ obstacle }: Place, timeoutMs: number): unknown {
+function timeoutOf({ obstacle }: QueueParticipant, timeoutMs: number): unknown {
   if (obstacle.kind === "outage") return asEtcdError(obstacle.error, true);
   const reason =
     obstacle.kind === "holder" ? "another client held it for" : "the server did not respond within";
@@ -187,7 +187,7 @@ function timeoutOf({ obstacle }: Place, timeoutMs: number): unknown {
 async function loseWithKey(
   { client }: Connection,
   lease: Lease,
-  { key, revision }: Place,
+  { key, revision }: QueueParticipant,
 ): Promise<void> {
   void lease.lost.then(() => lease.release());
   if (await untilDeleted(client, key, revision, lease.signal)) {

@@ -9,7 +9,7 @@
  */
 import { EventEmitter } from "node:events";
 import { RangeRequest } from "../../../base/proto/generated/etcdserverpb/kv.ts";
-import { nextChange } from "../../key-changes.ts";
+import { nextChange } from "../../sessions/key-changes.ts";
 import { callListeners } from "../../listeners.ts";
 import { pause } from "../../timers.ts";
 import { type CallOptions, checkCallOptions, type Connection } from "../connection.ts";

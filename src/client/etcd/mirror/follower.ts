@@ -15,7 +15,7 @@ import {
 } from "../../../base/proto/generated/etcdserverpb/watch.ts";
 import { pause, startTimer, stopTimer, type Timer } from "../../timers.ts";
 import { UnreachableError } from "../../unreachable.ts";
-import { Watch } from "../../watch.ts";
+import { Watch } from "../../watches/watch.ts";
 import { asEtcdError, cancellationOf, EtcdError } from "../errors.ts";
 import type { ListOptions } from "../listing.ts";
 import type { Change } from "../watcher.ts";

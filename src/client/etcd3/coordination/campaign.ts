@@ -9,8 +9,8 @@
  */
 import { EventEmitter } from "node:events";
 import { SessionError } from "../../errors.ts";
-import { isCurable, REPEAT_MS } from "../../repeat.ts";
-import { Place } from "../../session-queue.ts";
+import { isOutage, RETRY_PAUSE_MS } from "../../retries.ts";
+import { QueueParticipant } from "../../sessions/session-queue.ts";
 import { pause } from "../../timers.ts";
 import { emit, reportError } from "../../listeners.ts";
 import { ClientClosedError, EtcdLeaseInvalidError, NotCampaigningError } from "../errors/errors.ts";
@@ -25,7 +25,7 @@ const JOIN_POLL_MS = 20;
 export class Campaign extends EventEmitter {
   readonly #store: ElectionStore;
   #lease: Lease;
-  #place: Place | undefined;
+  #place: QueueParticipant | undefined;
   #value: Buffer;
   #state: "candidate" | "elected" | "over" = "candidate";
   #error: Error | undefined;
@@ -91,7 +91,7 @@ export class Campaign extends EventEmitter {
     while (!(await this.#isElected())) {
       this.#place = undefined;
       if (this.#state === "candidate") void this.#lease.revokeQuietly();
-      await pause(REPEAT_MS);
+      await pause(RETRY_PAUSE_MS);
       if (this.#state === "over") return;
       this.#lease = this.#store.lease(ttl);
     }
@@ -104,14 +104,19 @@ export class Campaign extends EventEmitter {
   /** Waits with the present lease. @returns false if another lease may succeed */
   async #isElected(): Promise<boolean> {
     try {
-      this.#place = new Place("election", await this.#lease.candidate(), this.#store.prefix, 10);
+      this.#place = new QueueParticipant(
+        "election",
+        await this.#lease.candidate(),
+        this.#store.prefix,
+        10,
+      );
       return (await this.#place.take(this.#value, true)) && !this.#lease.revoked();
     } catch (error) {
       const isGone =
         error instanceof SessionError
           ? error.code === "SESSION_OVER"
           : error instanceof EtcdLeaseInvalidError;
-      if (isGone || isCurable(error) || (this.#place !== undefined && this.#lease.revoked())) {
+      if (isGone || isOutage(error) || (this.#place !== undefined && this.#lease.revoked())) {
         return false;
       }
       throw error;

@@ -5,7 +5,7 @@
  * changes. Invariant: the leader is the candidate whose key is the oldest.
  */
 import { EventEmitter } from "node:events";
-import { repeat } from "../../repeat.ts";
+import { retryDuringOutage } from "../../retries.ts";
 import { emit, reportError } from "../../listeners.ts";
 import { ClientClosedError } from "../errors/errors.ts";
 import type { IKeyValue } from "../rpc/messages.ts";
@@ -88,7 +88,7 @@ export class ElectionObserver extends EventEmitter {
       if (!this.#over) await this.#start();
     };
     try {
-      await repeat(startUnlessOver, undefined);
+      await retryDuringOutage(startUnlessOver, undefined);
     } catch (error) {
       // Closing the client is the normal end of an observer.
       if (!(error instanceof ClientClosedError)) reportError(this, error as Error);

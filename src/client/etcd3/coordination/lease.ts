@@ -7,10 +7,10 @@
 import { EventEmitter } from "node:events";
 import type { RenewalLine, RenewalListener } from "../../calls/shared-renewals.ts";
 import { isClosed } from "../../errors.ts";
-import { untilDeleted } from "../../key-changes.ts";
-import { LeaseRenewal } from "../../lease-renewal.ts";
-import { insist, isCurable } from "../../repeat.ts";
-import type { Candidate } from "../../session-key.ts";
+import { untilDeleted } from "../../sessions/key-changes.ts";
+import { LeaseRenewal } from "../../sessions/lease-renewal.ts";
+import { retryInBackground, isOutage } from "../../retries.ts";
+import type { QueueSession } from "../../sessions/session-key.ts";
 import { monotonicNow } from "../../timers.ts";
 import { PutBuilder } from "../builders/write-builders.ts";
 import { emit } from "../../listeners.ts";
@@ -90,7 +90,7 @@ export class Lease extends EventEmitter {
   }
 
   /** The lease as a candidate in a queue, as soon as it is granted. */
-  async candidate(): Promise<Candidate> {
+  async candidate(): Promise<QueueSession> {
     return {
       client: this.#pool.queueClient,
       leaseId: BigInt(await this.grant()),
@@ -126,7 +126,9 @@ export class Lease extends EventEmitter {
     } catch (error) {
       if (error instanceof EtcdLeaseInvalidError) return;
       const again = (): Promise<unknown> => this.#client.leaseRevoke({ ID: id });
-      if (isCurable(error) || options?.signal?.aborted === true) void insist(again(), again);
+      if (isOutage(error) || options?.signal?.aborted === true) {
+        void retryInBackground(again(), again);
+      }
       throw error;
     }
   }

@@ -6,7 +6,7 @@
  * Invariant: after a failed `acquire` the lock is free, or held by someone else. If the server did
  * not answer, the lease is revoked; at the latest it ends with its TTL.
  */
-import { LEAVE_MS } from "../../session-queue.ts";
+import { LEAVE_WAIT_MS } from "../../sessions/session-queue.ts";
 import { monotonicNow, within } from "../../timers.ts";
 import { ComparatorBuilder } from "../builders/comparator-builder.ts";
 import { PutBuilder } from "../builders/write-builders.ts";
@@ -75,7 +75,7 @@ export class Lock {
       if (lease.revoked()) throw new EtcdLeaseInvalidError(id); // the response has come too late
       void lease.holdKey(this.#namespace.applyKey(toBuffer(this.#key)), Number(header?.revision));
     } catch (error) {
-      await within(lease.revokeQuietly({}), monotonicNow() + LEAVE_MS);
+      await within(lease.revokeQuietly({}), monotonicNow() + LEAVE_WAIT_MS);
       throw error;
     }
     this.#lease = lease;

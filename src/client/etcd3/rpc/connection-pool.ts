@@ -11,9 +11,9 @@ import type { Optional } from "../../../base/input/optional.ts";
 import { KVDefinition } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import type { Method as Codecs } from "../../calls/wire.ts";
 import { type CallOptions, Client } from "../../client.ts";
-import type { Candidate } from "../../session-key.ts";
+import type { QueueSession } from "../../sessions/session-key.ts";
 import { unlessAborted } from "../../timers.ts";
-import { Watch } from "../../watch.ts";
+import { Watch } from "../../watches/watch.ts";
 import { type Method, methodOf } from "../../../base/proto/descriptors.ts";
 import { ClientClosedError, GRPCUnavailableError } from "../errors/errors.ts";
 import { errorOfCall } from "../errors/casts.ts";
@@ -121,7 +121,7 @@ export class ConnectionPool implements ICallable<string> {
    * The calls of locks and elections. Like all others, they obey the program's mock, fault policy
    * and call options.
    */
-  readonly queueClient: Candidate["client"] = {
+  readonly queueClient: QueueSession["client"] = {
     range: (request, options) =>
       this.#execKv("range", KVDefinition.methods.range, request, options),
     txn: (request, options) => this.#execKv("txn", KVDefinition.methods.txn, request, options),

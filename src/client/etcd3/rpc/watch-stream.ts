@@ -7,7 +7,7 @@
  */
 import { EventEmitter } from "node:events";
 import type { Client } from "../../client.ts";
-import type { Watch } from "../../watch.ts";
+import type { Watch } from "../../watches/watch.ts";
 import type { ResponseHeader } from "../../../base/proto/generated/etcdserverpb/header.ts";
 import {
   WatchCreateRequest,

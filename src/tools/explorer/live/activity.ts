@@ -3,7 +3,7 @@
  * the cluster nothing.
  */
 import { monotonicNow } from "../../../base/platform/node/real-time.ts";
-import { manyListeners, pause } from "../../../client/timers.ts";
+import { sharedAbortController, pause } from "../../../client/timers.ts";
 
 /** Pages ask at least once a second. */
 const IDLE_MS = 5_000;
@@ -33,7 +33,7 @@ export class Activity {
   want(): void {
     this.#wantedAt = monotonicNow();
     if (this.#running !== undefined || this.#isClosed) return;
-    const running = manyListeners();
+    const running = sharedAbortController();
     this.#running = running;
     void this.#endWhenIdle(running);
     this.#work(running.signal).catch((error: unknown) => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { withFlags } from "../../../../client/unreachable.ts";
+import { adviceWithFlags } from "../../../../client/unreachable.ts";
 import type { ClusterFacts } from "../facts.ts";
 import { judgeCluster } from "../judge-cluster.ts";
 import { sampleFacts } from "../test-support/sample-facts.ts";
@@ -8,7 +8,7 @@ import { withFolderAdvice } from "./folder-advice.ts";
 
 test("a host that the certificate lacks needs a restart with a cluster directory, and another certificate without one", () => {
   const answer = {
-    unknown: `x509: certificate is valid for a, not b. ${withFlags("server-name")}`,
+    unknown: `x509: certificate is valid for a, not b. ${adviceWithFlags("server-name")}`,
     connection: "tls",
   } as const;
   const advice = (folder: ClusterFacts["folder"]): string => {

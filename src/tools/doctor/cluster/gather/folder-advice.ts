@@ -2,7 +2,7 @@
  * With a cluster directory, nobody edits a member's certificate: the member issues it at its start,
  * for its host in the file `members`.
  */
-import { withFlags } from "../../../../client/unreachable.ts";
+import { adviceWithFlags } from "../../../../client/unreachable.ts";
 import { type ClusterFacts, isKnown, type Unknown } from "../facts.ts";
 
 const RESTART =
@@ -15,7 +15,7 @@ export function withFolderAdvice(facts: ClusterFacts): ClusterFacts {
   const advised = <Fact extends object>(fact: Fact | Unknown): Fact | Unknown =>
     isKnown(fact)
       ? fact
-      : { ...fact, unknown: fact.unknown.replace(withFlags("server-name"), RESTART) };
+      : { ...fact, unknown: fact.unknown.replace(adviceWithFlags("server-name"), RESTART) };
   return {
     ...facts,
     members: facts.members.map((member) => ({ ...member, state: advised(member.state) })),

@@ -7,7 +7,7 @@ import { WatchCreateRequest } from "../../../../base/proto/generated/etcdserverp
 import type { Event } from "../../../../base/proto/generated/mvccpb/kv.ts";
 import type { Client } from "../../../../client/client.ts";
 import { pause } from "../../../../client/timers.ts";
-import { Watch } from "../../../../client/watch.ts";
+import { Watch } from "../../../../client/watches/watch.ts";
 import { countedStreams, TooManyChanges } from "../../counted-streams.ts";
 import { commonPrefix, TEXT_BYTES_MAX } from "./change.ts";
 import type { RevisionCounts } from "./stored-revisions.ts";

@@ -15,8 +15,8 @@
 import type {
   WatchCreateRequest,
   WatchResponse,
-} from "../base/proto/generated/etcdserverpb/watch.ts";
-import type { Event } from "../base/proto/generated/mvccpb/kv.ts";
+} from "../../base/proto/generated/etcdserverpb/watch.ts";
+import type { Event } from "../../base/proto/generated/mvccpb/kv.ts";
 import type { WatchBeginning } from "./watch-progress.ts";
 
 /** A response of the server to a watch. */

@@ -1,21 +1,21 @@
 import assert from "node:assert/strict";
 import { PassThrough, Readable } from "node:stream";
 import { test } from "node:test";
-import { until } from "../base/test-support/until.ts";
-import { GrpcStatus } from "../net/grpc/status.ts";
+import { until } from "../../base/test-support/until.ts";
+import { GrpcStatus } from "../../net/grpc/status.ts";
 import {
   WatchCreateRequest,
   WatchRequest,
   WatchResponse,
-} from "../base/proto/generated/etcdserverpb/watch.ts";
-import { RpcError } from "./errors.ts";
+} from "../../base/proto/generated/etcdserverpb/watch.ts";
+import { RpcError } from "../errors.ts";
 import { SharedWatches } from "./shared-watches.ts";
 import { decodeWatchResponse } from "./watch-response.ts";
 import type { WatchCall } from "./watch-stream.ts";
 import { Watch } from "./watch.ts";
 
-/** An answer with changes of keys at revisions. */
-function answer(
+/** A response with changes of keys at revisions. */
+function response(
   revision: number,
   changes: readonly (readonly [key: string, revision: number])[],
   fragment = false,
@@ -27,12 +27,12 @@ function answer(
   });
 }
 
-/** A stream that sends these answers and then fails. */
-function stream(answers: readonly WatchResponse[], asked: WatchRequest[]): WatchCall {
-  const left = answers.map((each) => WatchResponse.encode(each).finish());
+/** A stream that sends these responses and then fails. */
+function stream(responses: readonly WatchResponse[], asked: WatchRequest[]): WatchCall {
+  const left = responses.map((each) => WatchResponse.encode(each).finish());
   const call = new Readable({
     objectMode: true,
-    highWaterMark: 1, // reads ahead by one answer, so that the error does not discard any
+    highWaterMark: 1, // reads ahead by one response, so that the error does not discard any
     read(): void {
       const next = left.shift();
       if (next === undefined) this.destroy(new RpcError(GrpcStatus.unavailable, "connection lost"));
@@ -49,9 +49,14 @@ test("a stream that fails between fragments: all events arrive once, from the ne
   const asked: WatchRequest[] = [];
   const created = WatchResponse.fromPartial({ header: { revision: 4 }, created: true });
   const streams = [
-    [created, answer(5, [["a", 5]], true)],
-    [created, answer(5, [["a", 5]], true), answer(5, [["b", 5]], true), answer(5, [["c", 5]])],
-    [created, answer(6, [["d", 6]]), WatchResponse.fromPartial({ canceled: true })],
+    [created, response(5, [["a", 5]], true)],
+    [
+      created,
+      response(5, [["a", 5]], true),
+      response(5, [["b", 5]], true),
+      response(5, [["c", 5]]),
+    ],
+    [created, response(6, [["d", 6]]), WatchResponse.fromPartial({ canceled: true })],
   ];
   const request = WatchCreateRequest.fromPartial({ key: Buffer.from("a"), fragment: true });
   const watch = new Watch(request, {
@@ -74,7 +79,7 @@ test("a stream that fails between fragments: all events arrive once, from the ne
   assert.equal(streams.length, 0);
 });
 
-test("watches that share a stream get their own answers; one that is removed early is canceled when it has an ID", async () => {
+test("watches that share a stream get their own responses; one that is removed early is canceled when it has an ID", async () => {
   const asked: (string | number)[] = [];
   const server = new PassThrough({ objectMode: true });
   const call: WatchCall = {
@@ -106,7 +111,7 @@ test("watches that share a stream get their own answers; one that is removed ear
   });
   const receiversOf = async (...sent: readonly Partial<WatchResponse>[]): Promise<string> => {
     for (const each of sent) {
-      server.write(WatchResponse.encode({ ...answer(4, []), ...each }).finish());
+      server.write(WatchResponse.encode({ ...response(4, []), ...each }).finish());
     }
     await new Promise(setImmediate);
     return received.splice(0).join();
@@ -115,16 +120,16 @@ test("watches that share a stream get their own answers; one that is removed ear
   assert.equal(await receiversOf({ created: true, watchId: 0 }), "a");
   shared.remove(b!);
   assert.equal(
-    await receiversOf({ created: true, watchId: 1 }, { ...answer(5, [["b", 5]]), watchId: 1 }),
+    await receiversOf({ created: true, watchId: 1 }, { ...response(5, [["b", 5]]), watchId: 1 }),
     "",
   );
   assert.equal(await receiversOf({ created: true, canceled: true, watchId: -1 }), "c");
   assert.equal(await receiversOf({ created: true, watchId: 2 }), "d");
-  assert.equal(await receiversOf({ ...answer(7, [["d", 6]]), watchId: 2 }), "d");
+  assert.equal(await receiversOf({ ...response(7, [["d", 6]]), watchId: 2 }), "d");
   assert.deepEqual([a!.next, d!.next], [5, 7]);
 
   shared.requestProgress(d!);
-  assert.equal(await receiversOf({ ...answer(9, []), watchId: -1 }), "d");
+  assert.equal(await receiversOf({ ...response(9, []), watchId: -1 }), "d");
   assert.deepEqual([a!.next, d!.next], [10, 10]);
   shared.remove(a!);
   shared.remove(d!);
@@ -134,7 +139,7 @@ test("watches that share a stream get their own answers; one that is removed ear
 
 test("a large answer is decoded correctly and does not block the event loop", async () => {
   const changes = Array.from({ length: 20_000 }, (_, at) => [`key-${at}`.padEnd(40), 7] as const);
-  const large = { ...answer(9, changes, true), watchId: 3, cancelReason: "none" };
+  const large = { ...response(9, changes, true), watchId: 3, cancelReason: "none" };
   let turns = 0;
   const count = (): void => {
     turns++;
@@ -191,7 +196,7 @@ function scriptedStream() {
     asError: (error) => error as Error,
   });
   const send = async (revision: number, fields: Partial<WatchResponse>): Promise<void> => {
-    server.write(WatchResponse.encode({ ...answer(revision, []), ...fields }).finish());
+    server.write(WatchResponse.encode({ ...response(revision, []), ...fields }).finish());
     await new Promise(setImmediate);
   };
   const add = (next: number) => {
@@ -252,7 +257,7 @@ function silentServer(readRevision?: () => Promise<number>) {
   };
   const source = { open, asError: (error: unknown) => error as Error, readRevision };
   const send = async (revision: number, fields: Partial<WatchResponse>): Promise<void> => {
-    streams.at(-1)!.write(WatchResponse.encode({ ...answer(revision, []), ...fields }).finish());
+    streams.at(-1)!.write(WatchResponse.encode({ ...response(revision, []), ...fields }).finish());
     await new Promise(setImmediate);
   };
   /** Confirms the first watch of a stream, as a member does. */
@@ -271,7 +276,7 @@ test("a stream whose server is silent sends one ping, then asks ever more rarely
    */
   const askedBefore: number[] = [];
   const timing = {
-    answerMs: 1,
+    responseMs: 1,
     get intervalMs(): number {
       askedBefore.push(asked.length);
       return 1;
@@ -309,7 +314,7 @@ test("after a restore, a watch of a future revision waits on, and one that conti
     await confirm(1, 9);
     streams[0]!.end();
     await confirm(2, 2);
-    if (!streams[1]!.destroyed) await send(11, { ...answer(11, [["a", 11]]), watchId: 2 ** 30 });
+    if (!streams[1]!.destroyed) await send(11, { ...response(11, [["a", 11]]), watchId: 2 ** 30 });
     outcomes.push(((await first).value as WatchResponse).canceled);
     watch.close();
   }
@@ -329,7 +334,7 @@ test("a watch that resumes at an older revision ends after a restore, but not at
   streams[0]!.end();
   await confirm(2, 5);
   await until(() => reads.length === 1);
-  await send(10, { ...answer(10, [["a", 10]]), watchId: 2 ** 30 });
+  await send(10, { ...response(10, [["a", 10]]), watchId: 2 ** 30 });
   assert.equal(((await first).value as WatchResponse).events.length, 1);
 
   const last = answers.next();

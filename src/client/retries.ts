@@ -8,22 +8,23 @@ import { pause, startTimer } from "./timers.ts";
 import { unreachableIn } from "./unreachable.ts";
 
 /** The pause between two attempts. */
-export const REPEAT_MS = 200;
+export const RETRY_PAUSE_MS = 200;
 
 /**
  * Whether an outage explains an error or one of its causes, so that a later attempt may succeed.
  * Endpoints or TLS settings that are certainly wrong are no outage.
  */
-export function isCurable(error: unknown): boolean {
+export function isOutage(error: unknown): boolean {
   const unreachable = unreachableIn(error);
   if (unreachable !== undefined) return !unreachable.isRejected;
   if (isTransient(error)) return true;
-  return error instanceof Error && isCurable(error.cause);
+  return error instanceof Error && isOutage(error.cause);
 }
 
 /**
  * Throws the error if it says that no endpoint could be reached. A call that is not meant to wait
- * for ever passes this function to `repeat`, and so obeys the client's `connectTimeoutMs`.
+ * for ever passes this function to `retryDuringOutage`, and so obeys the client's
+ * `connectTimeoutMs`.
  */
 export function throwIfUnreachable(error: Error): void {
   if (unreachableIn(error) !== undefined) throw error;
@@ -35,7 +36,7 @@ export function throwIfUnreachable(error: Error): void {
  * @param onOutage is called with each such failure, and may throw to end the retries
  * @throws the first error that no outage explains; the signal's reason
  */
-export async function repeat<Result>(
+export async function retryDuringOutage<Result>(
   send: () => Promise<Result>,
   signal: AbortSignal | undefined,
   onOutage?: (error: Error) => void,
@@ -45,10 +46,10 @@ export async function repeat<Result>(
     try {
       return await send();
     } catch (error) {
-      if (!isCurable(error)) throw error;
+      if (!isOutage(error)) throw error;
       onOutage?.(error as Error);
     }
-    await pause(REPEAT_MS, signal);
+    await pause(RETRY_PAUSE_MS, signal);
   }
 }
 
@@ -59,7 +60,7 @@ export async function repeat<Result>(
  * The returned promise never rejects. The pauses do not keep the process alive, because a lease
  * also ends by itself.
  */
-export async function insist(
+export async function retryInBackground(
   firstAttempt: Promise<unknown>,
   sendAgain: () => Promise<unknown>,
 ): Promise<void> {
@@ -70,9 +71,9 @@ export async function insist(
       return;
     } catch (error) {
       // Nobody waits for this error, and what is not released ends with its lease.
-      if (!isCurable(error)) return;
+      if (!isOutage(error)) return;
     }
-    await new Promise<void>((resolve) => startTimer(REPEAT_MS, resolve).unref());
+    await new Promise<void>((resolve) => startTimer(RETRY_PAUSE_MS, resolve).unref());
     attempt = sendAgain();
   }
 }

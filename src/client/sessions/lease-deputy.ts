@@ -5,7 +5,7 @@
  * and locks although it still runs. If its member is embedded in a worker thread, that thread can
  * renew the leases meanwhile. `embedding/worker/` implements these interfaces.
  */
-import type { Client } from "./client.ts";
+import type { Client } from "../client.ts";
 
 /**
  * Renews leases in addition to their holders, but only for a limited time after a holder's own last

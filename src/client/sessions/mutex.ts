@@ -27,9 +27,9 @@
  *
  * The client never takes a lost lock again by itself, and a session that has ended stays ended.
  */
-import type { Compare } from "../base/proto/generated/etcdserverpb/kv.ts";
-import { prefixOf } from "./queue-requests.ts";
-import { Place, type WaitOptions } from "./session-queue.ts";
+import type { Compare } from "../../base/proto/generated/etcdserverpb/kv.ts";
+import { queuePrefixOf } from "./queue-requests.ts";
+import { QueueParticipant, type WaitOptions } from "./session-queue.ts";
 import type { Session } from "./session.ts";
 
 export class Mutex {
@@ -37,11 +37,11 @@ export class Mutex {
   /** This session's key in the queue. The oldest key holds the lock. */
   readonly key: Uint8Array;
   /** This object's part in the queue, which carries out its calls. */
-  readonly place: Place;
+  readonly place: QueueParticipant;
 
   constructor(session: Session, name: string | Uint8Array) {
     this.session = session;
-    this.place = new Place("mutex", session, prefixOf(name));
+    this.place = new QueueParticipant("mutex", session, queuePrefixOf(name));
     this.key = this.place.key;
   }
 

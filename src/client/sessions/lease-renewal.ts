@@ -14,9 +14,9 @@
  *
  * The loss is final. It is reported once, and never after `stop`.
  */
-import type { RenewalLine, RenewalListener } from "./calls/shared-renewals.ts";
-import { isRejection } from "./errors.ts";
-import { after, monotonicNow, startTimer, stopTimer, type Timer } from "./timers.ts";
+import type { RenewalLine, RenewalListener } from "../calls/shared-renewals.ts";
+import { isRejection } from "../errors.ts";
+import { runAfter, monotonicNow, startTimer, stopTimer, type Timer } from "../timers.ts";
 
 const RENEWALS_PER_TTL_DEFAULT = 3;
 
@@ -191,7 +191,7 @@ export class LeaseRenewal<Response extends { readonly TTL: number | string }> {
     // At this limit, `#onResponse` schedules the renewal.
     if (attempt.pendingSendTimes.length >= PENDING_RENEWALS_MAX) return;
 
-    const startRenewalTimer = this.#holder.startTimer ?? after;
+    const startRenewalTimer = this.#holder.startTimer ?? runAfter;
     this.#stopNextStepTimer = startRenewalTimer(delayMs, () => this.#sendRenewal(attempt));
   }
 
@@ -235,7 +235,7 @@ export class LeaseRenewal<Response extends { readonly TTL: number | string }> {
     if (this.isOver) return;
 
     if (mayRetry) {
-      this.#stopNextStepTimer = after(this.#retryDelayAfter(error), () => void this.#openLine());
+      this.#stopNextStepTimer = runAfter(this.#retryDelayAfter(error), () => void this.#openLine());
     } else {
       this.#lose("failed");
     }

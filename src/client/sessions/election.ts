@@ -8,15 +8,15 @@
  * A leader can therefore lose its leadership as a holder loses its lock, which `mutex.ts` explains.
  * It must stop when `session.signal` is aborted, and should add `isLeading` to its transactions.
  */
-import { utf8FromText } from "../base/binary/text.ts";
-import { prefixEnd } from "../base/key-ranges.ts";
-import type { Compare, RangeResponse } from "../base/proto/generated/etcdserverpb/kv.ts";
-import { Event_EventType, type KeyValue } from "../base/proto/generated/mvccpb/kv.ts";
-import { SessionError } from "./errors.ts";
+import { utf8FromText } from "../../base/binary/text.ts";
+import { prefixEnd } from "../../base/key-ranges.ts";
+import type { Compare, RangeResponse } from "../../base/proto/generated/etcdserverpb/kv.ts";
+import { Event_EventType, type KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
+import { SessionError } from "../errors.ts";
 import { changesOf } from "./key-changes.ts";
-import { headOf, prefixOf } from "./queue-requests.ts";
-import { repeat, throwIfUnreachable } from "./repeat.ts";
-import { Place, type WaitOptions } from "./session-queue.ts";
+import { readHeadRequest, queuePrefixOf } from "./queue-requests.ts";
+import { retryDuringOutage, throwIfUnreachable } from "../retries.ts";
+import { QueueParticipant, type WaitOptions } from "./session-queue.ts";
 import type { Session } from "./session.ts";
 
 export class Election {
@@ -24,11 +24,11 @@ export class Election {
   /** The key of this session's candidacy. The oldest key is the leader's. */
   readonly key: Uint8Array;
   /** This object's part in the queue of candidates, which carries out its calls. */
-  readonly place: Place;
+  readonly place: QueueParticipant;
 
   constructor(session: Session, name: string | Uint8Array) {
     this.session = session;
-    this.place = new Place("election", session, prefixOf(name));
+    this.place = new QueueParticipant("election", session, queuePrefixOf(name));
     this.key = this.place.key;
   }
 
@@ -111,10 +111,10 @@ export class Election {
     signal: AbortSignal | undefined,
     onOutage?: (error: Error) => void,
   ): Promise<RangeResponse> {
-    const request = headOf(this.place.prefix);
+    const request = readHeadRequest(this.place.prefix);
     const read = (): Promise<RangeResponse> =>
       this.session.client.range(request, { timeoutMs: Infinity, signal });
-    return repeat(read, signal, onOutage);
+    return retryDuringOutage(read, signal, onOutage);
   }
 
   /**

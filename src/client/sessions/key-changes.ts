@@ -2,16 +2,16 @@
  * Follows the changes of a key that other clients can delete at any time, such as the key of a
  * lock. A waiter learns here that the key ahead is gone, and a holder that its own key is gone.
  */
-import { RangeRequest, type RangeResponse } from "../base/proto/generated/etcdserverpb/kv.ts";
+import { RangeRequest, type RangeResponse } from "../../base/proto/generated/etcdserverpb/kv.ts";
 import {
   WatchCreateRequest,
   type WatchResponse,
-} from "../base/proto/generated/etcdserverpb/watch.ts";
-import { Event_EventType } from "../base/proto/generated/mvccpb/kv.ts";
-import type { Client } from "./client.ts";
-import { isClosed, SessionError } from "./errors.ts";
-import { repeat } from "./repeat.ts";
-import { pause } from "./timers.ts";
+} from "../../base/proto/generated/etcdserverpb/watch.ts";
+import { Event_EventType } from "../../base/proto/generated/mvccpb/kv.ts";
+import type { Client } from "../client.ts";
+import { isClosed, SessionError } from "../errors.ts";
+import { retryDuringOutage } from "../retries.ts";
+import { pause } from "../timers.ts";
 
 /** The pause after a key could not be read or watched, for another reason than an outage. */
 const DENIED_RETRY_MS = 1_000;
@@ -112,7 +112,7 @@ export async function untilDeleted(
       if (change === "deleted") return true;
 
       // A key with a later create revision was deleted, too, and then created again.
-      const { kvs, header } = await repeat(readKey, signal);
+      const { kvs, header } = await retryDuringOutage(readKey, signal);
       const [keyValue] = kvs;
       if (keyValue === undefined || keyValue.createRevision > revision) return true;
 

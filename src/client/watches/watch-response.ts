@@ -3,10 +3,10 @@
  * hundreds of thousands of events. Such a response is decoded in slices, so that it does not block
  * the event loop.
  */
-import { WireReader } from "../base/binary/bytes.ts";
-import { WatchResponse } from "../base/proto/generated/etcdserverpb/watch.ts";
-import { Event } from "../base/proto/generated/mvccpb/kv.ts";
-import { realClock } from "../net/channel/real-time.ts";
+import { WireReader } from "../../base/binary/bytes.ts";
+import { WatchResponse } from "../../base/proto/generated/etcdserverpb/watch.ts";
+import { Event } from "../../base/proto/generated/mvccpb/kv.ts";
+import { realClock } from "../../net/channel/real-time.ts";
 
 /** Decoding this many bytes takes about 2 ms. */
 const SLICE_BYTES = 256 * 1024;

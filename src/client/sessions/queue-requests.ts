@@ -5,9 +5,9 @@
  * A session's key always has the same name, but it can be deleted and created again. So a request
  * that means one particular key identifies it by its create revision.
  */
-import { concatBytes } from "../base/binary/bytes.ts";
-import { utf8FromText } from "../base/binary/text.ts";
-import { prefixEnd } from "../base/key-ranges.ts";
+import { concatBytes } from "../../base/binary/bytes.ts";
+import { utf8FromText } from "../../base/binary/text.ts";
+import { prefixEnd } from "../../base/key-ranges.ts";
 import {
   Compare,
   Compare_CompareResult,
@@ -20,11 +20,11 @@ import {
   type RequestOp,
   type TxnRequest,
   type TxnResponse,
-} from "../base/proto/generated/etcdserverpb/kv.ts";
-import type { KeyValue } from "../base/proto/generated/mvccpb/kv.ts";
+} from "../../base/proto/generated/etcdserverpb/kv.ts";
+import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 
 /** Returns `NAME/`, the prefix of all keys of a lock or an election. Text is encoded as UTF-8. */
-export function prefixOf(name: string | Uint8Array): Uint8Array {
+export function queuePrefixOf(name: string | Uint8Array): Uint8Array {
   const nameBytes = typeof name === "string" ? utf8FromText(name) : name;
   return concatBytes([nameBytes, utf8FromText("/")]);
 }
@@ -48,7 +48,7 @@ export function readKeyRequest(key: Uint8Array): RangeRequest {
 }
 
 /** The request reads the head of the queue, which is the key that was created first. */
-export function headOf(prefix: Uint8Array): RangeRequest {
+export function readHeadRequest(prefix: Uint8Array): RangeRequest {
   return {
     ...RangeRequest.create(),
     key: prefix,
@@ -65,7 +65,7 @@ export function headOf(prefix: Uint8Array): RangeRequest {
  */
 export function ownAndPreviousRequest(prefix: Uint8Array, createRevision: number): RangeRequest {
   return {
-    ...headOf(prefix),
+    ...readHeadRequest(prefix),
     sortOrder: RangeRequest_SortOrder.DESCEND,
     maxCreateRevision: createRevision,
     limit: 2,
@@ -82,7 +82,7 @@ export function joinRequest(
   value: Uint8Array,
   lease: bigint,
 ): TxnRequest {
-  const readHead = rangeOperation(headOf(prefix));
+  const readHead = rangeOperation(readHeadRequest(prefix));
   return {
     compare: [isCreatedAt(key, 0)],
     success: [putOperation(key, value, lease), readHead],

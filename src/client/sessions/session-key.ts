@@ -21,8 +21,8 @@
  * - Joins and deletions are sent one after another. But a request that hangs is overtaken after
  *   `PREVIOUS_REQUEST_WAIT_MS`, so any response may be outdated.
  */
-import type { Client } from "./client.ts";
-import { hadNoEffect, reasonOf, RpcError } from "./errors.ts";
+import type { Client } from "../client.ts";
+import { hadNoEffect, reasonOf, RpcError } from "../errors.ts";
 import { nextChange } from "./key-changes.ts";
 import {
   deleteKeyRequest,
@@ -32,8 +32,8 @@ import {
   leaveRequest,
   readKeyRequest,
 } from "./queue-requests.ts";
-import { insist, repeat } from "./repeat.ts";
-import { monotonicNow, untilAny, within } from "./timers.ts";
+import { retryInBackground, retryDuringOutage } from "../retries.ts";
+import { monotonicNow, withAnySignal, within } from "../timers.ts";
 
 /** How long a join or a deletion waits for the request before it. */
 const PREVIOUS_REQUEST_WAIT_MS = 1_000;
@@ -42,7 +42,7 @@ const PREVIOUS_REQUEST_WAIT_MS = 1_000;
 export const NEVER_CREATED = -1;
 
 /** What a queue needs of a session. A `Session` has it, and so has a lease of `walnut/etcd3`. */
-export interface Candidate {
+export interface QueueSession {
   readonly client: Pick<Client, "txn" | "range" | "deleteRange" | "watch">;
   readonly leaseId: bigint;
   /** Is aborted when the lease has ended, or is no longer renewed. */
@@ -66,10 +66,10 @@ type KeyState =
 const OUTSIDE: KeyState = { kind: "outside", createRevision: NEVER_CREATED };
 
 /** The `SessionKey`s that are in use, by their session and the bytes of their key. */
-const keysBySession = new WeakMap<Candidate, Map<string, SessionKey>>();
+const keysBySession = new WeakMap<QueueSession, Map<string, SessionKey>>();
 
 export class SessionKey {
-  readonly #session: Candidate;
+  readonly #session: QueueSession;
   readonly #key: Uint8Array;
   #state = OUTSIDE;
   /** The calls in progress, each with the number of the last join that was sent before it began. */
@@ -93,7 +93,7 @@ export class SessionKey {
   #joinsInFlight = 0;
   #removalsInProgress = 0;
 
-  private constructor(session: Candidate, key: Uint8Array) {
+  private constructor(session: QueueSession, key: Uint8Array) {
     this.#session = session;
     this.#key = key;
   }
@@ -102,7 +102,7 @@ export class SessionKey {
    * Returns the one `SessionKey` for this session and key. An idle `SessionKey` is dropped and
    * later replaced, so keep the result only while a call is registered with `addCall`.
    */
-  static of(session: Candidate, key: Uint8Array): SessionKey {
+  static of(session: QueueSession, key: Uint8Array): SessionKey {
     const keys = keysBySession.getOrInsertComputed(session, () => new Map());
     return keys.getOrInsertComputed(key.join(), () => new SessionKey(session, key));
   }
@@ -183,7 +183,7 @@ export class SessionKey {
     const attempt = (): Promise<void> => this.#enqueue(() => this.#attemptRemoval());
     const firstAttempt = attempt();
     this.#removalsInProgress++;
-    void insist(firstAttempt, attempt).then(() => this.#onRemovalEnded());
+    void retryInBackground(firstAttempt, attempt).then(() => this.#onRemovalEnded());
     return firstAttempt;
   }
 
@@ -297,9 +297,9 @@ export class SessionKey {
     this.#lateKeyWatch = stop;
 
     try {
-      await untilAny([stop.signal, this.#session.signal], async (signal) => {
+      await withAnySignal([stop.signal, this.#session.signal], async (signal) => {
         for (;;) {
-          const revision = await repeat(() => this.#readKey(signal), signal);
+          const revision = await retryDuringOutage(() => this.#readKey(signal), signal);
           if (this.#state.kind === "queued") void this.removeIfUnwanted();
           await nextChange(this.#session.client, this.#key, revision, signal);
         }

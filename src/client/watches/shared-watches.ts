@@ -13,10 +13,10 @@
  *   at a time when its revision is current.
  * - A stream is closed when its last watch is removed.
  */
-import type { WatchResponse } from "../base/proto/generated/etcdserverpb/watch.ts";
-import { kibibytes } from "../base/units.ts";
-import { TOKEN_RENEWALS_MAX } from "./calls/login.ts";
-import { isTransient, reasonOf } from "./errors.ts";
+import type { WatchResponse } from "../../base/proto/generated/etcdserverpb/watch.ts";
+import { kibibytes } from "../../base/units.ts";
+import { TOKEN_RENEWALS_MAX } from "../calls/login.ts";
+import { isTransient, reasonOf } from "../errors.ts";
 import { RestoreCheck } from "./watch-restores.ts";
 import { Route, type Subscription } from "./watch-route.ts";
 import {
@@ -42,7 +42,7 @@ const STREAM_REQUEST_BYTES_MAX = kibibytes(512);
 const WATCH_OVERHEAD_BYTES = 64;
 
 /** Proxies end a stream that is silent for long. nginx does so after 60 s. */
-const PROGRESS_TIMING: ProgressTiming = { intervalMs: 10_000, answerMs: 1_000 };
+const PROGRESS_TIMING: ProgressTiming = { intervalMs: 10_000, responseMs: 1_000 };
 
 /** The stream that a watch is on, and its route there. */
 interface Assignment {
@@ -232,7 +232,7 @@ function isWorthDraining({ routes }: WatchStream): boolean {
   return requestBytes < STREAM_REQUEST_BYTES_MAX / 2;
 }
 
-/** Returns a function that says whether a watch may resume after this error has ended its stream. */
+/** Returns a test of whether a watch may resume after this error has ended its stream. */
 function resumeRuleAfter(error: Error, stream: WatchStream): (route: Route) => boolean {
   if (isTransient(error)) return () => true;
   if (reasonOf(error) !== "REQUEST_TOO_LARGE") return () => false;

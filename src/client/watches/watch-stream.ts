@@ -10,11 +10,11 @@
  *   watch does not have to resume at an old revision, which may be compacted. `watch-progress.ts`
  *   decides which responses to believe, and `watch-silence.ts` what to send if there is none.
  */
-import { WatchRequest, type WatchResponse } from "../base/proto/generated/etcdserverpb/watch.ts";
-import type { StreamCall } from "../net/channel/stream-call.ts";
-import { GrpcStatus } from "../net/grpc/status.ts";
-import { RpcError } from "./errors.ts";
-import { pause, startTimer, stopTimer, type Timer } from "./timers.ts";
+import { WatchRequest, type WatchResponse } from "../../base/proto/generated/etcdserverpb/watch.ts";
+import type { StreamCall } from "../../net/channel/stream-call.ts";
+import { GrpcStatus } from "../../net/grpc/status.ts";
+import { RpcError } from "../errors.ts";
+import { pause, startTimer, stopTimer, type Timer } from "../timers.ts";
 import { ProgressProof } from "./watch-progress.ts";
 import { decodeWatchResponse } from "./watch-response.ts";
 import { Route } from "./watch-route.ts";
@@ -43,7 +43,7 @@ export interface ProgressTiming {
   /** The pause between the end of one poll and the next poll. */
   readonly intervalMs: number;
   /** How long a poll waits for its response. Without a response, the stream looks for the cause. */
-  readonly answerMs: number;
+  readonly responseMs: number;
 }
 
 /** An open gRPC stream, which takes encoded `WatchRequest`s and yields encoded `WatchResponse`s. */
@@ -281,7 +281,7 @@ export class WatchStream {
   #startPoll(): void {
     this.#hasProgressResponse = false;
     this.#silence.onPoll();
-    this.#setPollTimer(this.#timing.answerMs, () => this.#endPoll());
+    this.#setPollTimer(this.#timing.responseMs, () => this.#endPoll());
 
     // `etcd grpc-proxy` does not support progress requests.
     if (this.#serverKind === "member") this.#maybeRequestProgress();
@@ -436,7 +436,7 @@ export class WatchStream {
     }
   }
 
-  /** Advances a watch if the progress response is proof, and passes it on if the watch has asked. */
+  /** Advances a watch if the response is proof, and passes it on if the watch has asked. */
   #applyProgress(route: Route, response: WatchResponse): void {
     const { state, subscription } = route;
     const revision = revisionOf(response);

@@ -9,10 +9,10 @@
  *
  * This file waits for the head. `session-key.ts` creates the key, and decides when it is removed.
  */
-import { concatBytes, equalBytes } from "../base/binary/bytes.ts";
-import { utf8FromText } from "../base/binary/text.ts";
-import type { Compare, RangeResponse } from "../base/proto/generated/etcdserverpb/kv.ts";
-import { SessionError } from "./errors.ts";
+import { concatBytes, equalBytes } from "../../base/binary/bytes.ts";
+import { utf8FromText } from "../../base/binary/text.ts";
+import type { Compare, RangeResponse } from "../../base/proto/generated/etcdserverpb/kv.ts";
+import { SessionError } from "../errors.ts";
 import { nextChange } from "./key-changes.ts";
 import {
   isCreatedAt,
@@ -20,15 +20,15 @@ import {
   ownAndPreviousRequest,
   updateRequest,
 } from "./queue-requests.ts";
-import { repeat, throwIfUnreachable } from "./repeat.ts";
-import { type Candidate, NEVER_CREATED, SessionKey } from "./session-key.ts";
-import { monotonicNow, unlessAborted, untilAny, within } from "./timers.ts";
+import { retryDuringOutage, throwIfUnreachable } from "../retries.ts";
+import { type QueueSession, NEVER_CREATED, SessionKey } from "./session-key.ts";
+import { monotonicNow, unlessAborted, withAnySignal, within } from "../timers.ts";
 
 /**
  * How long a call that has not reached the head delays its result, so that its key is removed
  * first. After this time, the removal continues in the background.
  */
-export const LEAVE_MS = 1_000;
+export const LEAVE_WAIT_MS = 1_000;
 
 /** Options of a call that waits without a timeout. */
 export interface WaitOptions {
@@ -58,11 +58,11 @@ interface Call {
  * The part that one `Mutex` or `Election` has in a queue. It runs that object's calls, and
  * remembers which key they were granted. The participants of one session share their key.
  */
-export class Place {
+export class QueueParticipant {
   readonly prefix: Uint8Array;
   readonly key: Uint8Array;
 
-  readonly #session: Candidate;
+  readonly #session: QueueSession;
   /** Only the texts of errors depend on the kind. */
   readonly #kind: "mutex" | "election";
   readonly #calls = new Set<Call>();
@@ -72,7 +72,7 @@ export class Place {
   #obstacle: Obstacle = { kind: "response" };
 
   /** @param radix the base in which the key shows the lease ID; npm `etcd3` uses 10 */
-  constructor(kind: "mutex" | "election", session: Candidate, prefix: Uint8Array, radix = 16) {
+  constructor(kind: "mutex" | "election", session: QueueSession, prefix: Uint8Array, radix = 16) {
     this.#kind = kind;
     this.#session = session;
     this.prefix = prefix;
@@ -196,7 +196,7 @@ export class Place {
 
     // An error of the removal is ignored. The caller must get the outcome of its own wait, and the
     // removal is repeated in the background.
-    await within(Promise.allSettled([removal]), monotonicNow() + LEAVE_MS);
+    await within(Promise.allSettled([removal]), monotonicNow() + LEAVE_WAIT_MS);
   }
 
   /**
@@ -218,7 +218,7 @@ export class Place {
     options: WaitOptions,
   ): Promise<boolean> {
     const signals = [options.signal, this.#session.signal, call.stop.signal];
-    return untilAny(signals, (signal) => this.#reachHead(call, value, shouldWait, signal));
+    return withAnySignal(signals, (signal) => this.#reachHead(call, value, shouldWait, signal));
   }
 
   async #reachHead(
@@ -232,7 +232,7 @@ export class Place {
       unlessAborted(call.sessionKey.join(this.prefix, value ?? new Uint8Array(0), signal), signal);
     const joined = shouldWait
       ? await this.#outlastOutages(join, signal)
-      : await repeat(join, signal, throwIfUnreachable);
+      : await retryDuringOutage(join, signal, throwIfUnreachable);
     const { createRevision, existing, head } = joined;
     call.createRevision = createRevision;
 
@@ -294,7 +294,7 @@ export class Place {
 
   /** Repeats a request for as long as an outage makes it fail, and records that as the obstacle. */
   #outlastOutages<Result>(send: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
-    return repeat(send, signal, (error) => this.#recordOutage(error));
+    return retryDuringOutage(send, signal, (error) => this.#recordOutage(error));
   }
 
   #recordOutage(error: Error): void {

@@ -11,14 +11,14 @@
  * The end is final: `signal` is aborted, `ended` resolves, and no further renewal is sent. From
  * then on, other clients may hold the session's locks. `mutex.ts` explains what a holder must do.
  */
-import type { LeaseKeepAliveResponse } from "../base/proto/generated/etcdserverpb/lease.ts";
-import type { Client } from "./client.ts";
-import { isClosed, isRejection, SessionError } from "./errors.ts";
+import type { LeaseKeepAliveResponse } from "../../base/proto/generated/etcdserverpb/lease.ts";
+import type { Client } from "../client.ts";
+import { isClosed, isRejection, SessionError } from "../errors.ts";
 import { type CoveredLease, leaseDeputies } from "./lease-deputy.ts";
 import { exactLeaseId } from "./lease-id.ts";
 import { LeaseRenewal } from "./lease-renewal.ts";
-import { insist, repeat, throwIfUnreachable } from "./repeat.ts";
-import { manyListeners, monotonicNow, unlessAborted } from "./timers.ts";
+import { retryInBackground, retryDuringOutage, throwIfUnreachable } from "../retries.ts";
+import { sharedAbortController, monotonicNow, unlessAborted } from "../timers.ts";
 
 /** A session of etcd's Go client has the same default. */
 const TTL_SECONDS_DEFAULT = 60;
@@ -50,7 +50,7 @@ export class Session {
   readonly #renewal: LeaseRenewal<LeaseKeepAliveResponse>;
   /** The additional renewals by another thread, if the client has a `LeaseDeputy`. */
   readonly #deputyRenewals: CoveredLease | undefined;
-  readonly #endController = manyListeners();
+  readonly #endController = sharedAbortController();
   /** Ends the wait of `#untilRenewedOrEnded`. */
   #wakeRenewalWaiter: (() => void) | undefined;
 
@@ -98,7 +98,7 @@ export class Session {
       );
       return Session.of(client, granted, sentAt, signal, renewalsPerTtl);
     };
-    return repeat(grant, signal, throwIfUnreachable);
+    return retryDuringOutage(grant, signal, throwIfUnreachable);
   }
 
   /**
@@ -170,7 +170,7 @@ export class Session {
   async close(): Promise<void> {
     this.orphan();
     const firstAttempt = this.client.leaseRevoke(this.leaseId, { timeoutMs: this.ttlMs });
-    void insist(firstAttempt, () => this.client.leaseRevoke(this.leaseId));
+    void retryInBackground(firstAttempt, () => this.client.leaseRevoke(this.leaseId));
     await firstAttempt;
   }
 

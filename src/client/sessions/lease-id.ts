@@ -1,5 +1,5 @@
 /** Converts the lease IDs that programs pass. */
-import { exactBigint } from "../base/input/exact-integers.ts";
+import { exactBigint } from "../../base/input/exact-integers.ts";
 
 /**
  * Returns a lease ID as a signed 64-bit integer. Responses have that form, so the result can be

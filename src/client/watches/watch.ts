@@ -19,13 +19,13 @@
  * - A watch whose reader is slow leaves its stream until the reader has caught up, so that its
  *   memory stays bounded.
  */
-import { exactNumber } from "../base/input/exact-integers.ts";
+import { exactNumber } from "../../base/input/exact-integers.ts";
 import type {
   WatchCreateRequest,
   WatchResponse,
-} from "../base/proto/generated/etcdserverpb/watch.ts";
-import { mebibytes } from "../base/units.ts";
-import { isClosed } from "./errors.ts";
+} from "../../base/proto/generated/etcdserverpb/watch.ts";
+import { mebibytes } from "../../base/units.ts";
+import { isClosed } from "../errors.ts";
 import { SharedWatches } from "./shared-watches.ts";
 import type { Subscription, WatchAnswer } from "./watch-route.ts";
 import { ALL_WATCHES, type WatchStreams } from "./watch-stream.ts";
@@ -76,7 +76,7 @@ export class Watch {
   #isConnected = false;
   #resumedAt = 0;
 
-  /** @param streams with `WatchStreams` in place of `SharedWatches`, the watch has its own stream */
+  /** @param streams if this is no `SharedWatches`, the watch has a stream of its own */
   constructor(
     request: WatchCreateRequest,
     streams: SharedWatches | WatchStreams,

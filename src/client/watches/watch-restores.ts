@@ -10,9 +10,9 @@
  * That alone never ends it, because a member that lags has a lower revision, too. Only a
  * linearizable read decides.
  */
-import { WatchResponse } from "../base/proto/generated/etcdserverpb/watch.ts";
-import { isCurable, REPEAT_MS } from "./repeat.ts";
-import { pause } from "./timers.ts";
+import { WatchResponse } from "../../base/proto/generated/etcdserverpb/watch.ts";
+import { isOutage, RETRY_PAUSE_MS } from "../retries.ts";
+import { pause } from "../timers.ts";
 import type { Route } from "./watch-route.ts";
 import type { WatchStreams } from "./watch-stream.ts";
 
@@ -57,9 +57,9 @@ export class RestoreCheck {
     try {
       revision = await this.#source.readRevision?.(routes[0]!.subscription.request.key);
     } catch (error) {
-      if (isCurable(error)) {
+      if (isOutage(error)) {
         this.#waitingRoutes = this.#waitingRoutes.concat(routes);
-        await pause(REPEAT_MS);
+        await pause(RETRY_PAUSE_MS);
       } else {
         // A rejected read proves nothing, but the key of the next watch may be readable.
         this.#waitingRoutes = this.#waitingRoutes.concat(routes.slice(1));

@@ -22,12 +22,6 @@ export const GO_ESCAPES: ReadonlyMap<string, string> = new Map([
   ["\v", "\\v"],
 ]);
 
-/**
- * Letters, marks, numbers, punctuation, symbols, and the ASCII space: the characters that are
- * printable for Go.
- */
-const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u;
-
 const QUOTE = 0x22;
 /** The longest text for one byte: `\xff`. */
 const GROWTH_MAX = 4;
@@ -71,8 +65,15 @@ export function quoteBytes(bytes: Uint8Array): string {
 /** For a character beyond ASCII. */
 function quoteCodePoint(code: number): string {
   const character = String.fromCodePoint(code);
-  if (PRINTABLE.test(character)) return character;
+  if (isPrintableForGo(character)) return character;
   return code < 0x1_0000 ? `\\u${hexText(code, 4)}` : `\\U${hexText(code, 8)}`;
+}
+
+/** Go prints letters, marks, numbers, punctuation, symbols and the ASCII space as they are. */
+function isPrintableForGo(character: string): boolean {
+  // V8 needs 2 ms to create this expression. As a constant of the module, it would delay each
+  // start.
+  return /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u.test(character);
 }
 
 function lengthOf(code: number): number {

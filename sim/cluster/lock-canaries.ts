@@ -11,9 +11,9 @@ export const LOCK_CANARIES: readonly Canary[] = [
     changes: [
       {
         file,
-        find: "if (before !== undefined) {",
-        replace: `if (before !== undefined) {
-          const late = { compare: [isModifiedAt(key, before.modRevision)], success: [deleteOp(key)], failure: [] };
+        find: "if (existing !== undefined) {",
+        replace: `if (existing !== undefined) {
+          const late = { compare: [isModifiedAt(key, existing.modRevision)], success: [deleteOp(key)], failure: [] };
           if (isAbandoned(context)) await this.#cleanUp(late, context);`,
       },
     ],

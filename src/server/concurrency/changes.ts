@@ -1,7 +1,9 @@
 /**
- * Changes of a key range as a pull-based stream, on top of the member's watches. It needs no
- * polling and no timer: a waiting reader is woken by a change, by the end of the member, or by the
- * caller's cancellation.
+ * Lets a lock or an election `await` the next change of a key range.
+ *
+ * The member pushes the events of a watcher into callbacks. This class queues them until `next` is
+ * called. It needs no polling and no timer: a waiting `next` is woken by a change, by the end of
+ * the watch stream, or by the caller's cancellation.
  */
 import { OBSERVER_RESPONSES_QUEUED_MAX } from "../../base/limits.ts";
 import type { TextKeyRange } from "../../storage/mvcc/key-index/key-index.ts";
@@ -18,37 +20,47 @@ import { ConcurrencyError } from "./errors.ts";
 import type { Requests } from "./requests.ts";
 
 export interface ChangesOptions {
-  readonly span: TextKeyRange;
-  /** First revision to report. */
+  readonly range: TextKeyRange;
+  /** The first revision whose changes are reported. */
   readonly startRevision: number;
+  /** The kind of changes that are reported. */
   readonly only: "deletions" | "puts" | "all";
-  /** Whether the stream ends when there has been no leader for some time. */
+  /** Whether the stream ends when the cluster has had no leader for a while. */
   readonly requiresLeader?: boolean;
 }
 
 export type ChangeBatch =
-  | { readonly kind: "changes"; readonly events: WatchEvents; readonly revision: number } //
-  /** Changes were compacted before they were read: read the current state and watch from there. */
+  /** The events of one watch response. `revision` is the store's, and may be newer than they are. */
+  | { readonly kind: "changes"; readonly events: WatchEvents; readonly revision: number }
+  /** Changes were compacted before they were read. Read the current state, and watch from there. */
   | { readonly kind: "compacted" };
 
+/** A watch stream with a single watcher. Dispose of it to close the stream. */
 export class Changes implements WatchStreamReceiver {
-  readonly #batches: ChangeBatch[] = [];
   readonly #stream: WatchStream;
   readonly #signal: AbortSignalLike | undefined;
-  /** Why the stream has ended. */
+
+  /** The batches that `next` has not returned yet, oldest first. */
+  readonly #unreadBatches: ChangeBatch[] = [];
+  /** The first reason for which the stream has ended. Undefined while it is open. */
   #end: { readonly error: unknown } | undefined;
-  /** The member was asked to pause, because too many batches are unread. */
+  /** Whether the member was asked to hold back events, because too many batches are unread. */
   #isPaused = false;
-  #wake: () => void = () => undefined;
+  /** Resumes a waiting `next`. */
+  #wakeReader: () => void = () => undefined;
 
   constructor(member: Requests, options: ChangesOptions, context: CallContext) {
-    const { span, startRevision, only, requiresLeader = false } = options;
+    const { range, startRevision, only, requiresLeader = false } = options;
     this.#signal = context.signal;
-    if (this.#signal?.aborted === true) this.#onAbort();
-    else this.#signal?.addEventListener("abort", this.#onAbort, { once: true });
+    if (this.#signal?.aborted === true) {
+      this.#onAbort();
+    } else {
+      this.#signal?.addEventListener("abort", this.#onAbort, { once: true });
+    }
+
     this.#stream = member.watches.open(this, { requiresLeader }, context);
     this.#stream.create({
-      span,
+      span: range,
       startRevision,
       withoutPuts: only === "deletions",
       withoutDeletes: only === "puts",
@@ -60,20 +72,24 @@ export class Changes implements WatchStreamReceiver {
   }
 
   /**
-   * @throws ConcurrencyError where the caller may not watch, AuthError when it loses that
-   *   permission, RequestError when the member stops or the caller cancels
+   * Waits for the next batch. If the stream has ended, its unread batches come before its error.
+   *
+   * @throws ConcurrencyError `WATCH_REFUSED` if the caller may not watch the keys
+   * @throws AuthError if the caller loses that permission later
+   * @throws RequestError if the member ends the stream, or the caller cancels
    */
   async next(): Promise<ChangeBatch> {
     for (;;) {
-      const batch = this.#batches.shift();
+      const batch = this.#unreadBatches.shift();
       if (batch !== undefined) {
-        this.#resumeIfRead();
+        this.#resumeIfAllRead();
         return batch;
       }
       if (this.#end !== undefined) throw this.#end.error;
-      const woken = Promise.withResolvers<void>();
-      this.#wake = woken.resolve;
-      await woken.promise;
+
+      const { promise, resolve } = Promise.withResolvers<void>();
+      this.#wakeReader = resolve;
+      await promise;
     }
   }
 
@@ -82,43 +98,47 @@ export class Changes implements WatchStreamReceiver {
     this.#stream.close();
   }
 
-  #resumeIfRead(): void {
-    if (!this.#isPaused || this.#batches.length > 0) return;
+  #resumeIfAllRead(): void {
+    if (!this.#isPaused || this.#unreadBatches.length > 0) return;
     this.#isPaused = false;
     this.#stream.resume();
   }
 
-  readonly #onAbort = (): void =>
+  readonly #onAbort = (): void => {
     this.onEnd(new RequestError("SERVER_CANCELED", "the caller canceled the request"));
+  };
 
-  // ---- called by the member -------------------------------------------------------------------------------------
+  // The rest is `WatchStreamReceiver`, which only the member calls.
 
+  /** Also remembers if it returns false, because the member then waits for a `resume`. */
   get isReady(): boolean {
-    this.#isPaused = this.#batches.length >= OBSERVER_RESPONSES_QUEUED_MAX;
+    this.#isPaused = this.#unreadBatches.length >= OBSERVER_RESPONSES_QUEUED_MAX;
     return !this.#isPaused;
   }
 
   onEvents(_watcher: Watcher, events: WatchEvents, revision: number): void {
-    this.#batches.push({ kind: "changes", events, revision });
-    this.#wake();
+    this.#unreadBatches.push({ kind: "changes", events, revision });
+    this.#wakeReader();
   }
 
   onNotice({ created, canceled, compactRevision, rejection }: WatchNotice): void {
     if (!canceled) return;
-    if (compactRevision !== 0) this.#batches.push({ kind: "compacted" });
-    else if (!created) this.#end ??= { error: rejection }; // the caller has lost its permission
-    else {
-      this.#end ??= {
-        error: new ConcurrencyError("WATCH_REFUSED", "the keys may not be watched", {
-          cause: rejection,
-        }),
-      };
+
+    if (compactRevision !== 0) {
+      this.#unreadBatches.push({ kind: "compacted" });
+      this.#wakeReader();
+    } else if (created) {
+      // A notice with both `created` and `canceled` rejects the creation of the watcher.
+      const options = { cause: rejection };
+      this.onEnd(new ConcurrencyError("WATCH_REFUSED", "the keys may not be watched", options));
+    } else {
+      // The watcher was running, and the caller has lost its permission.
+      this.onEnd(rejection);
     }
-    this.#wake();
   }
 
   onEnd(error: unknown): void {
     this.#end ??= { error };
-    this.#wake();
+    this.#wakeReader();
   }
 }

@@ -1,4 +1,7 @@
-/** The requests that locks and elections send to a member. */
+/**
+ * Locks and elections use a member as a client would: through ranges, transactions and watches.
+ * This file has that interface, and functions that build the requests.
+ */
 import {
   Compare,
   Compare_CompareResult,
@@ -14,7 +17,10 @@ import {
 import type { CallContext } from "../member/contract.ts";
 import type { MemberServices } from "../member/services.ts";
 
-/** A member, wrapped by the checks for client requests. */
+/**
+ * The calls of a member that locks and elections need. The API passes a wrapper, which validates
+ * the writes like those of a client.
+ */
 export interface Requests {
   readonly reads: Pick<MemberServices["reads"], "range">;
   readonly writes: Pick<MemberServices["writes"], "txn" | "deleteRange">;
@@ -23,16 +29,19 @@ export interface Requests {
   readonly requests: MemberServices["requests"];
 }
 
-/** For requests that must run even if their caller cancels: same permissions, no signal. */
+/**
+ * Returns a context with the caller's permissions, but without its signal. A request with this
+ * context runs even if the caller has canceled.
+ */
 export function withoutSignal({ token, commonName, isMember }: CallContext): CallContext {
   return {
     ...(token === undefined ? {} : { token }),
     ...(commonName === undefined ? {} : { commonName }),
-    ...(isMember && { isMember }),
+    ...(isMember === undefined ? {} : { isMember }),
   };
 }
 
-/** True if the key was created at this revision; with 0, if it does not exist. */
+/** Builds the condition that a key was created at this revision. With 0, the key must not exist. */
 export function isCreatedAt(key: Uint8Array, revision: number): Compare {
   return Compare.create({
     result: Compare_CompareResult.EQUAL,
@@ -42,77 +51,77 @@ export function isCreatedAt(key: Uint8Array, revision: number): Compare {
   });
 }
 
-/** True if the key was last written at this revision. */
+/** Builds the condition that a key was last written at this revision. */
 export function isModifiedAt(key: Uint8Array, revision: number): Compare {
-  const targetUnion = { $case: "modRevision", value: revision } as const;
   return Compare.create({
     result: Compare_CompareResult.EQUAL,
     target: Compare_CompareTarget.MOD,
     key,
-    targetUnion,
+    targetUnion: { $case: "modRevision", value: revision },
   });
 }
 
-/** True if a range has keys, and none of them was created before this revision. */
+/** Builds the condition that a range has keys, and that none was created before this revision. */
 export function hasNoneBefore(revision: number, key: Uint8Array, rangeEnd: Uint8Array): Compare {
   return { ...isCreatedAt(key, revision - 1), result: Compare_CompareResult.GREATER, rangeEnd };
 }
 
-export const getKey = (key: Uint8Array): RangeRequest => ({ ...RangeRequest.create(), key });
+/** Builds a request for one key. */
+export function getKey(key: Uint8Array): RangeRequest {
+  return { ...RangeRequest.create(), key };
+}
 
-/** Finds the key of a range that was created first. */
+/** Builds a request for the key of a range that was created first. */
 export function getOldest(key: Uint8Array, rangeEnd: Uint8Array): RangeRequest {
-  const sortTarget = RangeRequest_SortTarget.CREATE;
   return {
     ...RangeRequest.create(),
     key,
     rangeEnd,
     limit: 1,
-    sortTarget,
+    sortTarget: RangeRequest_SortTarget.CREATE,
     sortOrder: RangeRequest_SortOrder.ASCEND,
   };
 }
 
-/** Finds the key of a range that was created last, at or before a revision. */
+/** Builds a request for the key of a range that was created last, at or before a revision. */
 export function getNewestUpTo(
   revision: number,
   key: Uint8Array,
   rangeEnd: Uint8Array,
 ): RangeRequest {
-  const order = {
-    sortTarget: RangeRequest_SortTarget.CREATE,
-    sortOrder: RangeRequest_SortOrder.DESCEND,
-  };
   return {
     ...RangeRequest.create(),
     key,
     rangeEnd,
     limit: 1,
     maxCreateRevision: revision,
-    ...order,
+    sortTarget: RangeRequest_SortTarget.CREATE,
+    sortOrder: RangeRequest_SortOrder.DESCEND,
   };
 }
 
-export const rangeOp = (value: RangeRequest): RequestOp => ({
-  request: { $case: "requestRange", value },
-});
+// The following functions build the operations of a transaction.
 
-export const txnOp = (value: TxnRequest): RequestOp => ({
-  request: { $case: "requestTxn", value },
-});
-
-export function putOp(key: Uint8Array, value: Uint8Array, lease: bigint): RequestOp {
-  return { request: { $case: "requestPut", value: { ...PutRequest.create(), key, value, lease } } };
+export function rangeOp(range: RangeRequest): RequestOp {
+  return { request: { $case: "requestRange", value: range } };
 }
 
-/** Writes a key again, with its value and its lease. */
+export function txnOp(txn: TxnRequest): RequestOp {
+  return { request: { $case: "requestTxn", value: txn } };
+}
+
+export function putOp(key: Uint8Array, value: Uint8Array, lease: bigint): RequestOp {
+  const put = { ...PutRequest.create(), key, value, lease };
+  return { request: { $case: "requestPut", value: put } };
+}
+
+/** Builds a put that keeps a key's value and lease. It gives the key a new mod revision. */
 export function touchOp(key: Uint8Array): RequestOp {
-  const value = { ...PutRequest.create(), key, ignoreValue: true, ignoreLease: true };
-  return { request: { $case: "requestPut", value } };
+  const put = { ...PutRequest.create(), key, ignoreValue: true, ignoreLease: true };
+  return { request: { $case: "requestPut", value: put } };
 }
 
 export function deleteOp(key: Uint8Array): RequestOp {
-  return {
-    request: { $case: "requestDeleteRange", value: { ...DeleteRangeRequest.create(), key } },
-  };
+  const deletion = { ...DeleteRangeRequest.create(), key };
+  return { request: { $case: "requestDeleteRange", value: deletion } };
 }

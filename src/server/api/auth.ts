@@ -1,5 +1,7 @@
-/** etcd's Auth service. Every call is a replicated request, except for Authenticate. */
-import type { Handler } from "../../net/grpc/handler.ts";
+/**
+ * etcd's Auth service. The member proposes the request of each method as a log entry, even if the
+ * method only reads. Authenticate is handled apart, because the member first checks its password.
+ */
 import {
   AuthDisableRequest,
   AuthDisableResponse,
@@ -37,19 +39,29 @@ import {
   AuthUserRevokeRoleResponse,
 } from "../../base/proto/generated/etcdserverpb/auth.ts";
 import type { AuthRequestKind, AuthRequests } from "../member/contract.ts";
-import { type Codec, type ServiceDependencies, unary } from "./request-handling.ts";
+import {
+  type Codec,
+  type HandlerEntry,
+  type ServiceDependencies,
+  unary,
+} from "./request-handling.ts";
 
-export function authHandlers(dependencies: ServiceDependencies): [string, Handler][] {
+export function authHandlers(dependencies: ServiceDependencies): HandlerEntry[] {
   const { auth } = dependencies.member;
-  const logged = <Kind extends AuthRequestKind>(
+
+  /** Builds the handler of a method whose request becomes the field `kind` of a log entry. */
+  const replicated = <Kind extends AuthRequestKind>(
     method: string,
     kind: Kind,
-    request: Codec<AuthRequests[Kind]["request"]>,
-    response: Pick<Codec<AuthRequests[Kind]["response"]>, "encode">,
-  ): [string, Handler] => [
+    requestCodec: Codec<AuthRequests[Kind]["request"]>,
+    responseCodec: Pick<Codec<AuthRequests[Kind]["response"]>, "encode">,
+  ): HandlerEntry => [
     `/etcdserverpb.Auth/${method}`,
-    unary(dependencies, request, response, (message, context) => auth.call(kind, message, context)),
+    unary(dependencies, requestCodec, responseCodec, (request, context) =>
+      auth.call(kind, request, context),
+    ),
   ];
+
   return [
     [
       "/etcdserverpb.Auth/Authenticate",
@@ -57,42 +69,42 @@ export function authHandlers(dependencies: ServiceDependencies): [string, Handle
         auth.authenticate(request, context),
       ),
     ],
-    logged("AuthEnable", "authEnable", AuthEnableRequest, AuthEnableResponse),
-    logged("AuthDisable", "authDisable", AuthDisableRequest, AuthDisableResponse),
-    logged("AuthStatus", "authStatus", AuthStatusRequest, AuthStatusResponse),
-    logged("UserAdd", "authUserAdd", AuthUserAddRequest, AuthUserAddResponse),
-    logged("UserGet", "authUserGet", AuthUserGetRequest, AuthUserGetResponse),
-    logged("UserList", "authUserList", AuthUserListRequest, AuthUserListResponse),
-    logged("UserDelete", "authUserDelete", AuthUserDeleteRequest, AuthUserDeleteResponse),
-    logged(
+    replicated("AuthEnable", "authEnable", AuthEnableRequest, AuthEnableResponse),
+    replicated("AuthDisable", "authDisable", AuthDisableRequest, AuthDisableResponse),
+    replicated("AuthStatus", "authStatus", AuthStatusRequest, AuthStatusResponse),
+    replicated("UserAdd", "authUserAdd", AuthUserAddRequest, AuthUserAddResponse),
+    replicated("UserGet", "authUserGet", AuthUserGetRequest, AuthUserGetResponse),
+    replicated("UserList", "authUserList", AuthUserListRequest, AuthUserListResponse),
+    replicated("UserDelete", "authUserDelete", AuthUserDeleteRequest, AuthUserDeleteResponse),
+    replicated(
       "UserChangePassword",
       "authUserChangePassword",
       AuthUserChangePasswordRequest,
       AuthUserChangePasswordResponse,
     ),
-    logged(
+    replicated(
       "UserGrantRole",
       "authUserGrantRole",
       AuthUserGrantRoleRequest,
       AuthUserGrantRoleResponse,
     ),
-    logged(
+    replicated(
       "UserRevokeRole",
       "authUserRevokeRole",
       AuthUserRevokeRoleRequest,
       AuthUserRevokeRoleResponse,
     ),
-    logged("RoleAdd", "authRoleAdd", AuthRoleAddRequest, AuthRoleAddResponse),
-    logged("RoleGet", "authRoleGet", AuthRoleGetRequest, AuthRoleGetResponse),
-    logged("RoleList", "authRoleList", AuthRoleListRequest, AuthRoleListResponse),
-    logged("RoleDelete", "authRoleDelete", AuthRoleDeleteRequest, AuthRoleDeleteResponse),
-    logged(
+    replicated("RoleAdd", "authRoleAdd", AuthRoleAddRequest, AuthRoleAddResponse),
+    replicated("RoleGet", "authRoleGet", AuthRoleGetRequest, AuthRoleGetResponse),
+    replicated("RoleList", "authRoleList", AuthRoleListRequest, AuthRoleListResponse),
+    replicated("RoleDelete", "authRoleDelete", AuthRoleDeleteRequest, AuthRoleDeleteResponse),
+    replicated(
       "RoleGrantPermission",
       "authRoleGrantPermission",
       AuthRoleGrantPermissionRequest,
       AuthRoleGrantPermissionResponse,
     ),
-    logged(
+    replicated(
       "RoleRevokePermission",
       "authRoleRevokePermission",
       AuthRoleRevokePermissionRequest,

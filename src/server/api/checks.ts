@@ -1,6 +1,9 @@
 /**
- * Validates requests before they reach the member, like etcd's v3rpc layer and in the same order: a
- * request with two mistakes must get the same error.
+ * Validates requests before they reach the member, like etcd's package `v3rpc`. Each function
+ * throws an `ApiError` for an invalid request.
+ *
+ * The order of the checks is etcd's, because a request with two mistakes must get the same error as
+ * there. A few checks are added for requests that would crash a member of etcd.
  */
 import { KeySet } from "../../base/collections/key-set.ts";
 import { TXN_LEVELS_MAX } from "../../base/limits.ts";
@@ -23,46 +26,53 @@ import {
 import type { AnswerBehaviour } from "../../base/versions/answers.ts";
 import { ApiError } from "./errors.ts";
 
-/** The checks that differ by version. */
+/** The checks that depend on the etcd version. */
 export type CheckRules = Pick<AnswerBehaviour, "rejectsUnknownSortOrder">;
 
+/** The counterpart of etcd's `checkRangeRequest`. */
 export function checkRange(request: RangeRequest, rules: CheckRules): void {
   checkKey(request.key);
   const { sortOrder, sortTarget } = request;
+
   const isKnownOrder =
     sortOrder >= RangeRequest_SortOrder.NONE && sortOrder <= RangeRequest_SortOrder.DESCEND;
   if (!isKnownOrder && rules.rejectsUnknownSortOrder) {
     throw new ApiError("API_INVALID_SORT", `sort order ${sortOrder}`);
   }
-  // An unknown target crashes etcd 3.5.
-  if (sortTarget < RangeRequest_SortTarget.KEY || sortTarget > RangeRequest_SortTarget.VALUE) {
-    throw new ApiError("API_INVALID_SORT", `sort target ${sortTarget}`);
-  }
+
+  // An unknown target is rejected in every version, because etcd 3.5 crashes on it.
+  const isKnownTarget =
+    sortTarget >= RangeRequest_SortTarget.KEY && sortTarget <= RangeRequest_SortTarget.VALUE;
+  if (!isKnownTarget) throw new ApiError("API_INVALID_SORT", `sort target ${sortTarget}`);
 }
 
 /**
- * Rejects what etcd 3.7 rejects: sorted or filtered streams would need all pairs before the first
- * part.
+ * Checks a RangeStream request. Like etcd 3.7, this rejects a custom order and filters on
+ * revisions, with which the server would need all key-values before it could send the first
+ * message.
  */
 export function checkRangeStream(request: RangeRequest, rules: CheckRules): void {
   checkRange(request, rules);
+
   const { sortOrder, sortTarget } = request;
   const isKeyOrder =
     sortTarget === RangeRequest_SortTarget.KEY && sortOrder === RangeRequest_SortOrder.ASCEND;
   if (sortOrder !== RangeRequest_SortOrder.NONE && !isKeyOrder) {
     throw new ApiError("API_STREAM_SORTED", `sort order ${sortOrder} by target ${sortTarget}`);
   }
-  const bounds = [
+
+  const revisionBounds = [
     request.minModRevision,
     request.maxModRevision,
     request.minCreateRevision,
     request.maxCreateRevision,
   ];
-  if (bounds.some((bound) => bound !== 0)) {
+  if (revisionBounds.some((bound) => bound !== 0)) {
     throw new ApiError("API_STREAM_FILTERED", "a bound on revisions is given");
   }
 }
 
+/** The counterpart of etcd's `checkPutRequest`. */
 export function checkPut(request: PutRequest): void {
   checkKey(request.key);
   if (request.ignoreValue && request.value.length > 0) {
@@ -73,37 +83,40 @@ export function checkPut(request: PutRequest): void {
   }
 }
 
-/**
- * Rejects the activation of an alarm that nobody knows. Every member of etcd 3.5 would panic when
- * it applies it.
- */
-export function checkAlarm({ action, alarm }: AlarmRequest): void {
-  if (action === AlarmAction.ACTIVATE && (alarm < AlarmType.NONE || alarm > AlarmType.CORRUPT)) {
-    throw new ApiError("API_UNKNOWN_ALARM", `alarm ${String(alarm)}`);
-  }
-}
-
+/** The counterpart of etcd's `checkDeleteRequest`. */
 export function checkDeleteRange(request: DeleteRangeRequest): void {
   checkKey(request.key);
 }
 
-/** @param operationsMax limit for each list; a nested transaction gets what its parent leaves */
+/**
+ * Checks the size and each operation of a transaction, and that no branch writes a key twice.
+ *
+ * @param operationsMax the limit for the comparisons, and for the operations of each branch
+ *   (`--max-txn-ops`). A nested transaction gets what its parent leaves of the limit.
+ */
 export function checkTxn(request: TxnRequest, operationsMax: number, rules: CheckRules): void {
-  checkOperations(request, operationsMax, TXN_LEVELS_MAX, rules);
-  if (hasSeveral(request.success)) collectWrites(request.success);
-  if (hasSeveral(request.failure)) collectWrites(request.failure);
-}
+  checkTxnLevel(request, operationsMax, TXN_LEVELS_MAX, rules);
 
-/** Whether a branch may have more than one operation. Most have one, which cannot write a key twice. */
-function hasSeveral(operations: readonly RequestOp[]): boolean {
-  return (
-    operations.length > 1 ||
-    (operations.length === 1 && operations[0]!.request?.$case === "requestTxn")
-  );
+  // Most branches have a single operation, which cannot write a key twice. They skip this check,
+  // which allocates sets.
+  if (mayHaveSeveralOperations(request.success)) checkNoDuplicateWrites(request.success);
+  if (mayHaveSeveralOperations(request.failure)) checkNoDuplicateWrites(request.failure);
 }
 
 /**
- * Checks and sorts the URLs of a new member like etcd, which derives the member ID from them.
+ * Rejects the activation of an unknown kind of alarm. Every member of etcd 3.5 would panic when it
+ * applied that entry.
+ */
+export function checkAlarm({ action, alarm }: AlarmRequest): void {
+  const isKnownAlarm = alarm >= AlarmType.NONE && alarm <= AlarmType.CORRUPT;
+  if (action === AlarmAction.ACTIVATE && !isKnownAlarm) {
+    throw new ApiError("API_UNKNOWN_ALARM", `alarm ${String(alarm)}`);
+  }
+}
+
+/**
+ * Checks the peer URLs of a new member, and returns them sorted. etcd does the same, and derives
+ * the member ID from the result.
  *
  * @throws ApiError `API_BAD_URLS`
  */
@@ -114,8 +127,9 @@ export function checkPeerUrls(texts: readonly string[]): readonly string[] {
 }
 
 /**
- * Checks the new URLs of a member and keeps their order, like etcd. etcd 3.5 does not check them,
- * and an invalid URL crashes every member of its cluster.
+ * Checks the new peer URLs of an existing member, and returns them trimmed. As in etcd, they keep
+ * their order. etcd 3.5 does not check them, and an invalid URL then crashes every member of its
+ * cluster.
  *
  * @throws ApiError `API_BAD_URLS`
  */
@@ -128,10 +142,16 @@ function checkKey(key: Uint8Array): void {
   if (key.length === 0) throw new ApiError("API_EMPTY_KEY", "the key is empty");
 }
 
-function checkOperations(
+/**
+ * Checks a transaction and, recursively, the transactions in it. This is the counterpart of etcd's
+ * `checkTxnRequest`, which has no limit on the nesting.
+ *
+ * @param levelsLeft the number of levels that are still allowed, including this level
+ */
+function checkTxnLevel(
   request: TxnRequest,
   operationsMax: number,
-  levelsMax: number,
+  levelsLeft: number,
   rules: CheckRules,
 ): void {
   const count = Math.max(request.compare.length, request.success.length, request.failure.length);
@@ -141,25 +161,27 @@ function checkOperations(
       `${count} operations, ${operationsMax} are allowed`,
     );
   }
-  if (levelsMax === 0) {
+  if (levelsLeft === 0) {
     throw new ApiError(
       "API_TOO_MANY_OPERATIONS",
       `more than ${TXN_LEVELS_MAX} levels of nested transactions`,
     );
   }
+
   for (const comparison of request.compare) checkKey(comparison.key);
   for (const operation of request.success) {
-    checkOperation(operation, operationsMax - count, levelsMax - 1, rules);
+    checkOperation(operation, operationsMax - count, levelsLeft - 1, rules);
   }
   for (const operation of request.failure) {
-    checkOperation(operation, operationsMax - count, levelsMax - 1, rules);
+    checkOperation(operation, operationsMax - count, levelsLeft - 1, rules);
   }
 }
 
+/** Checks one operation of a transaction. The two limits apply if it is a nested transaction. */
 function checkOperation(
   operation: RequestOp,
-  nestedMax: number,
-  levelsMax: number,
+  operationsMax: number,
+  levelsLeft: number,
   rules: CheckRules,
 ): void {
   const { request } = operation;
@@ -174,62 +196,74 @@ function checkOperation(
       checkDeleteRange(request.value);
       return;
     case "requestTxn":
-      checkOperations(request.value, nestedMax, levelsMax, rules);
+      checkTxnLevel(request.value, operationsMax, levelsLeft, rules);
       return;
     case undefined:
+      // etcd reports an operation without a request as "key not found".
       throw new ApiError("KEY_NOT_FOUND", "empty operation");
   }
 }
 
+/** Whether a branch has several operations, or a nested transaction, which may contain several. */
+function mayHaveSeveralOperations(operations: readonly RequestOp[]): boolean {
+  if (operations.length > 1) return true;
+  return operations.length === 1 && operations[0]!.request?.$case === "requestTxn";
+}
+
+/** The keys that a branch may put, and the key ranges that it may delete, as Latin-1 strings. */
 interface Writes {
   readonly puts: Set<string>;
   readonly deletes: KeySet;
 }
 
 /**
- * Rejects operations that would write a key twice: two puts, or a put of a key that a delete
- * covers. Deletes may overlap, and the two branches of a nested transaction may put the same key,
- * because only one of them runs.
+ * Rejects a branch that would write a key twice, and returns the branch's writes. This is the
+ * counterpart of etcd's `checkIntervals`.
  *
- * The order is etcd's: deletes of this level, then nested transactions one by one, then puts of
- * this level. So a nested put does not conflict with a delete in a later nested transaction.
+ * Two puts of one key conflict, and so do a put and a delete that covers its key. Deletes may
+ * overlap. The steps have etcd's order, in which a nested put does not conflict with a delete in a
+ * later nested transaction.
  */
-function collectWrites(operations: readonly RequestOp[]): Writes {
-  const deletes = new KeySet();
+function checkNoDuplicateWrites(operations: readonly RequestOp[]): Writes {
+  const writes: Writes = { puts: new Set(), deletes: new KeySet() };
+
+  // 1. Collect the deletes of this level.
   for (const { request } of operations) {
-    if (request?.$case === "requestDeleteRange") {
-      const key = latin1FromBytes(request.value.key);
-      const end = latin1FromBytes(request.value.rangeEnd);
-      // An end of one zero byte is taken literally, so such a delete covers no put. etcd's check
-      // does the same, and accepts the transaction.
-      deletes.add(key, end === "" ? `${key}\0` : end);
-    }
+    if (request?.$case !== "requestDeleteRange") continue;
+    const key = latin1FromBytes(request.value.key);
+    const rangeEnd = latin1FromBytes(request.value.rangeEnd);
+    // A range end of one zero byte is taken literally, so such a delete covers no put. etcd's check
+    // does the same, and accepts the transaction.
+    writes.deletes.add(key, rangeEnd === "" ? `${key}\0` : rangeEnd);
   }
-  const puts = new Set<string>();
+
+  // 2. Add the nested transactions, one by one. Only one of a transaction's two branches runs, so
+  //    both are checked before either is added, and they may put the same key.
   for (const { request } of operations) {
     if (request?.$case !== "requestTxn") continue;
-    const then = collectWrites(request.value.success);
-    const otherwise = collectWrites(request.value.failure);
-    for (const key of then.puts) {
-      if (puts.has(key) || deletes.has(key)) throw duplicate(key);
-    }
-    for (const key of otherwise.puts) {
-      if (puts.has(key) || deletes.has(key)) throw duplicate(key);
-    }
-    for (const key of then.puts) puts.add(key);
-    for (const key of otherwise.puts) puts.add(key);
-    deletes.addAll(then.deletes);
-    deletes.addAll(otherwise.deletes);
+    const success = checkNoDuplicateWrites(request.value.success);
+    const failure = checkNoDuplicateWrites(request.value.failure);
+    for (const key of success.puts) checkNotWritten(writes, key);
+    for (const key of failure.puts) checkNotWritten(writes, key);
+
+    for (const key of success.puts) writes.puts.add(key);
+    for (const key of failure.puts) writes.puts.add(key);
+    writes.deletes.addAll(success.deletes);
+    writes.deletes.addAll(failure.deletes);
   }
+
+  // 3. Add the puts of this level.
   for (const { request } of operations) {
     if (request?.$case !== "requestPut") continue;
     const key = latin1FromBytes(request.value.key);
-    if (puts.has(key) || deletes.has(key)) throw duplicate(key);
-    puts.add(key);
+    checkNotWritten(writes, key);
+    writes.puts.add(key);
   }
-  return { puts, deletes };
+  return writes;
 }
 
-function duplicate(key: string): ApiError {
-  return new ApiError("API_DUPLICATE_KEY", `${JSON.stringify(key)} would be written twice`);
+function checkNotWritten({ puts, deletes }: Writes, key: string): void {
+  if (puts.has(key) || deletes.has(key)) {
+    throw new ApiError("API_DUPLICATE_KEY", `${JSON.stringify(key)} would be written twice`);
+  }
 }

@@ -1,13 +1,21 @@
 /**
- * The client ports of a member: gRPC and HTTP on one address or on two, and metrics on a port of
- * their own.
+ * Assembles the servers behind a member's client ports. Start here to see how a request reaches the
+ * member.
+ *
+ *     gRPC  ──────────────────────────────────────▶ handlers (services.ts) ──▶ member
+ *     HTTP  ──▶ gate (access-control.ts) ──┬──▶ JSON gateway, below /v3/ ──▶ the same handlers
+ *                                          └──▶ /version, /health, /metrics (http.ts), /walnut/…
+ *
+ * As in etcd, a client port usually speaks both gRPC and HTTP. With `--listen-client-http-urls`,
+ * each protocol has its own ports. A port from `--listen-metrics-urls` serves only metrics, health
+ * checks and other pages for monitoring.
  */
 import { type Optional, withoutUndefined } from "../../base/input/optional.ts";
 import { REQUEST_OVERHEAD_BYTES } from "../../base/limits.ts";
 import { QUOTAS_PATH } from "../../base/reports/quota-page.ts";
 import type { CallObserver, HandlerTable, Traffic } from "../../net/grpc/handler.ts";
 import { BoundPort, type PortTls, type SharedPort } from "../../net/grpc/port.ts";
-import { HttpServer } from "../../net/http/server.ts";
+import { type HttpHandler, HttpServer } from "../../net/http/server.ts";
 import { GRPC_SERVER_DEFAULTS, GrpcServer, type GrpcServerOptions } from "../../net/grpc/server.ts";
 import { Gateway } from "../gateway/gateway.ts";
 import { GatewaySockets } from "../gateway/websocket.ts";
@@ -17,47 +25,53 @@ import { RepeatedWarnings } from "../../base/platform/repeated-warnings.ts";
 import type { Address } from "../../base/platform/address.ts";
 import type { MemberServices } from "../member/services.ts";
 import type { Metrics } from "../member/metrics.ts";
-import type { AnswerBehaviour } from "../../base/versions/answers.ts";
 import {
   ACCESS_CONTROL_DEFAULTS,
   type AccessControl,
   createGate,
   createMetricsGate,
 } from "./access-control.ts";
-import { type ClientError, clientErrorIn } from "./errors.ts";
+import { type ClientError, toClientErrorOfVersion } from "./errors.ts";
 import { FormerClients } from "./former-clients.ts";
 import { createHttpTable, createMetricsTable, type HttpDependencies, onlyGet } from "./http.ts";
 import { quotasPage } from "./quotas-page.ts";
-import { answersOf } from "./request-handling.ts";
+import { behaviourOf } from "./request-handling.ts";
 import { createHandlers } from "./services.ts";
 import type { ClientUsage } from "./usage/client-usage.ts";
 import { USAGE_PATH } from "../usage/report.ts";
 import type { ServingState } from "./serving-state.ts";
-import { type PageHandler, pageOn, type PortRule } from "./strangers.ts";
+import { type PageHandler, pageOn, type StrangerRule } from "./strangers.ts";
 
-export interface ClientPortDependencies extends PortRule {
+export interface ClientPortDependencies extends StrangerRule {
   readonly clock: Clock;
   readonly member: MemberServices;
   readonly metrics: Metrics;
+  /** Renders the page `/metrics`. */
   readonly exposition: HttpDependencies["exposition"];
+  /** Is told of the start and the end of each call, for metrics and for the log of slow calls. */
   readonly observer?: CallObserver;
-  /** Counts the calls by client, and shares the member among them. */
+  /** Counts the calls by client, and shares the member's thread among the clients. */
   readonly usage?: ClientUsage;
-  /** For warnings about clients that reach a limit. */
+  /** Receives warnings about clients that reach a limit or are rejected. */
   readonly log?: Log;
+  /** The status that gRPC's Health service reports. */
   readonly serving?: ServingState;
-  /** Additional HTTP endpoints, by path. */
+  /** Additional HTTP endpoints, by path, which only client ports serve. */
   readonly moreEndpoints?: ReadonlyMap<string, PageHandler>;
+  /** Additional HTTP endpoints, by path, which metrics ports serve as well. */
   readonly monitoringEndpoints?: HttpDependencies["monitoringEndpoints"];
-  /** Called with the traffic counters of the port, which are updated as long as it is open. */
+  /**
+   * Is called with the byte counters of the port's gRPC server, and with the counters of its
+   * gateway. The counters keep growing as long as the port is open.
+   */
   readonly showTraffic?: (traffic: Readonly<Traffic>) => void;
-  /** Returns the handlers to use instead of these. For tests that delay or refuse calls. */
+  /** Wraps the gRPC handlers, for tests that delay or reject calls. The port serves the result. */
   readonly wrap?: (handlers: HandlerTable) => HandlerTable;
 }
 
-/** Options for HTTP on the client port. */
+/** Options for HTTP on a client port. */
 export interface ClientHttpOptions extends AccessControl {
-  /** etcd's `--enable-grpc-gateway`. */
+  /** Whether the JSON gateway is served. This is etcd's `--enable-grpc-gateway`. */
   readonly gateway: boolean;
   /**
    * Whether the common name of a client certificate is the user at the gateway too, as over gRPC.
@@ -66,82 +80,84 @@ export interface ClientHttpOptions extends AccessControl {
   readonly gatewayCertAuth?: boolean;
 }
 
-export const CLIENT_HTTP_DEFAULTS: ClientHttpOptions = {
+const CLIENT_HTTP_DEFAULTS: ClientHttpOptions = {
   ...ACCESS_CONTROL_DEFAULTS,
   gateway: true,
 };
 
 /**
- * Protocols of a port: both, or one of them when HTTP has its own addresses
+ * The protocols that a port serves. It serves only one of them if HTTP has its own addresses
  * (`--listen-client-http-urls`).
  */
 export type ClientTraffic = "grpc+http" | "grpc" | "http";
 
 export interface ClientPortOptions extends Partial<GrpcServerOptions> {
-  /** Default: both. */
+  /** Default: both protocols. */
   readonly traffic?: ClientTraffic;
   /** Default: `CLIENT_HTTP_DEFAULTS`. */
   readonly http?: Optional<ClientHttpOptions> | undefined;
   readonly tls?: PortTls | undefined;
-  /** Accepts clients without TLS as well. */
+  /** Whether a port with TLS also accepts clients without TLS. */
   readonly allowPlaintext?: boolean;
 }
 
-/** A bound port, or one that is lent. */
+/** A port that is bound. It is a `BoundPort`, or a port that its owner lends out for a while. */
 export type ServablePort = Pick<BoundPort, "serve">;
 
-type Secure = Pick<ClientPortOptions, "tls" | "allowPlaintext">;
+type TlsOptions = Pick<ClientPortOptions, "tls" | "allowPlaintext">;
 
 /**
- * Opens a client port. `address` is the bound address; close the port with `stop(graceMs)`.
+ * Binds an address and serves clients on it. The result has the address that was bound, and its
+ * method `stop` closes the port.
  *
- * @throws PortError when the address cannot be used
+ * @throws PortError if the address cannot be used
  */
 export async function openClientPort(
   address: Address,
   dependencies: ClientPortDependencies,
   options: ClientPortOptions = {},
 ): Promise<SharedPort> {
-  return serveClientPort(await BoundPort.bind(address), dependencies, options);
+  const port = await BoundPort.bind(address);
+  return serveClientPort(port, dependencies, options);
 }
 
 /**
- * Serves clients on a port that was bound before the member started; earlier connections have
- * waited.
+ * Begins to serve clients on a port that was bound before the member started. Connections that have
+ * arrived in the meantime have waited, and are served now.
  */
 export function serveClientPort(
   port: ServablePort,
   dependencies: ClientPortDependencies,
-  {
+  options: ClientPortOptions = {},
+): SharedPort {
+  const { clock, observer, usage, log } = dependencies;
+  const {
     traffic = "grpc+http",
     http: httpOptions,
     tls,
     allowPlaintext = false,
-    ...options
-  }: ClientPortOptions = {},
-): SharedPort {
-  const { clock, observer, usage, log } = dependencies;
-  const own = createHandlers(dependencies);
-  const handlers = dependencies.wrap?.(own) ?? own;
-  const http =
-    traffic === "grpc"
-      ? undefined
-      : httpServer(dependencies, handlers, {
-          ...CLIENT_HTTP_DEFAULTS,
-          ...withoutUndefined(httpOptions),
-        });
-  if (traffic === "http") {
-    return serveHttp(port, dependencies, http!, { tls, allowPlaintext }, options);
+    ...grpcOptions
+  } = options;
+  const ownHandlers = createHandlers(dependencies);
+  const handlers = dependencies.wrap?.(ownHandlers) ?? ownHandlers;
+
+  let http: HttpServer | undefined;
+  if (traffic !== "grpc") {
+    http = createHttpServer(dependencies, handlers, withHttpDefaults(httpOptions));
+    if (traffic === "http") {
+      return serveOnlyHttp(port, dependencies, http, { tls, allowPlaintext }, grpcOptions);
+    }
   }
+
   const grpc = new GrpcServer(
-    { ...GRPC_SERVER_DEFAULTS, messageBytesMax: messageBytesMax(dependencies), ...options },
+    { ...GRPC_SERVER_DEFAULTS, messageBytesMax: messageBytesMaxOf(dependencies), ...grpcOptions },
     {
       clock,
       handlers,
       log,
       memory: dependencies.member.memory,
-      meters: usage && (() => usage.connectionMeters()),
-      mapError: errorMapper(dependencies),
+      meters: usage === undefined ? undefined : () => usage.connectionMeters(),
+      mapError: createErrorMapper(dependencies),
       ...(http === undefined ? {} : { plain: http }),
       ...(observer === undefined ? {} : { observer }),
     },
@@ -150,113 +166,129 @@ export function serveClientPort(
   return port.serve({ clock, grpc, http, tls, allowPlaintext });
 }
 
-/** Serves only metrics and health checks (`--listen-metrics-urls`). */
+/** Serves a port of `--listen-metrics-urls`: metrics, health checks and pages for monitoring. */
 export function serveMetricsPort(
   port: ServablePort,
   dependencies: ClientPortDependencies,
-  { http: rules, ...secure }: Secure & Pick<ClientPortOptions, "http"> = {},
+  { http: httpOptions, ...tlsOptions }: TlsOptions & Pick<ClientPortOptions, "http"> = {},
 ): SharedPort {
-  const options = {
-    gate: createMetricsGate({ ...CLIENT_HTTP_DEFAULTS, ...withoutUndefined(rules) }),
-    bodyBytesMax: messageBytesMax(dependencies),
-    redirectStatus: () => answersOf(dependencies.member).redirectStatus,
-  };
-  const table = createMetricsTable(dependencies);
-  return serveHttp(
-    port,
-    dependencies,
-    new HttpServer(options, { clock: dependencies.clock, table }),
-    secure,
+  const http = new HttpServer(
+    {
+      gate: createMetricsGate(withHttpDefaults(httpOptions)),
+      bodyBytesMax: messageBytesMaxOf(dependencies),
+      redirectStatus: () => behaviourOf(dependencies.member).redirectStatus,
+    },
+    { clock: dependencies.clock, table: createMetricsTable(dependencies) },
   );
+  return serveOnlyHttp(port, dependencies, http, tlsOptions);
 }
 
-const messageBytesMax = ({ member }: ClientPortDependencies): number =>
-  member.limits.requestBytesMax + REQUEST_OVERHEAD_BYTES;
+/** Fills in the HTTP options that are missing or undefined. */
+export function withHttpDefaults(options: ClientPortOptions["http"]): ClientHttpOptions {
+  return { ...CLIENT_HTTP_DEFAULTS, ...withoutUndefined(options) };
+}
 
-function errorMapper({ member }: ClientPortDependencies): (thrown: unknown) => ClientError {
+/** The size of the largest gRPC message or HTTP body that a port reads. */
+function messageBytesMaxOf({ member }: ClientPortDependencies): number {
+  return member.limits.requestBytesMax + REQUEST_OVERHEAD_BYTES;
+}
+
+/**
+ * Creates the function that converts the error of a handler for the client. Every failed call
+ * passes through that function, so it also reports denied calls to their log.
+ */
+function createErrorMapper({ member }: ClientPortDependencies): (thrown: unknown) => ClientError {
   return (thrown) => {
     member.access.denied?.onError(thrown);
-    return clientErrorIn(answersOf(member), thrown);
+    return toClientErrorOfVersion(behaviourOf(member), thrown);
   };
 }
 
-/** HTTP for clients: version, health, metrics, and the gateway. */
-function httpServer(
+/** Creates the HTTP server of a client port, with its pages and the JSON gateway behind one gate. */
+function createHttpServer(
   dependencies: ClientPortDependencies,
   handlers: HandlerTable,
   options: ClientHttpOptions,
 ): HttpServer {
-  const { clock, member, observer, usage } = dependencies;
-  const bytesMax = messageBytesMax(dependencies);
-  const observed = observer === undefined ? {} : { observer };
-  const mapError = errorMapper(dependencies);
-  const answers = (): AnswerBehaviour => answersOf(member);
-  const gateway = options.gateway
-    ? new Gateway(
-        { messageBytesMax: bytesMax, answers },
-        {
-          clock,
-          handlers,
-          mapError,
-          meterOf: usage?.meterOf,
-          memory: member.memory,
-          log: dependencies.log,
-          ...observed,
-        },
-      )
-    : undefined;
-  if (gateway !== undefined) dependencies.showTraffic?.(gateway.traffic);
-  const sockets = gateway && new GatewaySockets(gateway, clock);
-  const table = new Map(createHttpTable(dependencies));
-  for (const [path, page] of dependencies.moreEndpoints ?? []) {
-    table.set(path, pageOn(dependencies, page));
-  }
-  if (usage !== undefined) {
-    table.set(
-      USAGE_PATH,
-      onlyGet(pageOn(dependencies, (request, isStranger) => usage.answer(request, isStranger))),
-    );
-  }
-  if (member.quotas !== undefined) {
-    table.set(QUOTAS_PATH, pageOn(dependencies, quotasPage(member.access, member.quotas)));
-  }
-  const warnings = dependencies.log && new RepeatedWarnings(dependencies.log, clock);
-  const gate = createGate(
-    options,
-    () => gateway !== undefined && member.access.usesCommonNames(),
-    warnings,
-  );
+  const { clock, member, log } = dependencies;
+  const gateway = options.gateway ? createGateway(dependencies, handlers) : undefined;
+  const websockets = gateway === undefined ? undefined : new GatewaySockets(gateway, clock);
+  const pages = createPageTable(dependencies);
+
+  const warnings = log === undefined ? undefined : new RepeatedWarnings(log, clock);
+  const usesCommonNames = (): boolean => gateway !== undefined && member.access.usesCommonNames();
+  const gate = createGate(options, usesCommonNames, warnings);
   const formerClients = new FormerClients(dependencies);
+
   return new HttpServer(
     {
-      bodyBytesMax: bytesMax,
-      redirectStatus: () => answers().redirectStatus,
+      bodyBytesMax: messageBytesMaxOf(dependencies),
+      redirectStatus: () => behaviourOf(member).redirectStatus,
       gate: (request) => {
         formerClients.observe(request);
         return gate(request);
       },
-      ...(sockets === undefined ? {} : { upgrade: (upgrade) => sockets.accept(upgrade) }),
+      ...(websockets === undefined ? {} : { upgrade: (upgrade) => websockets.accept(upgrade) }),
     },
-    { clock, table: { get: (path) => table.get(path) ?? gateway?.get(path) } },
+    { clock, table: { get: (path) => pages.get(path) ?? gateway?.get(path) } },
   );
 }
 
+/** Creates the JSON gateway, which calls the gRPC handlers directly, and reports its traffic. */
+function createGateway(dependencies: ClientPortDependencies, handlers: HandlerTable): Gateway {
+  const { clock, member, observer, usage, log } = dependencies;
+  const gateway = new Gateway(
+    { messageBytesMax: messageBytesMaxOf(dependencies), answers: () => behaviourOf(member) },
+    {
+      clock,
+      handlers,
+      mapError: createErrorMapper(dependencies),
+      meterOf: usage?.meterOf,
+      memory: member.memory,
+      log,
+      ...(observer === undefined ? {} : { observer }),
+    },
+  );
+  dependencies.showTraffic?.(gateway.traffic);
+  return gateway;
+}
+
+/** Returns the HTTP endpoints of a client port by path, apart from the gateway's endpoints. */
+function createPageTable(dependencies: ClientPortDependencies): ReadonlyMap<string, HttpHandler> {
+  const { member, usage, moreEndpoints = [] } = dependencies;
+  const pages = new Map(createHttpTable(dependencies));
+  for (const [path, page] of moreEndpoints) pages.set(path, pageOn(dependencies, page));
+
+  if (usage !== undefined) {
+    const usagePage: PageHandler = (request, isStranger) => usage.servePage(request, isStranger);
+    pages.set(USAGE_PATH, onlyGet(pageOn(dependencies, usagePage)));
+  }
+  if (member.quotas !== undefined) {
+    pages.set(QUOTAS_PATH, pageOn(dependencies, quotasPage(member.access, member.quotas)));
+  }
+  return pages;
+}
+
 /**
- * HTTP without gRPC. Over TLS, clients prefer HTTP/2, so it is offered; gRPC calls get "unknown
- * method".
+ * Serves HTTP on a port without the gRPC services.
+ *
+ * Over TLS, clients prefer HTTP/2, which only the gRPC server speaks. So a port with TLS gets a
+ * gRPC server without handlers. That server passes plain requests on to `http`, and rejects gRPC
+ * calls as unknown methods.
  */
-function serveHttp(
+function serveOnlyHttp(
   port: ServablePort,
   dependencies: ClientPortDependencies,
   http: HttpServer,
-  secure: Secure,
+  tlsOptions: TlsOptions,
   { streamsMax = GRPC_SERVER_DEFAULTS.streamsMax }: Partial<GrpcServerOptions> = {},
 ): SharedPort {
   const { clock, log } = dependencies;
-  if (secure.tls === undefined) return port.serve({ clock, http });
+  if (tlsOptions.tls === undefined) return port.serve({ clock, http });
+
   const grpc = new GrpcServer(
-    { ...GRPC_SERVER_DEFAULTS, messageBytesMax: messageBytesMax(dependencies), streamsMax },
-    { clock, log, handlers: new Map(), mapError: errorMapper(dependencies), plain: http },
+    { ...GRPC_SERVER_DEFAULTS, messageBytesMax: messageBytesMaxOf(dependencies), streamsMax },
+    { clock, log, handlers: new Map(), mapError: createErrorMapper(dependencies), plain: http },
   );
-  return port.serve({ clock, grpc, http, ...secure });
+  return port.serve({ clock, grpc, http, ...tlsOptions });
 }

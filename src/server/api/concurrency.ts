@@ -1,10 +1,9 @@
 /**
- * The Lock and Election services: decoding, encoding and error texts. `concurrency/` implements
- * them.
+ * The gRPC handlers of the Lock and Election services. `server/concurrency/` has their logic.
  *
- * etcd implements them with an internal client that loses the status of errors, so they have the
- * status UNKNOWN with etcd's usual texts. When the member stops, etcd only closes the connection;
- * this service also reports the error.
+ * etcd implements these services with an internal client, which loses the status of an error. So
+ * their errors have etcd's usual texts, but the status UNKNOWN. The exception is a member that
+ * stops: etcd then only closes the connection, while these handlers also report UNAVAILABLE.
  */
 import { CodedError } from "../../base/errors.ts";
 import { Elections, type Leadership } from "../concurrency/elections.ts";
@@ -33,85 +32,160 @@ import type { MemberServices } from "../member/services.ts";
 import { checkDeleteRange, checkTxn } from "./checks.ts";
 import { toClientError } from "./errors.ts";
 import {
-  answersOf,
+  behaviourOf,
   checkCall,
   type Codec,
   contextOf,
   decodeRequest,
+  type HandlerEntry,
+  requiresLeader,
   type ServiceDependencies,
   unary,
 } from "./request-handling.ts";
-import { cancelReasonOf } from "./watch.ts";
+import { cancelReasonOf } from "./watch-cancel-reasons.ts";
 
-export function concurrencyHandlers(dependencies: ServiceDependencies): [string, Handler][] {
-  const requests = checkedRequests(dependencies.member);
-  const { access } = dependencies.member;
-  const locks = new Locks(requests);
-  const elections = new Elections(requests);
-  const call = <Request, Response>(
-    path: string,
-    request: Codec<Request>,
-    response: Pick<Codec<Response>, "encode">,
-    run: (request: Request, context: CallContext) => Promise<Response>,
-  ): [string, Handler] => [
-    path,
-    copiesRequest(unary(dependencies, request, response, asClientCall(access, run))),
-  ];
+export function concurrencyHandlers(dependencies: ServiceDependencies): HandlerEntry[] {
+  const member = withValidatedWrites(dependencies.member);
   return [
-    call("/v3lockpb.Lock/Lock", LockRequest, LockResponse, (request, context) =>
-      locks.lock(request, context),
-    ),
-    call("/v3lockpb.Lock/Unlock", UnlockRequest, UnlockResponse, async ({ key }, context) => {
-      const { header } = await locks.unlock(key, context);
-      return { header };
-    }),
-    call("/v3electionpb.Election/Campaign", CampaignRequest, CampaignResponse, (request, context) =>
-      elections.campaign(request, context),
-    ),
-    call(
-      "/v3electionpb.Election/Proclaim",
-      ProclaimRequest,
-      ProclaimResponse,
-      async ({ leader, value }, context) => ({
-        header: await elections.proclaim(leader, value, context),
-      }),
-    ),
-    call("/v3electionpb.Election/Leader", LeaderRequest, LeaderResponse, ({ name }, context) =>
-      elections.leader(name, context),
-    ),
-    call(
-      "/v3electionpb.Election/Resign",
-      ResignRequest,
-      ResignResponse,
-      async ({ leader }, context) => ({
-        header: await elections.resign(leader, context),
-      }),
-    ),
-    [
-      "/v3electionpb.Election/Observe",
-      {
-        kind: "serverStreaming",
-        handle: (bytes, call) => {
-          const { name } = decodeRequest(LeaderRequest, bytes.slice());
-          checkCall(dependencies, call, "stream", false);
-          const context = contextOf(call);
-          const requiresLeader = call.metadata("hasleader") === "true";
-          const leaders = elections.observe(name, context, requiresLeader, (error) =>
-            access.denied?.onError(error),
-          );
-          return encoded(access, context, leaders);
-        },
-      },
-    ],
+    ...lockHandlers(dependencies, new Locks(member)),
+    ...electionHandlers(dependencies, new Elections(member)),
   ];
 }
 
-/** The member, behind the checks that apply to all client requests. */
-function checkedRequests(member: MemberServices): Requests {
+function lockHandlers(dependencies: ServiceDependencies, locks: Locks): HandlerEntry[] {
+  const lock = waitingUnary(dependencies, LockRequest, LockResponse, (request, context) =>
+    locks.lock(request, context),
+  );
+  const unlock = waitingUnary(
+    dependencies,
+    UnlockRequest,
+    UnlockResponse,
+    async ({ key }, context) => {
+      const { header } = await locks.unlock(key, context);
+      return { header };
+    },
+  );
+  return [
+    ["/v3lockpb.Lock/Lock", lock],
+    ["/v3lockpb.Lock/Unlock", unlock],
+  ];
+}
+
+function electionHandlers(dependencies: ServiceDependencies, elections: Elections): HandlerEntry[] {
+  const campaign = waitingUnary(
+    dependencies,
+    CampaignRequest,
+    CampaignResponse,
+    (request, context) => elections.campaign(request, context),
+  );
+  const proclaim = waitingUnary(
+    dependencies,
+    ProclaimRequest,
+    ProclaimResponse,
+    async (request, context) => {
+      const header = await elections.proclaim(request.leader, request.value, context);
+      return { header };
+    },
+  );
+  const leader = waitingUnary(dependencies, LeaderRequest, LeaderResponse, ({ name }, context) =>
+    elections.leader(name, context),
+  );
+  const resign = waitingUnary(
+    dependencies,
+    ResignRequest,
+    ResignResponse,
+    async (request, context) => {
+      const header = await elections.resign(request.leader, context);
+      return { header };
+    },
+  );
+  return [
+    ["/v3electionpb.Election/Campaign", campaign],
+    ["/v3electionpb.Election/Proclaim", proclaim],
+    ["/v3electionpb.Election/Leader", leader],
+    ["/v3electionpb.Election/Resign", resign],
+    ["/v3electionpb.Election/Observe", observeHandler(dependencies, elections)],
+  ];
+}
+
+function observeHandler(dependencies: ServiceDependencies, elections: Elections): Handler {
+  const { access } = dependencies.member;
+  // A denial ends the stream without an error, so it must be passed to the log of denied calls
+  // here.
+  const onHiddenError = (error: unknown): void => access.denied?.onError(error);
+  return {
+    kind: "serverStreaming",
+    handle: (bytes, call) => {
+      // Copy the request, for the same reason as in `waitingUnary`.
+      const { name } = decodeRequest(LeaderRequest, bytes.slice());
+      checkCall(dependencies, call, "stream", false);
+      const context = contextOf(call);
+      const leaders = elections.observe(name, context, requiresLeader(call), onHiddenError);
+      return leaderMessages(access, context, leaders);
+    },
+  };
+}
+
+/** Encodes the responses of Observe. The caller's token does not expire while the stream runs. */
+async function* leaderMessages(
+  access: AccessChecks,
+  context: CallContext,
+  leaders: AsyncIterable<Leadership>,
+): AsyncGenerator<Uint8Array> {
+  const releaseToken = access.hold?.(context);
+  try {
+    for await (const leadership of leaders) yield LeaderResponse.encode(leadership).finish();
+  } finally {
+    releaseToken?.();
+  }
+}
+
+/**
+ * Like `unary`, for a call of these services, which may wait for a long time and make further
+ * requests afterwards. The caller's token does not expire during the call, and errors get the
+ * status UNKNOWN.
+ */
+function waitingUnary<Request, Response>(
+  dependencies: ServiceDependencies,
+  requestCodec: Codec<Request>,
+  responseCodec: Pick<Codec<Response>, "encode">,
+  serve: (request: Request, context: CallContext) => Promise<Response>,
+): Handler {
+  const { access } = dependencies.member;
+  const { handle } = unary(dependencies, requestCodec, responseCodec, async (request, context) => {
+    const releaseToken = access.hold?.(context);
+    try {
+      return await serve(request, context);
+    } catch (error) {
+      throw withStatusUnknown(error);
+    } finally {
+      releaseToken?.();
+    }
+  });
+  // The request is a view of a larger input buffer. Copy it, or the call would keep that buffer
+  // alive.
+  return { kind: "unary", handle: (bytes, call) => handle(bytes.slice(), call) };
+}
+
+/** Converts a coded error to the form in which etcd's Lock and Election services report it. */
+function withStatusUnknown(thrown: unknown): unknown {
+  if (!(thrown instanceof CodedError)) return thrown;
+  switch (String(thrown.code)) {
+    case "SERVER_STOPPED":
+      return thrown;
+    case "WATCH_REFUSED":
+      return new GrpcError(GrpcStatus.unknown, cancelReasonOf(thrown.cause), { cause: thrown });
+    default:
+      return new GrpcError(GrpcStatus.unknown, toClientError(thrown).text, { cause: thrown });
+  }
+}
+
+/** Wraps a member so that the writes of locks and elections are validated like a client's writes. */
+function withValidatedWrites(member: MemberServices): Requests {
   return {
     writes: {
       txn: async (request, context) => {
-        checkTxn(request, member.limits.txnOperationsMax, answersOf(member));
+        checkTxn(request, member.limits.txnOperationsMax, behaviourOf(member));
         return member.writes.txn(request, context);
       },
       deleteRange: async (request, context) => {
@@ -124,51 +198,4 @@ function checkedRequests(member: MemberServices): Requests {
     watches: member.watches,
     requests: member.requests,
   };
-}
-
-/** A call that may wait for a long time must not keep the whole input buffer of its request. */
-function copiesRequest({ kind, handle }: Handler & { kind: "unary" }): Handler {
-  return { kind, handle: (bytes, call) => handle(bytes.slice(), call) };
-}
-
-/** Holds the token of a call while it runs, and converts its errors. */
-function asClientCall<Request, Response>(
-  access: AccessChecks,
-  run: (request: Request, context: CallContext) => Promise<Response>,
-): (request: Request, context: CallContext) => Promise<Response> {
-  return async (request, context) => {
-    const release = access.hold?.(context);
-    try {
-      return await run(request, context);
-    } catch (error) {
-      throw asClientError(error);
-    } finally {
-      release?.();
-    }
-  };
-}
-
-function asClientError(thrown: unknown): unknown {
-  if (!(thrown instanceof CodedError)) return thrown;
-  switch ((thrown as CodedError<string>).code) {
-    case "SERVER_STOPPED":
-      return thrown;
-    case "WATCH_REFUSED":
-      return new GrpcError(GrpcStatus.unknown, cancelReasonOf(thrown.cause), { cause: thrown });
-    default:
-      return new GrpcError(GrpcStatus.unknown, toClientError(thrown).text, { cause: thrown });
-  }
-}
-
-async function* encoded(
-  access: AccessChecks,
-  context: CallContext,
-  leaders: AsyncIterable<Leadership>,
-): AsyncGenerator<Uint8Array> {
-  const release = access.hold?.(context);
-  try {
-    for await (const leadership of leaders) yield LeaderResponse.encode(leadership).finish();
-  } finally {
-    release?.();
-  }
 }

@@ -1,6 +1,13 @@
 /**
- * Sends answers that may have many pairs: small ones as one message, large ones in parts. Under a
- * memory limit, large ones wait for room.
+ * Sends the responses of the KV service that may contain many key-values.
+ *
+ * A small response is joined into one buffer. A large response is handed to the transport in parts,
+ * which are generated as the client reads. So it is never in memory twice, and does not block the
+ * event loop.
+ *
+ * Under a memory limit, each call here also has a reservation in the budget for responses
+ * (docs/internals/memory.md). A large response waits until its reservation is granted. Without a
+ * limit, the reservation is undefined.
  */
 import {
   type Call,
@@ -13,7 +20,7 @@ import type { Room } from "../../base/platform/byte-budget.ts";
 import { runInSlices } from "../../base/platform/slices.ts";
 import { SMALL_RESPONSE_BYTES } from "../../base/platform/work-memory.ts";
 import {
-  type MessageInParts as Response,
+  type MessageInParts as ResponseInParts,
   writeTxnMessage,
   deleteRangeMessage,
   rangeMessage,
@@ -29,12 +36,16 @@ import type {
 import type { MemberServices } from "../member/services.ts";
 import { contextOf, type ServiceDependencies } from "./request-handling.ts";
 
-/** Messages up to this size are joined, so that they share a write with others. */
+/**
+ * Without a memory limit, a message up to this size is joined into one buffer, so that it can share
+ * a write to the socket with other messages.
+ */
 const JOINED_BYTES_MAX = 16 * 1024;
 
 /**
- * Reads a range and sends it. @param isConfirmed whether the call has already waited for its read
- * index
+ * Reads a range, and ends the call with the response or the error.
+ *
+ * @param isConfirmed whether the call has already waited for its read index
  */
 export function sendRange(
   member: MemberServices,
@@ -42,126 +53,142 @@ export function sendRange(
   request: RangeRequest,
   isConfirmed = false,
 ): void {
-  const room = roomFor(member, call);
-  void send(
-    member,
-    call,
-    member.reads
-      .readRange(request, contextOf(call), { reservation: room, isConfirmed })
-      .then(rangeMessage),
-    room,
-  );
+  const reservation = newReservation(member, call);
+  const response = member.reads.readRange(request, contextOf(call), { reservation, isConfirmed });
+  void sendWhenReady(member, call, response.then(rangeMessage), reservation);
 }
 
-/** Runs a read-only transaction and sends its answer. */
+/** Runs a read-only transaction, and ends the call with the response or the error. */
 export function sendReadTxn(member: MemberServices, call: UnaryCall, request: TxnRequest): void {
-  const room = roomFor(member, call);
-  void send(
-    member,
-    call,
-    member.reads.readTxn(request, contextOf(call), room).then(readTxnMessage),
-    room,
-  );
+  const reservation = newReservation(member, call);
+  const response = member.reads.readTxn(request, contextOf(call), reservation);
+  void sendWhenReady(member, call, response.then(readTxnMessage), reservation);
 }
 
-/** @param answer one for which `isLargeTxn` is true */
+/** Sends the response of a writing transaction for which `isLargeTxn` is true. */
 export function sendWriteTxn(
   { member, clock }: ServiceDependencies,
   call: UnaryCall,
-  answer: TxnResponse,
+  response: TxnResponse,
 ): void {
-  void send(member, call, runInSlices(writeTxnMessage(answer), clock), roomFor(member, call));
+  const message = runInSlices(writeTxnMessage(response), clock);
+  void sendWhenReady(member, call, message, newReservation(member, call));
 }
 
+/** Waits for a deletion, and ends the call with the response or the error. */
 export function sendDeleteRange(
   { member, clock }: ServiceDependencies,
   call: UnaryCall,
-  answer: Promise<DeleteRangeResponse>,
+  deletion: Promise<DeleteRangeResponse>,
 ): void {
-  const message = answer.then((response) => runInSlices(deleteRangeMessage(response), clock));
-  void send(member, call, message, roomFor(member, call));
+  const message = deletion.then((response) => runInSlices(deleteRangeMessage(response), clock));
+  void sendWhenReady(member, call, message, newReservation(member, call));
 }
 
 /**
- * Sends an encoded answer. Returns false instead if it is large, and the budget has nothing to
- * spare.
+ * Sends an encoded response without waiting. If the response is large and the memory budget has
+ * nothing to spare, this sends nothing and returns false.
  */
-export function trySend(member: MemberServices, call: UnaryCall, answer: Uint8Array): boolean {
-  if (answer.length <= SMALL_RESPONSE_BYTES || member.memory === undefined) {
-    call.answer(answer);
+export function trySend(member: MemberServices, call: UnaryCall, response: Uint8Array): boolean {
+  if (response.length <= SMALL_RESPONSE_BYTES || member.memory === undefined) {
+    call.answer(response);
     return true;
   }
-  const room = member.memory.responses.roomFor(call.peer);
-  if (!room.tryKeep(answer.length)) return false;
-  call.answerInParts({ size: answer.length, parts: () => [answer], room });
+
+  const reservation = member.memory.responses.roomFor(call.peer);
+  if (!reservation.tryKeep(response.length)) return false;
+  call.answerInParts({ size: response.length, parts: () => [response], room: reservation });
   return true;
 }
 
-/** The messages of RangeStream. They share one room, so that the stream waits only once. */
-export async function* rangeMessages(
+/**
+ * Reads a range in pieces, and yields the messages of RangeStream. All messages share one
+ * reservation, so that the stream waits for memory only once.
+ */
+export async function* rangeStreamMessages(
   member: MemberServices,
   call: Call,
   request: RangeRequest,
 ): AsyncGenerator<Uint8Array | MessageInParts> {
-  const room = roomFor(member, call);
+  const reservation = newReservation(member, call);
   try {
-    for await (const piece of member.reads.readRangeStream(request, contextOf(call), room)) {
+    for await (const piece of member.reads.readRangeStream(request, contextOf(call), reservation)) {
       const message = rangeStreamMessage(piece);
-      discardWith(room, message);
-      if (room !== undefined && lacksRoom(message, room)) {
-        await room.take(member.reads.sendingBytes(), call);
+      discardOnRelease(reservation, message);
+      if (reservation !== undefined && needsMoreMemory(message, reservation)) {
+        await reservation.take(member.reads.sendingBytes(), call);
       }
-      yield room === undefined && message.size <= JOINED_BYTES_MAX
-        ? joinParts(message)
-        : { ...message, room };
-      room?.giveBack(room.keptBytes);
+
+      if (reservation === undefined && message.size <= JOINED_BYTES_MAX) {
+        yield joinParts(message);
+      } else {
+        yield { ...message, room: reservation };
+      }
+      // The transport has taken the piece, so return the memory that was kept for its key-values.
+      reservation?.giveBack(reservation.keptBytes);
     }
   } finally {
-    room?.release();
+    reservation?.release();
   }
 }
 
-const roomFor = ({ memory }: MemberServices, { peer }: Call): Room | undefined =>
-  memory?.responses.roomFor(peer);
-
 /**
- * The room is released however a call ends, so a client that has gone delays no compaction,
- * whichever part it was reading.
+ * Waits for a response, and sends it whole or in parts. An error fails the call, so the returned
+ * promise never rejects. The reservation is released here, or by the transport after the last
+ * part.
  */
-const discardWith = (room: Room | undefined, message: Response): void =>
-  room?.whenReleased(() => message.discard?.());
-
-const lacksRoom = ({ size }: MessageInParts, { keptBytes }: Room): boolean =>
-  size - keptBytes > SMALL_RESPONSE_BYTES;
-
-/** Never rejects. */
-async function send(
+async function sendWhenReady(
   member: MemberServices,
   call: UnaryCall,
-  answer: Promise<Response>,
-  room: Room | undefined,
+  response: Promise<ResponseInParts>,
+  reservation: Room | undefined,
 ): Promise<void> {
   try {
-    const message = await answer;
-    discardWith(room, message);
-    // The transport checks it, too, but a call must not first wait for room, and the gateway has
-    // the same limit.
-    const tooLarge = maybeTooLargeToSend(message.size);
-    if (tooLarge !== undefined) {
+    const message = await response;
+    discardOnRelease(reservation, message);
+
+    // The gRPC transport checks the size, too. But a call must not wait for memory only to fail
+    // afterwards, and the gateway has the same limit.
+    const tooLargeError = maybeTooLargeToSend(message.size);
+    if (tooLargeError !== undefined) {
       message.discard?.();
-      throw tooLarge;
+      throw tooLargeError;
     }
-    if (message.size <= (room === undefined ? JOINED_BYTES_MAX : SMALL_RESPONSE_BYTES)) {
+
+    // A small response is sent whole, and needs no reservation.
+    const wholeBytesMax = reservation === undefined ? JOINED_BYTES_MAX : SMALL_RESPONSE_BYTES;
+    if (message.size <= wholeBytesMax) {
       const whole = joinParts(message);
-      room?.release();
-      return call.answer(whole);
+      reservation?.release();
+      call.answer(whole);
+      return;
     }
-    if (room !== undefined && lacksRoom(message, room)) {
-      await room.take(Math.min(message.size, member.reads.sendingBytes()), call);
+
+    if (reservation !== undefined && needsMoreMemory(message, reservation)) {
+      await reservation.take(Math.min(message.size, member.reads.sendingBytes()), call);
     }
-    call.answerInParts({ ...message, room });
+    call.answerInParts({ ...message, room: reservation });
   } catch (error) {
-    room?.release();
+    reservation?.release();
     call.fail(error);
   }
+}
+
+/** Creates an empty reservation for a call. Returns undefined if the member has no memory limit. */
+function newReservation({ memory }: MemberServices, { peer }: Call): Room | undefined {
+  return memory?.responses.roomFor(peer);
+}
+
+/**
+ * Arranges that a message releases the history that its unsent key-values need, which delays
+ * compactions. The reservation is released however the call ends. So a client that has gone delays
+ * no compaction, whichever part it was reading.
+ */
+function discardOnRelease(reservation: Room | undefined, message: ResponseInParts): void {
+  reservation?.whenReleased(() => message.discard?.());
+}
+
+/** Whether more than a small part of a message is not covered by the bytes that are already kept. */
+function needsMoreMemory({ size }: MessageInParts, { keptBytes }: Room): boolean {
+  return size - keptBytes > SMALL_RESPONSE_BYTES;
 }

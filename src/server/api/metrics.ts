@@ -1,4 +1,14 @@
-/** A member's metrics under etcd's names, and those of its gRPC calls, for Prometheus. */
+/**
+ * Keeps a member's metrics, and renders them as the page `/metrics` for Prometheus.
+ *
+ * The metrics have etcd's names, so that existing dashboards and alerts keep working. The page is
+ * joined from four sources:
+ *
+ * - the metrics that the member records through the interface `Metrics` (`member/metrics.ts`);
+ * - the counts of gRPC calls, which the ports report through `CallObserver` (`call-metrics.ts`);
+ * - the feature gates (`feature-metrics.ts`);
+ * - optionally, the metrics of the process (`process-metrics.ts`).
+ */
 import type {
   CallObserver,
   HandlerKind,
@@ -15,6 +25,7 @@ import {
 } from "../member/metrics.ts";
 import { ANSWERS } from "../../base/versions/answers.ts";
 import type { EtcdVersion } from "../../base/versions/server.ts";
+import type { MetricsPage } from "./http.ts";
 import { CallMetrics } from "./metrics/call-metrics.ts";
 import { featureFamily, type FeatureOptions } from "./metrics/feature-metrics.ts";
 import { ProcessMetrics } from "./metrics/process-metrics.ts";
@@ -22,95 +33,109 @@ import { RecentMetrics } from "./metrics/recent-metrics.ts";
 import {
   type Distribution,
   type Family,
-  inOrder,
   type Labels,
   Registry,
   type Sample,
+  sortFamilies,
 } from "./metrics/registry.ts";
 import { familyText, TEXT_CONTENT_TYPE } from "./metrics/text-format.ts";
 
-const TRAFFIC_METRICS: readonly (readonly [name: string, help: string, kind: keyof Traffic])[] = [
-  [
-    "etcd_network_client_grpc_received_bytes_total",
-    "Bytes of messages received from clients.",
-    "receivedBytes",
-  ],
-  ["etcd_network_client_grpc_sent_bytes_total", "Bytes of messages sent to clients.", "sentBytes"],
+export interface PrometheusMetricsOptions {
+  /**
+   * Whether the page includes the metrics of the process: memory, CPU, file descriptors and the
+   * event loop. They keep timers running.
+   */
+  readonly processFigures: boolean;
+  /** The metrics that can be recorded, by name. Default: the metrics of a member. */
+  readonly figures?: Readonly<Record<string, MetricDescription>>;
+  /** Whether the page includes the durations of calls (`--metrics extensive`). */
+  readonly extensive?: boolean;
+  /** The options that the page shows as feature gates. */
+  readonly features?: FeatureOptions;
+  /** An earlier instance in this process that is no longer used. Its timers are taken over. */
+  readonly replaces?: PrometheusMetrics | undefined;
+}
+
+/** The counters of the client ports' bytes, each with the field of `Traffic` that it shows. */
+const TRAFFIC_METRICS: readonly { name: string; help: string; field: keyof Traffic }[] = [
+  {
+    name: "etcd_network_client_grpc_received_bytes_total",
+    help: "Bytes of messages received from clients.",
+    field: "receivedBytes",
+  },
+  {
+    name: "etcd_network_client_grpc_sent_bytes_total",
+    help: "Bytes of messages sent to clients.",
+    field: "sentBytes",
+  },
 ];
 
+const NO_LABELS: Labels = {};
+
+/** Stands in for a metric whose name is unknown, and discards its values. */
 const UNKNOWN_METRIC: Tally & Observations = { add: () => undefined, observe: () => undefined };
 
 export class PrometheusMetrics implements Metrics, CallObserver {
   readonly #registry = new Registry();
-  /** Counters and gauges. */
+  /** The counters and gauges, by name. */
   readonly #samples = new Map<string, Family<Sample>>();
   readonly #histograms = new Map<string, Family<Distribution>>();
   readonly #calls: CallMetrics;
-  readonly #scrapes: Scrapes;
+  readonly #scrapes: ScrapeMetrics;
   readonly #features: FeatureOptions;
+  /** Undefined if the page does not include the metrics of the process. */
   readonly #process: ProcessMetrics | undefined;
-  /** Run before each scrape, to update metrics that are derived from a state. */
+  /** The callbacks of `beforeScrape`. */
   readonly #refreshes: (() => void)[] = [];
 
-  /**
-   * @param options `processFigures`: include metrics of the process (memory, CPU, descriptors,
-   *   event loop), which keep timers running; `figures`: the metrics to keep, by default a
-   *   member's; `extensive`: include the duration of calls (`--metrics extensive`); `features`: the
-   *   options that are shown as feature gates; `replaces`: metrics of this process that are no
-   *   longer used, whose timers are taken over
-   */
-  constructor(options: {
-    readonly processFigures: boolean;
-    readonly figures?: Readonly<Record<string, MetricDescription>>;
-    readonly extensive?: boolean;
-    readonly features?: FeatureOptions;
-    readonly replaces?: PrometheusMetrics | undefined;
-  }) {
+  constructor(options: PrometheusMetricsOptions) {
     for (const [name, description] of Object.entries(options.figures ?? METRICS)) {
       const settings = { name, ...description };
       if (description.kind === "histogram") {
         this.#histograms.set(name, this.#registry.histogram(settings));
-      } else this.#samples.set(name, this.#registry.samples(settings));
+      } else {
+        this.#samples.set(name, this.#registry.samples(settings));
+      }
     }
-    for (const [name, help] of TRAFFIC_METRICS) {
+    for (const { name, help } of TRAFFIC_METRICS) {
       this.#samples.set(name, this.#registry.samples({ name, help, kind: "counter" }));
     }
     this.#calls = new CallMetrics(this.#registry, { extensive: options.extensive === true });
     this.#features = options.features ?? {};
-    this.#scrapes = scrapesIn(this.#registry);
+    this.#scrapes = addScrapeMetrics(this.#registry);
     this.set("etcd_server_go_version", 1, { server_go_version: `node${process.versions.node}` });
+
     if (options.processFigures) {
-      this.#process = (options.replaces && options.replaces.#process) ?? new ProcessMetrics();
+      const { replaces } = options;
+      const inherited = replaces === undefined ? undefined : replaces.#process;
+      this.#process = inherited ?? new ProcessMetrics();
+      this.#process.recent = this.#maybeRecentMetrics();
     }
-    if (this.#process !== undefined) this.#process.recent = this.#maybeRecent();
   }
 
-  /** Undefined if `figures` are not those of a member. */
-  #maybeRecent(): RecentMetrics | undefined {
+  /** Creates the gauges for the last minutes. Returns undefined if these are not a member's metrics. */
+  #maybeRecentMetrics(): RecentMetrics | undefined {
     const logSyncs = this.#histograms.get("etcd_disk_wal_fsync_duration_seconds");
     const commits = this.#histograms.get("etcd_disk_backend_commit_duration_seconds");
-    const failedProposals = this.#samples
-      .get("etcd_server_proposals_failed_total")
-      ?.with(NO_LABELS);
-    return (
-      logSyncs &&
-      commits &&
-      failedProposals &&
-      new RecentMetrics({ logSyncs, commits, failedProposals })
-    );
+    const failures = this.#samples.get("etcd_server_proposals_failed_total");
+    if (logSyncs === undefined || commits === undefined || failures === undefined) return undefined;
+    return new RecentMetrics({ logSyncs, commits, failedProposals: failures.with(NO_LABELS) });
   }
 
-  /** Adds the traffic of a port to the metrics. */
+  /** Includes the byte counters of a port. Each scrape adds what they have grown by since the last. */
   show(traffic: Readonly<Traffic>): void {
-    const shown: Traffic = { receivedBytes: 0, sentBytes: 0 };
+    const counted: Traffic = { receivedBytes: 0, sentBytes: 0 };
     this.beforeScrape(() => {
-      for (const [name, , kind] of TRAFFIC_METRICS) {
-        this.count(name, traffic[kind] - shown[kind]);
-        shown[kind] = traffic[kind];
+      for (const { name, field } of TRAFFIC_METRICS) {
+        this.count(name, traffic[field] - counted[field]);
+        counted[field] = traffic[field];
       }
     });
   }
 
+  // ---- `Metrics`, through which the member records its values.
+
+  /** Calls `refresh` before each scrape, so that it can update metrics that mirror some state. */
   beforeScrape(refresh: () => void): void {
     this.#refreshes.push(refresh);
   }
@@ -136,6 +161,8 @@ export class PrometheusMetrics implements Metrics, CallObserver {
     this.observations(name, labels).observe(value);
   }
 
+  // ---- `CallObserver`, through which the ports report their calls.
+
   serves(handlers: HandlerTable): void {
     this.#calls.serves(handlers);
   }
@@ -152,11 +179,13 @@ export class PrometheusMetrics implements Metrics, CallObserver {
     this.#calls.ended(path, kind, status, tookMs);
   }
 
-  /** The metrics that a version of etcd has, in Prometheus' text format. */
-  async exposition(version: EtcdVersion): Promise<{ contentType: string; text: string }> {
+  // ---- The page.
+
+  /** Renders the page for a scrape. It leaves out etcd's metrics that this version does not have. */
+  async exposition(version: EtcdVersion): Promise<MetricsPage> {
     this.#scrapes.inFlight.add(1);
     try {
-      const page = await this.#page(version);
+      const page = await this.#renderPage(version);
       this.#scrapes.succeeded.add(1);
       return page;
     } catch (error) {
@@ -167,30 +196,34 @@ export class PrometheusMetrics implements Metrics, CallObserver {
     }
   }
 
-  async #page(version: EtcdVersion): Promise<{ contentType: string; text: string }> {
-    const answers = ANSWERS[version];
-    const ofProcess = (await this.#process?.read())?.families ?? [];
+  async #renderPage(version: EtcdVersion): Promise<MetricsPage> {
+    const behaviour = ANSWERS[version];
+
+    // 1. Bring all values up to date.
+    const processRegistry = await this.#process?.read();
     for (const refresh of this.#refreshes) refresh();
-    this.#calls.beforeScrape(answers);
-    const own = this.#registry.families.filter(({ name }) => !answers.absentMetrics.includes(name));
-    const families = inOrder([...own, featureFamily(version, this.#features), ...ofProcess]);
-    return {
-      contentType: TEXT_CONTENT_TYPE,
-      text: families.map((family) => familyText(family)).join(""),
-    };
+    this.#calls.beforeScrape(behaviour);
+
+    // 2. Merge the families of all sources, and format them.
+    const families = sortFamilies([
+      ...this.#registry.families.filter(({ name }) => !behaviour.absentMetrics.includes(name)),
+      featureFamily(version, this.#features),
+      ...(processRegistry?.families ?? []),
+    ]);
+    const text = families.map((family) => familyText(family)).join("");
+    return { contentType: TEXT_CONTENT_TYPE, text };
   }
 }
 
-const NO_LABELS: Labels = {};
-
-/** Metrics about scrapes, under the names of Go's client. */
-interface Scrapes {
+/** The series that count the scrapes themselves. */
+interface ScrapeMetrics {
   readonly inFlight: Sample;
   readonly succeeded: Sample;
   readonly failed: Sample;
 }
 
-function scrapesIn(registry: Registry): Scrapes {
+/** Registers the metrics about scrapes, under the names that Prometheus' Go client gives them. */
+function addScrapeMetrics(registry: Registry): ScrapeMetrics {
   const inFlight = registry.samples({
     name: "promhttp_metric_handler_requests_in_flight",
     kind: "gauge",
@@ -202,7 +235,9 @@ function scrapesIn(registry: Registry): Scrapes {
     help: "Scrapes that were answered, by HTTP status.",
     labels: ["code"],
   });
-  ended.with({ code: "503" }); // too many concurrent scrapes: not limited here
+  // Go's client has this series for too many concurrent scrapes. Walnut has no such limit, so the
+  // series stays at 0.
+  ended.with({ code: "503" });
   return {
     inFlight: inFlight.with({}),
     succeeded: ended.with({ code: "200" }),

@@ -1,44 +1,58 @@
 /**
- * Limits the rate at which the progress requests of one watch stream are answered. A client that
- * asks after every response has one more request under way after each event, and would soon leave
- * no time for writes. etcd drops requests when 128 responses are queued; here the excess is
- * merged.
+ * Limits the rate at which the progress requests of one watch stream are served.
+ *
+ * Some clients request progress after every response, including a progress response. Each event
+ * then starts one more endless exchange, and these would soon leave the member no time for writes.
+ * etcd drops requests when 128 responses are queued. Walnut instead merges the excess requests of
+ * an interval into one.
  *
  * Invariant: every request is followed by a report, at the latest at the end of its interval.
  */
 import type { Clock, Timer } from "../../base/platform/clock.ts";
 
-/** Requests that are answered one by one in each interval. */
+/** The number of requests in each interval that are served individually. */
 export const PROGRESS_BURST = 128;
 export const PROGRESS_INTERVAL_MS = 50;
 
 export class ProgressRequests {
   readonly #clock: Clock;
-  readonly #report: () => void;
-  #intervalEnd = Number.NEGATIVE_INFINITY;
-  #left = 0;
+  readonly #reportProgress: () => void;
+
+  #intervalEndsAt = Number.NEGATIVE_INFINITY;
+  /** The number of requests that may still be served individually in this interval. */
+  #burstLeft = 0;
   /** Set while merged requests wait for their report. */
   #timer: Timer | undefined;
 
-  constructor(clock: Clock, report: () => void) {
+  /** @param reportProgress asks the member to send the stream a progress notification */
+  constructor(clock: Clock, reportProgress: () => void) {
     this.#clock = clock;
-    this.#report = report;
+    this.#reportProgress = reportProgress;
   }
 
+  /** Serves a progress request, either at once or at the end of the interval. */
   onRequest(): void {
+    // The report that is already scheduled covers this request, too.
     if (this.#timer !== undefined) return;
+
     const now = this.#clock.now();
-    if (now >= this.#intervalEnd) {
-      this.#intervalEnd = now + PROGRESS_INTERVAL_MS;
-      this.#left = PROGRESS_BURST;
+    if (now >= this.#intervalEndsAt) {
+      this.#intervalEndsAt = now + PROGRESS_INTERVAL_MS;
+      this.#burstLeft = PROGRESS_BURST;
     }
-    if (this.#left-- > 0) return this.#report();
-    this.#timer = this.#clock.after(this.#intervalEnd - now, () => {
+
+    if (this.#burstLeft > 0) {
+      this.#burstLeft--;
+      this.#reportProgress();
+      return;
+    }
+    this.#timer = this.#clock.after(this.#intervalEndsAt - now, () => {
       this.#timer = undefined;
-      this.#report();
+      this.#reportProgress();
     });
   }
 
+  /** Cancels a scheduled report. Call it when the stream has ended. */
   close(): void {
     this.#timer?.cancel();
   }

@@ -1,21 +1,24 @@
-/** `GET /walnut/quotas`. It shows prefixes of keys, so it needs root where authentication is on. */
+/** The page `/walnut/quotas`, which reports the quotas on key prefixes and their use, as JSON. */
 import type { MemberServices } from "../member/services.ts";
 import { onlyGet } from "./http.ts";
 import { refusalUnlessRoot } from "./root-only.ts";
 import type { PageHandler } from "./strangers.ts";
 
+/**
+ * Creates the handler of the page. The page shows prefixes of keys, so it needs the role root while
+ * authentication is enabled.
+ */
 export function quotasPage(
   access: MemberServices["access"],
   quotas: NonNullable<MemberServices["quotas"]>,
 ): PageHandler {
   return onlyGet(async (request, isStranger: boolean) => {
-    const refusal = await refusalUnlessRoot(access, request, isStranger);
-    return (
-      refusal ?? {
-        status: 200,
-        headers: { "content-type": "application/json" },
-        body: JSON.stringify(quotas.report()),
-      }
-    );
+    const rejection = await refusalUnlessRoot(access, request, isStranger);
+    if (rejection !== undefined) return rejection;
+    return {
+      status: 200,
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify(quotas.report()),
+    };
   });
 }

@@ -1,4 +1,16 @@
-/** Shared by all services: decoding, encoding, and the checks before every call. */
+/**
+ * The steps that the handlers of all gRPC services share.
+ *
+ * The transport knows nothing of etcd, and passes a handler only bytes and a `Call`. The member
+ * knows nothing of gRPC, and expects a message and a `CallContext`. A handler connects the two:
+ *
+ * 1. `decodeRequest` converts the bytes to a message.
+ * 2. `checkCall` makes the checks that etcd has in its gRPC interceptors.
+ * 3. The handler validates the message (`checks.ts`), and calls the member with `contextOf(call)`.
+ * 4. The handler encodes the response. If it throws instead, `errors.ts` finds the gRPC status.
+ *
+ * `unary` builds such a handler for a method with one request and one response.
+ */
 import { isUtf8 } from "node:buffer";
 import { WireError } from "../../base/binary/bytes.ts";
 import type { Call, Handler } from "../../net/grpc/handler.ts";
@@ -13,67 +25,92 @@ import { ApiError, CLIENT_ERRORS, MalformedRequest } from "./errors.ts";
 import type { ServingState } from "./serving-state.ts";
 import { CallAccount } from "./usage/call-account.ts";
 
-/** The functions that are generated for each message. */
+/** The functions that are generated for each protobuf message. */
 export interface Codec<Message> {
   encode(message: Message): BinaryWriter;
   decode(bytes: Uint8Array): Message;
 }
 
-/** The dependencies of the services. */
 export interface ServiceDependencies {
   readonly clock: Clock;
   readonly member: MemberServices;
   readonly metrics: Metrics;
-  /** Status of the health service; always serving when omitted. */
+  /** The status that the Health service reports. Without it, the status is always SERVING. */
   readonly serving?: ServingState;
 }
 
-/** How the member answers now. Read it for each call: the version can change while the member runs. */
-export function answersOf(member: Pick<MemberServices, "ownVersion">): AnswerBehaviour {
+/** A handler with its gRPC path, such as `/etcdserverpb.KV/Put`. */
+export type HandlerEntry = [path: string, handler: Handler];
+
+type UnaryHandler = Handler & { kind: "unary" };
+
+/** Whether a learner serves this request. As in etcd, a learner rejects most requests. */
+export type LearnerRule<Request> = (request: Request) => boolean;
+
+const neverOnLearner = (): boolean => false;
+
+/** The value of the label `type` in `etcd_server_client_requests_total`. */
+type CallType = "unary" | "stream";
+
+/**
+ * Clients can send any text as their version, so the number of series is limited. Further versions
+ * are counted as unknown.
+ */
+const VERSION_SERIES_MAX = 64;
+const UNKNOWN_VERSION = "unknown";
+
+/**
+ * Caches the series of `etcd_server_client_requests_total` for each member's metrics, by the type
+ * of the call and then by the client's version.
+ */
+const requestTallies = new WeakMap<Metrics, Record<CallType, Map<string, Tally>>>();
+
+/**
+ * Returns the details in which responses depend on the etcd version that the member acts as. Call
+ * it anew for each request, because that version can change while the member runs.
+ */
+export function behaviourOf(member: Pick<MemberServices, "ownVersion">): AnswerBehaviour {
   return ANSWERS[member.ownVersion.version];
 }
 
-/** Whether a learner serves the request. */
-export type LearnerRule<Request> = (request: Request) => boolean;
-
-const notForLearners = (): boolean => false;
-
 /**
- * A handler with one request and one answer. `run` receives the call's context in the member's
- * form.
+ * Builds the handler of a method with one request and one response. The handler decodes the
+ * request, calls `checkCall`, passes the request to `serve`, and encodes the result.
  */
 export function unary<Request, Response>(
   dependencies: ServiceDependencies,
-  request: Codec<Request>,
-  response: Pick<Codec<Response>, "encode">,
-  run: (request: Request, context: CallContext) => Promise<Response> | Response,
-  servedByLearner: LearnerRule<Request> = notForLearners,
-): Handler & { kind: "unary" } {
-  const encode = (message: Response): Uint8Array => response.encode(message).finish();
-  return unaryWith(dependencies, request, encode, run, servedByLearner);
+  requestCodec: Codec<Request>,
+  responseCodec: Pick<Codec<Response>, "encode">,
+  serve: (request: Request, context: CallContext) => Promise<Response> | Response,
+  isServedByLearner: LearnerRule<Request> = neverOnLearner,
+): UnaryHandler {
+  const encode = (response: Response): Uint8Array => responseCodec.encode(response).finish();
+  return unaryWithEncoder(dependencies, requestCodec, encode, serve, isServedByLearner);
 }
 
-/** The same with a custom encoder, which may be asynchronous. */
-export function unaryWith<Request, Response>(
+/** Like `unary`, with a custom function that encodes the response and may be asynchronous. */
+export function unaryWithEncoder<Request, Response>(
   dependencies: ServiceDependencies,
-  request: Codec<Request>,
+  requestCodec: Codec<Request>,
   encode: (response: Response) => Uint8Array | Promise<Uint8Array>,
-  run: (request: Request, context: CallContext) => Promise<Response> | Response,
-  servedByLearner: LearnerRule<Request> = notForLearners,
-): Handler & { kind: "unary" } {
+  serve: (request: Request, context: CallContext) => Promise<Response> | Response,
+  isServedByLearner: LearnerRule<Request> = neverOnLearner,
+): UnaryHandler {
   return {
     kind: "unary",
     handle: async (bytes, call) => {
-      const message = decodeRequest(request, bytes);
-      checkCall(dependencies, call, "unary", servedByLearner(message));
-      return encode(await run(message, contextOf(call)));
+      const request = decodeRequest(requestCodec, bytes);
+      checkCall(dependencies, call, "unary", isServedByLearner(request));
+      return encode(await serve(request, contextOf(call)));
     },
   };
 }
 
 /**
- * @throws MalformedRequest for bytes that are not a message; ApiError for transactions that are
- *   nested too deeply to decode
+ * Decodes a request, and converts the decoder's errors to the errors that a client gets.
+ *
+ * @throws MalformedRequest if the bytes are not a message
+ * @throws ApiError if a transaction is nested too deeply to be decoded
  */
 export function decodeRequest<Request>(codec: Codec<Request>, bytes: Uint8Array): Request {
   try {
@@ -86,37 +123,49 @@ export function decodeRequest<Request>(codec: Codec<Request>, bytes: Uint8Array)
 }
 
 /**
- * The checks of etcd's interceptors: does a learner serve the call, and is there a leader if the
- * client requires one?
+ * Makes the checks of etcd's `newUnaryInterceptor` and `newStreamInterceptor`, and counts the call
+ * by its client's version.
+ *
+ * Throws if this member is a learner and learners do not serve the call, if the client's version is
+ * invalid, or if the client requires a leader and there is none.
  */
 export function checkCall(
   dependencies: ServiceDependencies,
   call: Call,
-  type: "unary" | "stream",
-  servedByLearner: boolean,
+  type: CallType,
+  isServedByLearner: boolean,
 ): void {
   const { member } = dependencies;
-  if (!servedByLearner && member.cluster.isLearner()) {
+  if (!isServedByLearner && member.cluster.isLearner()) {
     throw new ApiError("API_NOT_FOR_LEARNER", "this member is a learner");
   }
-  requestTally(dependencies, type, call.metadata("client-api-version") ?? UNKNOWN_VERSION).add(1);
-  if (call.metadata("hasleader") === "true" && member.leadership.leader === 0n) {
+
+  const clientVersion = call.metadata("client-api-version") ?? UNKNOWN_VERSION;
+  requestTally(dependencies, type, clientVersion).add(1);
+
+  if (requiresLeader(call) && member.leadership.leader === 0n) {
     const { status, text } = CLIENT_ERRORS.SERVER_NO_LEADER;
     throw new GrpcError(status, text);
   }
 }
 
-/** Limits the number of counted client versions, because clients can send any text. */
-const VERSIONS_MAX = 64;
-const UNKNOWN_VERSION = "unknown";
+/**
+ * Whether the client wants its call to fail while the member knows no leader. etcd's Go client asks
+ * for that with `WithRequireLeader`.
+ */
+export function requiresLeader(call: Call): boolean {
+  return call.metadata("hasleader") === "true";
+}
 
-/** By the type of the call, then by the client's version. */
-const requestTallies = new WeakMap<Metrics, Record<"unary" | "stream", Map<string, Tally>>>();
-
+/**
+ * Returns the series that counts the calls of this type from clients of this version.
+ *
+ * @throws ApiError if a new version is not UTF-8, and the member's etcd version checks that
+ */
 function requestTally(
   dependencies: ServiceDependencies,
-  type: "unary" | "stream",
-  version: string,
+  type: CallType,
+  clientVersion: string,
 ): Tally {
   const { member, metrics } = dependencies;
   let byType = requestTallies.get(metrics);
@@ -124,50 +173,55 @@ function requestTally(
     byType = { unary: new Map(), stream: new Map() };
     requestTallies.set(metrics, byType);
   }
-  const tallies = type === "unary" ? byType.unary : byType.stream;
-  const known = tallies.get(version);
+  const byVersion = type === "unary" ? byType.unary : byType.stream;
+  const known = byVersion.get(clientVersion);
   if (known !== undefined) return known;
-  if (answersOf(member).checksClientVersion && !isUtf8(Buffer.from(version, "latin1"))) {
+
+  if (behaviourOf(member).checksClientVersion && !isUtf8(Buffer.from(clientVersion, "latin1"))) {
     throw new ApiError("API_BAD_CLIENT_VERSION", "the metadata client-api-version is not UTF-8");
   }
-  const isFull = byType.unary.size + byType.stream.size >= VERSIONS_MAX;
-  if (isFull && version !== UNKNOWN_VERSION) {
+  const isFull = byType.unary.size + byType.stream.size >= VERSION_SERIES_MAX;
+  if (isFull && clientVersion !== UNKNOWN_VERSION) {
     return requestTally(dependencies, type, UNKNOWN_VERSION);
   }
-  const tally = metrics.tally("etcd_server_client_requests_total", {
-    type,
-    client_api_version: version,
-  });
-  tallies.set(version, tally);
+
+  const labels = { type, client_api_version: clientVersion };
+  const tally = metrics.tally("etcd_server_client_requests_total", labels);
+  byVersion.set(clientVersion, tally);
   return tally;
 }
 
+/** Returns what the member needs to know of a call: who makes it, and whether it still waits. */
 export function contextOf(call: Call): CallContext {
   const token = call.metadata("token") ?? call.metadata("authorization");
-  return token === undefined ? new Context(call) : new ContextWithToken(call, token);
+  return token === undefined ? new LazyContext(call) : new LazyContextWithToken(call, token);
 }
 
-/** Reads fields of the call only when the member needs them: most calls need none. */
-class Context implements CallContext {
+/**
+ * A context that reads each field from the call only when the member asks for it. Most calls need
+ * none of the fields, and reading `signal` or `share` creates an object.
+ */
+class LazyContext implements CallContext {
   readonly #call: Call;
 
   constructor(call: Call) {
     this.#call = call;
   }
 
-  /**
-   * Undefined for calls on behalf of others: those of a gateway like etcd's, and those of a web
-   * page, which can imitate gRPC.
-   */
+  /** Undefined if the certificate's owner may be making the call on behalf of somebody else. */
   get commonName(): string | undefined {
     const call = this.#call;
     const { security } = call;
-    if (security?.commonName === undefined || call.metadata("grpcgateway-accept") !== undefined) {
-      return undefined;
-    }
-    return security.gatewayCertAuth === true && call.metadata("origin") !== undefined
-      ? undefined
-      : security.commonName;
+    if (security?.commonName === undefined) return undefined;
+
+    // A gateway like etcd's shows its own certificate for the requests of all its clients.
+    const isFromGateway = call.metadata("grpcgateway-accept") !== undefined;
+    if (isFromGateway) return undefined;
+
+    // A web page can imitate gRPC, and the browser would add its user's certificate.
+    const isFromWebPage =
+      security.gatewayCertAuth === true && call.metadata("origin") !== undefined;
+    return isFromWebPage ? undefined : security.commonName;
   }
 
   get signal(): AbortSignal {
@@ -187,7 +241,7 @@ class Context implements CallContext {
   }
 }
 
-class ContextWithToken extends Context {
+class LazyContextWithToken extends LazyContext {
   readonly token: string;
 
   constructor(call: Call, token: string) {

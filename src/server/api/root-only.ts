@@ -1,11 +1,20 @@
-/** The checks of pages that only root, or only users, may read while authentication is enabled. */
+/**
+ * Permission checks for Walnut's own HTTP pages, some of which show keys, users or addresses.
+ *
+ * While authentication is enabled, a request must identify a user, with a token in the header
+ * `Authorization` or with a client certificate. While it is disabled, everybody may read these
+ * pages, except a stranger (see `strangers.ts`).
+ */
 import { CodedError } from "../../base/errors.ts";
 import { type HttpAnswer, type HttpRequest, plainAnswer } from "../../net/http/messages.ts";
 import { GrpcStatus } from "../../net/grpc/status.ts";
-import type { AccessChecks } from "../member/contract.ts";
+import type { AccessChecks, CallContext } from "../member/contract.ts";
 import { toClientError } from "./errors.ts";
 
-/** The response for a client that may not read the page; undefined if it may. */
+/**
+ * Checks a request for a page that needs the role root. Returns undefined if the client may read
+ * the page, and otherwise the response to send, with the status 401 or 403.
+ */
 export async function refusalUnlessRoot(
   access: AccessChecks,
   request: HttpRequest,
@@ -17,10 +26,10 @@ export async function refusalUnlessRoot(
       "this page needs a client certificate: ask for it at an https URL of the member",
     );
   }
-  const token = request.header("authorization");
-  const context = { signal: request.signal, commonName: request.security?.commonName };
+
+  const context = contextOfRequest(request);
   try {
-    await access.requireAdmin(token === undefined ? context : { ...context, token });
+    await access.requireAdmin(context);
     return undefined;
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
@@ -30,8 +39,8 @@ export async function refusalUnlessRoot(
 }
 
 /**
- * The check of `MemberList`. A stranger, who lacks the certificate that the client port asks for,
- * passes only with a token.
+ * Whether a request comes from any user, with or without a role. This is the check of `MemberList`.
+ * A stranger passes only with a token, and therefore only while authentication is enabled.
  */
 export async function isUser(
   access: AccessChecks,
@@ -39,17 +48,20 @@ export async function isUser(
   isStranger: boolean,
 ): Promise<boolean> {
   if (isStranger && !access.isEnabled) return false;
-  const token = request.header("authorization");
-  const { signal, security } = request;
+
+  const context = contextOfRequest(request);
   try {
-    await access.requireUser({
-      signal,
-      commonName: security?.commonName,
-      ...(token === undefined ? {} : { token }),
-    });
+    await access.requireUser(context);
     return true;
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
     return false;
   }
+}
+
+/** Returns the credentials and the signal of an HTTP request, in the form that the member takes. */
+function contextOfRequest(request: HttpRequest): CallContext {
+  const token = request.header("authorization");
+  const context = { signal: request.signal, commonName: request.security?.commonName };
+  return token === undefined ? context : { ...context, token };
 }

@@ -1,6 +1,10 @@
 /**
- * etcd's v3 services of a member, as a table of handlers by path: KV, Watch, Lease, Auth,
- * Maintenance, Cluster, Lock and Election with all their methods, and gRPC's Health.
+ * The gRPC services of a member: all methods of etcd's KV, Watch, Maintenance, Lease, Cluster,
+ * Auth, Lock and Election, and gRPC's own Health. This is the counterpart of etcd's package
+ * `v3rpc`.
+ *
+ * The handlers are thin. They decode, validate and encode (see `request-handling.ts`), and the
+ * member does the work. The JSON gateway calls the same handlers.
  */
 import type { Handler, HandlerTable } from "../../net/grpc/handler.ts";
 import { authHandlers } from "./auth.ts";
@@ -13,7 +17,7 @@ import { maintenanceHandlers } from "./maintenance.ts";
 import type { ServiceDependencies } from "./request-handling.ts";
 import { watchHandlers } from "./watch.ts";
 
-/** All handlers of the client port. */
+/** Returns the handlers of all methods, by gRPC path. */
 export function createHandlers(dependencies: ServiceDependencies): HandlerTable {
   return new Map<string, Handler>([
     ...kvHandlers(dependencies),

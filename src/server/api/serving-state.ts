@@ -1,54 +1,55 @@
 /**
- * The status that gRPC's health service reports to clients and load balancers: SERVING as long as
- * the port is open, except during defragmentation with etcd's
- * `--experimental-stop-grpc-service-on-defrag`.
+ * The status that gRPC's Health service reports to clients and load balancers.
+ *
+ * It is SERVING as long as the port is open. The only exception needs etcd's flag
+ * `--experimental-stop-grpc-service-on-defrag`: the status is then NOT_SERVING during a
+ * defragmentation, so that clients which check it move to other members.
  */
 import {
-  HealthCheckResponse_ServingStatus,
-  healthCheckResponse_ServingStatusToJSON,
+  HealthCheckResponse_ServingStatus as ServingStatus,
+  healthCheckResponse_ServingStatusToJSON as servingStatusName,
 } from "../../base/proto/generated/grpc/health/v1/health.ts";
-import type { Log } from "../../base/platform/log.ts";
-import { silentLog } from "../../base/platform/log.ts";
-
-const { SERVING, NOT_SERVING } = HealthCheckResponse_ServingStatus;
+import { type Log, silentLog } from "../../base/platform/log.ts";
 
 export class ServingState {
   readonly #log: Log;
   readonly #stopsOnDefragmentation: boolean;
   readonly #listeners = new Set<() => void>();
-  #defragmentations = 0;
+  /** The number of Defragment calls in progress. It stays 0 unless `#stopsOnDefragmentation`. */
+  #defragmentationCount = 0;
 
   constructor(log: Log = silentLog, stopsOnDefragmentation = false) {
     this.#log = log;
     this.#stopsOnDefragmentation = stopsOnDefragmentation;
   }
 
-  get status(): HealthCheckResponse_ServingStatus {
-    return this.#defragmentations > 0 ? NOT_SERVING : SERVING;
+  get status(): ServingStatus {
+    return this.#defragmentationCount > 0 ? ServingStatus.NOT_SERVING : ServingStatus.SERVING;
   }
 
-  /** Calls the listener at each change. Returns a function that removes it. */
+  /** Calls the listener after each change of the status. Returns a function that removes it. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  async whileDefragmenting(work: () => Promise<void>): Promise<void> {
-    if (!this.#stopsOnDefragmentation) return work();
-    this.#change(1, { reason: "defrag is active" });
+  /** Runs a defragmentation. If the flag is set, the status is NOT_SERVING until it has ended. */
+  async whileDefragmenting(defragment: () => Promise<void>): Promise<void> {
+    if (!this.#stopsOnDefragmentation) return defragment();
+
+    this.#defragmentationCount++;
+    if (this.#defragmentationCount === 1) this.#announce("warn", { reason: "defrag is active" });
     try {
-      await work();
+      await defragment();
     } finally {
-      this.#change(-1, {});
+      this.#defragmentationCount--;
+      if (this.#defragmentationCount === 0) this.#announce("info", {});
     }
   }
 
-  #change(by: 1 | -1, fields: Readonly<Record<string, string>>): void {
-    const before = this.status;
-    this.#defragmentations += by;
-    if (this.status === before) return;
-    const level = this.status === SERVING ? "info" : "warn";
-    const status = healthCheckResponse_ServingStatusToJSON(this.status);
+  /** Logs the new status, and calls the listeners. */
+  #announce(level: "info" | "warn", fields: Readonly<Record<string, string>>): void {
+    const status = servingStatusName(this.status);
     this.#log[level]("grpc service status changed", { service: "", status, ...fields });
     for (const listener of this.#listeners) listener();
   }

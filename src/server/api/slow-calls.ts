@@ -1,8 +1,10 @@
 /**
- * Logs slow unary calls like etcd's `request stats`: method, client and duration. The request
- * itself is no longer available; the member logs the content of requests that are slow to apply.
+ * Logs slow unary calls, like etcd's warning `request stats`. A line has the method, the client and
+ * the duration. It lacks the request's content, which is no longer available when the call ends.
+ * The member logs that content itself if a request is slow to apply.
  *
- * It wraps another observer of calls and costs one comparison for each call.
+ * A port has only one observer of calls, so this class wraps another observer and forwards
+ * everything to it. For a fast call, it adds one comparison.
  */
 import { formatDuration } from "../../base/go/go-values.ts";
 import { SLOW_CALL_MS } from "../../base/limits.ts";
@@ -16,44 +18,49 @@ import type {
 import type { Clock } from "../../base/platform/clock.ts";
 import type { Log } from "../../base/platform/log.ts";
 
-const NOT_COUNTED: MessageCounters = {
+/** Counters that do nothing, for a wrapped observer that does not count messages. */
+const NO_COUNTERS: MessageCounters = {
   received: { add: () => undefined },
   sent: { add: () => undefined },
 };
 
 export class SlowCalls implements CallObserver {
-  readonly #next: CallObserver;
+  readonly #wrapped: CallObserver;
   readonly #clock: Pick<Clock, "now" | "wallNow">;
   readonly #log: Log;
   readonly #slowMs: number;
+  /** Thins out the lines when many calls are slow at once. */
   readonly #sampler = new LineSampler();
 
-  /** @param next notified of every call */
+  /**
+   * @param wrapped is notified of every call
+   * @param slowMs a call that takes longer than this is logged
+   */
   constructor(
-    next: CallObserver,
+    wrapped: CallObserver,
     { clock, log }: { readonly clock: Pick<Clock, "now" | "wallNow">; readonly log: Log },
     slowMs = SLOW_CALL_MS,
   ) {
-    this.#next = next;
+    this.#wrapped = wrapped;
     this.#clock = clock;
     this.#log = log;
     this.#slowMs = slowMs;
   }
 
   serves(handlers: HandlerTable): void {
-    this.#next.serves?.(handlers);
+    this.#wrapped.serves?.(handlers);
   }
 
   messagesOf(path: string, kind: HandlerKind): MessageCounters {
-    return this.#next.messagesOf?.(path, kind) ?? NOT_COUNTED;
+    return this.#wrapped.messagesOf?.(path, kind) ?? NO_COUNTERS;
   }
 
   started(path: string, kind: HandlerKind): void {
-    this.#next.started(path, kind);
+    this.#wrapped.started(path, kind);
   }
 
   ended(path: string, kind: HandlerKind, status: number, tookMs: number, peer: string): void {
-    this.#next.ended(path, kind, status, tookMs, peer);
+    this.#wrapped.ended(path, kind, status, tookMs, peer);
     if (tookMs > this.#slowMs && kind === "unary") this.#logSlowCall(path, tookMs, peer);
   }
 

@@ -1,8 +1,9 @@
 /**
- * The answer to `Maintenance.Snapshot`: `db` in small messages, then its SHA-256.
+ * The response stream of `Maintenance.Snapshot`. As in etcd, it has the bytes of `db` in small
+ * messages, and then their SHA-256 in a last message.
  *
- * All messages are encoded in the same memory: new buffers for gigabytes would keep the garbage
- * collector busy, whose pauses grow with the number of keys.
+ * All messages are encoded into one ring buffer. New buffers for gigabytes of data would keep the
+ * garbage collector busy, and its pauses grow with the number of keys.
  */
 import { createHash } from "node:crypto";
 import { invariant } from "../../base/errors.ts";
@@ -19,24 +20,30 @@ import {
 import type { DatabaseStream } from "../member/contract.ts";
 
 /**
- * Bytes of `db` in one message. With etcd's 32 KiB a message is just above that size, which costs
- * `etcdctl` a quarter more CPU time.
+ * The bytes of `db` in one message. With etcd's 32 KiB, the encoded message is just above 32 KiB,
+ * and that costs `etcdctl` a quarter more CPU time.
  */
-const PIECE_BYTES = kibibytes(31);
-/** Bytes of `db` that are read and hashed at once, in less than a millisecond. */
-export const SNAPSHOT_CHUNK_BYTES = 16 * PIECE_BYTES;
-/** Tags of `SnapshotResponse`. */
+const BLOB_BYTES = kibibytes(31);
+/** The bytes of `db` that are read and hashed at once. That takes less than a millisecond. */
+export const SNAPSHOT_CHUNK_BYTES = 16 * BLOB_BYTES;
+
+// The protobuf tags of the fields of `SnapshotResponse`.
 const REMAINING_BYTES_TAG = 0x10;
 const BLOB_TAG = 0x1a;
 const VERSION_TAG = 0x22;
-/** Hashing is a quarter of the work for a part, with reading, encoding and sending. */
-const TIMES_HASHING = 4;
 
 /**
- * Runs only in time that other calls leave free.
+ * Only the hashing of a chunk is timed. The whole work for the chunk, with reading, encoding and
+ * sending, takes about this many times as long.
+ */
+const WORK_PER_HASHING = 4;
+
+/**
+ * Yields the encoded messages of a snapshot. It pauses after each chunk, so that it uses only the
+ * time that other calls leave free. Later messages overwrite the bytes of earlier messages.
  *
- * @param database its chunks are used before the next one is requested
- * @param version the storage version for each message; empty for none
+ * @param database may reuse one buffer, because each chunk is used before the next is requested
+ * @param version the storage version that each message carries, or the empty string for none
  */
 export async function* snapshotMessages(
   database: DatabaseStream,
@@ -45,56 +52,69 @@ export async function* snapshotMessages(
 ): AsyncGenerator<Uint8Array> {
   const { totalBytes, chunks, writes } = database;
   const hash = createHash("sha256");
-  const memory = new MessageMemory(Buffer.from(version));
+  const ring = new MessageRing(Buffer.from(version));
   const pacer = new BackgroundPacer(clock, { writes });
-  let sent = 0;
+
+  let sentBytes = 0;
   for await (const chunk of chunks) {
-    const began = clock.now();
+    const startedAt = clock.now();
     hash.update(chunk);
-    const hashedMs = clock.now() - began;
-    for (let at = 0; at < chunk.length; at += PIECE_BYTES) {
-      const piece = chunk.subarray(at, at + PIECE_BYTES);
-      sent += piece.length;
-      yield memory.encode(piece, totalBytes - sent);
+    const hashingMs = clock.now() - startedAt;
+
+    for (let offset = 0; offset < chunk.length; offset += BLOB_BYTES) {
+      const blob = chunk.subarray(offset, offset + BLOB_BYTES);
+      sentBytes += blob.length;
+      yield ring.encode(blob, totalBytes - sentBytes);
     }
-    // The messages are sent in this turn, which the pacer would take for the work of other calls.
+
+    // Let this event loop iteration end first. The messages are sent in it, and the pacer would
+    // take that time for the work of other calls.
     await clock.yield();
-    await pacer.pauseAfter(hashedMs * TIMES_HASHING);
+    await pacer.pauseAfter(hashingMs * WORK_PER_HASHING);
   }
-  invariant(sent === totalBytes, () => `the snapshot has ${sent} bytes, expected ${totalBytes}`);
-  yield memory.encode(hash.digest(), 0);
+
+  invariant(
+    sentBytes === totalBytes,
+    () => `the snapshot has ${sentBytes} bytes, expected ${totalBytes}`,
+  );
+  yield ring.encode(hash.digest(), 0);
 }
 
 /**
- * Encodes messages one after the other in the same memory: the oldest are overwritten, which were
- * sent long ago.
+ * Encodes messages one after the other into a ring buffer. The transport holds at most
+ * `UNSENT_BYTES_MAX` of the latest messages. The ring is more than twice as large, so it overwrites
+ * only messages that have been sent.
  */
-class MessageMemory {
-  readonly #bytes = new Uint8Array(2 * UNSENT_BYTES_MAX + 4 * PIECE_BYTES);
+class MessageRing {
+  readonly #bytes = new Uint8Array(2 * UNSENT_BYTES_MAX + 4 * BLOB_BYTES);
   readonly #version: Uint8Array;
+  /** The offset after the latest message. */
   #end = 0;
 
   constructor(version: Uint8Array) {
     this.#version = version;
   }
 
-  /** Encodes a `SnapshotResponse`. */
+  /** Encodes a `SnapshotResponse`, and returns a view of it. Empty fields are left out. */
   encode(blob: Uint8Array, remainingBytes: number): Uint8Array {
+    const bytes = this.#bytes;
     const version = this.#version;
+    const remainingSize = remainingBytes === 0 ? 0 : 1 + varintSize(remainingBytes);
     const versionSize = version.length === 0 ? 0 : bytesFieldSize(version.length);
-    const size =
-      (remainingBytes === 0 ? 0 : 1 + varintSize(remainingBytes)) +
-      bytesFieldSize(blob.length) +
-      versionSize;
-    if (this.#end + size > this.#bytes.length) this.#end = 0;
-    const start = this.#end;
-    let at = start;
+    const size = remainingSize + bytesFieldSize(blob.length) + versionSize;
+
+    // A message never wraps around. If it does not fit, it begins at the start of the buffer.
+    const start = this.#end + size > bytes.length ? 0 : this.#end;
+
+    let offset = start;
     if (remainingBytes > 0) {
-      this.#bytes[at] = REMAINING_BYTES_TAG;
-      at = writeVarint(this.#bytes, at + 1, remainingBytes);
+      bytes[offset] = REMAINING_BYTES_TAG;
+      offset = writeVarint(bytes, offset + 1, remainingBytes);
     }
-    this.#end = writeBytesField(this.#bytes, at, BLOB_TAG, blob);
-    if (versionSize > 0) this.#end = writeBytesField(this.#bytes, this.#end, VERSION_TAG, version);
-    return this.#bytes.subarray(start, this.#end);
+    offset = writeBytesField(bytes, offset, BLOB_TAG, blob);
+    if (versionSize > 0) offset = writeBytesField(bytes, offset, VERSION_TAG, version);
+
+    this.#end = offset;
+    return bytes.subarray(start, offset);
   }
 }

@@ -1,18 +1,20 @@
 /**
- * The Watch service: a call is a stream of watchers. Requests are decoded and passed to the member;
- * its events are encoded and sent in the same turn.
+ * The Watch service, the counterpart of etcd's `serverWatchStream`. One call is a stream that
+ * carries any number of watchers. Its requests are decoded and passed to the member. The member
+ * calls back with events, which are encoded and queued at once, without a send loop in between.
  *
- * Invariants:
+ * The danger is a client that stops reading while writes go on. Its events must not pile up in
+ * memory, so the stream pushes back in three ways:
  *
- * - It throws nothing into the member, which calls it in the middle of its work.
- * - A client that does not read gets no events (`isReady`); if it keeps sending requests, those are
- *   not read either.
- * - The same applies while the connection cannot keep up with the streams that are read.
- * - Events that a client does not read need not stay in memory, even in the middle of a response:
- *   they are read from the history again.
+ * - While the stream's queue is full or its connection is congested, `isReady` is false. The member
+ *   then holds events back, and reads them from the history later.
+ * - If the client keeps sending requests while the queue is full, its requests are no longer read.
+ * - Events that are too large for the queue are sent as repeatable messages. The transport may drop
+ *   those, even in the middle of a response, and have them read from the history again.
+ *
+ * The member calls this code in the middle of its own work, so nothing here may throw into it.
  */
 import { WireError } from "../../base/binary/bytes.ts";
-import { CodedError } from "../../base/errors.ts";
 import {
   REQUEST_OVERHEAD_BYTES,
   WATCH_QUEUE_BYTES_MAX,
@@ -25,7 +27,7 @@ import type {
   MessageStream,
   RepeatMessages,
 } from "../../net/grpc/handler.ts";
-import { GRPC_STATUS_NAMES, GrpcError, GrpcStatus } from "../../net/grpc/status.ts";
+import { GrpcError } from "../../net/grpc/status.ts";
 import {
   PackedEvents,
   type RevisionRange,
@@ -54,91 +56,121 @@ import type {
   WatchStream,
   WatchStreamReceiver,
 } from "../member/watches/watch-contract.ts";
-import { CLIENT_ERRORS, MalformedRequest, toClientError } from "./errors.ts";
+import { MalformedRequest } from "./errors.ts";
 import { WatchTimes } from "./metrics/watch-times.ts";
 import { ProgressRequests } from "./progress-requests.ts";
-import { checkCall, contextOf, type ServiceDependencies } from "./request-handling.ts";
+import {
+  checkCall,
+  contextOf,
+  type HandlerEntry,
+  requiresLeader,
+  type ServiceDependencies,
+} from "./request-handling.ts";
 import { CallAccount } from "./usage/call-account.ts";
 import { WatchAccount } from "./usage/watch-account.ts";
+import { cancelReasonOf } from "./watch-cancel-reasons.ts";
 
-export function watchHandlers(dependencies: ServiceDependencies): [string, Handler][] {
+/** An upper bound for the bytes of a response apart from its events. */
+const RESPONSE_OVERHEAD_BYTES = 80;
+/** An upper bound for the tag and the length before each event. */
+const EVENT_OVERHEAD_BYTES = 6;
+
+/** The smallest possible key. As in etcd, it replaces the empty key in a create request. */
+const SMALLEST_KEY = Uint8Array.of(0);
+
+export function watchHandlers(dependencies: ServiceDependencies): HandlerEntry[] {
   const { member } = dependencies;
-  const encoding = new Encoding(member.clusterId, member.memberId);
+  const encoding = new SharedEncoding(member.clusterId, member.memberId);
   const times = new WatchTimes(dependencies.clock, dependencies.metrics);
-  return [
-    [
-      "/etcdserverpb.Watch/Watch",
-      {
-        kind: "bidirectional",
-        handle: (stream, call) => {
-          checkCall(dependencies, call, "stream", false);
-          new WatchCall(stream, dependencies, encoding, times).begin(call);
-        },
-      },
-    ],
-  ];
+  const watch: Handler = {
+    kind: "bidirectional",
+    handle: (stream, call) => {
+      checkCall(dependencies, call, "stream", false);
+      new WatchCall(stream, dependencies, encoding, times).begin(call);
+    },
+  };
+  return [["/etcdserverpb.Watch/Watch", watch]];
 }
 
 /**
- * Shared by all streams of a member: caches the events that were encoded last, because many
- * watchers get the same.
+ * The encoder that all streams of a port share. The member passes the same events to many watchers
+ * in a row, so the last events are cached in their encoded form.
  */
-class Encoding {
+class SharedEncoding {
   readonly encoder: WatchResponseEncoder;
+
+  /** The arguments and the result of the last call of `encodeEvents`. */
   #events: readonly WatchEvent[] | undefined;
   #withPrevious = false;
-  #encoded: readonly Uint8Array[] = [];
+  #encodedEvents: readonly Uint8Array[] = [];
 
   constructor(clusterId: bigint, memberId: bigint) {
     this.encoder = new WatchResponseEncoder(clusterId, memberId);
   }
 
-  /** Returns the same array for the same events. */
-  of(events: readonly WatchEvent[], withPrevious: boolean): readonly Uint8Array[] {
+  /**
+   * Encodes each event. Repeated calls with the same arguments return the same array, by which
+   * `encoder` recognizes that it can reuse the body of its last response.
+   */
+  encodeEvents(events: readonly WatchEvent[], withPrevious: boolean): readonly Uint8Array[] {
     if (events !== this.#events || withPrevious !== this.#withPrevious) {
-      this.#encoded = events.map((event) => event.encoded(withPrevious));
+      this.#encodedEvents = events.map((event) => event.encoded(withPrevious));
       this.#events = events;
       this.#withPrevious = withPrevious;
     }
-    return this.#encoded;
+    return this.#encodedEvents;
   }
 }
 
-/** Upper bound of the bytes of a response beside its events, and of those before each event. */
-const RESPONSE_OVERHEAD_BYTES = 80;
-const EVENT_OVERHEAD_BYTES = 6;
-
-/** Everything that determines the responses for some events, except the events themselves. */
+/**
+ * Everything that determines the responses for some events, except the events themselves. It is
+ * kept so that the same bytes can be generated again.
+ */
 interface Delivery {
   readonly watcher: Watcher;
+  /** The revision and the term for the response's header. */
   readonly revision: number;
   readonly raftTerm: number;
 }
 
+/** One Watch call. It connects the gRPC stream of a client to a `WatchStream` of the member. */
 class WatchCall implements WatchStreamReceiver {
-  /** Whether the stream's own queue has space. */
-  #hasQueueSpace = true;
-  readonly #clock: Clock;
-  /** Whether too many requests wait in the member. */
-  #hasBacklog = false;
+  /** The side of the client. */
   readonly #stream: MessageStream;
+  readonly #clock: Clock;
   readonly #member: MemberServices;
-  readonly #encoding: Encoding;
+  readonly #encoding: SharedEncoding;
   readonly #times: WatchTimes;
+  /** The size at which a response is split for a watcher that accepts fragments. */
   readonly #fragmentBytesMax: number;
-  /** Watchers that were created and not canceled by the client. */
-  #watcherCount = 0;
-  #hasFinishedSending = false;
-  #queueSizedFor = 0;
+
+  /** The side of the member. It is set by `begin`. */
   #watch: WatchStream | undefined;
-  #progress: ProgressRequests | undefined;
+  /** Created for the first progress request. */
+  #progressRequests: ProgressRequests | undefined;
+  /** Both are undefined on a port that keeps no accounts. */
   #account: CallAccount | undefined;
   #watchAccount: WatchAccount | undefined;
+
+  /** False from the send that has filled the stream's queue until the queue has drained. */
+  #hasQueueSpace = true;
+  /** Whether too many of the stream's requests wait in the member. */
+  #hasBacklog = false;
+  /** Whether the client has closed its sending side. */
+  #hasFinishedSending = false;
+
+  /**
+   * The number of watchers that were created and not canceled. A watcher that has ended because of
+   * a compaction counts until the client cancels it.
+   */
+  #watcherCount = 0;
+  /** The value of `#watcherCount` for which the size of the queue was last set. */
+  #queueWatcherCount = 0;
 
   constructor(
     stream: MessageStream,
     { member, clock }: ServiceDependencies,
-    encoding: Encoding,
+    encoding: SharedEncoding,
     times: WatchTimes,
   ) {
     this.#stream = stream;
@@ -149,103 +181,142 @@ class WatchCall implements WatchStreamReceiver {
     this.#fragmentBytesMax = member.limits.requestBytesMax + REQUEST_OVERHEAD_BYTES;
   }
 
+  /** Opens the member's stream, and begins to read the client's requests. */
   begin(call: Call): void {
-    // A client that has finished sending still receives events: as in etcd, only the end of the
-    // call closes the stream.
     this.#stream.onClose = () => {
-      this.#progress?.close();
+      this.#progressRequests?.close();
       this.#watchAccount?.close();
       this.#watch?.close();
     };
-    const watch = this.#member.watches.open(
-      this,
-      { requiresLeader: call.metadata("hasleader") === "true" },
-      contextOf(call),
-    );
+
+    const options = { requiresLeader: requiresLeader(call) };
+    const watch = this.#member.watches.open(this, options, contextOf(call));
     this.#watch = watch;
+
+    // If the call has already ended, `onClose` has run, and nothing would close a new watch
+    // account.
     this.#account = CallAccount.of(call);
-    // A stream that has ended at once would never be removed.
-    if (this.#account !== undefined && this.#account.abandoned === undefined) {
+    if (this.#account !== undefined && this.#account.abandonedError === undefined) {
       this.#watchAccount = new WatchAccount(this.#account, watch);
     }
-    this.#stream.onMessage = (bytes) => this.#receive(watch, bytes);
+
+    this.#stream.onMessage = (bytes) => this.#onRequest(watch, bytes);
+    this.#stream.onDrain = () => this.#onDrain(watch);
+    // As in etcd, a client that has finished sending still receives events until the call ends.
     this.#stream.onEnd = () => {
       this.#hasFinishedSending = true;
     };
-    this.#stream.onDrain = () => this.#resume(watch);
   }
 
-  get isReady(): boolean {
-    return this.#hasQueueSpace && !this.#stream.isCongested;
-  }
+  // ---- Calls from the transport.
 
-  #receive(watch: WatchStream, bytes: Uint8Array): void {
+  #onRequest(watch: WatchStream, bytes: Uint8Array): void {
     const { requestUnion: request } = decodeWatchRequest(bytes);
     switch (request?.$case) {
-      case "createRequest":
+      case "createRequest": {
         this.#watchAccount?.onCreateRequest(request.value);
-        watch.create(
-          toWatchCreation(request.value, watchIdOf(bytes, request.$case, request.value.watchId)),
-        );
+        const watchId = watchIdOf(bytes, request.$case, request.value.watchId);
+        watch.create(toWatchCreation(request.value, watchId));
         return;
+      }
       case "cancelRequest":
         watch.cancel(watchIdOf(bytes, request.$case, request.value.watchId));
         return;
       case "progressRequest":
-        this.#progress ??= new ProgressRequests(this.#clock, () => watch.requestProgress());
-        this.#progress.onRequest();
+        this.#progressRequests ??= new ProgressRequests(this.#clock, () => watch.requestProgress());
+        this.#progressRequests.onRequest();
         return;
       case undefined:
-        return; // an unknown kind of a later version, ignored as in etcd
+        // This may be a kind of request from a later version. etcd ignores it, too.
+        return;
     }
   }
 
-  #resume(watch: WatchStream): void {
+  /** The client has read enough, so requests and events may flow again. */
+  #onDrain(watch: WatchStream): void {
     this.#hasQueueSpace = true;
     if (!this.#hasBacklog) this.#stream.resume();
     watch.resume();
   }
 
+  // ---- Calls from the member (see `WatchStreamReceiver`).
+
+  get isReady(): boolean {
+    return this.#hasQueueSpace && !this.#stream.isCongested;
+  }
+
   onBacklog(isFull: boolean): void {
     this.#hasBacklog = isFull;
-    if (isFull) this.#stream.pause();
-    else if (this.#hasQueueSpace) this.#stream.resume();
+    if (isFull) {
+      this.#stream.pause();
+    } else if (this.#hasQueueSpace) {
+      this.#stream.resume();
+    }
   }
 
   onEvents(watcher: Watcher, events: WatchEvents, revision: number): void {
     this.#times.beginEvents();
-    this.#account?.turnTo(watcher.range.key);
-    this.#guarded(() => {
-      const { id, options } = watcher;
-      const { raftTerm } = this.#member.requests.header();
-      this.#resizeQueue();
-      if (!this.#stream.mayQueue(sizeOf(events, options.withPrevious))) {
-        const delivery = { watcher, revision, raftTerm };
-        const repeat = this.#repeater(delivery, revisionsOf(events));
-        if (!this.#stream.sendRepeatable(this.#messagesOf(delivery, events), repeat)) {
-          this.#hasQueueSpace = false;
-        }
-      } else if (events.length === 1 && !(events instanceof PackedEvents)) {
-        this.#sendAnswer(
-          this.#encoding.encoder.one(
-            revision,
-            raftTerm,
-            id,
-            events[0]!.encoded(options.withPrevious),
-          ),
-        );
-      } else {
-        for (const answer of this.#answersOf({ watcher, revision, raftTerm }, events)) {
-          if ("body" in answer) this.#sendAnswer(answer);
-          else this.#sendLarge(answer);
-        }
-      }
-    });
+    this.#account?.setStreamKey(watcher.range.key);
+    try {
+      this.#sendEvents(watcher, events, revision);
+    } catch (error) {
+      this.#fail(error);
+    }
     this.#times.endEvents(events.length);
   }
 
-  /** Use each response before requesting the next. */
-  #answersOf(
+  onNotice(notice: WatchNotice): void {
+    this.#times.beginNotice();
+    if (notice.created) this.#watchAccount?.onCreateResponse(notice.rejection);
+    try {
+      this.#sendNotice(notice);
+    } catch (error) {
+      this.#fail(error);
+    }
+    this.#times.endNotice();
+  }
+
+  onEnd(error: unknown): void {
+    this.#stream.end(error);
+  }
+
+  // ---- Sending.
+
+  #sendEvents(watcher: Watcher, events: WatchEvents, revision: number): void {
+    const { id, options } = watcher;
+    const { raftTerm } = this.#member.requests.header();
+    this.#resizeQueue();
+
+    // Events that may not wait in the queue are sent so that the transport can drop them.
+    if (!this.#stream.mayQueue(responseBytesOf(events, options.withPrevious))) {
+      const delivery = { watcher, revision, raftTerm };
+      const repeat = this.#createRepeater(delivery, revisionsOf(events));
+      this.#afterSend(this.#stream.sendRepeatable(this.#messagesOf(delivery, events), repeat));
+      return;
+    }
+
+    // A single event is the usual case. It needs neither a `Delivery` nor a list of responses.
+    if (events.length === 1 && !(events instanceof PackedEvents)) {
+      const event = events[0]!.encoded(options.withPrevious);
+      const { head, body } = this.#encoding.encoder.one(revision, raftTerm, id, event);
+      this.#afterSend(this.#stream.sendPieces(head, body));
+      return;
+    }
+
+    for (const response of this.#responsesOf({ watcher, revision, raftTerm }, events)) {
+      if ("body" in response) {
+        this.#afterSend(this.#stream.sendPieces(response.head, response.body));
+      } else {
+        this.#afterSend(this.#stream.sendLarge(response.head, response.pieces));
+      }
+    }
+  }
+
+  /**
+   * Encodes events as one response, or as several if the watcher accepts fragments. The encoder
+   * reuses the buffer of `head`, so each response must be used before the next is requested.
+   */
+  #responsesOf(
     { watcher, revision, raftTerm }: Delivery,
     events: WatchEvents,
   ): Iterable<EncodedWatchResponse | LargeWatchResponse> {
@@ -256,126 +327,131 @@ class WatchCall implements WatchStreamReceiver {
         ? encoder.largeFragments(revision, raftTerm, id, events.blocks, this.#fragmentBytesMax)
         : [encoder.large(revision, raftTerm, id, events.blocks)];
     }
-    const encoded = this.#encoding.of(events, options.withPrevious);
+
+    const encodedEvents = this.#encoding.encodeEvents(events, options.withPrevious);
     return options.inFragments
-      ? encoder.fragments(revision, raftTerm, id, encoded, this.#fragmentBytesMax)
-      : [encoder.many(revision, raftTerm, id, encoded)];
+      ? encoder.fragments(revision, raftTerm, id, encodedEvents, this.#fragmentBytesMax)
+      : [encoder.many(revision, raftTerm, id, encodedEvents)];
   }
 
+  /** Like `#responsesOf`, but copies each head, so that all messages stay valid. */
   #messagesOf(delivery: Delivery, events: WatchEvents): MessagePieces[] {
-    return Array.from(this.#answersOf(delivery, events), (answer) =>
-      "body" in answer
-        ? [answer.head.slice(), answer.body]
-        : [answer.head.slice(), ...answer.pieces],
+    return Array.from(this.#responsesOf(delivery, events), (response) =>
+      "body" in response
+        ? [response.head.slice(), response.body]
+        : [response.head.slice(), ...response.pieces],
     );
   }
 
-  /** A method of its own, so that the function does not keep the events alive. */
-  #repeater(delivery: Delivery, revisions: RevisionRange): RepeatMessages {
-    return (then) => {
+  /**
+   * Creates the function with which the transport gets dropped messages back. That function reads
+   * the events from the history again, and reports undefined if they are compacted or cannot be
+   * encoded.
+   *
+   * This is a method of its own, so that the function's closure does not keep the events alive.
+   */
+  #createRepeater(delivery: Delivery, revisions: RevisionRange): RepeatMessages {
+    return (onMessages) => {
       this.#watch!.reread(delivery.watcher, revisions, (events) => {
         let messages: MessagePieces[] | undefined;
-        if (events !== undefined) {
-          this.#guarded(() => {
-            messages = this.#messagesOf(delivery, events);
-          });
+        try {
+          if (events !== undefined) messages = this.#messagesOf(delivery, events);
+        } catch (error) {
+          this.#fail(error);
         }
-        then(messages);
+        onMessages(messages);
       });
     };
   }
 
-  onNotice({
-    revision,
-    watchId,
-    created,
-    canceled,
-    compactRevision,
-    rejection,
-  }: WatchNotice): void {
-    this.#times.beginNotice();
-    if (created) this.#watchAccount?.onCreateResponse(rejection);
-    this.#guarded(() => {
-      const header = { ...this.#member.requests.header(), revision };
-      this.#member.access.denied?.onError(rejection);
-      const cancelReason = rejection === undefined ? "" : cancelReasonOf(rejection);
-      // A watcher that has lost its permission ends like a compacted one, but with a reason. etcd's
-      // Go client takes any other cancellation for the response to its own request: it reports no
-      // error, and can panic. `etcd grpc-proxy` does not pass such a cancellation on at all.
-      const hasLostPermission = !created && rejection !== undefined;
-      // A reset of `walnut/testing` uses its watch IDs again. A client would cancel the ID of a
-      // compacted watcher, and so end a new one.
-      const isReset = rejection instanceof GrpcError;
-      const response = {
-        header,
-        watchId,
-        created,
-        canceled,
-        compactRevision: hasLostPermission && !isReset ? revision : compactRevision,
-        cancelReason,
-        fragment: false,
-        events: [],
-      };
-      this.#send(encodeWatchResponse(response));
-      // After a compaction, the client still cancels the watcher itself.
-      if (created !== canceled && compactRevision === 0) this.#watcherCount += created ? 1 : -1;
-      if (!this.#hasQueueSpace) this.#stream.pause();
-      // Nothing more can happen on such a stream. Patroni ignores a cancellation, and would wait on
-      // it for ever.
-      if (hasLostPermission && this.#watcherCount === 0 && this.#hasFinishedSending) {
-        this.#stream.end(rejection);
-      }
-    });
-    this.#times.endNotice();
+  /** Sends a response without events, and keeps count of the stream's watchers. */
+  #sendNotice(notice: WatchNotice): void {
+    const { revision, watchId, created, canceled, compactRevision, rejection } = notice;
+    const header = { ...this.#member.requests.header(), revision };
+    this.#member.access.denied?.onError(rejection);
+    const response = {
+      header,
+      watchId,
+      created,
+      canceled,
+      compactRevision: reportedCompactRevision(notice),
+      cancelReason: rejection === undefined ? "" : cancelReasonOf(rejection),
+      fragment: false,
+      events: [],
+    };
+    this.#afterSend(this.#stream.send(encodeWatchResponse(response)));
+
+    if (created && !canceled && compactRevision === 0) this.#watcherCount++;
+    // After a compaction, the client still cancels the watcher itself, so it is not subtracted yet.
+    if (canceled && !created && compactRevision === 0) this.#watcherCount--;
+
+    // Each request causes a notice, so stop reading requests while the client reads no responses.
+    if (!this.#hasQueueSpace) this.#stream.pause();
+
+    // Nothing more can happen on a stream that has lost its last watcher and can get no request.
+    // Patroni ignores a cancellation, and would wait on such a stream for ever.
+    const isDead = this.#watcherCount === 0 && this.#hasFinishedSending;
+    if (isDead && hasLostPermission(notice)) this.#stream.end(rejection);
   }
 
   /**
-   * Sizes the queue for the events of all watchers. Notices do not count, so that a client that
-   * reads nothing cannot keep sending requests.
+   * Sizes the queue so that it can hold an event for every watcher. Only events trigger this. If
+   * notices did, a client that reads nothing could enlarge its queue by sending create requests.
    */
   #resizeQueue(): void {
-    if (this.#queueSizedFor === this.#watcherCount) return;
-    this.#queueSizedFor = this.#watcherCount;
-    this.#stream.raiseQueueMark(
-      Math.min(this.#queueSizedFor * WATCH_QUEUE_BYTES_PER_WATCHER, WATCH_QUEUE_BYTES_MAX),
-    );
+    if (this.#queueWatcherCount === this.#watcherCount) return;
+    this.#queueWatcherCount = this.#watcherCount;
+    const wantedBytes = this.#watcherCount * WATCH_QUEUE_BYTES_PER_WATCHER;
+    this.#stream.raiseQueueMark(Math.min(wantedBytes, WATCH_QUEUE_BYTES_MAX));
   }
 
-  onEnd(error: unknown): void {
+  /** Takes the result of one of the stream's send methods. Only `#onDrain` clears a full queue. */
+  #afterSend(hasQueueSpace: boolean): void {
+    if (!hasQueueSpace) this.#hasQueueSpace = false;
+  }
+
+  /** Ends the call with an unexpected error, which must not be thrown into the member. */
+  #fail(error: unknown): void {
+    this.#watch?.close();
     this.#stream.end(error);
-  }
-
-  #send(answer: Uint8Array): void {
-    if (!this.#stream.send(answer)) this.#hasQueueSpace = false;
-  }
-
-  #sendAnswer({ head, body }: EncodedWatchResponse): void {
-    if (!this.#stream.sendPieces(head, body)) this.#hasQueueSpace = false;
-  }
-
-  #sendLarge({ head, pieces }: LargeWatchResponse): void {
-    if (!this.#stream.sendLarge(head, pieces)) this.#hasQueueSpace = false;
-  }
-
-  #guarded(work: () => void): void {
-    try {
-      work();
-    } catch (error) {
-      this.#watch?.close();
-      this.#stream.end(error);
-    }
   }
 }
 
-/** About the size of the responses for some events, and no less than that of a single one. */
-function sizeOf(events: WatchEvents, withPrevious: boolean): number {
+/** Whether a notice ends a running watcher with an error, as when its permission is withdrawn. */
+function hasLostPermission({ created, rejection }: WatchNotice): boolean {
+  return !created && rejection !== undefined;
+}
+
+/**
+ * Returns the `compact_revision` of the response for a notice.
+ *
+ * A watcher that has lost its permission ends like a compacted watcher, but with a reason. etcd's
+ * Go client takes any other cancellation for the response to its own request: it reports no error,
+ * and can panic. `etcd grpc-proxy` does not pass such a cancellation on at all.
+ */
+function reportedCompactRevision(notice: WatchNotice): number {
+  // The exception is a reset of `walnut/testing`, after which watch IDs are used again. A client
+  // would cancel the ID of the compacted watcher, and so end a new watcher.
+  const isReset = notice.rejection instanceof GrpcError;
+  return hasLostPermission(notice) && !isReset ? notice.revision : notice.compactRevision;
+}
+
+/**
+ * Estimates the size of the responses for some events. If the events are sent as a single response,
+ * the estimate is never too low.
+ */
+function responseBytesOf(events: WatchEvents, withPrevious: boolean): number {
   let bytes = RESPONSE_OVERHEAD_BYTES + events.length * EVENT_OVERHEAD_BYTES;
   if (events instanceof PackedEvents) return bytes + events.bytes;
   for (const event of events) bytes += event.encoded(withPrevious).length;
   return bytes;
 }
 
-/** @throws MalformedRequest for bytes that are not a message, which ends the stream as in grpc-go */
+/**
+ * Decodes a request of the stream.
+ *
+ * @throws MalformedRequest if the bytes are not a message. That ends the stream, as in grpc-go.
+ */
 function decodeWatchRequest(bytes: Uint8Array): WatchRequest {
   try {
     return WatchRequest.decode(bytes);
@@ -385,12 +461,11 @@ function decodeWatchRequest(bytes: Uint8Array): WatchRequest {
   }
 }
 
-const FIRST_KEY = Uint8Array.of(0);
-
+/** Converts a create request to the form that the member takes. */
 function toWatchCreation(request: WatchCreateRequest, watchId: WatchId): WatchCreation {
   const { key, rangeEnd, startRevision, filters, prevKv, fragment, progressNotify } = request;
   return {
-    span: keyRangeOf(key.length === 0 ? FIRST_KEY : key, rangeEnd),
+    span: keyRangeOf(key.length === 0 ? SMALLEST_KEY : key, rangeEnd),
     startRevision,
     withoutPuts: filters.includes(FilterType.NOPUT),
     withoutDeletes: filters.includes(FilterType.NODELETE),
@@ -399,35 +474,4 @@ function toWatchCreation(request: WatchCreateRequest, watchId: WatchId): WatchCr
     reportsProgress: progressNotify,
     watchId,
   };
-}
-
-/** Cancel reasons for errors of the store; all other errors are those of authentication. */
-const CANCEL_REASONS: Readonly<Record<string, string>> = {
-  MVCC_COMPACTED: CLIENT_ERRORS.MVCC_COMPACTED.text,
-  WATCH_RANGE_EMPTY: "mvcc: watcher range is empty",
-  WATCH_ID_TAKEN: "mvcc: duplicate watch ID provided on the WatchStream",
-};
-
-/** The auth errors that etcd reports separately; all others are reported as a missing permission. */
-const DISTINCT_AUTH_ERRORS = [
-  "etcdserver: invalid auth token",
-  "etcdserver: revision of auth store is old",
-  "etcdserver: user name is empty",
-];
-const NOT_PERMITTED = {
-  status: GrpcStatus.permissionDenied,
-  text: "etcdserver: permission denied",
-};
-
-/** The cancel reason of a watcher that was not created. */
-export function cancelReasonOf(rejection: unknown): string {
-  if (rejection instanceof GrpcError) return rejection.text;
-  const known =
-    rejection instanceof CodedError
-      ? CANCEL_REASONS[(rejection as CodedError<string>).code]
-      : undefined;
-  if (known !== undefined) return known;
-  const error = toClientError(rejection);
-  const { status, text } = DISTINCT_AUTH_ERRORS.includes(error.text) ? error : NOT_PERMITTED;
-  return `rpc error: code = ${GRPC_STATUS_NAMES[status]} desc = ${text}`;
 }

@@ -1,16 +1,21 @@
 /**
  * Shares the member's thread among the clients that read much (docs/operate/fairness.md).
  *
- * Small calls, writes, leases and health checks never come here. The long work of reads does: a
- * turn of the event loop runs one slice of it, and clients take turns, however many reads each has.
- * A client that keeps using more than `FREE_SHARE` of the thread is greedy. While there are small
- * calls, its slices are shorter, and pauses follow them.
+ * A member serves all clients on one thread. Cutting each large read into slices is not enough: a
+ * client with a hundred reads would get a hundred slices in each event loop iteration, and a small
+ * call would wait for all of them. So long work is queued by client, and the clients are served
+ * round-robin, one slice at a time, however many reads each has. Small calls, writes, leases and
+ * health checks are never queued here.
+ *
+ * Round-robin alone would still let one client fill the thread. A client that keeps using more than
+ * `FREE_SHARE` of the thread is therefore _greedy_. As long as small calls arrive, a greedy client
+ * gets shorter slices, with pauses between them. Without small calls, it runs at full speed.
  *
  * Invariants:
  *
- * - Work is only delayed. A read is ended early only when its caller has gone.
- * - The first step of a read runs at once: it fixes the revision that the read sees.
- * - Nothing here takes part in applying entries, so what members store does not depend on it.
+ * - Work is only delayed, never rejected. A read is ended early only when its caller has gone.
+ * - The first step of a read runs at once, because that step fixes the revision that the read sees.
+ * - The queue takes no part in applying entries, so what members store does not depend on it.
  */
 import { Fifo } from "../../base/collections/fifo.ts";
 import { REQUEST_SLICE_MS } from "../../base/limits.ts";
@@ -18,265 +23,357 @@ import type { Clock } from "../../base/platform/clock.ts";
 import type { Steps } from "../../base/steps.ts";
 
 /**
- * A new read runs this long without waiting, which is enough for most. Also the slice of a greedy
- * client beside small calls.
+ * A new read may run this long without queuing, which is enough for most reads. This is also the
+ * slice of a greedy client while there are small calls. A normal slice is `REQUEST_SLICE_MS`.
  */
 const SHORT_SLICE_MS = 0.25;
-/** Work of all clients in one turn, above which new reads wait after their first step. */
-const TURN_MS_MAX = 5;
-/**
- * A client may use this part of the thread for ever, and `BURST_MS` more at once, before it is
- * greedy.
- */
+/** After this much work of all clients in one iteration, a new read queues after its first step. */
+const ITERATION_WORK_MS_MAX = 5;
+
+/** The fraction of the thread that a client may use for ever without becoming greedy. */
 const FREE_SHARE = 0.1;
+/** The work beyond its free share that a client may do before it is greedy. */
 const BURST_MS = 100;
-/** The longest pause for each millisecond of greedy work, which leaves that a quarter of the thread. */
+
+/** The longest pause for each millisecond of greedy work. It leaves that work a quarter of the time. */
 const PAUSE_PER_MS = 3;
 /**
- * The pause that a small call earns, so that a few of them hardly slow a large read; and how much
- * of it can be saved up.
+ * Pauses are taken from a credit, to which each small call adds this much. So a few small calls
+ * hardly slow a large read.
  */
-const PAUSE_MS_PER_CALL = 2;
-const EARNED_MS_MAX = 10;
-/** No timer is shorter. */
+const PAUSE_CREDIT_MS_PER_CALL = 2;
+/** The credit stops growing when it has reached this. No single pause is longer. */
+const PAUSE_CREDIT_MS_MAX = 10;
+/** The shortest delay of a timer. Shorter pauses are added up until they reach it. */
 const PAUSE_MS_MIN = 1;
-/**
- * Number of remembered clients above which those without work are forgotten, except for the greedy
- * ones.
- */
-const SHARES_KEPT = 1_024;
 
-/** The call that work is done for. */
-export interface Customer {
-  /** The client, which is the same for all its connections. */
+/** When this many clients are remembered, the clients that are idle and not greedy are forgotten. */
+const REMEMBERED_CLIENTS = 1_024;
+
+type QueueClock = Pick<Clock, "now" | "yield" | "after">;
+
+/** A call whose work the queue schedules. */
+export interface ScheduledCall {
+  /** Identifies the call's client. It is the same for all connections of that client. */
   readonly client: string;
-  /** The error for a read whose result nobody waits for; undefined while somebody does. */
-  readonly abandoned: Error | undefined;
-  /** @param isLong whether the work did not end in its first slice */
+  /** Undefined while the caller waits for the result. After that, the error that ends its read. */
+  readonly abandonedError: Error | undefined;
+  /**
+   * Reports work that was done for the call.
+   *
+   * @param isLong false only for the first slice of a read that need not queue after that slice
+   */
   onWork(ms: number, isLong: boolean): void;
 }
 
+/** Queued work: the rest of a read, or the sending of one piece of a response. */
 interface Job {
-  readonly customer: Customer;
-  /** Runs until the time, and one step at least. Returns whether it is ready for more. */
-  run(until: number): boolean;
+  readonly call: ScheduledCall;
+  /**
+   * Works until the deadline, but for at least one step. Returns true if the job has more to do and
+   * could go on at once. Returns false if it has ended, or waits for the disk.
+   */
+  run(deadline: number): boolean;
 }
 
-/** What one client has used, and what it waits for. */
-class Share {
-  /** Sending frees memory, so it goes first. */
+/** The queued jobs of one client, and how much of the thread that client has used. */
+class ClientState {
+  /** Sending frees memory, so these jobs run before `reads`. */
   readonly sends = new Fifo<Job>();
   readonly reads = new Fifo<Job>();
+  /** Whether the client has a slot in the round-robin queue. */
   isQueued = false;
-  /** The work in the turn with the number `turn`. */
-  turn = -1;
-  turnMs = 0;
-  /** Work beyond the free share, as of `#at`. */
+
+  /** The number of the last iteration in which the client worked, and its work in that iteration. */
+  #iteration = -1;
+  #iterationWorkMs = 0;
+
+  /**
+   * The client's work beyond its free share, at the time `#debtUpdatedAt`. This is a leaky bucket:
+   * work fills it, and it drains by `FREE_SHARE` of the time that passes.
+   */
   #debtMs = 0;
-  #at = 0;
+  #debtUpdatedAt = 0;
 
   get hasJobs(): boolean {
     return this.sends.size + this.reads.size > 0;
+  }
+
+  workMsIn(iteration: number): number {
+    return iteration === this.#iteration ? this.#iterationWorkMs : 0;
+  }
+
+  addWorkIn(iteration: number, ms: number): void {
+    this.#iterationWorkMs = this.workMsIn(iteration) + ms;
+    this.#iteration = iteration;
   }
 
   isGreedy(now: number): boolean {
     return this.#debtAt(now) > BURST_MS;
   }
 
-  charge(ms: number, now: number): void {
+  /** Adds long work to the debt. The debt is capped, so an idle client is not greedy for long. */
+  addDebt(ms: number, now: number): void {
     this.#debtMs = Math.min(this.#debtAt(now) + ms, 2 * BURST_MS);
-    this.#at = now;
+    this.#debtUpdatedAt = now;
   }
 
   #debtAt(now: number): number {
-    return Math.max(0, this.#debtMs - (now - this.#at) * FREE_SHARE);
+    return Math.max(0, this.#debtMs - (now - this.#debtUpdatedAt) * FREE_SHARE);
   }
 }
 
 export class FairQueue {
-  readonly #clock: Pick<Clock, "now" | "yield" | "after">;
-  readonly #shares = new Map<string, Share>();
-  #sharesMax = SHARES_KEPT;
-  /** The clients with jobs, in the order of their turns. */
-  readonly #queue = new Fifo<Share>();
-  #turn = 0;
-  #turnMs = 0;
-  #awaitsTurn = false;
-  /** Pause that small calls have earned, and the part of it that greedy work has made due. */
-  #earnedMs = 0;
-  #dueMs = 0;
+  readonly #clock: QueueClock;
+
+  /** By `ScheduledCall.client`. */
+  readonly #clients = new Map<string, ClientState>();
+  /** The size of `#clients` at which idle clients are next forgotten. */
+  #clientsMax = REMEMBERED_CLIENTS;
+  /** The clients that have jobs, in the order in which they will be served. */
+  readonly #waitingClients = new Fifo<ClientState>();
+
+  /** The number of the current event loop iteration. Only iterations after some work are counted. */
+  #iteration = 0;
+  /** The work of all clients in the current iteration. */
+  #iterationWorkMs = 0;
+  #isIterationScheduled = false;
+
+  /** How long greedy clients may still be paused on behalf of small calls. */
+  #pauseCreditMs = 0;
+  /** Pause that has been taken from the credit, and has not begun yet. */
+  #pauseDueMs = 0;
+  /** Whether the greedy clients are paused. Other clients are served during a pause. */
   #isPaused = false;
 
-  constructor(clock: Pick<Clock, "now" | "yield" | "after">) {
+  constructor(clock: QueueClock) {
     this.#clock = clock;
   }
 
-  /** Call it for each request that needs no long work. */
+  /** Call this for each request that needs no long work. It makes greedy clients slow down. */
   onSmallCall(): void {
-    if (this.#earnedMs < EARNED_MS_MAX) this.#earnedMs += PAUSE_MS_PER_CALL;
+    if (this.#pauseCreditMs < PAUSE_CREDIT_MS_MAX) this.#pauseCreditMs += PAUSE_CREDIT_MS_PER_CALL;
   }
 
-  /** Runs the steps of a read. Rejects with their error, or with `customer.abandoned`. */
-  read<Result>(customer: Customer, steps: Steps<Result>): Promise<Result> {
+  /**
+   * Runs a read, which is a cooperative task. It begins at once, and goes on in its client's slices
+   * if it is long. Rejects with the error of the task, or with `call.abandonedError`.
+   */
+  read<Result>(call: ScheduledCall, task: Steps<Result>): Promise<Result> {
     return new Promise((resolve, reject) => {
-      const job: Job = {
-        customer,
-        run: (until) => {
-          try {
-            const step = this.#takeSteps(customer, steps, until);
-            if (step.done === true) resolve(step.value);
-            else if (step.value === undefined) return true;
-            else void step.value.then(() => this.#enqueue(this.#shareOf(customer), "reads", job));
-          } catch (error) {
-            // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- passes on what was thrown
-            reject(error);
-          }
-          return false;
-        },
-      };
-      const share = this.#shareOf(customer);
-      const hasRoom = this.#turnMsOf(share) < REQUEST_SLICE_MS && this.#turnMs < TURN_MS_MAX;
-      const began = this.#clock.now();
-      const isLong = job.run(hasRoom ? began + SHORT_SLICE_MS : began);
-      this.#charge(share, customer, began, isLong);
-      if (isLong) this.#enqueue(share, "reads", job);
+      const job = this.#readJob(call, task, resolve, reject);
+      const client = this.#clientOf(call);
+      const hasTimeLeft =
+        client.workMsIn(this.#iteration) < REQUEST_SLICE_MS &&
+        this.#iterationWorkMs < ITERATION_WORK_MS_MAX;
+
+      const startedAt = this.#clock.now();
+      const isLong = job.run(hasTimeLeft ? startedAt + SHORT_SLICE_MS : startedAt);
+      this.#recordWork(client, call, startedAt, isLong);
+      if (isLong) this.#enqueue(client, "reads", job);
     });
   }
 
-  /** Sends the next piece of a large answer: now, or in the client's turn. */
-  send(customer: Customer, work: () => void): void {
-    const share = this.#shareOf(customer);
+  /**
+   * Calls `sendPiece`, which sends the next piece of a large response. That happens at once if no
+   * other client waits and this client has time left, and otherwise in the client's next slice.
+   */
+  send(call: ScheduledCall, sendPiece: () => void): void {
+    const client = this.#clientOf(call);
     const now = this.#clock.now();
-    const isNext = this.#queue.size === 0 || (this.#queue.size === 1 && share.isQueued);
-    if (
-      isNext &&
-      !this.#mustPause(share, now) &&
-      this.#turnMsOf(share) < this.#sliceMsOf(share, now)
-    ) {
-      work();
-      this.#charge(share, customer, now, true);
-    } else {
-      this.#enqueue(share, "sends", {
-        customer,
-        run: () => {
-          work();
+    const waitingCount = this.#waitingClients.size;
+    const isAlone = waitingCount === 0 || (waitingCount === 1 && client.isQueued);
+    const maySendNow =
+      isAlone &&
+      !this.#mustPause(client, now) &&
+      client.workMsIn(this.#iteration) < this.#sliceMsOf(client, now);
+
+    if (maySendNow) {
+      sendPiece();
+      this.#recordWork(client, call, now, true);
+      return;
+    }
+
+    const run = (): boolean => {
+      sendPiece();
+      return false;
+    };
+    this.#enqueue(client, "sends", { call, run });
+  }
+
+  /** Charges a client for long work that the queue has not run, such as a scan for a watcher. */
+  charge(call: ScheduledCall, ms: number): void {
+    this.#clientOf(call).addDebt(ms, this.#clock.now());
+    call.onWork(ms, true);
+  }
+
+  /** Creates the job that runs a read's task, and passes its outcome to `resolve` or `reject`. */
+  #readJob<Result>(
+    call: ScheduledCall,
+    task: Steps<Result>,
+    resolve: (result: Result) => void,
+    reject: (error: unknown) => void,
+  ): Job {
+    const job: Job = {
+      call,
+      run: (deadline) => {
+        try {
+          const step = this.#runSteps(call, task, deadline);
+          if (step.done === true) {
+            resolve(step.value);
+            return false;
+          }
+          const diskRead = step.value;
+          if (diskRead === undefined) return true;
+
+          // The job leaves the queue while it waits for the disk.
+          void diskRead.then(() => this.#enqueue(this.#clientOf(call), "reads", job));
           return false;
-        },
-      });
-    }
+        } catch (error) {
+          reject(error);
+          return false;
+        }
+      },
+    };
+    return job;
   }
 
-  /** Counts work that was done for a client elsewhere. */
-  charge(customer: Customer, ms: number): void {
-    this.#shareOf(customer).charge(ms, this.#clock.now());
-    customer.onWork(ms, true);
-  }
-
-  #takeSteps<Result>(
-    customer: Customer,
-    steps: Steps<Result>,
-    until: number,
+  /**
+   * Runs a task until it ends, waits for the disk, or reaches the deadline, and returns its last
+   * step. If the caller has gone, the call's error is thrown into the task instead.
+   */
+  #runSteps<Result>(
+    call: ScheduledCall,
+    task: Steps<Result>,
+    deadline: number,
   ): ReturnType<Steps<Result>["next"]> {
-    const { abandoned } = customer;
-    if (abandoned !== undefined) return steps.throw(abandoned);
+    const { abandonedError } = call;
+    if (abandonedError !== undefined) return task.throw(abandonedError);
+
     for (;;) {
-      const step = steps.next();
-      if (step.done === true || step.value !== undefined || this.#clock.now() >= until) return step;
+      const step = task.next();
+      const canGoOn = step.done !== true && step.value === undefined;
+      if (!canGoOn || this.#clock.now() >= deadline) return step;
     }
   }
 
-  #enqueue(share: Share, kind: "sends" | "reads", job: Job): void {
-    share[kind].push(job);
-    if (!share.isQueued) this.#queue.push(share);
-    share.isQueued = true;
-    this.#awaitTurn();
+  #enqueue(client: ClientState, kind: "sends" | "reads", job: Job): void {
+    client[kind].push(job);
+    if (!client.isQueued) this.#waitingClients.push(client);
+    client.isQueued = true;
+    this.#scheduleIteration();
   }
 
-  #awaitTurn(): void {
-    if (this.#awaitsTurn) return;
-    this.#awaitsTurn = true;
-    void this.#clock.yield().then(() => this.#takeTurn());
+  #scheduleIteration(): void {
+    if (this.#isIterationScheduled) return;
+    this.#isIterationScheduled = true;
+    void this.#clock.yield().then(() => this.#runIteration());
   }
 
-  #takeTurn(): void {
-    this.#awaitsTurn = false;
-    this.#turn++;
-    this.#turnMs = 0;
-    for (let left = this.#queue.size; left > 0 && this.#turnMs < SHORT_SLICE_MS; left--) {
-      const share = this.#queue.shift()!;
-      this.#serve(share);
-      share.isQueued = share.hasJobs;
-      if (share.isQueued) this.#queue.push(share);
+  /**
+   * Begins a new iteration, and serves the waiting clients in order, each at most once. It stops
+   * when they have worked for `SHORT_SLICE_MS` together, so usually after one slice.
+   */
+  #runIteration(): void {
+    this.#isIterationScheduled = false;
+    this.#iteration++;
+    this.#iterationWorkMs = 0;
+
+    const waitingCount = this.#waitingClients.size;
+    for (let served = 0; served < waitingCount; served++) {
+      if (this.#iterationWorkMs >= SHORT_SLICE_MS) return;
+      const client = this.#waitingClients.shift()!;
+      this.#runSlice(client);
+      client.isQueued = client.hasJobs;
+      if (client.isQueued) this.#waitingClients.push(client);
     }
   }
 
-  #serve(share: Share): void {
+  /** Runs a client's jobs for one slice. An unfinished read moves behind the client's other reads. */
+  #runSlice(client: ClientState): void {
     let now = this.#clock.now();
-    const until = now + this.#sliceMsOf(share, now);
-    while (share.hasJobs && now < until && !this.#mustPause(share, now)) {
-      const job = share.sends.shift() ?? share.reads.shift()!;
-      if (job.run(until)) share.reads.push(job);
-      now = this.#charge(share, job.customer, now, true);
+    const deadline = now + this.#sliceMsOf(client, now);
+    while (client.hasJobs && now < deadline && !this.#mustPause(client, now)) {
+      const job = client.sends.size > 0 ? client.sends.shift()! : client.reads.shift()!;
+      const hasMoreWork = job.run(deadline);
+      if (hasMoreWork) client.reads.push(job);
+      now = this.#recordWork(client, job.call, now, true);
     }
   }
 
-  #mustPause(share: Share, now: number): boolean {
-    return this.#isPaused && share.isGreedy(now);
+  #mustPause(client: ClientState, now: number): boolean {
+    return this.#isPaused && client.isGreedy(now);
   }
 
-  #sliceMsOf(share: Share, now: number): number {
-    return this.#earnedMs > 0 && share.isGreedy(now) ? SHORT_SLICE_MS : REQUEST_SLICE_MS;
+  #sliceMsOf(client: ClientState, now: number): number {
+    const hasSmallCalls = this.#pauseCreditMs > 0;
+    return hasSmallCalls && client.isGreedy(now) ? SHORT_SLICE_MS : REQUEST_SLICE_MS;
   }
 
-  #turnMsOf(share: Share): number {
-    return share.turn === this.#turn ? share.turnMs : 0;
-  }
-
-  /** Counts the work since `began`, and returns the time. */
-  #charge(share: Share, customer: Customer, began: number, isLong: boolean): number {
+  /**
+   * Charges a client for the time since `startedAt`, and returns the current time. Only long work
+   * can make a client greedy.
+   */
+  #recordWork(
+    client: ClientState,
+    call: ScheduledCall,
+    startedAt: number,
+    isLong: boolean,
+  ): number {
     const now = this.#clock.now();
-    const ms = now - began;
-    share.turnMs = this.#turnMsOf(share) + ms;
-    share.turn = this.#turn;
-    this.#turnMs += ms;
-    this.#awaitTurn();
-    customer.onWork(ms, isLong);
-    if (!isLong) return now;
-    share.charge(ms, now);
-    if (share.isGreedy(now)) this.#pauseAfter(ms);
+    const workedMs = now - startedAt;
+    client.addWorkIn(this.#iteration, workedMs);
+    this.#iterationWorkMs += workedMs;
+    // The next iteration is needed even if no job waits, because it resets these two sums.
+    this.#scheduleIteration();
+    call.onWork(workedMs, isLong);
+
+    if (isLong) {
+      client.addDebt(workedMs, now);
+      if (client.isGreedy(now)) this.#pauseAfter(workedMs);
+    }
     return now;
   }
 
+  /** Pauses the greedy clients after some of their work, as far as the credit allows. */
   #pauseAfter(workedMs: number): void {
-    const pauseMs = Math.min(workedMs * PAUSE_PER_MS, this.#earnedMs);
-    this.#earnedMs -= pauseMs;
-    this.#dueMs += pauseMs;
-    if (this.#isPaused || this.#dueMs < PAUSE_MS_MIN) return;
-    const wholeMs = Math.min(Math.floor(this.#dueMs), EARNED_MS_MAX);
-    this.#dueMs %= 1;
+    const pauseMs = Math.min(workedMs * PAUSE_PER_MS, this.#pauseCreditMs);
+    this.#pauseCreditMs -= pauseMs;
+    this.#pauseDueMs += pauseMs;
+    if (this.#isPaused || this.#pauseDueMs < PAUSE_MS_MIN) return;
+
+    // A timer takes whole milliseconds. The fraction stays due.
+    const timerMs = Math.min(Math.floor(this.#pauseDueMs), PAUSE_CREDIT_MS_MAX);
+    this.#pauseDueMs %= 1;
     this.#isPaused = true;
     const resume = (): void => {
       this.#isPaused = false;
-      this.#awaitTurn();
+      this.#scheduleIteration();
     };
-    this.#clock.after(wholeMs, resume, "process");
+    this.#clock.after(timerMs, resume, "process");
   }
 
-  #shareOf({ client }: Customer): Share {
-    let share = this.#shares.get(client);
-    if (share !== undefined) return share;
-    if (this.#shares.size >= this.#sharesMax) this.#forgetIdleShares();
-    share = new Share();
-    this.#shares.set(client, share);
-    return share;
+  /** Finds or creates the state of a call's client. */
+  #clientOf(call: ScheduledCall): ClientState {
+    const name = call.client;
+    const known = this.#clients.get(name);
+    if (known !== undefined) return known;
+
+    if (this.#clients.size >= this.#clientsMax) this.#forgetIdleClients();
+    const client = new ClientState();
+    this.#clients.set(name, client);
+    return client;
   }
 
-  /** Few can be greedy at once, since each needs a tenth of the thread to stay so. */
-  #forgetIdleShares(): void {
+  /**
+   * Forgets the clients that have no jobs and are not greedy. Few clients can be greedy at once,
+   * because each needs a tenth of the thread to stay greedy.
+   */
+  #forgetIdleClients(): void {
     const now = this.#clock.now();
-    for (const [client, share] of this.#shares) {
-      if (!share.isQueued && !share.isGreedy(now)) this.#shares.delete(client);
+    for (const [name, client] of this.#clients) {
+      if (!client.isQueued && !client.isGreedy(now)) this.#clients.delete(name);
     }
-    this.#sharesMax = Math.max(SHARES_KEPT, 2 * this.#shares.size);
+    this.#clientsMax = Math.max(REMEMBERED_CLIENTS, 2 * this.#clients.size);
   }
 }

@@ -1,14 +1,20 @@
 /**
- * Who has used a member in the last minute, in periods of a second.
+ * Remembers who has used a member in the last minute, for `walnut top`. Prometheus' metrics cannot
+ * say that, because a series for each client and key prefix would have no bound.
+ *
+ * Time is divided into periods of one second. The first call that is counted opens a period, and
+ * callers add their figures directly to the rows of that open period. A second later, a timer
+ * closes the period, and keeps only its heaviest rows. A report adds up the periods that it
+ * covers.
  *
  * Invariants:
  *
- * - Memory is bounded whatever the clients do: the open period has at most `OPEN_ROWS_MAX` rows in
- *   each table, a closed one `CLOSED_ROWS_MAX`, and names have limits.
- * - The total has all that was counted. A row can only be too low, by what was dropped while its
- *   name was among the lightest.
- * - A call changes two rows, those of its connection and its prefix. Users and addresses are summed
- *   from the connections later.
+ * - Memory is bounded, whatever the clients do. Each table has at most `OPEN_ROWS_MAX` rows in the
+ *   open period and `CLOSED_ROWS_MAX` rows in a closed period, and the length of names is limited.
+ * - The total includes everything that was counted. A row can be too low, by what was dropped while
+ *   its name was among the lightest, but never too high.
+ * - A call changes only two rows: the row of its connection and the row of its prefix. The figures
+ *   of users and addresses are summed up from the connections later.
  * - No timer runs while nothing is counted.
  */
 import type { Clock } from "../../base/platform/clock.ts";
@@ -27,278 +33,365 @@ import {
 import { Usage, UsageTable } from "./usage-table.ts";
 
 const PERIOD_MS = 1_000;
-/** About 5,000 small calls. */
+/** A period with more load makes the member busy. This is the load of about 5,000 small calls. */
 const BUSY_LOAD_MS = 100;
+
+// The number of rows in each table of the open period, of a closed period, and of a report.
 const OPEN_ROWS_MAX = 1_024;
 const CLOSED_ROWS_MAX = 64;
 const REPORTED_ROWS_MAX = 100;
+
+/** The number of slow requests that a period and a report keep. */
 const SLOWEST_MAX = 10;
-/** Size of the cache that finds the row of a prefix without making a string of it; a power of two. */
-const CACHED_PREFIXES = 256;
+/** The size of the cache of prefix rows. It must be a power of two. */
+const PREFIX_CACHE_SLOTS = 256;
+/** A report lets other work run after it has counted this many watchers and streams. */
 const WATCHERS_PER_STEP = 500;
 
-/** The open watchers of a connection. */
-export interface Watching {
+/** An open watch stream, as a report sees it. */
+export interface WatchingStream {
+  /** The client's host and port. */
   readonly peer: string;
   readonly user: string;
-  /** The first key of each, in Latin-1. */
+  /** The first key of each of the stream's watchers, as a Latin-1 string. */
   readonly keys: Iterable<string>;
 }
 
-type Rows = Readonly<Record<UsageTableName, readonly Usage[]>>;
+/** The rows of each table, the heaviest first. */
+type RowsByTable = Readonly<Record<UsageTableName, readonly Usage[]>>;
 
-interface ClosedPeriod extends Rows {
-  readonly began: number;
-  readonly ended: number;
+/** What a period contributes to a report. */
+interface PeriodFigures extends RowsByTable {
   readonly total: Usage;
   readonly slowest: readonly SlowRequest[];
 }
 
-/** The tables of a period or a report. */
+interface ClosedPeriod extends PeriodFigures {
+  readonly openedAt: number;
+  readonly closedAt: number;
+}
+
+/** The tables that are being filled, either for the open period or for a report. */
 class Tables implements Record<UsageTableName, UsageTable> {
   readonly connections: UsageTable;
   readonly prefixes: UsageTable;
   readonly users = new UsageTable(OPEN_ROWS_MAX);
   readonly addresses = new UsageTable(OPEN_ROWS_MAX);
   readonly total = new Usage("");
-  /** The slowest first. */
+  /** The slowest requests, the slowest first. */
   slowest: SlowRequest[] = [];
 
+  /** The callbacks are called for each row that a full table drops. */
   constructor(onDropConnection?: (row: Usage) => void, onDropPrefix?: () => void) {
     this.connections = new UsageTable(OPEN_ROWS_MAX, onDropConnection);
     this.prefixes = new UsageTable(OPEN_ROWS_MAX, onDropPrefix);
   }
 
-  /** Adds a connection's figures to its user, its address and the total. */
-  sumUp(connection: Usage): void {
+  /** Adds a connection's figures to its user, to its address and to the total. */
+  rollUp(connection: Usage): void {
     this.users.rowOf(connection.user).add(connection);
     this.addresses.rowOf(hostOf(connection.name)).add(connection);
     this.total.add(connection);
   }
 
-  addSlow(requests: readonly SlowRequest[]): void {
+  addSlowRequests(requests: readonly SlowRequest[]): void {
     this.slowest = [...this.slowest, ...requests]
       .sort((a, b) => b.tookMs - a.tookMs)
       .slice(0, SLOWEST_MAX);
   }
+
+  addPeriod(period: PeriodFigures): void {
+    for (const table of USAGE_TABLES) {
+      for (const row of period[table]) this[table].rowOf(row.name, row.user).add(row);
+    }
+    this.total.add(period.total);
+    this.addSlowRequests(period.slowest);
+  }
+
+  /** Returns the figures, with only the `rowsMax` heaviest rows of each table. */
+  figures(rowsMax: number): PeriodFigures {
+    return {
+      connections: this.connections.rowsByWeight().slice(0, rowsMax),
+      users: this.users.rowsByWeight().slice(0, rowsMax),
+      addresses: this.addresses.rowsByWeight().slice(0, rowsMax),
+      prefixes: this.prefixes.rowsByWeight().slice(0, rowsMax),
+      total: this.total,
+      slowest: this.slowest,
+    };
+  }
 }
 
 export class RecentUsage {
+  /**
+   * Changes whenever a row is dropped or the period is closed. A caller may keep a row, and add to
+   * it later, only as long as the epoch stays the same.
+   */
+  epoch = 0;
+  /** The number of periods that have been closed. */
+  period = 0;
+  /** Whether the previous period had so much load that small calls are sampled (`sampler.ts`). */
+  isBusy = false;
+  /** A request must take longer than this to be among the slowest of the open period. */
+  slowThresholdMs = 0;
+
   readonly #clock: Pick<Clock, "now" | "after">;
   readonly #startedAt: number;
-  #open: Tables | undefined;
+
+  /** The tables of the open period. Undefined if nothing was counted since the last period closed. */
+  #openTables: Tables | undefined;
   #openedAt = 0;
-  /** The oldest first. */
-  #closed: ClosedPeriod[] = [];
-  readonly #cachedPrefixes = Array.from<Usage | undefined>({ length: CACHED_PREFIXES });
-  #cachedEpoch = 0;
-  readonly #keyBytes = new Uint8Array(PREFIX_BYTES_MAX);
-  /** Changes when rows that were returned may no longer be counted. */
-  epoch = 0;
-  /** Number of periods that have ended. */
-  period = 0;
-  /** Whether the period before this one had so much load that small calls are sampled. */
-  isBusy = false;
-  /** A request that took no longer is not among the slowest of the period. */
-  slowMs = 0;
+  /** The closed periods, oldest first. */
+  #closedPeriods: ClosedPeriod[] = [];
+
+  /**
+   * Rows of the table `prefixes`, by a hash of their name. A hit finds the row of a key without
+   * creating a string. The content is valid only while `#prefixCacheEpoch` equals `epoch`.
+   */
+  readonly #prefixCache = Array.from<Usage | undefined>({ length: PREFIX_CACHE_SLOTS });
+  #prefixCacheEpoch = 0;
+  /** A scratch buffer for the first bytes of a key that was given as a string. */
+  readonly #scratchKey = new Uint8Array(PREFIX_BYTES_MAX);
 
   constructor(clock: Pick<Clock, "now" | "after">) {
     this.#clock = clock;
     this.#startedAt = clock.now();
   }
 
-  /** @param peer host and port */
+  /**
+   * Returns the row of a connection and its user in the open period.
+   *
+   * @param peer the client's host and port
+   */
   connectionOf(peer: string, user: string): Usage {
-    return (this.#open ?? this.#begin()).connections.rowOf(peer, user);
-  }
-
-  /** The row of the prefix of the key in `[start, end)`. Its name is in Latin-1. */
-  prefixOf(bytes: Uint8Array, start: number, end: number): Usage {
-    const { prefixes } = this.#open ?? this.#begin();
-    const last = prefixEnd(bytes, start, end);
-    let hash = 0;
-    for (let at = start; at < last; at++) hash = (hash * 31 + bytes[at]!) & 0xffff;
-    const slot = hash & (CACHED_PREFIXES - 1);
-    const cached = this.#cachedEpoch === this.epoch ? this.#cachedPrefixes[slot] : undefined;
-    if (cached !== undefined && isNamed(cached, bytes, start, last)) return cached;
-    const row = prefixes.rowOf(latin1FromBytes(bytes, start, last));
-    if (this.#cachedEpoch !== this.epoch) this.#cachedPrefixes.fill(undefined);
-    this.#cachedEpoch = this.epoch;
-    this.#cachedPrefixes[slot] = row;
-    return row;
-  }
-
-  /** The same for a key in Latin-1. */
-  prefixOfText(key: string): Usage {
-    return this.prefixOf(this.#keyBytes, 0, this.#copyKey(key));
-  }
-
-  /** Call it for requests that took longer than `slowMs`. */
-  addSlow(request: SlowRequest): void {
-    const open = this.#open ?? this.#begin();
-    open.addSlow([request]);
-    this.slowMs = open.slowest[SLOWEST_MAX - 1]?.tookMs ?? 0;
+    return this.#currentTables().connections.rowOf(peer, user);
   }
 
   /**
-   * @param seconds 1 to `USAGE_SECONDS_MAX`; the report begins with a whole period, so it may cover
-   *   up to a second more
+   * Returns the row in the open period for the prefix of the key in `[start, end)`. The row's name
+   * is the prefix as a Latin-1 string.
    */
-  *report(seconds: number, watching: Iterable<Watching>): Steps<UsageReport> {
-    const now = this.#clock.now();
-    const from = Math.max(this.#startedAt, now - seconds * 1000);
-    const periods = this.#closed.filter(({ ended }) => ended > from);
-    const began = Math.min(
-      from,
-      periods[0]?.began ?? (this.#open === undefined ? from : this.#openedAt),
-    );
-    const sums = new Tables();
-    if (this.#open !== undefined) {
-      const open = {
-        ...rowsOf(this.#open, Infinity),
-        total: this.#open.total,
-        slowest: this.#open.slowest,
-      };
-      addPeriod(sums, open);
-      for (const connection of open.connections) sums.sumUp(connection);
+  prefixOf(bytes: Uint8Array, start: number, end: number): Usage {
+    const { prefixes } = this.#currentTables();
+    const nameEnd = prefixEnd(bytes, start, end);
+
+    const slot = hashOf(bytes, start, nameEnd) & (PREFIX_CACHE_SLOTS - 1);
+    const cached = this.#prefixCacheEpoch === this.epoch ? this.#prefixCache[slot] : undefined;
+    if (cached !== undefined && hasName(cached, bytes, start, nameEnd)) return cached;
+
+    // Adding the row can drop other rows, so the epoch must be compared again afterwards.
+    const row = prefixes.rowOf(latin1FromBytes(bytes, start, nameEnd));
+    if (this.#prefixCacheEpoch !== this.epoch) {
+      this.#prefixCache.fill(undefined);
+      this.#prefixCacheEpoch = this.epoch;
     }
-    for (const period of periods) yield addPeriod(sums, period);
-    yield* this.#countWatchers(sums, watching);
-    const rows = rowsOf(sums, REPORTED_ROWS_MAX);
-    return {
-      seconds: Math.max(1, Math.round(now - began)) / 1000,
-      total: figuresOf(sums.total),
-      connections: rows.connections.map((row) => ({ ...shown(row, row.name), user: row.user })),
-      users: rows.users.map((row) => shown(row, row.name)),
-      addresses: rows.addresses.map((row) => shown(row, row.name)),
-      prefixes: rows.prefixes.map((row) => shown(row, prefixText(row.name))),
-      slowest: sums.slowest,
-    };
+    this.#prefixCache[slot] = row;
+    return row;
   }
 
-  *#countWatchers(sums: Tables, watching: Iterable<Watching>): Steps<void> {
-    let counted = 0;
-    for (const { peer, user, keys } of watching) {
+  /** Like `prefixOf`, for a key that is given as a Latin-1 string. */
+  prefixOfText(key: string): Usage {
+    const length = this.#copyToScratch(key);
+    return this.prefixOf(this.#scratchKey, 0, length);
+  }
+
+  /** Records a request that has taken longer than `slowThresholdMs`. */
+  addSlowRequest(request: SlowRequest): void {
+    const tables = this.#currentTables();
+    tables.addSlowRequests([request]);
+    this.slowThresholdMs = tables.slowest[SLOWEST_MAX - 1]?.tookMs ?? 0;
+  }
+
+  /**
+   * Builds the report for the last seconds, as a cooperative task.
+   *
+   * @param seconds from 1 to `USAGE_SECONDS_MAX`. The report includes its first period whole, so it
+   *   may cover up to a second more.
+   * @param streams the open watch streams, whose watchers the report counts
+   */
+  *report(seconds: number, streams: Iterable<WatchingStream>): Steps<UsageReport> {
+    // 1. Choose the periods.
+    const now = this.#clock.now();
+    const requestedStart = Math.max(this.#startedAt, now - seconds * 1000);
+    const closedPeriods = this.#closedPeriods.filter(({ closedAt }) => closedAt > requestedStart);
+    const openTables = this.#openTables;
+    const openPeriodStart = openTables === undefined ? requestedStart : this.#openedAt;
+    const actualStart = Math.min(requestedStart, closedPeriods[0]?.openedAt ?? openPeriodStart);
+
+    // 2. Add the open period, whose connections have not been rolled up yet.
+    const sums = new Tables();
+    if (openTables !== undefined) {
+      const openPeriod = openTables.figures(Infinity);
+      sums.addPeriod(openPeriod);
+      for (const connection of openPeriod.connections) sums.rollUp(connection);
+    }
+
+    // 3. Add the closed periods, and the watchers that are open now.
+    for (const period of closedPeriods) {
+      sums.addPeriod(period);
+      yield;
+    }
+    yield* this.#countWatchers(sums, streams);
+
+    const coveredMs = Math.max(1, Math.round(now - actualStart));
+    return reportOf(sums.figures(REPORTED_ROWS_MAX), coveredMs / 1000);
+  }
+
+  /** Adds each watcher to the rows of its prefix, connection, user and address, and to the total. */
+  *#countWatchers(sums: Tables, streams: Iterable<WatchingStream>): Steps<void> {
+    let visitedCount = 0;
+    for (const { peer, user, keys } of streams) {
       const connection = new Usage(peer, user);
       for (const key of keys) {
-        sums.prefixes.rowOf(
-          latin1FromBytes(this.#keyBytes, 0, prefixEnd(this.#keyBytes, 0, this.#copyKey(key))),
-        ).watchers++;
+        sums.prefixes.rowOf(this.#prefixNameOf(key)).watchers++;
         connection.watchers++;
-        if (++counted % WATCHERS_PER_STEP === 0) yield;
+        visitedCount++;
+        if (visitedCount % WATCHERS_PER_STEP === 0) yield;
       }
-      if (++counted % WATCHERS_PER_STEP === 0) yield;
+
+      // The stream itself counts, too, because there may be many streams without a watcher.
+      visitedCount++;
+      if (visitedCount % WATCHERS_PER_STEP === 0) yield;
+
       if (connection.watchers === 0) continue;
       sums.connections.rowOf(peer, user).add(connection);
-      sums.sumUp(connection);
+      sums.rollUp(connection);
     }
   }
 
-  /** Returns the number of bytes. */
-  #copyKey(key: string): number {
+  /** Returns the prefix of a key. Both are Latin-1 strings. */
+  #prefixNameOf(key: string): string {
+    const length = this.#copyToScratch(key);
+    return latin1FromBytes(this.#scratchKey, 0, prefixEnd(this.#scratchKey, 0, length));
+  }
+
+  /** Copies the beginning of a Latin-1 key into `#scratchKey`. Returns the number of bytes copied. */
+  #copyToScratch(key: string): number {
     const length = Math.min(key.length, PREFIX_BYTES_MAX);
-    for (let at = 0; at < length; at++) this.#keyBytes[at] = key.charCodeAt(at);
+    for (let offset = 0; offset < length; offset++) {
+      this.#scratchKey[offset] = key.charCodeAt(offset);
+    }
     return length;
   }
 
-  #begin(): Tables {
-    const onDropConnection = (row: Usage): void => {
-      this.epoch++;
-      open.sumUp(row);
-    };
-    const open: Tables = new Tables(onDropConnection, () => this.epoch++);
-    this.#openedAt = this.#clock.now();
-    this.isBusy &&= this.#openedAt - this.#closed.at(-1)!.ended < PERIOD_MS;
-    this.#clock.after(PERIOD_MS, () => this.#close(open));
-    this.#open = open;
-    return open;
+  /** Returns the tables of the open period. Opens a period if none is open. */
+  #currentTables(): Tables {
+    if (this.#openTables !== undefined) return this.#openTables;
+    return this.#openPeriod();
   }
 
-  #close(open: Tables): void {
-    const ended = this.#clock.now();
-    for (const connection of open.connections.heaviest()) open.sumUp(connection);
-    const { total, slowest } = open;
-    this.#closed = this.#closed.filter((period) => period.ended > ended - USAGE_SECONDS_MAX * 1000);
-    this.#closed.push({
-      ...rowsOf(open, CLOSED_ROWS_MAX),
-      total,
-      slowest,
-      began: this.#openedAt,
-      ended,
+  #openPeriod(): Tables {
+    // A dropped connection is rolled up at once, so that its figures are not lost for the total.
+    const onDropConnection = (connection: Usage): void => {
+      this.epoch++;
+      tables.rollUp(connection);
+    };
+    const onDropPrefix = (): void => {
+      this.epoch++;
+    };
+    const tables: Tables = new Tables(onDropConnection, onDropPrefix);
+    this.#openTables = tables;
+    this.#openedAt = this.#clock.now();
+
+    // The member is no longer busy if it has been idle for a whole period since the busy period.
+    if (this.isBusy) {
+      const idleMs = this.#openedAt - this.#closedPeriods.at(-1)!.closedAt;
+      this.isBusy = idleMs < PERIOD_MS;
+    }
+
+    this.#clock.after(PERIOD_MS, () => this.#closePeriod(tables));
+    return tables;
+  }
+
+  #closePeriod(tables: Tables): void {
+    const closedAt = this.#clock.now();
+    for (const connection of tables.connections.rowsByWeight()) tables.rollUp(connection);
+
+    const oldestReportStart = closedAt - USAGE_SECONDS_MAX * 1000;
+    this.#closedPeriods = this.#closedPeriods.filter(
+      (period) => period.closedAt > oldestReportStart,
+    );
+    this.#closedPeriods.push({
+      ...tables.figures(CLOSED_ROWS_MAX),
+      openedAt: this.#openedAt,
+      closedAt,
     });
-    this.#open = undefined;
-    this.slowMs = 0;
+
+    this.#openTables = undefined;
+    this.slowThresholdMs = 0;
     this.period++;
-    this.isBusy = total.loadMs > BUSY_LOAD_MS;
+    this.isBusy = tables.total.loadMs > BUSY_LOAD_MS;
     this.epoch++;
   }
 }
 
-/** A peer without its port. */
+/** Returns a client's address without its port. */
 export function hostOf(peer: string): string {
   const colon = peer.lastIndexOf(":");
   return colon < 0 ? peer : peer.slice(0, colon);
 }
 
 /**
- * For example `Range` for `/etcdserverpb.KV/Range`; `Health/Check`, since the name of a health
- * check alone says nothing.
+ * Returns the short name of a method, such as `Range` for `/etcdserverpb.KV/Range`. A method of
+ * gRPC itself keeps its service, as in `Health/Check`, because `Check` alone would say nothing.
  */
 export function methodOf(path: string): string {
-  return path.slice(path.lastIndexOf(path.startsWith("/grpc.") ? "." : "/") + 1);
+  const separator = path.startsWith("/grpc.") ? "." : "/";
+  return path.slice(path.lastIndexOf(separator) + 1);
 }
 
-function isNamed({ name }: Usage, bytes: Uint8Array, start: number, end: number): boolean {
+/** Returns a 16-bit hash of the bytes in `[start, end)`. */
+function hashOf(bytes: Uint8Array, start: number, end: number): number {
+  let hash = 0;
+  for (let offset = start; offset < end; offset++) hash = (hash * 31 + bytes[offset]!) & 0xffff;
+  return hash;
+}
+
+/** Whether the name of a row consists of the bytes in `[start, end)`. */
+function hasName({ name }: Usage, bytes: Uint8Array, start: number, end: number): boolean {
   if (name.length !== end - start) return false;
-  for (let at = start; at < end; at++) if (name.charCodeAt(at - start) !== bytes[at]) return false;
+  for (let offset = start; offset < end; offset++) {
+    if (name.charCodeAt(offset - start) !== bytes[offset]) return false;
+  }
   return true;
 }
 
-function rowsOf(tables: Tables, rowsMax: number): Rows {
-  const rows = (name: UsageTableName): Usage[] => tables[name].heaviest().slice(0, rowsMax);
+/** Converts summed figures to the JSON of a report. */
+function reportOf(sums: PeriodFigures, seconds: number): UsageReport {
   return {
-    connections: rows("connections"),
-    users: rows("users"),
-    addresses: rows("addresses"),
-    prefixes: rows("prefixes"),
+    seconds,
+    total: reportedFigures(sums.total),
+    connections: sums.connections.map((row) => ({ ...reportedRow(row, row.name), user: row.user })),
+    users: sums.users.map((row) => reportedRow(row, row.name)),
+    addresses: sums.addresses.map((row) => reportedRow(row, row.name)),
+    prefixes: sums.prefixes.map((row) => reportedRow(row, prefixText(row.name))),
+    slowest: sums.slowest,
   };
 }
 
-function addPeriod(sums: Tables, period: Omit<ClosedPeriod, "began" | "ended">): void {
-  for (const table of USAGE_TABLES) {
-    for (const row of period[table]) sums[table].rowOf(row.name, row.user).add(row);
-  }
-  sums.total.add(period.total);
-  sums.addSlow(period.slowest);
+function reportedRow(row: Usage, name: string): UsageRow {
+  const figures = reportedFigures(row);
+  if (row.mainPath === "") return { name, ...figures };
+  const mostly = { method: methodOf(row.mainPath), prefix: prefixText(row.mainPrefix) };
+  return { name, ...figures, mostly };
 }
 
-const prefixText = (latin1: string): string => keyText(bytesFromLatin1(latin1));
-
-function shown(row: Usage, name: string): UsageRow {
-  const mostly =
-    row.path === ""
-      ? {}
-      : { mostly: { method: methodOf(row.path), prefix: prefixText(row.prefix) } };
-  return { name, ...figuresOf(row), ...mostly };
-}
-
-function figuresOf({
-  calls,
-  errors,
-  receivedBytes,
-  sentBytes,
-  timeMs,
-  loadMs,
-  watchers,
-}: Usage): Figures {
-  const rounded = (ms: number): number => Math.round(ms * 1000) / 1000;
+function reportedFigures(row: Usage): Figures {
   return {
-    calls,
-    errors,
-    receivedBytes,
-    sentBytes,
-    timeMs: rounded(timeMs),
-    loadMs: rounded(loadMs),
-    watchers,
+    calls: row.calls,
+    errors: row.errors,
+    receivedBytes: row.receivedBytes,
+    sentBytes: row.sentBytes,
+    timeMs: roundToMicroseconds(row.timeMs),
+    loadMs: roundToMicroseconds(row.loadMs),
+    watchers: row.watchers,
   };
+}
+
+/** Converts a prefix from the Latin-1 string of its bytes to text for people. */
+function prefixText(latin1: string): string {
+  return keyText(bytesFromLatin1(latin1));
+}
+
+function roundToMicroseconds(ms: number): number {
+  return Math.round(ms * 1000) / 1000;
 }

@@ -7,10 +7,10 @@ const field = (number: number, ...parts: (string | Buffer)[]) => {
   const content = Buffer.concat(parts.map((part) => Buffer.from(part)));
   return Buffer.concat([Buffer.of((number << 3) | 2, content.length), content]);
 };
-const PAIR = Buffer.concat([field(1, "a"), field(2, "secret")]);
+const KEY_VALUE = Buffer.concat([field(1, "a"), field(2, "secret")]);
 const REQUEST = Buffer.concat([
   field(1, Buffer.of(0x10, 2), field(3, "compared")),
-  field(2, field(2, PAIR)),
+  field(2, field(2, KEY_VALUE)),
   field(3, field(4, field(2, field(3, field(1, "b"), field(2, "c"))))),
 ]);
 
@@ -25,8 +25,8 @@ test("a transaction shows the keys of both branches, and no value", () => {
 });
 
 test("the second field of a put or a login is not shown", () => {
-  assert.deepEqual(keysOfRequest("/etcdserverpb.KV/Put", PAIR), { key: "a" });
-  assert.deepEqual(keysOfRequest("/etcdserverpb.Auth/Authenticate", PAIR), {});
+  assert.deepEqual(keysOfRequest("/etcdserverpb.KV/Put", KEY_VALUE), { key: "a" });
+  assert.deepEqual(keysOfRequest("/etcdserverpb.Auth/Authenticate", KEY_VALUE), {});
 });
 
 test("a request that is cut off, or has an endless length, shows no value", () => {

@@ -1,44 +1,61 @@
 /**
- * Chooses which small calls and messages of a connection are counted: counting each would cost 7 %
- * of the gets that a member can answer.
+ * Chooses which small calls and messages of one connection are counted for the usage report.
+ * Counting all of them would cost 7 % of the gets that a member can serve.
+ *
+ * Everything is counted unless the member is busy. On a busy member, the connection's calls are
+ * divided into blocks, and one call of each block is counted with the weight of the whole block.
  */
 import type { RecentUsage } from "./recent-usage.ts";
 
-/** In each period so many are all counted, so that a quiet client is exact on a busy member, too. */
-const EXACT_MAX = 20;
-/** After those, one in each block of so many is counted for the whole block. */
-const BLOCK = 64;
+/**
+ * The first calls of each period are all counted, up to this number. So the figures of a quiet
+ * connection are exact even on a busy member.
+ */
+const EXACT_CALLS_MAX = 20;
+const CALLS_PER_BLOCK = 64;
+/** A larger call or message is always counted. */
 const SMALL_BYTES_MAX = 8 * 1024;
 
-export class Sampler {
-  #period = -1;
-  #seen = 0;
-  /**
-   * The place of the one that is counted in this block. It varies, since clients repeat patterns of
-   * calls.
-   */
-  #chosen = 0;
-  #random: number;
+/** The constants of a Lehmer random number generator, whose state is in `[1, RANDOM_MODULUS)`. */
+const RANDOM_MULTIPLIER = 75;
+const RANDOM_MODULUS = 65_537;
 
-  /** @param seed differs between connections */
+export class Sampler {
+  /** The period of `RecentUsage` to which `#callsInPeriod` belongs. */
+  #period = -1;
+  #callsInPeriod = 0;
+  /**
+   * The position in the current block of the call that is counted. It is random, because clients
+   * repeat patterns of calls, and a fixed position could always hit the same kind of call.
+   */
+  #chosenPosition = 0;
+  #randomState: number;
+
+  /** @param seed any whole number that differs between connections */
   constructor(seed: number) {
-    this.#random = 1 + (seed % 65_536);
+    this.#randomState = 1 + (seed % (RANDOM_MODULUS - 1));
   }
 
-  /** For how many the next call or message is counted; 0 if it is left out. */
-  weightIn({ period, isBusy }: Pick<RecentUsage, "period" | "isBusy">, bytes = 0): number {
+  /**
+   * Call this once for each call or message. Returns the number of calls for which it is to be
+   * counted: 1 if it stands for itself, more if it stands for its block, and 0 if it is left out.
+   */
+  nextWeight({ period, isBusy }: Pick<RecentUsage, "period" | "isBusy">, bytes = 0): number {
     if (!isBusy || bytes > SMALL_BYTES_MAX) return 1;
+
     if (period !== this.#period) {
       this.#period = period;
-      this.#seen = 0;
+      this.#callsInPeriod = 0;
     }
-    const beyond = this.#seen++ - EXACT_MAX;
-    if (beyond < 0) return 1;
-    const place = beyond % BLOCK;
-    if (place === 0) {
-      this.#random = (this.#random * 75) % 65_537;
-      this.#chosen = this.#random % BLOCK;
+    const earlierCalls = this.#callsInPeriod;
+    this.#callsInPeriod++;
+    if (earlierCalls < EXACT_CALLS_MAX) return 1;
+
+    const position = (earlierCalls - EXACT_CALLS_MAX) % CALLS_PER_BLOCK;
+    if (position === 0) {
+      this.#randomState = (this.#randomState * RANDOM_MULTIPLIER) % RANDOM_MODULUS;
+      this.#chosenPosition = this.#randomState % CALLS_PER_BLOCK;
     }
-    return place === this.#chosen ? BLOCK : 0;
+    return position === this.#chosenPosition ? CALLS_PER_BLOCK : 0;
   }
 }

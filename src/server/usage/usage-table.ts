@@ -1,21 +1,25 @@
 /**
- * Sums by name in bounded memory. A full table drops its lighter half, so a heavy name stays
- * however many light ones pass through; only what it had used before it became heavy may be
- * missing.
+ * A table that sums up usage by name, in bounded memory. A name is a connection, a user, an address
+ * or a key prefix, so clients decide how many names there are.
+ *
+ * A full table drops the half of its rows that has the least load. So a heavy name keeps its row,
+ * however many light names pass through. Its row can lack only what it had used before it became
+ * heavy.
  */
 import type { Figures } from "./report.ts";
 
 /**
- * What an idle watcher weighs beside milliseconds of load, so that clients with many keep their
- * rows.
+ * When rows are ranked, an open watcher counts like this much load. So a client with many idle
+ * watchers keeps its row.
  */
 const WATCHER_WEIGHT_MS = 0.01;
 
-/** The figures of one name. */
+/** A row of a table: the figures of one name. */
 export class Usage implements Figures {
   readonly name: string;
-  /** Only for connections. */
+  /** The user of a connection. It is empty in the rows of other tables. */
   readonly user: string;
+
   calls = 0;
   errors = 0;
   receivedBytes = 0;
@@ -23,69 +27,84 @@ export class Usage implements Figures {
   timeMs = 0;
   loadMs = 0;
   watchers = 0;
-  /** The leader of a majority vote by load (Boyer and Moore), which needs no table of its own. */
-  path = "";
-  prefix = "";
-  #leadMs = 0;
+
+  /**
+   * The gRPC path and the key prefix that cause most of the load. They are the current winner of
+   * Boyer and Moore's majority vote, which needs no table of all combinations. The path is empty
+   * until load is added.
+   */
+  mainPath = "";
+  mainPrefix = "";
+  /** The winner's load that the load of other combinations has not canceled out. */
+  #marginMs = 0;
 
   constructor(name: string, user = "") {
     this.name = name;
     this.user = user;
   }
 
-  /** Adds the load of a method on a prefix. */
+  /** Adds load that the method with this path has caused on a prefix. */
   addLoad(loadMs: number, path: string, prefix: string): void {
     this.loadMs += loadMs;
     this.#vote(loadMs, path, prefix);
   }
 
-  add(other: Usage): void {
-    this.calls += other.calls;
-    this.errors += other.errors;
-    this.receivedBytes += other.receivedBytes;
-    this.sentBytes += other.sentBytes;
-    this.timeMs += other.timeMs;
-    this.loadMs += other.loadMs;
-    this.watchers += other.watchers;
-    if (other.path !== "") this.#vote(other.#leadMs, other.path, other.prefix);
+  /** Adds all figures of another row. */
+  add(row: Usage): void {
+    this.calls += row.calls;
+    this.errors += row.errors;
+    this.receivedBytes += row.receivedBytes;
+    this.sentBytes += row.sentBytes;
+    this.timeMs += row.timeMs;
+    this.loadMs += row.loadMs;
+    this.watchers += row.watchers;
+    if (row.mainPath !== "") this.#vote(row.#marginMs, row.mainPath, row.mainPrefix);
   }
 
+  /** Casts a vote for a path and a prefix, weighted by load. */
   #vote(weightMs: number, path: string, prefix: string): void {
-    if (path === this.path && prefix === this.prefix) this.#leadMs += weightMs;
-    else if (weightMs < this.#leadMs) this.#leadMs -= weightMs;
-    else {
-      this.#leadMs = weightMs - this.#leadMs;
-      this.path = path;
-      this.prefix = prefix;
+    if (path === this.mainPath && prefix === this.mainPrefix) {
+      this.#marginMs += weightMs;
+    } else if (weightMs < this.#marginMs) {
+      this.#marginMs -= weightMs;
+    } else {
+      this.#marginMs = weightMs - this.#marginMs;
+      this.mainPath = path;
+      this.mainPrefix = prefix;
     }
   }
 }
 
-const weightOf = (row: Usage): number => row.loadMs + row.watchers * WATCHER_WEIGHT_MS;
-
 export class UsageTable {
   readonly #rowsMax: number;
   readonly #onDrop: ((row: Usage) => void) | undefined;
-  /** By name; a further user of a connection by both. */
+  /**
+   * The rows by name. One connection can carry the calls of several users, and has a row for each.
+   * Its first row is stored under its name, and each further row under its name and the user.
+   */
   readonly #rows = new Map<string, Usage>();
 
-  /** @param onDrop called with each row that is dropped to make room */
+  /** @param onDrop is called with each row that is dropped because the table is full */
   constructor(rowsMax: number, onDrop?: (row: Usage) => void) {
     this.#rowsMax = rowsMax;
     this.#onDrop = onDrop;
   }
 
-  /** Finds or adds a row, which is valid until the next one is added. */
+  /** Finds or adds a row. The row may be dropped as soon as another row is added. */
   rowOf(name: string, user = ""): Usage {
-    const row = this.#rows.get(name);
-    if (row?.user === user) return row;
-    const both = user === "" && row === undefined ? undefined : `${name} ${user}`;
-    const other = both === undefined ? undefined : this.#rows.get(both);
-    return other ?? this.#add(row === undefined ? name : both!, new Usage(name, user));
+    const firstRow = this.#rows.get(name);
+    if (firstRow?.user === user) return firstRow;
+    if (firstRow === undefined && user === "") return this.#add(name, new Usage(name));
+
+    // A further row can exist without a first row, because the first row may have been dropped.
+    const nameAndUser = `${name} ${user}`;
+    const furtherRow = this.#rows.get(nameAndUser);
+    if (furtherRow !== undefined) return furtherRow;
+    return this.#add(firstRow === undefined ? name : nameAndUser, new Usage(name, user));
   }
 
-  /** All rows, the heaviest first. */
-  heaviest(): Usage[] {
+  /** Returns all rows, the heaviest first. */
+  rowsByWeight(): Usage[] {
     return [...this.#rows.values()].sort((a, b) => weightOf(b) - weightOf(a));
   }
 
@@ -97,13 +116,21 @@ export class UsageTable {
 
   #dropLighterHalf(): void {
     const weights = Float64Array.from([...this.#rows.values()].map(weightOf)).sort();
-    const kept = this.#rowsMax >> 1;
-    const median = weights[weights.length - kept - 1]!;
+    const keptCount = this.#rowsMax >> 1;
+    const median = weights[weights.length - keptCount - 1]!;
+
     for (const [key, row] of this.#rows) {
+      // Many rows can weigh exactly the median. They are dropped only until half the table is free.
       const weight = weightOf(row);
-      if (weight > median || (weight === median && this.#rows.size <= kept)) continue;
+      const isKept = weight > median || (weight === median && this.#rows.size <= keptCount);
+      if (isKept) continue;
       this.#rows.delete(key);
       this.#onDrop?.(row);
     }
   }
+}
+
+/** The value by which rows are ranked. */
+function weightOf(row: Usage): number {
+  return row.loadMs + row.watchers * WATCHER_WEIGHT_MS;
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { runToCompletion, type Steps } from "../../base/steps.ts";
-import { type Customer, FairQueue } from "./fair-queue.ts";
+import { type ScheduledCall, FairQueue } from "./fair-queue.ts";
 import { RecentUsage } from "./recent-usage.ts";
 import { Sampler } from "./sampler.ts";
 
@@ -32,9 +32,9 @@ function* work(clock: { time: number }, ms: number, onStep?: () => void): Steps<
   }
 }
 
-const customer = (client: string): Customer & { abandoned: Error | undefined } => ({
+const callOf = (client: string): ScheduledCall & { abandonedError: Error | undefined } => ({
   client,
-  abandoned: undefined,
+  abandonedError: undefined,
   onWork: () => undefined,
 });
 
@@ -44,12 +44,12 @@ test("a client with one read is not kept waiting by a client with a hundred", as
   let greedySteps = 0;
   const reads = Array.from({ length: 100 }, () =>
     queue.read(
-      customer("greedy"),
+      callOf("greedy"),
       work(clock, 10, () => greedySteps++),
     ),
   );
   greedySteps = 0;
-  await queue.read(customer("modest"), work(clock, 10));
+  await queue.read(callOf("modest"), work(clock, 10));
   assert.ok(greedySteps <= 44, `${greedySteps} steps beside 40`);
   await Promise.all(reads);
   assert.equal(clock.pausedMs, 0, "no pauses without small calls");
@@ -60,7 +60,7 @@ test("beside small calls a greedy client pauses, and a short burst does not", as
   const queue = new FairQueue(clock);
   const read = (ms: number) =>
     queue.read(
-      customer("a"),
+      callOf("a"),
       work(clock, ms, () => queue.onSmallCall()),
     );
   await read(90);
@@ -71,9 +71,9 @@ test("beside small calls a greedy client pauses, and a short burst does not", as
 
 test("a read ends when its caller has gone", async () => {
   const clock = manualClock();
-  const caller = customer("a");
+  const caller = callOf("a");
   const read = new FairQueue(clock).read(caller, work(clock, 1_000));
-  caller.abandoned = new Error("gone");
+  caller.abandonedError = new Error("gone");
   await assert.rejects(read, /gone/);
   assert.ok(clock.time < 1);
 });
@@ -107,7 +107,7 @@ test("on a busy member, the calls of a pattern and those of short connections ar
   const sampler = new Sampler(0);
   for (const period of [1, 2, 3, 4, 16]) {
     const weights = Array.from({ length: period * 100_000 }, () =>
-      sampler.weightIn({ period, isBusy: true }),
+      sampler.nextWeight({ period, isBusy: true }),
     );
     assert.deepEqual(
       new Set(weights.slice(0, 20)),
@@ -120,7 +120,7 @@ test("on a busy member, the calls of a pattern and those of short connections ar
     assert.ok(Math.abs(ofOneKind / 100_000 - 1) < 0.1, `every ${period}th: ${ofOneKind}`);
   }
   const short = Array.from({ length: 1_000 }, (_, seed) => new Sampler(seed)).flatMap((each) =>
-    Array.from({ length: 40 }, () => each.weightIn({ period: 0, isBusy: true })),
+    Array.from({ length: 40 }, () => each.nextWeight({ period: 0, isBusy: true })),
   );
   assert.ok(Math.abs(sumOf(short) / short.length - 1) < 0.1, String(sumOf(short)));
 });
@@ -137,7 +137,7 @@ test("calls are sampled only directly after a period with much load", () => {
   const sampler = new Sampler(0);
   const isSampled = (loadMs: number): boolean => {
     usage.connectionOf("10.0.0.1:1", "").addLoad(loadMs, "", "");
-    const weights = Array.from({ length: 1_000 }, () => sampler.weightIn(usage));
+    const weights = Array.from({ length: 1_000 }, () => sampler.nextWeight(usage));
     time += 1_000;
     close();
     return weights.some((weight) => weight !== 1);

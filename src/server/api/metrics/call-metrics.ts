@@ -1,6 +1,7 @@
 /**
- * Counts calls by method and status, under the names of Go's gRPC middleware. The series of a
- * method are looked up once, by path; a call only increments numbers.
+ * Counts gRPC calls by method and status, as the metrics `grpc_server_…` that etcd gets from Go's
+ * gRPC middleware. Every call passes here. So the series of a method are looked up by their labels
+ * only once, and after that a call only increments numbers.
  */
 import type {
   CallObserver,
@@ -8,11 +9,11 @@ import type {
   HandlerTable,
   MessageCounters,
 } from "../../../net/grpc/handler.ts";
-import { GRPC_STATUS_NAMES } from "../../../net/grpc/status.ts";
+import { GRPC_STATUS_NAMES, GrpcStatus } from "../../../net/grpc/status.ts";
 import type { AnswerBehaviour } from "../../../base/versions/answers.ts";
 import type { Distribution, Family, Labels, Registry, Sample } from "./registry.ts";
 
-/** The middleware's names for the kinds of calls. */
+/** The values of the label `grpc_type`. */
 const GRPC_TYPES: Record<HandlerKind, string> = {
   unary: "unary",
   serverStreaming: "server_stream",
@@ -20,31 +21,31 @@ const GRPC_TYPES: Record<HandlerKind, string> = {
 };
 
 const METHOD_LABELS = ["grpc_type", "grpc_service", "grpc_method"];
-const HANDLING_BUCKETS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
+const DURATION_BUCKETS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
-/** Methods that etcd's metrics page lists only after their first call. */
-const SHOWN_WHEN_CALLED = /^\/(?:v3lockpb|v3electionpb)\./;
-/** Served in every version, but listed from the start only in those that have it. */
-const RANGE_STREAM = "/etcdserverpb.KV/RangeStream";
-
+/** The methods that etcd's metrics page lists only after their first call. */
+const LISTED_WHEN_CALLED = /^\/(?:v3lockpb|v3electionpb)\./;
 /**
- * Defined as a server stream. Its handler sends every change, so it is implemented as a
- * bidirectional stream.
+ * Walnut serves this method whichever version it acts as. It is listed before its first call only
+ * if that version of etcd has it.
  */
-const HEALTH_WATCH = "/grpc.health.v1.Health/Watch";
+const RANGE_STREAM_PATH = "/etcdserverpb.KV/RangeStream";
+/** This method is labeled as the server stream that gRPC defines, but its handler is bidirectional. */
+const HEALTH_WATCH_PATH = "/grpc.health.v1.Health/Watch";
 
 /** The series of one method. */
-interface Method {
+interface MethodSeries {
   readonly labels: Labels;
   readonly started: Sample;
-  readonly received: Sample;
-  /** Created with the first message, as in etcd. */
-  sent: Sample | undefined;
-  /** Unary calls that have failed since the last scrape. */
-  newErrors: number;
-  /** By status. */
+  /** The calls that have ended, by gRPC status. Each series is created when it is first needed. */
   readonly handled: (Sample | undefined)[];
-  readonly handling: Distribution | undefined;
+  readonly received: Sample;
+  /** Undefined until the method is listed or has sent its first message, as in etcd. */
+  sent: Sample | undefined;
+  /** The unary calls that have failed since the last scrape. Some versions count them in `sent`. */
+  errorsSinceScrape: number;
+  /** Undefined unless the metrics are extensive. */
+  readonly duration: Distribution | undefined;
 }
 
 export class CallMetrics implements CallObserver {
@@ -52,16 +53,14 @@ export class CallMetrics implements CallObserver {
   readonly #handled: Family<Sample>;
   readonly #received: Family<Sample>;
   readonly #sent: Family<Sample>;
-  readonly #handling: Family<Distribution> | undefined;
-  readonly #methods = new Map<string, Method>();
+  readonly #duration: Family<Distribution> | undefined;
+  /** By gRPC path. */
+  readonly #methods = new Map<string, MethodSeries>();
 
-  /** @param options `extensive`: include the duration of calls */
+  /** Adds the families to `registry`. With `extensive`, they include the durations of calls. */
   constructor(registry: Registry, { extensive }: { readonly extensive: boolean }) {
-    const counter = (
-      name: string,
-      help: string,
-      labels: readonly string[] = METHOD_LABELS,
-    ): Family<Sample> => registry.samples({ name, kind: "counter", help, labels });
+    const counter = (name: string, help: string, labels = METHOD_LABELS): Family<Sample> =>
+      registry.samples({ name, kind: "counter", help, labels });
     this.#started = counter("grpc_server_started_total", "Calls that began.");
     this.#handled = counter("grpc_server_handled_total", "Calls that ended, by status.", [
       ...METHOD_LABELS,
@@ -69,96 +68,124 @@ export class CallMetrics implements CallObserver {
     ]);
     this.#received = counter("grpc_server_msg_received_total", "Messages received from clients.");
     this.#sent = counter("grpc_server_msg_sent_total", "Messages sent to clients.");
-    if (!extensive) return;
-    this.#handling = registry.histogram({
-      name: "grpc_server_handling_seconds",
-      kind: "histogram",
-      help: "Time from the first bytes of a call to its end.",
-      labels: METHOD_LABELS,
-      buckets: HANDLING_BUCKETS,
-    });
+
+    if (extensive) {
+      this.#duration = registry.histogram({
+        name: "grpc_server_handling_seconds",
+        kind: "histogram",
+        help: "Time from the first bytes of a call to its end.",
+        labels: METHOD_LABELS,
+        buckets: DURATION_BUCKETS,
+      });
+    }
+  }
+
+  /** Lists the methods that etcd's page shows before their first call. */
+  serves(handlers: HandlerTable): void {
+    for (const [path, { kind }] of handlers) {
+      const isListedLater = path === RANGE_STREAM_PATH || LISTED_WHEN_CALLED.test(path);
+      if (!isListedLater) this.#listMethod(path, kind);
+    }
   }
 
   /**
-   * Creates the series of every method and status, so that the first failure increments a series
-   * instead of adding one.
+   * Applies the differences between the versions of etcd. That happens at a scrape, so that a call
+   * does not have to ask for the version.
    */
-  serves(handlers: HandlerTable): void {
-    for (const [path, { kind }] of handlers) {
-      if (path !== RANGE_STREAM && !SHOWN_WHEN_CALLED.test(path)) this.#list(path, kind);
-    }
-  }
-
-  /** Applies what differs by version here, so that a call does not have to ask for it. */
   beforeScrape({ listsRangeStream, countsErrorsAsSent }: AnswerBehaviour): void {
-    if (listsRangeStream) this.#list(RANGE_STREAM, "serverStreaming");
+    if (listsRangeStream) this.#listMethod(RANGE_STREAM_PATH, "serverStreaming");
     for (const method of this.#methods.values()) {
-      if (countsErrorsAsSent && method.newErrors > 0) this.#sentOf(method).add(method.newErrors);
-      method.newErrors = 0;
+      if (countsErrorsAsSent && method.errorsSinceScrape > 0) {
+        this.#sentOf(method).add(method.errorsSinceScrape);
+      }
+      method.errorsSinceScrape = 0;
     }
   }
 
-  #list(path: string, kind: HandlerKind): void {
-    const method = this.#methodOf(path, kind);
-    this.#sentOf(method);
-    for (const status of GRPC_STATUS_NAMES.keys()) this.#handledAs(method, status);
-  }
-
+  /** Counts the start of a call. For a unary call, this also counts its request. */
   started(path: string, kind: HandlerKind): void {
     const method = this.#methodOf(path, kind);
     method.started.value++;
     if (kind === "unary") method.received.value++;
   }
 
+  /** Counts the end of a call. For a unary call, this also counts its response. */
   ended(path: string, kind: HandlerKind, status: number, tookMs: number): void {
     const method = this.#methodOf(path, kind);
-    (method.handled[status] ?? this.#handledAs(method, status)).value++;
-    if (kind === "unary" && status === 0) this.#sentOf(method).add(1);
-    else if (kind === "unary") method.newErrors++;
-    method.handling?.observe(tookMs / 1000);
+    this.#handledOf(method, status).value++;
+    method.duration?.observe(tookMs / 1000);
+
+    if (kind !== "unary") return;
+    if (status === GrpcStatus.ok) {
+      this.#sentOf(method).add(1);
+    } else {
+      method.errorsSinceScrape++;
+    }
   }
 
+  /** Returns the counters with which a stream counts its own messages. */
   messagesOf(path: string, kind: HandlerKind): MessageCounters {
     const method = this.#methodOf(path, kind);
     return { received: method.received, sent: { add: (by) => this.#sentOf(method).add(by) } };
   }
 
-  #sentOf(method: Method): Sample {
-    method.sent ??= this.#sent.with(method.labels);
-    return method.sent;
+  /**
+   * Creates all series of a method, for every status. The first failure then increments a series
+   * instead of adding one, and so shows up in a rate.
+   */
+  #listMethod(path: string, kind: HandlerKind): void {
+    const method = this.#methodOf(path, kind);
+    this.#sentOf(method);
+    for (const status of GRPC_STATUS_NAMES.keys()) this.#handledOf(method, status);
   }
 
-  #methodOf(path: string, kind: HandlerKind): Method {
+  /** Finds or creates the series of a method. */
+  #methodOf(path: string, kind: HandlerKind): MethodSeries {
     let method = this.#methods.get(path);
     if (method === undefined) {
-      method = this.#make(labelsOf(path, kind));
+      method = this.#createMethod(labelsOf(path, kind));
       this.#methods.set(path, method);
     }
     return method;
   }
 
-  #make(labels: Labels): Method {
+  #createMethod(labels: Labels): MethodSeries {
     return {
       labels,
       started: this.#started.with(labels),
       handled: [],
       received: this.#received.with(labels),
       sent: undefined,
-      newErrors: 0,
-      handling: this.#handling?.with(labels),
+      errorsSinceScrape: 0,
+      duration: this.#duration?.with(labels),
     };
   }
 
-  #handledAs(method: Method, status: number): Sample {
-    const grpc_code = GRPC_STATUS_NAMES[status] ?? "Unknown";
-    const sample = this.#handled.with({ ...method.labels, grpc_code });
+  /** Finds or creates the series of a method's sent messages. */
+  #sentOf(method: MethodSeries): Sample {
+    method.sent ??= this.#sent.with(method.labels);
+    return method.sent;
+  }
+
+  /** Finds or creates the series of a method's calls that have ended with this status. */
+  #handledOf(method: MethodSeries, status: number): Sample {
+    const known = method.handled[status];
+    if (known !== undefined) return known;
+
+    const statusName = GRPC_STATUS_NAMES[status] ?? "Unknown";
+    const sample = this.#handled.with({ ...method.labels, grpc_code: statusName });
     method.handled[status] = sample;
     return sample;
   }
 }
 
+/** Returns the labels of the method with a path of the form `/SERVICE/METHOD`. */
 function labelsOf(path: string, kind: HandlerKind): Labels {
   const slash = path.lastIndexOf("/");
-  const grpc_type = GRPC_TYPES[path === HEALTH_WATCH ? "serverStreaming" : kind];
-  return { grpc_type, grpc_service: path.slice(1, slash), grpc_method: path.slice(slash + 1) };
+  const definedKind = path === HEALTH_WATCH_PATH ? "serverStreaming" : kind;
+  return {
+    grpc_type: GRPC_TYPES[definedKind],
+    grpc_service: path.slice(1, slash),
+    grpc_method: path.slice(slash + 1),
+  };
 }

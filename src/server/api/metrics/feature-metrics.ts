@@ -1,6 +1,6 @@
 /**
- * `etcd_server_feature_enabled`: the feature gates of the server version, and whether each is
- * enabled.
+ * The metric `etcd_server_feature_enabled`. It lists the feature gates of the etcd version that the
+ * member acts as, and says whether each is enabled.
  */
 import {
   ALL_OF_STAGE,
@@ -12,7 +12,7 @@ import {
 import type { EtcdVersion } from "../../../base/versions/server.ts";
 import { Family, Sample } from "./registry.ts";
 
-/** The options that feature gates set. All other gates are shown with their default. */
+/** The options that correspond to a feature gate. Any other gate is shown with its default. */
 export interface FeatureOptions {
   readonly compactHashCheckMs?: number | undefined;
   readonly initialCorruptCheck?: boolean | undefined;
@@ -23,9 +23,9 @@ export interface FeatureOptions {
   readonly stopServiceOnDefragmentation?: boolean | undefined;
 }
 
-/** Made for each scrape, because the gates change with the version. */
+/** Builds the metric. Each scrape builds it anew, because the gates change with the version. */
 export function featureFamily(version: EtcdVersion, options: FeatureOptions): Family {
-  const settings: Readonly<Partial<Record<GateName, boolean | undefined>>> = {
+  const configuredGates: Readonly<Partial<Record<GateName, boolean | undefined>>> = {
     CompactHashCheck: (options.compactHashCheckMs ?? 0) > 0,
     InitialCorruptCheck: options.initialCorruptCheck,
     LeaseCheckpoint: options.leaseCheckpoint,
@@ -43,12 +43,16 @@ export function featureFamily(version: EtcdVersion, options: FeatureOptions): Fa
     },
     () => new Sample(),
   );
+
   for (const name of gatesOf(version)) {
     const { stage } = FEATURE_GATES[name];
-    family.with({ name: ALL_OF_STAGE[stage], stage: stage.toUpperCase() }).value = 0;
-    family.with({ name, stage: stage.toUpperCase() }).value = Number(
-      settings[name] ?? isOnByDefault(name),
-    );
+    const stageLabel = stage.toUpperCase();
+    const isEnabled = configuredGates[name] ?? isOnByDefault(name);
+    family.with({ name, stage: stageLabel }).value = isEnabled ? 1 : 0;
+
+    // Each stage also has a gate that switches all its gates, such as `AllAlpha`. It is shown as
+    // off.
+    family.with({ name: ALL_OF_STAGE[stage], stage: stageLabel }).value = 0;
   }
   return family;
 }

@@ -1,248 +1,165 @@
 /**
- * Metrics of the process: those of Go's client and etcd, read from /proc, and those of Node,
- * collected by prom-client. All are read at each scrape.
+ * The metrics of the process, which are read anew at each scrape. prom-client collects the metrics
+ * of Node, such as the heap, the garbage collector and the lag of the event loop. This file copies
+ * them into Walnut's own registry, beside the values of `system-metrics.ts` and
+ * `recent-metrics.ts`.
  */
-import { readdirSync, readFileSync, statSync } from "node:fs";
 import { collectDefaultMetrics, Registry as NodeRegistry } from "prom-client";
 import { MINUTE_MS } from "../../../base/units.ts";
-import { memoryOwners } from "../../../base/platform/node/memory-owners.ts";
 import { setInterval, setTimeout } from "../../../base/platform/node/real-time.ts";
 import type { RecentMetrics } from "./recent-metrics.ts";
-import { type MetricKind, Registry } from "./registry.ts";
+import { Registry } from "./registry.ts";
+import { addSystemMetrics, OPEN_DESCRIPTORS_METRIC } from "./system-metrics.ts";
 
-interface ProcessMetric {
-  readonly name: string;
-  readonly kind: MetricKind;
-  readonly help: string;
-  /** NaN if the system does not provide it. */
-  readonly read: () => number;
-}
-
-/** Replaces the metric of prom-client, which lists the descriptors. */
-const OPEN_DESCRIPTORS = "process_open_fds";
-
-const PROCESS_METRICS: readonly ProcessMetric[] = [
-  {
-    name: "os_fd_used",
-    kind: "gauge",
-    help: "File descriptors that are open.",
-    read: openDescriptors,
-  },
-  {
-    name: OPEN_DESCRIPTORS,
-    kind: "gauge",
-    help: "Number of open file descriptors.",
-    read: openDescriptors,
-  },
-  {
-    name: "os_fd_limit",
-    kind: "gauge",
-    help: "File descriptors that may be open.",
-    read: () => limitOf("Max open files"),
-  },
-  {
-    name: "process_virtual_memory_max_bytes",
-    kind: "gauge",
-    help: "Address space that the process may have, in bytes.",
-    read: () => limitOf("Max address space"),
-  },
-  {
-    name: "process_network_receive_bytes_total",
-    kind: "counter",
-    help: "Bytes that the process's network namespace has received.",
-    read: () => networkBytes("InOctets"),
-  },
-  {
-    name: "process_network_transmit_bytes_total",
-    kind: "counter",
-    help: "Bytes that the process's network namespace has sent.",
-    read: () => networkBytes("OutOctets"),
-  },
-];
+/** prom-client is started after this delay, because loading it would make a start 5 % longer. */
+const NODE_METRICS_DELAY_MS = 1_000;
 
 /**
- * Since Linux 6.2 their number is the size of the folder. A list includes the descriptor that reads
- * it.
- */
-export function openDescriptors(
-  { size }: { readonly size: number } = statSync("/proc/self/fd"),
-): number {
-  return size > 0 ? size : readdirSync("/proc/self/fd").length - 1;
-}
-
-/** Go's client shows "unlimited" as the largest 64-bit number. */
-const UNLIMITED = 2 ** 64;
-
-function limitOf(name: string): number {
-  const limit = new RegExp(String.raw`^${name}\s+(\S+)`, "m").exec(
-    readFileSync("/proc/self/limits", "utf8"),
-  )?.[1];
-  return limit === "unlimited" ? UNLIMITED : Number(limit);
-}
-
-/** Reads a column of `IpExt`, whose names are in the line above the values. */
-function networkBytes(column: string): number {
-  const [names, figures] = readFileSync("/proc/self/net/netstat", "utf8")
-    .split("\n")
-    .filter((line) => line.startsWith("IpExt:"))
-    .map((line) => line.split(" "));
-  return Number(figures?.[names?.indexOf(column) ?? -1] ?? Number.NaN);
-}
-
-/** Loading prom-client would make the start of a server a twentieth longer. */
-const NODE_METRICS_AFTER_MS = 1_000;
-
-/**
- * The delay of the event loop is sampled at this interval: prom-client's own 10 ms were most of the
- * CPU time of an idle member. A sample includes the interval, so the difference is subtracted, and
- * alerts keep their meaning.
+ * The lag of the event loop is sampled at this interval. prom-client's default of 10 ms caused most
+ * of the CPU time of an idle member.
  */
 const LAG_INTERVAL_MS = 100;
-const LAG_EXCESS_SECONDS = (LAG_INTERVAL_MS - 10) / 1000;
-const LAG_METRIC = /^nodejs_eventloop_lag_(min|max|mean|p\d+)_seconds$/;
+const DEFAULT_LAG_INTERVAL_MS = 10;
+/**
+ * Each sample of the lag includes the interval. This difference to the default interval is
+ * subtracted, so that alerts which were written for prom-client keep their meaning.
+ */
+const LAG_EXCESS_SECONDS = (LAG_INTERVAL_MS - DEFAULT_LAG_INTERVAL_MS) / 1000;
+/** The metrics that are computed from those samples. */
+const SAMPLED_LAG_METRICS = /^nodejs_eventloop_lag_(min|max|mean|p\d+)_seconds$/;
 
-/** Reading this metric updates all those of the lag, and begins a new measurement. */
-const LAG_COLLECTOR = "nodejs_eventloop_lag_seconds";
-const LAG_P99 = "nodejs_eventloop_lag_p99_seconds";
+/** Reading this metric updates all metrics of the lag, and begins a new measurement. */
+const LAG_COLLECTOR_METRIC = "nodejs_eventloop_lag_seconds";
+const LAG_P99_METRIC = "nodejs_eventloop_lag_p99_seconds";
+
+/** A metric in the form in which prom-client returns it. */
+type NodeMetric = Awaited<ReturnType<NodeRegistry["getMetricsAsJSON"]>>[number];
+/** One line of such a metric. In a histogram, `metricName` ends with `_bucket`, `_sum` or `_count`. */
+type NodeValue = NodeMetric["values"][number] & { readonly metricName?: string };
 
 /**
- * Keeps timers running, which measure the event loop and the garbage collector, and remember the
- * last minutes.
+ * An instance starts timers that cannot be stopped. They measure the event loop and the garbage
+ * collector, and tell `recent` when a minute has passed. So the instance outlives its member, and
+ * is passed on if the process starts another member.
  */
 export class ProcessMetrics {
-  /** Those of the member that runs now. */
+  /** The gauges for the last minutes of the member that runs now. */
   recent: RecentMetrics | undefined;
-  #node: NodeRegistry | undefined;
-  #wasReadThisMinute = false;
+
+  /** Undefined until prom-client has been started. */
+  #nodeRegistry: NodeRegistry | undefined;
+  #wasScrapedThisMinute = false;
 
   constructor() {
-    setTimeout(() => this.#nodeMetrics(), NODE_METRICS_AFTER_MS).unref();
+    setTimeout(() => this.#nodeMetrics(), NODE_METRICS_DELAY_MS).unref();
     setInterval(() => void this.#endMinute(), MINUTE_MS).unref();
   }
 
-  async #endMinute(): Promise<void> {
-    // Where a scraper reads the lag, another reading would take samples away from it.
-    if (!this.#wasReadThisMinute) {
-      await this.#nodeMetrics().getSingleMetric(LAG_COLLECTOR)?.get();
-      await this.#rememberLag();
-    }
-    this.#wasReadThisMinute = false;
-    this.recent?.beginMinute();
-  }
-
-  async #rememberLag(): Promise<void> {
-    const lag = await this.#nodeMetrics().getSingleMetric(LAG_P99)?.get();
-    this.recent?.onLag((lag?.values[0]?.value ?? 0) - LAG_EXCESS_SECONDS);
-  }
-
-  /** Measures Node from the first call on. */
-  #nodeMetrics(): NodeRegistry {
-    if (this.#node === undefined) {
-      this.#node = new NodeRegistry();
-      collectDefaultMetrics({
-        register: this.#node,
-        eventLoopMonitoringPrecision: LAG_INTERVAL_MS,
-      });
-      this.#node.removeSingleMetric(OPEN_DESCRIPTORS);
-    }
-    return this.#node;
-  }
-
-  /** The current values. */
+  /** Returns a new registry with the current values. */
   async read(): Promise<Registry> {
     const registry = new Registry();
-    for (const { name, kind, help, read } of PROCESS_METRICS) {
-      const value = orNaN(read);
-      if (!Number.isNaN(value)) registry.samples({ name, kind, help }).with({}).value = value;
-    }
-    addMemory(registry);
+    addSystemMetrics(registry);
     for (const metric of await this.#nodeMetrics().getMetricsAsJSON()) {
       addNodeMetric(registry, metric);
     }
-    this.#wasReadThisMinute = true;
-    await this.#rememberLag();
+
+    this.#wasScrapedThisMinute = true;
+    await this.#reportLag();
     this.recent?.addTo(registry);
     return registry;
   }
-}
 
-function addMemory(registry: Registry): void {
-  const whole = registry.samples({
-    name: "process_anonymous_memory_bytes",
-    kind: "gauge",
-    help: "Resident memory without the pages of mapped files, which the kernel can reclaim, in bytes.",
-  });
-  const parts = registry.samples({
-    name: "walnut_memory_bytes",
-    kind: "gauge",
-    help: "The anonymous memory by its owner, in bytes.",
-    labels: ["owner"],
-  });
-  for (const [owner, bytes] of Object.entries({ ...memoryOwners() })) {
-    parts.with({ owner }).value = bytes;
-    whole.with({}).value += bytes;
+  async #endMinute(): Promise<void> {
+    // Measure the lag only if no scrape has done so. Each reading begins a new measurement, so a
+    // reading here would take samples away from the scraper.
+    if (!this.#wasScrapedThisMinute) {
+      await this.#nodeMetrics().getSingleMetric(LAG_COLLECTOR_METRIC)?.get();
+      await this.#reportLag();
+    }
+    this.#wasScrapedThisMinute = false;
+    this.recent?.beginMinute();
+  }
+
+  /** Passes the 99th percentile of the lag, from the last measurement, to `recent`. */
+  async #reportLag(): Promise<void> {
+    const metric = await this.#nodeMetrics().getSingleMetric(LAG_P99_METRIC)?.get();
+    const seconds = metric?.values[0]?.value ?? 0;
+    this.recent?.onLag(seconds - LAG_EXCESS_SECONDS);
+  }
+
+  /** Returns prom-client's registry. The first call starts its measurements. */
+  #nodeMetrics(): NodeRegistry {
+    if (this.#nodeRegistry === undefined) {
+      this.#nodeRegistry = new NodeRegistry();
+      collectDefaultMetrics({
+        register: this.#nodeRegistry,
+        eventLoopMonitoringPrecision: LAG_INTERVAL_MS,
+      });
+      // `system-metrics.ts` has a cheaper metric of this name.
+      this.#nodeRegistry.removeSingleMetric(OPEN_DESCRIPTORS_METRIC);
+    }
+    return this.#nodeRegistry;
   }
 }
 
-function orNaN(read: () => number): number {
-  try {
-    return read();
-  } catch {
-    return Number.NaN; // not Linux
-  }
-}
-
-type NodeMetric = Awaited<ReturnType<NodeRegistry["getMetricsAsJSON"]>>[number];
-type NodeValue = NodeMetric["values"][number] & { readonly metricName?: string };
-
+/** Copies a metric of prom-client into the registry of a scrape. */
 function addNodeMetric(registry: Registry, { name, help, type, values }: NodeMetric): void {
   if (values.length === 0) return;
-  const labels = [...new Set(values.flatMap((value) => Object.keys(value.labels)))].filter(
-    (label) => label !== "le",
-  );
-  if (String(type) === "histogram") addHistogram(registry, { name, help, labels }, values);
-  else {
-    const family = registry.samples({
-      name,
-      help,
-      kind: String(type) === "counter" ? "counter" : "gauge",
-      labels,
-    });
-    const excess = LAG_METRIC.test(name) ? LAG_EXCESS_SECONDS : undefined;
-    for (const value of values) {
-      family.with(textLabels(value)).value =
-        excess === undefined ? value.value : Math.max(0, value.value - excess);
-    }
+
+  // The label `le` names the bucket of a histogram, and is not a label of the series.
+  const labelNames = new Set(values.flatMap((value) => Object.keys(value.labels)));
+  labelNames.delete("le");
+  const labels = [...labelNames];
+
+  if (String(type) === "histogram") {
+    addNodeHistogram(registry, { name, help, labels }, values);
+    return;
+  }
+
+  const kind = String(type) === "counter" ? "counter" : "gauge";
+  const family = registry.samples({ name, help, kind, labels });
+  const isSampledLag = SAMPLED_LAG_METRICS.test(name);
+  for (const line of values) {
+    const sample = family.with(labelsOf(line));
+    sample.value = isSampledLag ? Math.max(0, line.value - LAG_EXCESS_SECONDS) : line.value;
   }
 }
 
-/** prom-client returns a histogram as lines: cumulative buckets, the sum and the count. */
-function addHistogram(
+/** Copies a histogram, which prom-client returns as lines: cumulative buckets, a sum and a count. */
+function addNodeHistogram(
   registry: Registry,
   settings: { readonly name: string; readonly help: string; readonly labels: readonly string[] },
-  values: readonly NodeValue[],
+  lines: readonly NodeValue[],
 ): void {
-  const bounds = values
+  // 1. Find the bounds of the buckets.
+  const bounds = lines
     .map(({ labels }) => Number(labels["le"]))
     .filter((bound) => Number.isFinite(bound));
-  const buckets = [...new Set(bounds)].sort((one, other) => one - other);
+  const buckets = [...new Set(bounds)].sort((a, b) => a - b);
   const family = registry.histogram({ ...settings, kind: "histogram", buckets });
-  for (const value of values) {
-    const distribution = family.with(textLabels(value));
-    if (value.metricName?.endsWith("_sum") === true) distribution.sum = value.value;
-    else if (value.metricName?.endsWith("_count") === true) distribution.count = value.value;
-    else {
-      const bucket = buckets.indexOf(Number(value.labels["le"]));
-      distribution.counts[bucket === -1 ? buckets.length : bucket] = value.value;
+
+  // 2. Copy the lines. The bucket `+Inf` has no bound in `buckets`, and comes last.
+  for (const line of lines) {
+    const distribution = family.with(labelsOf(line));
+    if (line.metricName?.endsWith("_sum") === true) {
+      distribution.sum = line.value;
+    } else if (line.metricName?.endsWith("_count") === true) {
+      distribution.count = line.value;
+    } else {
+      const bucket = buckets.indexOf(Number(line.labels["le"]));
+      distribution.counts[bucket === -1 ? buckets.length : bucket] = line.value;
     }
   }
-  for (const { kept } of family.series) {
+
+  // 3. The counts of a `Distribution` are not cumulative, so subtract the bucket below from each.
+  for (const { data } of family.series) {
     for (let bucket = buckets.length; bucket > 0; bucket--) {
-      kept.counts[bucket]! -= kept.counts[bucket - 1]!;
+      data.counts[bucket]! -= data.counts[bucket - 1]!;
     }
   }
 }
 
-function textLabels({ labels }: NodeValue): Record<string, string> {
+/** Returns the labels of a line with all values as strings. prom-client also allows numbers. */
+function labelsOf({ labels }: NodeValue): Record<string, string> {
   return Object.fromEntries(Object.entries(labels).map(([name, value]) => [name, String(value)]));
 }

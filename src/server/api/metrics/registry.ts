@@ -1,24 +1,29 @@
 /**
- * In-memory metrics: families of series, each with a few numbers. Code that counts every request
- * keeps its series and only increments a number. Names and labels are formatted once, when a series
- * is created, so that a scrape only joins strings.
+ * Holds metrics in memory. The terms are Prometheus': a _family_ is a metric with its name, and it
+ * has one _series_ for each combination of label values.
  *
- * The order is that of Go's client: families by name, series by label values, labels by name.
+ * Walnut has its own registry so that counting is cheap. Code that counts every request looks up
+ * its series once, keeps it, and from then on only increments a number.
+ *
+ * Everything is ordered as Prometheus' Go client orders it: families by name, series by their label
+ * values, and labels by name.
  */
 
 export type MetricKind = "counter" | "gauge" | "histogram";
+/** The values of labels, by their names. */
 export type Labels = Readonly<Record<string, string>>;
 
 export interface FamilySettings {
   readonly name: string;
   readonly kind: MetricKind;
   readonly help: string;
+  /** The names of the labels. */
   readonly labels?: readonly string[];
-  /** Upper bounds of a histogram's buckets, ascending. */
+  /** The upper bounds of a histogram's buckets, in ascending order. */
   readonly buckets?: readonly number[];
 }
 
-/** The value of a counter or gauge with its labels. */
+/** The value of one series of a counter or gauge. */
 export class Sample {
   value = 0;
 
@@ -27,11 +32,15 @@ export class Sample {
   }
 }
 
-/** The values of a histogram with its labels. */
+/** The values of one series of a histogram. */
 export class Distribution {
   readonly #bounds: readonly number[];
-  /** Observations by bucket; the last entry counts those above the last bound. */
+  /**
+   * The number of observations in each bucket. These counts are not cumulative. The last element
+   * counts the observations above the highest bound.
+   */
   readonly counts: number[];
+  /** The sum and the number of all observations. */
   sum = 0;
   count = 0;
 
@@ -40,7 +49,7 @@ export class Distribution {
     this.counts = Array.from({ length: bounds.length + 1 }, () => 0);
   }
 
-  /** @param times number of observations of this value */
+  /** Records that a value was observed, once or several times. */
   observe(value: number, times = 1): void {
     const bounds = this.#bounds;
     let bucket = 0;
@@ -51,106 +60,116 @@ export class Distribution {
   }
 }
 
-/** A series with its label values. */
-export interface Series<Kept> {
-  readonly kept: Kept;
-  /** In the order of the label names. */
-  readonly values: readonly string[];
+export interface Series<Data> {
+  /** The numbers of the series, as a `Sample` or a `Distribution`. */
+  readonly data: Data;
+  /** The values of the labels, in the order of the family's `labelNames`. */
+  readonly labelValues: readonly string[];
 }
 
 /**
- * All series with the same name. Without labels there is exactly one; with labels, each is created
- * on first use.
+ * All series of one metric. A family without labels has exactly one series from the start. In a
+ * family with labels, each series is created when it is first used.
  */
-export class Family<Kept extends Sample | Distribution = Sample | Distribution> {
+export class Family<Data extends Sample | Distribution = Sample | Distribution> {
   readonly name: string;
   readonly kind: MetricKind;
   readonly help: string;
+  /** Sorted by name. */
   readonly labelNames: readonly string[];
+  /** The upper bounds of a histogram's buckets. It is empty for a counter or gauge. */
   readonly bounds: readonly number[];
-  readonly #make: () => Kept;
-  readonly #byValues = new Map<string, Series<Kept>>();
-  /** Cache for callers that pass the same labels object each time. */
-  readonly #byLabels = new WeakMap<Labels, Kept>();
-  #ordered: readonly Series<Kept>[] | undefined;
 
-  constructor(settings: FamilySettings, make: () => Kept) {
+  readonly #createData: () => Data;
+  /** All series, by the JSON of their label values. */
+  readonly #seriesByValues = new Map<string, Series<Data>>();
+  /** A cache that saves building that JSON, for callers that pass the same object each time. */
+  readonly #dataByLabels = new WeakMap<Labels, Data>();
+  /** The cached value of `series`. */
+  #sortedSeries: readonly Series<Data>[] | undefined;
+
+  /** @param createData creates the numbers of a new series */
+  constructor(settings: FamilySettings, createData: () => Data) {
     this.name = settings.name;
     this.kind = settings.kind;
     this.help = settings.help;
-    this.labelNames = [...(settings.labels ?? [])].sort(compareTexts);
+    this.labelNames = (settings.labels ?? []).toSorted(compareTexts);
     this.bounds = settings.buckets ?? [];
-    this.#make = make;
+    this.#createData = createData;
     if (this.labelNames.length === 0) this.with({});
   }
 
-  /** The series with these labels. A missing label is empty. */
-  with(labels: Labels): Kept {
-    const known = this.#byLabels.get(labels);
-    if (known !== undefined) return known;
-    const values = this.labelNames.map((name) => labels[name] ?? "");
-    const key = JSON.stringify(values);
-    let series = this.#byValues.get(key);
+  /**
+   * Returns the numbers of the series with these labels, and creates the series if it is new. A
+   * missing label has the empty value. The object `labels` must not be changed afterwards.
+   */
+  with(labels: Labels): Data {
+    const cached = this.#dataByLabels.get(labels);
+    if (cached !== undefined) return cached;
+
+    const labelValues = this.labelNames.map((name) => labels[name] ?? "");
+    const key = JSON.stringify(labelValues);
+    let series = this.#seriesByValues.get(key);
     if (series === undefined) {
-      series = { kept: this.#make(), values };
-      this.#byValues.set(key, series);
-      this.#ordered = undefined;
+      series = { data: this.#createData(), labelValues };
+      this.#seriesByValues.set(key, series);
+      this.#sortedSeries = undefined;
     }
-    this.#byLabels.set(labels, series.kept);
-    return series.kept;
+    this.#dataByLabels.set(labels, series.data);
+    return series.data;
   }
 
-  /** In display order. */
-  get series(): readonly Series<Kept>[] {
-    this.#ordered ??= [...this.#byValues.values()].sort((one, other) =>
-      compareValues(one.values, other.values),
-    );
-    return this.#ordered;
+  /** All series, sorted by their label values. */
+  get series(): readonly Series<Data>[] {
+    this.#sortedSeries ??= [...this.#seriesByValues.values()].sort(compareSeries);
+    return this.#sortedSeries;
   }
 }
 
-/** All families, by name. */
+/** A set of families with distinct names. */
 export class Registry {
   readonly #families = new Map<string, Family>();
-  #ordered: readonly Family[] | undefined;
+  /** The cached value of `families`. */
+  #sortedFamilies: readonly Family[] | undefined;
 
-  /** Adds a counter or gauge. */
+  /** Adds the family of a counter or gauge, and returns it. */
   samples(settings: FamilySettings): Family<Sample> {
     return this.#add(new Family(settings, () => new Sample()));
   }
 
+  /** Adds the family of a histogram, and returns it. */
   histogram(settings: FamilySettings): Family<Distribution> {
     const { buckets = [] } = settings;
     return this.#add(new Family(settings, () => new Distribution(buckets)));
   }
 
-  /** In display order. */
+  /** All families, sorted by name. */
   get families(): readonly Family[] {
-    this.#ordered ??= inOrder([...this.#families.values()]);
-    return this.#ordered;
+    this.#sortedFamilies ??= sortFamilies([...this.#families.values()]);
+    return this.#sortedFamilies;
   }
 
-  #add<Kept extends Sample | Distribution>(family: Family<Kept>): Family<Kept> {
+  #add<Data extends Sample | Distribution>(family: Family<Data>): Family<Data> {
     this.#families.set(family.name, family);
-    this.#ordered = undefined;
+    this.#sortedFamilies = undefined;
     return family;
   }
 }
 
-/** Sorts families in display order. */
-export function inOrder(families: readonly Family[]): Family[] {
-  return [...families].sort((one, other) => compareTexts(one.name, other.name));
+/** Returns a copy of the list that is sorted by name. */
+export function sortFamilies(families: readonly Family[]): Family[] {
+  return families.toSorted((a, b) => compareTexts(a.name, b.name));
 }
 
-function compareValues(one: readonly string[], other: readonly string[]): number {
-  for (let i = 0; i < one.length; i++) {
-    const order = compareTexts(one[i]!, other[i]!);
+function compareSeries(a: Series<unknown>, b: Series<unknown>): number {
+  for (let i = 0; i < a.labelValues.length; i++) {
+    const order = compareTexts(a.labelValues[i]!, b.labelValues[i]!);
     if (order !== 0) return order;
   }
   return 0;
 }
 
-function compareTexts(one: string, other: string): number {
-  if (one < other) return -1;
-  return one > other ? 1 : 0;
+function compareTexts(a: string, b: string): number {
+  if (a < b) return -1;
+  return a > b ? 1 : 0;
 }

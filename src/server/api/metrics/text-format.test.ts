@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { inOrder, Registry } from "./registry.ts";
+import { Registry, sortFamilies } from "./registry.ts";
 import { familyText, numberText } from "./text-format.ts";
 
 test("numbers have Go's format", () => {
@@ -38,7 +38,7 @@ test("families, series and labels are sorted; a family without series is omitted
   registry.samples({ name: "c", kind: "gauge", help: "None yet.", labels: ["a"] });
   registry.samples({ name: "a", kind: "gauge", help: 'A "line"\nand a \\.' }).with({}).value = 1e6;
   assert.deepEqual(
-    inOrder(registry.families)
+    sortFamilies(registry.families)
       .map((family) => familyText(family))
       .join("")
       .split("\n"),

@@ -1,91 +1,123 @@
 /**
- * Prometheus' text format, version 0.0.4, as written by Go's client: `# HELP` and `# TYPE` before
- * each family, no family without series, and numbers in Go's `%g` format (`1e+06`).
+ * Writes metrics in Prometheus' text format, version 0.0.4, exactly as its Go client does. Each
+ * family begins with `# HELP` and `# TYPE`, a family without series is left out, and numbers have
+ * Go's format `%g`, as in `1e+06`.
  */
-import { Distribution, Registry, type Family, type Sample, type Series } from "./registry.ts";
+import {
+  Distribution,
+  type Family,
+  type FamilySettings,
+  type Labels,
+  Registry,
+  type Sample,
+  type Series,
+} from "./registry.ts";
 
 export const TEXT_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
-/** Numbers in `[PLAIN_MIN, PLAIN_END)` have no exponent in Go's shortest form. */
+/** Go writes a number without an exponent if its magnitude is in `[PLAIN_MIN, PLAIN_END)`. */
 const PLAIN_MIN = 1e-4;
 const PLAIN_END = 1e6;
 
-/** Cached starts of a series' lines, up to the space before the number: they never change. */
-const heads = new WeakMap<Series<Sample | Distribution>, readonly string[]>();
+/** Caches the result of `linePrefixesOf` for each series, since its name and labels never change. */
+const linePrefixes = new WeakMap<Series<Sample | Distribution>, readonly string[]>();
 
-/** The page of a process that is no member. @param format for the values; by default as in Go */
+/**
+ * Renders a whole page of counters and gauges from a list of values. This is for a process that is
+ * not a member and keeps no registry, such as `walnut archive`.
+ *
+ * @param descriptions the kind, help text and label names of each metric
+ */
 export function samplesText<Name extends string>(
-  descriptions: Readonly<Record<Name, Omit<Parameters<Registry["samples"]>[0], "name">>>,
-  samples: readonly (readonly [
-    name: Name,
-    value: number,
-    labels?: Readonly<Record<string, string>>,
-  ])[],
-  format = numberText,
+  descriptions: Readonly<Record<Name, Omit<FamilySettings, "name">>>,
+  samples: readonly (readonly [name: Name, value: number, labels?: Labels])[],
 ): string {
   const registry = new Registry();
-  const families = new Map(
-    Object.keys(descriptions).map((name) => [
-      name,
-      registry.samples({ ...descriptions[name as Name], name }),
-    ]),
-  );
+  const families = new Map<string, Family<Sample>>();
+  for (const name of Object.keys(descriptions)) {
+    families.set(name, registry.samples({ ...descriptions[name as Name], name }));
+  }
   for (const [name, value, labels = {}] of samples) families.get(name)!.with(labels).value = value;
-  return registry.families.map((family) => familyText(family, format)).join("");
+  return registry.families.map((family) => familyText(family)).join("");
 }
 
-export function familyText(family: Family, format = numberText): string {
-  const { series, name, help, kind } = family;
-  if (series.length === 0) return "";
+/** Returns all lines of a family, or the empty string if the family has no series. */
+export function familyText(family: Family): string {
+  const { name, help, kind } = family;
+  if (family.series.length === 0) return "";
+
   let text = `# HELP ${name} ${escapeHelp(help)}\n# TYPE ${name} ${kind}\n`;
-  for (const each of series) {
-    const head = heads.getOrInsertComputed(each, () => headsOf(family, each));
-    text +=
-      each.kept instanceof Distribution
-        ? distributionText(head, each.kept)
-        : `${head[0]!}${format(each.kept.value)}\n`;
+  for (const series of family.series) {
+    const prefixes = linePrefixes.getOrInsertComputed(series, () => linePrefixesOf(family, series));
+    if (series.data instanceof Distribution) {
+      text += distributionText(prefixes, series.data);
+    } else {
+      text += `${prefixes[0]!}${numberText(series.data.value)}\n`;
+    }
   }
   return text;
 }
 
-/** Buckets are cumulative. */
-function distributionText(head: readonly string[], { counts, sum, count }: Distribution): string {
+/** Returns the lines of one series of a histogram. In this format, its buckets are cumulative. */
+function distributionText(
+  prefixes: readonly string[],
+  { counts, sum, count }: Distribution,
+): string {
   let text = "";
-  let below = 0;
+  let cumulativeCount = 0;
   for (let bucket = 0; bucket < counts.length; bucket++) {
-    below += counts[bucket]!;
-    text += `${head[bucket]!}${numberText(below)}\n`;
+    cumulativeCount += counts[bucket]!;
+    text += `${prefixes[bucket]!}${numberText(cumulativeCount)}\n`;
   }
-  return `${text}${head.at(-2)!}${numberText(sum)}\n${head.at(-1)!}${numberText(count)}\n`;
+  text += `${prefixes.at(-2)!}${numberText(sum)}\n`;
+  text += `${prefixes.at(-1)!}${numberText(count)}\n`;
+  return text;
 }
 
-function headsOf(
+/**
+ * Returns the beginning of each line of a series, including the space before the number. A counter
+ * or gauge has one line. A histogram has a line for each bucket, then one for its sum and one for
+ * its count.
+ */
+function linePrefixesOf(
   { name, labelNames, bounds }: Family,
-  { kept, values }: Series<unknown>,
+  { data, labelValues }: Series<unknown>,
 ): string[] {
-  const labels = labelNames.map((label, i) => `${label}="${escapeValue(values[i]!)}"`);
-  if (!(kept instanceof Distribution)) return [`${name}${inBraces(labels)} `];
-  const limits = [...bounds.map(numberText), "+Inf"];
+  const labels = labelNames.map((label, i) => `${label}="${escapeLabelValue(labelValues[i]!)}"`);
+  if (!(data instanceof Distribution)) return [`${name}${inBraces(labels)} `];
+
+  const upperBounds = [...bounds.map(numberText), "+Inf"];
   return [
-    ...limits.map((limit) => `${name}_bucket${inBraces([...labels, `le="${limit}"`])} `),
+    ...upperBounds.map((bound) => `${name}_bucket${inBraces([...labels, `le="${bound}"`])} `),
     `${name}_sum${inBraces(labels)} `,
     `${name}_count${inBraces(labels)} `,
   ];
 }
 
-const inBraces = (labels: readonly string[]): string =>
-  labels.length === 0 ? "" : `{${labels.join(",")}}`;
+/** Joins labels as `{a="1",b="2"}`. Without labels, there are no braces. */
+function inBraces(labels: readonly string[]): string {
+  return labels.length === 0 ? "" : `{${labels.join(",")}}`;
+}
 
-/** Formats a number like Go, with the fewest digits. */
+/** Formats a number as Go does, with the fewest digits that identify it. */
 export function numberText(value: number): string {
   if (Number.isNaN(value)) return "NaN";
   if (!Number.isFinite(value)) return value > 0 ? "+Inf" : "-Inf";
-  const size = Math.abs(value);
-  if (size === 0 || (size >= PLAIN_MIN && size < PLAIN_END)) return String(value);
-  const [digits, exponent] = value.toExponential().split("e") as [string, string];
-  return `${digits}e${exponent[0]!}${exponent.slice(1).padStart(2, "0")}`;
+
+  const magnitude = Math.abs(value);
+  const isPlain = magnitude === 0 || (magnitude >= PLAIN_MIN && magnitude < PLAIN_END);
+  if (isPlain) return String(value);
+
+  // Unlike JavaScript, Go writes at least two digits of the exponent.
+  const [mantissa, exponent] = value.toExponential().split("e") as [string, string];
+  const sign = exponent[0]!;
+  return `${mantissa}e${sign}${exponent.slice(1).padStart(2, "0")}`;
 }
 
-const escapeHelp = (text: string): string =>
-  text.replaceAll("\\", "\\\\").replaceAll("\n", String.raw`\n`);
-const escapeValue = (text: string): string => escapeHelp(text).replaceAll('"', String.raw`\"`);
+function escapeHelp(text: string): string {
+  return text.replaceAll("\\", "\\\\").replaceAll("\n", String.raw`\n`);
+}
+
+function escapeLabelValue(text: string): string {
+  return escapeHelp(text).replaceAll('"', String.raw`\"`);
+}

@@ -1,10 +1,14 @@
 /**
- * Counts one call for its client and its prefix, logs it, and runs its long work in the client's
- * turn.
+ * The account of a call links that call to its client. It has three roles:
  *
- * A call with one answer is counted once, when it ends; only long work is counted while it runs. A
- * stream is counted message by message. On a busy member, small messages are sampled, and so are
- * small calls (`connection-accounts.ts`).
+ * - For the transport, it is a `CallMeter`. It adds the call's bytes, time and load to the rows of
+ *   its connection and its key prefix in `RecentUsage`, and writes its line in the request log.
+ * - For the member, it is a `ClientShare`, which passes the call's long work to the `FairQueue`.
+ * - For that queue, it is a `ScheduledCall`, which names the client and learns what the work cost.
+ *
+ * A unary call is counted once, when it ends. Only its long work is counted while it runs. A stream
+ * is counted message by message. On a busy member, small messages are sampled, and so are small
+ * calls (see `connection-accounts.ts`).
  */
 import type { Clock } from "../../../base/platform/clock.ts";
 import type { Steps } from "../../../base/steps.ts";
@@ -13,116 +17,145 @@ import { GRPC_STATUS_NAMES, GrpcStatus } from "../../../net/grpc/status.ts";
 import { textFromUtf8 } from "../../../base/binary/text.ts";
 import type { ClientShare } from "../../member/contract.ts";
 import { RequestError } from "../../member/errors.ts";
-import type { Customer, FairQueue } from "../../usage/fair-queue.ts";
+import type { FairQueue, ScheduledCall } from "../../usage/fair-queue.ts";
 import { keyText } from "../../usage/key-prefix.ts";
-import { hostOf, methodOf, type RecentUsage, type Watching } from "../../usage/recent-usage.ts";
+import {
+  hostOf,
+  methodOf,
+  type RecentUsage,
+  type WatchingStream,
+} from "../../usage/recent-usage.ts";
 import {
   FieldCursor,
   findFirstKey,
   firstFieldIn,
-  type KeyPlace,
-  keyPlaceOf,
+  keyLocationOf,
 } from "../../usage/request-keys.ts";
-import { keysOfRequest, type LoggedKeys, requestLine } from "../../usage/request-line.ts";
+import {
+  type CallMeasurements,
+  keysOfRequest,
+  type LoggedKeys,
+  requestLine,
+} from "../../usage/request-line.ts";
 import type { Sampler } from "../../usage/sampler.ts";
 import type { Usage } from "../../usage/usage-table.ts";
 
-/** Takes the lines of the request log without waiting. */
+/** The destination of the request log. It never makes a call wait, and drops lines instead. */
 export interface RequestLog {
-  /** @param line not called if it would be dropped */
+  /** @param line builds the line. It is not called if the line would be dropped. */
   add(line: () => string): void;
-  /** Lines that were lost since the start. */
+  /** The number of lines that were lost since the start. */
   readonly droppedLines: number;
 }
 
-/** What the accounts of all calls of a member share. */
-export interface Accounts {
+/** What the accounts of all calls of a member share. `ClientUsage` implements it. */
+export interface SharedUsage {
   readonly clock: Pick<Clock, "wallNow">;
+  /** The request log, if it is enabled. */
   readonly log: RequestLog | undefined;
   readonly recent: RecentUsage;
   readonly queue: FairQueue;
-  readonly watching: Set<Watching>;
+  /** The open watch streams. Their watchers are counted only when a report is made. */
+  readonly watchStreams: Set<WatchingStream>;
+  /** Returns the user under whom a call is counted, or the empty string if none is known. */
   userOf(call: Call): string;
 }
 
-/**
- * Estimates of the work that is too short to measure: for a request, a message that is pushed, and
- * a byte.
- */
+// Most work is too short to be measured. These are the estimates for handling a request, for
+// sending a message on a stream, and for each byte of either.
 const REQUEST_LOAD_MS = 0.02;
 const MESSAGE_LOAD_MS = 0.003;
 const BYTE_LOAD_MS = 1e-6;
 
+/** A longer key is cut in the list of the slowest requests. */
 const SLOW_KEY_BYTES_MAX = 200;
+/** A longer user name is cut, so that the memory of a row is bounded. */
 const USER_LENGTH_MAX = 128;
 
-const AUTHENTICATE = "/etcdserverpb.Auth/Authenticate";
-const RANGE_STREAM = "/etcdserverpb.KV/RangeStream";
-const LOCK = "/v3lockpb.Lock/Lock";
-const CAMPAIGN = "/v3electionpb.Election/Campaign";
+const AUTHENTICATE_PATH = "/etcdserverpb.Auth/Authenticate";
+const RANGE_STREAM_PATH = "/etcdserverpb.KV/RangeStream";
+const LOCK_PATH = "/v3lockpb.Lock/Lock";
+const CAMPAIGN_PATH = "/v3electionpb.Election/Campaign";
 
-const NO_KEY = new Uint8Array(0);
-const ABANDONED = new RequestError("SERVER_CANCELED", "the call has ended before its read");
-const cursor = new FieldCursor();
+const NO_BYTES = new Uint8Array(0);
+const ABANDONED_ERROR = new RequestError("SERVER_CANCELED", "the call has ended before its read");
 
-export class CallAccount implements CallMeter, ClientShare, Customer {
-  readonly #usage: Accounts;
+/** All accounts share this cursor, so that finding a key allocates nothing. */
+const keyCursor = new FieldCursor();
+
+export class CallAccount implements CallMeter, ClientShare, ScheduledCall {
+  /** The number of calls that this unary call stands for. It is above 1 if the call is a sample. */
+  weight = 1;
+
+  readonly #usage: SharedUsage;
   readonly #call: Call;
   readonly #kind: HandlerKind;
   readonly #sampler: Sampler | undefined;
-  /** The single request. */
+
+  /** The encoded request, once it has arrived. It stays undefined on a bidirectional stream. */
   #request: Uint8Array | undefined = undefined;
+  /** On a watch stream, the key that the next messages are about, as a Latin-1 string. */
+  #streamKey = "";
+  /** The cached values of `user` and `client`. */
   #user = "";
   #client: string | undefined = undefined;
+
   #receivedBytes = 0;
   #sentBytes = 0;
-  #isLong = false;
+  /** Whether the fair queue has reported long work for this call. */
+  #hasLongWork = false;
   #hasEnded = false;
-  /** The rows, as long as the epoch is that of the tables. */
-  #epoch = -1;
-  #connection: Usage | undefined = undefined;
-  #prefix: Usage | undefined = undefined;
-  /** On a stream, the key that the next messages are about, in Latin-1. */
-  #streamKey = "";
-  /** For how many calls a unary call is counted. */
-  weight = 1;
 
-  /** @param sampler for the messages of a stream */
-  constructor(usage: Accounts, call: Call, kind: HandlerKind, sampler?: Sampler) {
+  /** The cached rows to which the call is added. They are valid in this epoch of `RecentUsage`. */
+  #rowsEpoch = -1;
+  #connectionRow: Usage | undefined = undefined;
+  #prefixRow: Usage | undefined = undefined;
+
+  /** @param sampler chooses the messages of a stream that are counted. Without it, all are. */
+  constructor(usage: SharedUsage, call: Call, kind: HandlerKind, sampler?: Sampler) {
     this.#usage = usage;
     this.#call = call;
     this.#kind = kind;
     this.#sampler = sampler;
   }
 
-  /** The account of a call on a port that keeps them. */
+  /**
+   * Returns the account of a call, or undefined if its port keeps no accounts. Asking for the
+   * account of a unary call creates it.
+   */
   static of({ meter }: Call): CallAccount | undefined {
     return meter instanceof CallAccount ? meter : undefined;
   }
 
-  get usage(): Accounts {
+  get usage(): SharedUsage {
     return this.#usage;
   }
+
+  /** The client's host and port. */
   get peer(): string {
     return this.#call.peer;
   }
 
-  /** Empty while unknown: a signed token is known once a handler has verified it. */
+  /**
+   * The caller's user name, or the empty string while it is unknown. It can become known during the
+   * call, because the user of a signed token is known only after a handler has verified the token.
+   */
   get user(): string {
-    if (this.#user === "") this.#user = limited(this.#usage.userOf(this.#call));
+    if (this.#user === "") this.#user = shortenUser(this.#usage.userOf(this.#call));
     return this.#user;
   }
 
-  // ---- Counting.
+  // ---- Counting the call.
 
   onReceived(message: Uint8Array): void {
     this.#receivedBytes += message.length;
-    if (this.#kind !== "bidirectional") {
+    if (this.#kind === "bidirectional") {
+      // Each request on such a stream counts as a small call.
+      this.#usage.queue.onSmallCall();
+      this.#countMessage(1, message.length, 0, REQUEST_LOAD_MS);
+    } else {
       this.#request ??= message;
-      return;
     }
-    this.#usage.queue.onSmallCall();
-    this.#countMessage(1, message.length, 0, REQUEST_LOAD_MS);
   }
 
   onSent(bytes: number): void {
@@ -130,76 +163,98 @@ export class CallAccount implements CallMeter, ClientShare, Customer {
     if (this.#kind !== "unary") this.#countMessage(0, 0, bytes, MESSAGE_LOAD_MS);
   }
 
-  #countMessage(calls: number, receivedBytes: number, sentBytes: number, loadMs: number): void {
-    const bytes = receivedBytes + sentBytes;
-    const weight = this.#sampler?.weightIn(this.#usage.recent, bytes) ?? 1;
-    if (weight > 0) {
-      this.#count(calls, receivedBytes, sentBytes, loadMs + bytes * BYTE_LOAD_MS, weight);
-    }
-  }
-
-  /** Counts the following messages of a stream for this key, in Latin-1. */
-  turnTo(key: string): void {
+  /** Counts the following messages of a stream under the prefix of this key, a Latin-1 string. */
+  setStreamKey(key: string): void {
     if (key === this.#streamKey) return;
     this.#streamKey = key;
-    this.#prefix = undefined;
+    this.#prefixRow = undefined;
   }
 
   onEnded(status: number, tookMs: number): void {
     this.#hasEnded = true;
-    if (!this.#isLong && this.#kind !== "bidirectional") this.#usage.queue.onSmallCall();
-    const { weight } = this;
+    const { path } = this.#call;
     const isUnary = this.#kind === "unary";
-    if (this.#call.path === AUTHENTICATE && status === GrpcStatus.ok) this.#takeUserOfLogin();
-    if (this.#kind === "bidirectional") this.#count(0, 0, 0, 0);
-    else {
-      const sentBytes = isUnary ? this.#sentBytes : 0;
-      const bytes = this.#receivedBytes + (this.#isLong ? 0 : sentBytes);
-      this.#count(
-        1,
-        this.#receivedBytes,
-        sentBytes,
-        REQUEST_LOAD_MS + bytes * BYTE_LOAD_MS,
-        weight,
-      );
+    const isBidirectional = this.#kind === "bidirectional";
+    if (!this.#hasLongWork && !isBidirectional) this.#usage.queue.onSmallCall();
+
+    // A failed login is not counted under its name, which may be a password in the wrong field.
+    if (path === AUTHENTICATE_PATH && status === GrpcStatus.ok) this.#takeUserFromLogin();
+
+    if (isBidirectional) {
+      // The messages have been counted. This only looks up the rows, in case there is an error.
+      this.#addToRows(0, 0, 0, 0);
+    } else {
+      this.#countRequest();
     }
-    // Streams end by being canceled.
-    if (status !== GrpcStatus.ok && (isUnary || status !== GrpcStatus.cancelled)) {
-      this.#connection!.errors++;
-      this.#prefix!.errors++;
+
+    // Canceling is the normal way to end a stream.
+    const hasFailed = status !== GrpcStatus.ok && (isUnary || status !== GrpcStatus.cancelled);
+    if (hasFailed) {
+      this.#connectionRow!.errors++;
+      this.#prefixRow!.errors++;
     }
-    if (isUnary || this.#call.path === RANGE_STREAM) this.#countTime(status, tookMs, weight);
+
+    if (isUnary || path === RANGE_STREAM_PATH) this.#countTime(status, tookMs);
     if (this.#usage.log !== undefined) this.#logEnd(status, tookMs);
   }
 
-  /** The name in a login that has failed may be a password in the wrong field. */
-  #takeUserOfLogin(): void {
-    this.#user = limited(textFromUtf8(firstFieldIn(this.#request!) ?? NO_KEY));
+  /** Takes the user from field 1 of an Authenticate request, which is the name that has logged in. */
+  #takeUserFromLogin(): void {
+    const name = firstFieldIn(this.#request!) ?? NO_BYTES;
+    this.#user = shortenUser(textFromUtf8(name));
   }
 
-  #countTime(status: number, tookMs: number, weight: number): void {
-    const { path, peer } = this.#call;
-    if (path === LOCK || path === CAMPAIGN) return; // they wait for other clients
-    this.#connection!.timeMs += tookMs * weight;
-    this.#prefix!.timeMs += tookMs * weight;
+  /** Counts a message of a stream, unless the sampler skips it. Its bytes are added to `loadMs`. */
+  #countMessage(calls: number, receivedBytes: number, sentBytes: number, loadMs: number): void {
+    const bytes = receivedBytes + sentBytes;
+    const weight = this.#sampler?.nextWeight(this.#usage.recent, bytes) ?? 1;
+    if (weight === 0) return;
+    this.#addToRows(calls, receivedBytes, sentBytes, loadMs + bytes * BYTE_LOAD_MS, weight);
+  }
+
+  /** Counts a call with a single request, at its end. */
+  #countRequest(): void {
+    // The responses of a stream were counted when they were sent.
+    const sentBytes = this.#kind === "unary" ? this.#sentBytes : 0;
+    // The load of a long read's response has been measured, and needs no estimate.
+    const estimatedBytes = this.#receivedBytes + (this.#hasLongWork ? 0 : sentBytes);
+    const loadMs = REQUEST_LOAD_MS + estimatedBytes * BYTE_LOAD_MS;
+    this.#addToRows(1, this.#receivedBytes, sentBytes, loadMs, this.weight);
+  }
+
+  /** Counts the time that the client has waited, and records the call if it is among the slowest. */
+  #countTime(status: number, tookMs: number): void {
+    const { path } = this.#call;
+    // These calls wait for other clients, so their duration says nothing about the member.
+    if (path === LOCK_PATH || path === CAMPAIGN_PATH) return;
+
+    this.#connectionRow!.timeMs += tookMs * this.weight;
+    this.#prefixRow!.timeMs += tookMs * this.weight;
+    if (tookMs > this.#usage.recent.slowThresholdMs) this.#recordSlowRequest(status, tookMs);
+  }
+
+  #recordSlowRequest(status: number, tookMs: number): void {
     const { recent, clock } = this.#usage;
-    if (tookMs <= recent.slowMs) return;
-    const key = this.#findKey(keyPlaceOf(path))
-      ? this.#request!.subarray(cursor.start, cursor.end)
-      : NO_KEY;
-    recent.addSlow({
+    const { path, peer } = this.#call;
+    const hasKey = this.#moveCursorToKey();
+    const key = hasKey ? this.#request!.subarray(keyCursor.start, keyCursor.end) : NO_BYTES;
+    recent.addSlowRequest({
       time: new Date(clock.wallNow()).toISOString(),
       tookMs: Math.round(tookMs * 1000) / 1000,
       user: this.user,
       address: peer,
       method: methodOf(path),
       key: keyText(key, SLOW_KEY_BYTES_MAX),
-      outcome: outcomeOf(status),
+      outcome: statusName(status),
       sentBytes: this.#sentBytes,
     });
   }
 
-  #count(
+  /**
+   * Adds figures, multiplied by `weight`, to the rows of the call's connection and prefix.
+   * Afterwards `#connectionRow` and `#prefixRow` are set and valid.
+   */
+  #addToRows(
     calls: number,
     receivedBytes: number,
     sentBytes: number,
@@ -208,88 +263,111 @@ export class CallAccount implements CallMeter, ClientShare, Customer {
   ): void {
     const { recent } = this.#usage;
     const { path, peer } = this.#call;
-    if (this.#epoch !== recent.epoch) {
-      this.#connection = recent.connectionOf(peer, this.user);
-      this.#prefix = undefined;
+
+    // Look the rows up only if they are not cached. A look-up can itself begin a new epoch.
+    if (this.#rowsEpoch !== recent.epoch) {
+      this.#connectionRow = recent.connectionOf(peer, this.user);
+      this.#prefixRow = undefined;
     }
-    const connection = this.#connection!;
-    this.#prefix ??= this.#findPrefix();
-    const prefix = this.#prefix;
-    this.#epoch = recent.epoch;
+    this.#prefixRow ??= this.#findPrefixRow();
+    this.#rowsEpoch = recent.epoch;
+    const connection = this.#connectionRow!;
+    const prefix = this.#prefixRow;
+
     connection.calls += calls * weight;
     connection.receivedBytes += receivedBytes * weight;
     connection.sentBytes += sentBytes * weight;
     connection.addLoad(loadMs * weight, path, prefix.name);
+
     prefix.calls += calls * weight;
     prefix.receivedBytes += receivedBytes * weight;
     prefix.sentBytes += sentBytes * weight;
     prefix.addLoad(loadMs * weight, path, prefix.name);
   }
 
-  #findPrefix(): Usage {
+  /** Returns the row for the request's first key, or else for the stream's key, which may be empty. */
+  #findPrefixRow(): Usage {
     const { recent } = this.#usage;
-    if (!this.#findKey(keyPlaceOf(this.#call.path))) return recent.prefixOfText(this.#streamKey);
-    return recent.prefixOf(this.#request!, cursor.start, cursor.end);
+    if (!this.#moveCursorToKey()) return recent.prefixOfText(this.#streamKey);
+    return recent.prefixOf(this.#request!, keyCursor.start, keyCursor.end);
   }
 
-  /** Moves the cursor to the first key. */
-  #findKey(place: KeyPlace): boolean {
-    return this.#request !== undefined && findFirstKey(cursor, place, this.#request);
+  /** Moves `keyCursor` to the first key of the request. Returns false if there is no such key. */
+  #moveCursorToKey(): boolean {
+    if (this.#request === undefined) return false;
+    return findFirstKey(keyCursor, keyLocationOf(this.#call.path), this.#request);
   }
 
   // ---- The request log.
 
-  #logEnd(status: number, tookMs: number): void {
-    const sizes = { tookMs, receivedBytes: this.#receivedBytes, sentBytes: this.#sentBytes };
-    this.log(() => keysOfRequest(this.#call.path, this.#request), status, sizes);
-  }
-
-  /** Adds a line to the request log, if there is one and it has room. */
-  log(keys: () => LoggedKeys, status: number, sizes: object = {}): void {
+  /**
+   * Adds a line about this call to the request log, if the log is enabled and not full.
+   *
+   * @param keys is called only if the line is written
+   */
+  log(keys: () => LoggedKeys, status: number, measurements: CallMeasurements = {}): void {
     const { log, clock } = this.#usage;
     const { path, peer: address } = this.#call;
-    const outcome = outcomeOf(status);
+    const outcome = statusName(status);
     log?.add(() => {
       const time = new Date(clock.wallNow()).toISOString();
-      return requestLine({ time, user: this.user, address, path, outcome, ...sizes }, keys());
+      return requestLine(
+        { time, user: this.user, address, path, outcome, ...measurements },
+        keys(),
+      );
     });
   }
 
-  // ---- Long work.
+  #logEnd(status: number, tookMs: number): void {
+    const measurements = { tookMs, receivedBytes: this.#receivedBytes, sentBytes: this.#sentBytes };
+    this.log(() => keysOfRequest(this.#call.path, this.#request), status, measurements);
+  }
 
-  /** Without the port, so that more connections do not get a larger share. */
+  // ---- Long work, which goes through the fair queue.
+
+  /**
+   * Identifies the client as one user on one host. The port is left out, so that a client cannot
+   * get a larger share by opening more connections.
+   */
   get client(): string {
     this.#client ??= `${hostOf(this.#call.peer)} ${this.user}`;
     return this.#client;
   }
 
-  get abandoned(): Error | undefined {
-    return this.#hasEnded ? ABANDONED : undefined;
+  get abandonedError(): Error | undefined {
+    return this.#hasEnded ? ABANDONED_ERROR : undefined;
   }
 
   onWork(ms: number, isLong: boolean): void {
-    this.#isLong ||= isLong;
-    this.#count(0, 0, 0, ms);
+    if (isLong) this.#hasLongWork = true;
+    this.#addToRows(0, 0, 0, ms);
   }
 
-  runSteps<Result>(steps: Steps<Result>): Promise<Result> {
-    return this.#usage.queue.read(this, steps);
+  /** Runs a read of the member in the client's slices. */
+  runSteps<Result>(task: Steps<Result>): Promise<Result> {
+    return this.#usage.queue.read(this, task);
   }
 
+  /** Charges the client for work that the member has done for its watcher on this key. */
   charge(ms: number, key: string): void {
-    this.turnTo(key);
+    this.setStreamKey(key);
     this.#usage.queue.charge(this, ms);
   }
 
-  sendInTurn(work: () => void): void {
-    this.#usage.queue.send(this, work);
+  /** Sends the next piece of a large response, now or in the client's next slice. */
+  sendInTurn(sendPiece: () => void): void {
+    this.#usage.queue.send(this, sendPiece);
   }
 }
 
-const outcomeOf = (status: number): string => GRPC_STATUS_NAMES[status] ?? "Unknown";
+function statusName(status: number): string {
+  return GRPC_STATUS_NAMES[status] ?? "Unknown";
+}
 
-/** Through an array, so that the result does not keep the whole name alive. */
-const limited = (user: string): string =>
-  user.length <= USER_LENGTH_MAX
-    ? user
-    : [...user.slice(0, USER_LENGTH_MAX).split(""), "…"].join("");
+/** Cuts a user name to `USER_LENGTH_MAX` characters, and marks the cut with `…`. */
+function shortenUser(user: string): string {
+  if (user.length <= USER_LENGTH_MAX) return user;
+  // In V8, a slice of a string keeps the whole string alive. Joining the characters makes a copy.
+  const characters = user.slice(0, USER_LENGTH_MAX).split("");
+  return [...characters, "…"].join("");
+}

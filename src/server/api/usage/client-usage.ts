@@ -1,4 +1,10 @@
-/** The accounts of a member's calls, and the page `/walnut/usage` that reports them. */
+/**
+ * Connects a member's client ports to `server/usage/`. There is one `ClientUsage` for each member.
+ *
+ * It gives calls their accounts (`call-account.ts`), and owns what those accounts share: the
+ * figures of the last minute, the fair queue and the request log. It also serves the figures as the
+ * page `/walnut/usage`.
+ */
 import type { Clock } from "../../../base/platform/clock.ts";
 import { runInSlices } from "../../../base/platform/slices.ts";
 import { runToCompletion } from "../../../base/steps.ts";
@@ -6,32 +12,40 @@ import type { Call, ConnectionMeters, MeterFactory } from "../../../net/grpc/han
 import { type HttpAnswer, type HttpRequest, plainAnswer } from "../../../net/http/messages.ts";
 import type { MemberServices } from "../../member/services.ts";
 import { FairQueue } from "../../usage/fair-queue.ts";
-import { RecentUsage, type Watching } from "../../usage/recent-usage.ts";
+import { RecentUsage, type WatchingStream } from "../../usage/recent-usage.ts";
 import { USAGE_SECONDS_MAX, type UsagePage, type UsageRow } from "../../usage/report.ts";
 import { refusalUnlessRoot } from "../root-only.ts";
-import { type Accounts, CallAccount, type RequestLog } from "./call-account.ts";
+import { CallAccount, type RequestLog, type SharedUsage } from "./call-account.ts";
 import { ConnectionAccounts } from "./connection-accounts.ts";
 
 export interface ClientUsageDependencies {
   readonly clock: Clock;
   readonly member: Pick<MemberServices, "access" | "name" | "memberId">;
+  /** The request log, if it is enabled. */
   readonly log?: RequestLog | undefined;
 }
 
+/** The time that the page covers if the request does not say. */
 const SECONDS_DEFAULT = 5;
-const BUSIEST_SHARE = 2 / 3;
-/** Low, because the load of small calls is estimated for a fast machine. */
-const BUSY_LOAD_SHARE = 0.1;
 
-export class ClientUsage implements Accounts {
-  readonly #member: ClientUsageDependencies["member"];
-  #connections = 0;
+/** A client is blamed for a busy thread only if it has caused more than this share of all load. */
+const BLAMED_SHARE_OF_LOAD = 2 / 3;
+/**
+ * The client's load must also exceed this share of the time in question. The share is low, because
+ * the load of small calls is estimated for a fast machine.
+ */
+const BLAMED_SHARE_OF_TIME = 0.1;
+
+export class ClientUsage implements SharedUsage {
   readonly clock: Clock;
   readonly log: RequestLog | undefined;
   readonly recent: RecentUsage;
   readonly queue: FairQueue;
-  /** The open watch streams. Their watchers are counted only for a report. */
-  readonly watching = new Set<Watching>();
+  readonly watchStreams = new Set<WatchingStream>();
+
+  readonly #member: ClientUsageDependencies["member"];
+  /** The number of gRPC connections so far. It gives the sampler of each connection its own seed. */
+  #connectionCount = 0;
 
   constructor({ clock, member, log }: ClientUsageDependencies) {
     this.#member = member;
@@ -41,17 +55,25 @@ export class ClientUsage implements Accounts {
     this.queue = new FairQueue(clock);
   }
 
-  /** For each gRPC connection. */
+  /** Creates the source of accounts for a new gRPC connection. */
   connectionMeters(): ConnectionMeters {
-    return new ConnectionAccounts(this, this.#connections++);
+    const seed = this.#connectionCount;
+    this.#connectionCount++;
+    return new ConnectionAccounts(this, seed);
   }
 
-  /** For the gateway, whose calls cost so much more that each is counted. */
+  /**
+   * Creates the account of a call through the JSON gateway. Such calls cost so much more than gRPC
+   * calls that they are all counted, without sampling.
+   */
   readonly meterOf: MeterFactory = (call, kind) => new CallAccount(this, call, kind);
 
   /**
-   * The user of the call's token, or else the common name of its certificate, also without
-   * authentication; empty without either.
+   * Returns the user of the call's token. A call without a token is counted under the common name
+   * of its certificate, and so is every call while authentication is disabled. Returns the empty
+   * string if the token is unknown, or if there is no such name.
+   *
+   * A token's user is also recorded in the `tokenUsers` of the call's certificate.
    */
   userOf(call: Call): string {
     const { access } = this.#member;
@@ -59,42 +81,56 @@ export class ClientUsage implements Accounts {
       ? (call.metadata("token") ?? call.metadata("authorization"))
       : undefined;
     if (token === undefined) return call.security?.commonName ?? "";
+
     const user = access.userOfToken(token);
-    if (user !== undefined) call.security?.tokenUsers?.add(user);
-    return user ?? "";
+    if (user === undefined) return "";
+    call.security?.tokenUsers?.add(user);
+    return user;
   }
 
   /**
-   * Which call of whom has caused most of the load of the last milliseconds, if that load explains
-   * a busy thread.
+   * Describes who has kept the thread busy in the last `ms` milliseconds, for the report of an
+   * incident. An example is "Range of /registry/pods/ by the user kube from 10.0.0.7". Returns
+   * undefined if no single user or address has enough load to explain a busy thread.
    */
   maybeBusiest(ms: number): string | undefined {
     const seconds = Math.min(Math.ceil(ms / 1000), USAGE_SECONDS_MAX);
     const { total, users, addresses } = runToCompletion(this.recent.report(seconds, []));
-    const standsOut = ({ name, loadMs }: UsageRow): boolean =>
-      name !== "" && loadMs > total.loadMs * BUSIEST_SHARE && loadMs > ms * BUSY_LOAD_SHARE;
-    const [user, address] = [users.find(standsOut), addresses.find(standsOut)];
-    const { mostly } = user ?? address ?? {};
+    const isToBlame = ({ name, loadMs }: UsageRow): boolean =>
+      name !== "" &&
+      loadMs > total.loadMs * BLAMED_SHARE_OF_LOAD &&
+      loadMs > ms * BLAMED_SHARE_OF_TIME;
+    const user = users.find(isToBlame);
+    const address = addresses.find(isToBlame);
+
+    const mostly = (user ?? address)?.mostly;
     if (mostly === undefined) return undefined;
-    const prefix = mostly.prefix === "" ? "" : ` of ${mostly.prefix}`;
-    return `${mostly.method}${prefix}${user ? ` by the user ${user.name}` : ""}${address ? ` from ${address.name}` : ""}`;
+
+    let description = mostly.method;
+    if (mostly.prefix !== "") description += ` of ${mostly.prefix}`;
+    if (user !== undefined) description += ` by the user ${user.name}`;
+    if (address !== undefined) description += ` from ${address.name}`;
+    return description;
   }
 
   /**
-   * Answers `GET /walnut/usage`. It shows keys and users, so it needs root where authentication is
-   * on.
+   * Serves `GET /walnut/usage`. The page shows keys and users, so it needs the role root while
+   * authentication is enabled.
    */
-  async answer(request: HttpRequest, isStranger: boolean): Promise<HttpAnswer> {
-    const refusal = await refusalUnlessRoot(this.#member.access, request, isStranger);
-    if (refusal !== undefined) return refusal;
+  async servePage(request: HttpRequest, isStranger: boolean): Promise<HttpAnswer> {
+    const rejection = await refusalUnlessRoot(this.#member.access, request, isStranger);
+    if (rejection !== undefined) return rejection;
+
     const seconds = Number(request.query.get("seconds") ?? SECONDS_DEFAULT);
-    if (!Number.isInteger(seconds) || seconds < 1 || seconds > USAGE_SECONDS_MAX) {
+    const isValid = Number.isInteger(seconds) && seconds >= 1 && seconds <= USAGE_SECONDS_MAX;
+    if (!isValid) {
       return plainAnswer(400, `seconds must be a whole number from 1 to ${USAGE_SECONDS_MAX}`);
     }
+
     const page: UsagePage = {
       member: { name: this.#member.name, id: this.#member.memberId.toString(16) },
       droppedLogLines: this.log?.droppedLines ?? null,
-      ...(await runInSlices(this.recent.report(seconds, this.watching), this.clock)),
+      ...(await runInSlices(this.recent.report(seconds, this.watchStreams), this.clock)),
     };
     return {
       status: 200,

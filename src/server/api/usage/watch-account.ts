@@ -1,55 +1,67 @@
 /**
- * The account of a watch stream: its watchers are counted, and each one that is requested is logged
- * with its keys.
+ * Adds the watchers of a stream to the usage report and to the request log.
+ *
+ * A watch stream is one call that can last for days, so its `CallAccount` alone would say little.
+ * The report therefore counts the stream's open watchers, and the log gets a line with the keys of
+ * each watcher that is requested.
  */
 import { Fifo } from "../../../base/collections/fifo.ts";
 import type { WatchCreateRequest } from "../../../base/proto/generated/etcdserverpb/watch.ts";
 import { GrpcStatus } from "../../../net/grpc/status.ts";
 import type { WatchStream } from "../../member/watches/watch-contract.ts";
-import type { Watching } from "../../usage/recent-usage.ts";
+import type { WatchingStream } from "../../usage/recent-usage.ts";
 import { keysOfRange, type LoggedKeys } from "../../usage/request-line.ts";
 import { toClientError } from "../errors.ts";
 import type { CallAccount } from "./call-account.ts";
 
-export class WatchAccount implements Watching {
+export class WatchAccount implements WatchingStream {
   readonly #account: CallAccount;
   readonly #watch: WatchStream;
-  /** Watchers that wait for their answers, which come in order; only with a request log. */
-  #requested: Fifo<LoggedKeys> | undefined;
+  /**
+   * The keys of the create requests that have no response yet. The responses come in the order of
+   * the requests. This stays undefined without a request log.
+   */
+  #pendingCreations: Fifo<LoggedKeys> | undefined;
 
+  /** Registers the stream for usage reports, until `close` is called. */
   constructor(account: CallAccount, watch: WatchStream) {
     this.#account = account;
     this.#watch = watch;
-    account.usage.watching.add(this);
+    account.usage.watchStreams.add(this);
   }
 
   get peer(): string {
     return this.#account.peer;
   }
+
   get user(): string {
     return this.#account.user;
   }
+
   get keys(): Iterable<string> {
     return this.#watch.keys();
   }
 
+  /** Remembers the keys of a requested watcher, until its outcome can be logged. */
   onCreateRequest({ key, rangeEnd }: WatchCreateRequest): void {
-    if (this.#account.usage.log !== undefined) {
-      (this.#requested ??= new Fifo()).push(keysOfRange(key, rangeEnd));
-    }
+    if (this.#account.usage.log === undefined) return;
+    this.#pendingCreations ??= new Fifo();
+    this.#pendingCreations.push(keysOfRange(key, rangeEnd));
   }
 
-  /** @param refusal undefined if the watcher was created */
-  onCreateResponse(refusal: unknown): void {
-    const keys = this.#requested?.shift();
+  /**
+   * Logs the oldest pending create request with its outcome.
+   *
+   * @param rejection the error, or undefined if the watcher was created
+   */
+  onCreateResponse(rejection: unknown): void {
+    const keys = this.#pendingCreations?.shift();
     if (keys === undefined) return;
-    this.#account.log(
-      () => keys,
-      refusal === undefined ? GrpcStatus.ok : toClientError(refusal).status,
-    );
+    const status = rejection === undefined ? GrpcStatus.ok : toClientError(rejection).status;
+    this.#account.log(() => keys, status);
   }
 
   close(): void {
-    this.#account.usage.watching.delete(this);
+    this.#account.usage.watchStreams.delete(this);
   }
 }

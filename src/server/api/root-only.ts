@@ -23,7 +23,7 @@ export async function refusalUnlessRoot(
   if (isStranger && !access.isEnabled) {
     return plainAnswer(
       403,
-      "this page needs a client certificate: ask for it at an https URL of the member",
+      "this page needs a client certificate: request the page at an https URL of the member",
     );
   }
 

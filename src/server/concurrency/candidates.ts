@@ -284,7 +284,7 @@ export function isDenial(error: unknown): boolean {
 function rangeResponseOf(operation: ResponseOp | undefined): RangeResponse {
   invariant(
     operation?.response?.$case === "responseRange",
-    "a range in a transaction is answered with a range",
+    "the response to a range in a transaction is a range response",
   );
   return operation.response.value;
 }

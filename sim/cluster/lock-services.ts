@@ -5,7 +5,7 @@
 import { describeError } from "../../src/base/errors.ts";
 import { Elections } from "../../src/server/concurrency/elections.ts";
 import { Locks } from "../../src/server/concurrency/locks.ts";
-import type { Requests } from "../../src/server/concurrency/requests.ts";
+import type { MemberCalls } from "../../src/server/concurrency/requests.ts";
 import type { Member } from "../../src/server/member/member.ts";
 import type { HistoryRecorder, Request, Response } from "../check/history.ts";
 import { fromRequest, fromResponse } from "../check/messages.ts";
@@ -27,7 +27,7 @@ export class LockServices {
     this.elections = new Elections(this.#requests());
   }
 
-  #requests(): Requests {
+  #requests(): MemberCalls {
     const { reads, writes, leases, watches, requests } = this.member;
     return {
       reads: {

@@ -6,7 +6,7 @@ import { describeError } from "../base/errors.ts";
 import { HOST_PATH, type HostPage, type RejectedPeer } from "../base/reports/host-page.ts";
 import { plainAnswer } from "../net/http/messages.ts";
 import { onlyGet } from "../server/api/http.ts";
-import { isUser, refusalUnlessRoot } from "../server/api/root-only.ts";
+import { isUser, rejectionUnlessRoot } from "../server/api/root-only.ts";
 import type { PageHandler } from "../server/api/strangers.ts";
 import type { MemberServices } from "../server/member/services.ts";
 import type { FreeSpace } from "./free-space.ts";
@@ -22,7 +22,7 @@ export function hostEndpoint(
       return plainAnswer(401, "this page needs a user");
     }
     // The member list does not have the callers' addresses.
-    const isRoot = (await refusalUnlessRoot(access, request, isStranger)) === undefined;
+    const isRoot = (await rejectionUnlessRoot(access, request, isStranger)) === undefined;
     const rejected = rejectedPeers().map((peer) => (isRoot ? peer : { clusterId: peer.clusterId }));
     try {
       const page: HostPage = {

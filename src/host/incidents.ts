@@ -11,7 +11,7 @@ import type { Platform } from "../base/platform/platform.ts";
 import { NodeThreadCounters } from "../base/platform/node/thread-counters.ts";
 import { plainAnswer } from "../net/http/messages.ts";
 import { onlyGet } from "../server/api/http.ts";
-import { isUser, refusalUnlessRoot } from "../server/api/root-only.ts";
+import { isUser, rejectionUnlessRoot } from "../server/api/root-only.ts";
 import type { PageHandler } from "../server/api/strangers.ts";
 import type { ClientUsage } from "../server/api/usage/client-usage.ts";
 import { EventLog, truncateEventText } from "../server/member/incidents/event-log.ts";
@@ -38,7 +38,7 @@ export class HostedEvents implements Recording {
   }
 
   maybeBusiestClient(ms: number): string | undefined {
-    return this.usage?.maybeBusiest(ms);
+    return this.usage?.maybeBusiestClient(ms);
   }
 
   /** Routine compactions are left to autopilot's journal. */
@@ -53,7 +53,7 @@ export class HostedEvents implements Recording {
       if (!(await isUser(access, request, isStranger))) {
         return plainAnswer(401, "this page needs a user");
       }
-      const isRoot = (await refusalUnlessRoot(access, request, isStranger)) === undefined;
+      const isRoot = (await rejectionUnlessRoot(access, request, isStranger)) === undefined;
       const body = JSON.stringify(this.events.record(), (name, value: unknown) =>
         !isRoot && (name === "client" || name === "reason") ? undefined : value,
       );

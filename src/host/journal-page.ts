@@ -9,7 +9,7 @@
 import { shellWord } from "../base/display/shell-word.ts";
 import type { ClientSecurity } from "../net/grpc/handler.ts";
 import { onlyGet } from "../server/api/http.ts";
-import { isUser, refusalUnlessRoot } from "../server/api/root-only.ts";
+import { isUser, rejectionUnlessRoot } from "../server/api/root-only.ts";
 import type { PageHandler } from "../server/api/strangers.ts";
 import type { Journal, JournalRow } from "../autopilot/journal.ts";
 import type { AutopilotSettings } from "../autopilot/settings.ts";
@@ -53,7 +53,7 @@ export class JournalPage {
           const isRoot =
             member === undefined
               ? this.#isRootNow(request.security)
-              : (await refusalUnlessRoot(member.access, request, isStranger)) === undefined;
+              : (await rejectionUnlessRoot(member.access, request, isStranger)) === undefined;
           const body = JSON.stringify(
             this.#content(member !== undefined, mayRead),
             (_, value: unknown) =>

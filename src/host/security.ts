@@ -13,7 +13,7 @@ import {
 } from "../base/reports/security-page.ts";
 import type { Tls } from "../net/tls/load-tls.ts";
 import { onlyGet } from "../server/api/http.ts";
-import { refusalUnlessRoot } from "../server/api/root-only.ts";
+import { rejectionUnlessRoot } from "../server/api/root-only.ts";
 import type { PageHandler } from "../server/api/strangers.ts";
 import type { MemberServices } from "../server/member/services.ts";
 import { requiresCertificates, type PortTlsOptions } from "./tls.ts";
@@ -61,7 +61,7 @@ export function securityEndpoint(
     return [user, ...tokenUsers].every((name) => access.hasUser?.(name) === false);
   };
   const handler = onlyGet(async (request, isStranger: boolean) => {
-    const refusal = await refusalUnlessRoot(access, request, isStranger);
+    const refusal = await rejectionUnlessRoot(access, request, isStranger);
     if (refusal !== undefined) return refusal;
     const { client, peer } = ports();
     const { inUse, ...others } = certificates(client);

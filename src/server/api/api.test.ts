@@ -284,7 +284,7 @@ test("a request that cannot be decoded is rejected with grpc-go's text", async (
 
 test("every method of etcd's services has a handler of the right kind; unknown methods are rejected", async (t) => {
   const { failure, member } = await callFixture(t);
-  const metrics = new PrometheusMetrics({ processFigures: false });
+  const metrics = new PrometheusMetrics({ includesProcess: false });
   const handlers = createHandlers({ clock: new NodeClock(), member, metrics });
   for (const { fullName, methods } of SERVICES) {
     for (const { name, requestStream, responseStream } of Object.values(methods) as Method[]) {
@@ -715,7 +715,7 @@ test("a change of the version changes the next answers of a running member", asy
 
 test("a feature gate is shown with the value of its option", async () => {
   const metrics = new PrometheusMetrics({
-    processFigures: false,
+    includesProcess: false,
     features: { compactHashCheckMs: 60_000 },
   });
   const { text } = await metrics.exposition("3.6");

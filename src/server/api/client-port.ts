@@ -64,7 +64,7 @@ export interface ClientPortDependencies extends StrangerRule {
    * Is called with the byte counters of the port's gRPC server, and with the counters of its
    * gateway. The counters keep growing as long as the port is open.
    */
-  readonly showTraffic?: (traffic: Readonly<Traffic>) => void;
+  readonly onTrafficCounters?: (traffic: Readonly<Traffic>) => void;
   /** Wraps the gRPC handlers, for tests that delay or reject calls. The port serves the result. */
   readonly wrap?: (handlers: HandlerTable) => HandlerTable;
 }
@@ -162,7 +162,7 @@ export function serveClientPort(
       ...(observer === undefined ? {} : { observer }),
     },
   );
-  dependencies.showTraffic?.(grpc.traffic);
+  dependencies.onTrafficCounters?.(grpc.traffic);
   return port.serve({ clock, grpc, http, tls, allowPlaintext });
 }
 
@@ -249,7 +249,7 @@ function createGateway(dependencies: ClientPortDependencies, handlers: HandlerTa
       ...(observer === undefined ? {} : { observer }),
     },
   );
-  dependencies.showTraffic?.(gateway.traffic);
+  dependencies.onTrafficCounters?.(gateway.traffic);
   return gateway;
 }
 

@@ -8,7 +8,7 @@
 import { CodedError } from "../../base/errors.ts";
 import { Elections, type Leadership } from "../concurrency/elections.ts";
 import { Locks } from "../concurrency/locks.ts";
-import type { Requests } from "../concurrency/requests.ts";
+import type { MemberCalls } from "../concurrency/requests.ts";
 import type { Handler } from "../../net/grpc/handler.ts";
 import { GrpcError, GrpcStatus } from "../../net/grpc/status.ts";
 import {
@@ -181,7 +181,7 @@ function withStatusUnknown(thrown: unknown): unknown {
 }
 
 /** Wraps a member so that the writes of locks and elections are validated like a client's writes. */
-function withValidatedWrites(member: MemberServices): Requests {
+function withValidatedWrites(member: MemberServices): MemberCalls {
   return {
     writes: {
       txn: async (request, context) => {

@@ -45,9 +45,9 @@ export interface PrometheusMetricsOptions {
    * Whether the page includes the metrics of the process: memory, CPU, file descriptors and the
    * event loop. They keep timers running.
    */
-  readonly processFigures: boolean;
+  readonly includesProcess: boolean;
   /** The metrics that can be recorded, by name. Default: the metrics of a member. */
-  readonly figures?: Readonly<Record<string, MetricDescription>>;
+  readonly descriptions?: Readonly<Record<string, MetricDescription>>;
   /** Whether the page includes the durations of calls (`--metrics extensive`). */
   readonly extensive?: boolean;
   /** The options that the page shows as feature gates. */
@@ -89,7 +89,7 @@ export class PrometheusMetrics implements Metrics, CallObserver {
   readonly #refreshes: (() => void)[] = [];
 
   constructor(options: PrometheusMetricsOptions) {
-    for (const [name, description] of Object.entries(options.figures ?? METRICS)) {
+    for (const [name, description] of Object.entries(options.descriptions ?? METRICS)) {
       const settings = { name, ...description };
       if (description.kind === "histogram") {
         this.#histograms.set(name, this.#registry.histogram(settings));
@@ -105,7 +105,7 @@ export class PrometheusMetrics implements Metrics, CallObserver {
     this.#scrapes = addScrapeMetrics(this.#registry);
     this.set("etcd_server_go_version", 1, { server_go_version: `node${process.versions.node}` });
 
-    if (options.processFigures) {
+    if (options.includesProcess) {
       const { replaces } = options;
       const inherited = replaces === undefined ? undefined : replaces.#process;
       this.#process = inherited ?? new ProcessMetrics();
@@ -123,7 +123,7 @@ export class PrometheusMetrics implements Metrics, CallObserver {
   }
 
   /** Includes the byte counters of a port. Each scrape adds what they have grown by since the last. */
-  show(traffic: Readonly<Traffic>): void {
+  addTraffic(traffic: Readonly<Traffic>): void {
     const counted: Traffic = { receivedBytes: 0, sentBytes: 0 };
     this.beforeScrape(() => {
       for (const { name, field } of TRAFFIC_METRICS) {

@@ -1,7 +1,7 @@
 /** The page `/walnut/quotas`, which reports the quotas on key prefixes and their use, as JSON. */
 import type { MemberServices } from "../member/services.ts";
 import { onlyGet } from "./http.ts";
-import { refusalUnlessRoot } from "./root-only.ts";
+import { rejectionUnlessRoot } from "./root-only.ts";
 import type { PageHandler } from "./strangers.ts";
 
 /**
@@ -13,7 +13,7 @@ export function quotasPage(
   quotas: NonNullable<MemberServices["quotas"]>,
 ): PageHandler {
   return onlyGet(async (request, isStranger: boolean) => {
-    const rejection = await refusalUnlessRoot(access, request, isStranger);
+    const rejection = await rejectionUnlessRoot(access, request, isStranger);
     if (rejection !== undefined) return rejection;
     return {
       status: 200,

@@ -15,7 +15,7 @@ import { toClientError } from "./errors.ts";
  * Checks a request for a page that needs the role root. Returns undefined if the client may read
  * the page, and otherwise the response to send, with the status 401 or 403.
  */
-export async function refusalUnlessRoot(
+export async function rejectionUnlessRoot(
   access: AccessChecks,
   request: HttpRequest,
   isStranger: boolean,

@@ -54,7 +54,7 @@ import {
   isModifiedAt,
   putOp,
   rangeOp,
-  type Requests,
+  type MemberCalls,
   touchOp,
   txnOp,
   withoutSignal,
@@ -88,14 +88,14 @@ export interface Candidate {
 
 /** The queue of one lock or election. */
 export class Candidates {
-  readonly #member: Requests;
+  readonly #member: MemberCalls;
   /** `name/` */
   readonly #prefix: Uint8Array;
   /** `name0` */
   readonly #rangeEnd: Uint8Array;
 
   /** @param name the name of the lock or election. Its bytes are copied. */
-  constructor(member: Requests, name: Uint8Array) {
+  constructor(member: MemberCalls, name: Uint8Array) {
     this.#member = member;
     this.#prefix = concatBytes([name, SEPARATOR]);
     this.#rangeEnd = concatBytes([name, AFTER_SEPARATOR]);

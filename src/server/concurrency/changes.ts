@@ -17,7 +17,7 @@ import type {
   WatchStreamReceiver,
 } from "../member/watches/watch-contract.ts";
 import { ConcurrencyError } from "./errors.ts";
-import type { Requests } from "./requests.ts";
+import type { MemberCalls } from "./requests.ts";
 
 export interface ChangesOptions {
   readonly range: TextKeyRange;
@@ -49,7 +49,7 @@ export class Changes implements WatchStreamReceiver {
   /** Resumes a waiting `next`. */
   #wakeReader: () => void = () => undefined;
 
-  constructor(member: Requests, options: ChangesOptions, context: CallContext) {
+  constructor(member: MemberCalls, options: ChangesOptions, context: CallContext) {
     const { range, startRevision, only, requiresLeader = false } = options;
     this.#signal = context.signal;
     if (this.#signal?.aborted === true) {

@@ -8,7 +8,7 @@ import { AuthError } from "../auth/errors.ts";
 import type { CallContext } from "../member/contract.ts";
 import { RequestError } from "../member/errors.ts";
 import { bytesOf } from "../member/test-support/fixture.ts";
-import type { Requests } from "./requests.ts";
+import type { MemberCalls } from "./requests.ts";
 import { concurrencyFixture, PendingCall, withOverrides } from "./test-support/fixture.ts";
 
 const name = bytesOf("n");
@@ -17,7 +17,7 @@ interface Hooks {
   beforeTxn?: (context: CallContext | undefined) => Promise<void> | undefined;
   afterTxn?: () => Promise<void>;
   /** Receives the newest watch. */
-  receiver?: Parameters<Requests["watches"]["open"]>[0];
+  receiver?: Parameters<MemberCalls["watches"]["open"]>[0];
 }
 
 async function withOwner(t: TestContext) {

@@ -10,7 +10,7 @@ import {
 import type { CallContext } from "../member/contract.ts";
 import { Candidates } from "./candidates.ts";
 import { ConcurrencyError } from "./errors.ts";
-import type { Requests } from "./requests.ts";
+import type { MemberCalls } from "./requests.ts";
 import { callerLeaseOrNew } from "./session.ts";
 
 export interface LockOptions {
@@ -21,9 +21,9 @@ export interface LockOptions {
 }
 
 export class Locks {
-  readonly #member: Requests;
+  readonly #member: MemberCalls;
 
-  constructor(member: Requests) {
+  constructor(member: MemberCalls) {
     this.#member = member;
   }
 

@@ -21,7 +21,7 @@ import type { MemberServices } from "../member/services.ts";
  * The calls of a member that locks and elections need. The API passes a wrapper, which validates
  * the writes like those of a client.
  */
-export interface Requests {
+export interface MemberCalls {
   readonly reads: Pick<MemberServices["reads"], "range">;
   readonly writes: Pick<MemberServices["writes"], "txn" | "deleteRange">;
   readonly leases: Pick<MemberServices["leases"], "leaseGrant">;

@@ -3,7 +3,7 @@
  * owner dies. etcd's clients call this lease a session.
  */
 import type { CallContext } from "../member/contract.ts";
-import type { Requests } from "./requests.ts";
+import type { MemberCalls } from "./requests.ts";
 
 /** The TTL of a lease that is granted because the caller has named none, as in etcd. */
 const NEW_LEASE_SECONDS = 60;
@@ -17,7 +17,7 @@ const NEW_LEASE_SECONDS = 60;
  * This does not check that the caller's lease exists. If it does not, the put of the key fails.
  */
 export async function callerLeaseOrNew(
-  member: Requests,
+  member: MemberCalls,
   lease: bigint,
   context: CallContext,
 ): Promise<bigint> {

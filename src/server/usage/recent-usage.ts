@@ -22,7 +22,7 @@ import type { Steps } from "../../base/steps.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.ts";
 import { keyText, PREFIX_BYTES_MAX, prefixEnd } from "./key-prefix.ts";
 import {
-  type Figures,
+  type UsageFigures,
   type SlowRequest,
   USAGE_SECONDS_MAX,
   USAGE_TABLES,
@@ -375,7 +375,7 @@ function reportedRow(row: Usage, name: string): UsageRow {
   return { name, ...figures, mostly };
 }
 
-function reportedFigures(row: Usage): Figures {
+function reportedFigures(row: Usage): UsageFigures {
   return {
     calls: row.calls,
     errors: row.errors,

@@ -10,7 +10,7 @@ export const USAGE_PATH = "/walnut/usage";
 export const USAGE_SECONDS_MAX = 60;
 
 /** Sums over the time that a report covers. */
-export interface Figures {
+export interface UsageFigures {
   /** The number of calls that have ended. On a bidirectional stream, each request counts as a call. */
   readonly calls: number;
   /** The number of calls that have failed. */
@@ -32,7 +32,7 @@ export interface Figures {
 }
 
 /** The figures of one user, address, connection or prefix. */
-export interface UsageRow extends Figures {
+export interface UsageRow extends UsageFigures {
   /** The empty name stands for the calls without a user, or for the calls without a key. */
   readonly name: string;
   /** The user of a connection. Rows of the other tables lack this field. */
@@ -69,7 +69,7 @@ export interface UsageReport extends Readonly<Record<UsageTableName, readonly Us
   /** The time that the report covers. It ends when the report is made. */
   readonly seconds: number;
   /** The figures of all calls, including the calls of rows that the tables leave out. */
-  readonly total: Figures;
+  readonly total: UsageFigures;
   /** The slowest requests, the slowest first. */
   readonly slowest: readonly SlowRequest[];
 }

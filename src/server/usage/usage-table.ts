@@ -6,7 +6,7 @@
  * however many light names pass through. Its row can lack only what it had used before it became
  * heavy.
  */
-import type { Figures } from "./report.ts";
+import type { UsageFigures } from "./report.ts";
 
 /**
  * When rows are ranked, an open watcher counts like this much load. So a client with many idle
@@ -15,7 +15,7 @@ import type { Figures } from "./report.ts";
 const WATCHER_WEIGHT_MS = 0.01;
 
 /** A row of a table: the figures of one name. */
-export class Usage implements Figures {
+export class Usage implements UsageFigures {
   readonly name: string;
   /** The user of a connection. It is empty in the rows of other tables. */
   readonly user: string;

@@ -1,5 +1,10 @@
 /** Turns the reports of members into rates, and adds them up. No I/O. */
-import type { Figures, SlowRequest, UsageReport, UsageRow } from "../../server/usage/report.ts";
+import type {
+  UsageFigures,
+  SlowRequest,
+  UsageReport,
+  UsageRow,
+} from "../../server/usage/report.ts";
 
 /** Rates over the last seconds. A figure is null where the server does not have it. */
 export interface Rates {
@@ -42,7 +47,7 @@ const SLOWEST_MAX = 10;
 
 /** The load in a member's report. */
 export function loadOfReport(report: UsageReport): Load {
-  const rates = (figures: Figures): Rates => ({
+  const rates = (figures: UsageFigures): Rates => ({
     load: figures.loadMs / 1000 / report.seconds,
     callsPerSecond: figures.calls / report.seconds,
     errorsPerSecond: figures.errors / report.seconds,

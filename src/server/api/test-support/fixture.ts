@@ -20,7 +20,7 @@ export interface ApiFixture {
 }
 
 export async function apiFixture(t: TestContext, member = new FakeMember()): Promise<ApiFixture> {
-  const metrics = new PrometheusMetrics({ processFigures: false });
+  const metrics = new PrometheusMetrics({ includesProcess: false });
   const port = await openClientPort(
     { kind: "tcp", host: "127.0.0.1", port: 0 },
     {

@@ -14,7 +14,7 @@ import type { MemberServices } from "../../member/services.ts";
 import { FairQueue } from "../../usage/fair-queue.ts";
 import { RecentUsage, type WatchingStream } from "../../usage/recent-usage.ts";
 import { USAGE_SECONDS_MAX, type UsagePage, type UsageRow } from "../../usage/report.ts";
-import { refusalUnlessRoot } from "../root-only.ts";
+import { rejectionUnlessRoot } from "../root-only.ts";
 import { CallAccount, type RequestLog, type SharedUsage } from "./call-account.ts";
 import { ConnectionAccounts } from "./connection-accounts.ts";
 
@@ -93,7 +93,7 @@ export class ClientUsage implements SharedUsage {
    * incident. An example is "Range of /registry/pods/ by the user kube from 10.0.0.7". Returns
    * undefined if no single user or address has enough load to explain a busy thread.
    */
-  maybeBusiest(ms: number): string | undefined {
+  maybeBusiestClient(ms: number): string | undefined {
     const seconds = Math.min(Math.ceil(ms / 1000), USAGE_SECONDS_MAX);
     const { total, users, addresses } = runToCompletion(this.recent.report(seconds, []));
     const isToBlame = ({ name, loadMs }: UsageRow): boolean =>
@@ -118,7 +118,7 @@ export class ClientUsage implements SharedUsage {
    * authentication is enabled.
    */
   async servePage(request: HttpRequest, isStranger: boolean): Promise<HttpAnswer> {
-    const rejection = await refusalUnlessRoot(this.#member.access, request, isStranger);
+    const rejection = await rejectionUnlessRoot(this.#member.access, request, isStranger);
     if (rejection !== undefined) return rejection;
 
     const seconds = Number(request.query.get("seconds") ?? SECONDS_DEFAULT);

@@ -18,7 +18,7 @@ import {
 } from "../../member/test-support/fixture.ts";
 import { Elections } from "../elections.ts";
 import { Locks } from "../locks.ts";
-import type { Requests } from "../requests.ts";
+import type { MemberCalls } from "../requests.ts";
 
 /**
  * Event loop turns after which a single member has finished all work that does not wait for the
@@ -53,7 +53,7 @@ export class PendingCall<Answer> {
 
 export interface ConcurrencyFixture {
   readonly member: Member;
-  readonly requests: Requests;
+  readonly requests: MemberCalls;
   readonly locks: Locks;
   readonly elections: Elections;
   /** Lets the member finish everything that does not wait for the clock. */
@@ -68,7 +68,7 @@ export interface ConcurrencyFixture {
 }
 
 /** A member with some parts replaced. */
-export const withOverrides = (member: Member, change: Partial<Requests>): Requests => ({
+export const withOverrides = (member: Member, change: Partial<MemberCalls>): MemberCalls => ({
   reads: member.reads,
   writes: member.writes,
   leases: member.leases,
@@ -80,7 +80,7 @@ export const withOverrides = (member: Member, change: Partial<Requests>): Reques
 /** @param change wraps the member for the locks and elections */
 export async function concurrencyFixture(
   t: TestContext,
-  change: (member: Member) => Requests = (member) => member,
+  change: (member: Member) => MemberCalls = (member) => member,
 ): Promise<ConcurrencyFixture> {
   const running = await startMember(machineOf(new SimDisk()));
   const { member, clock } = running;

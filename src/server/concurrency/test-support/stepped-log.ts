@@ -16,7 +16,7 @@ import { bytesFromLatin1 } from "../../../base/binary/text.ts";
 import { type CallContext, isAbandoned } from "../../member/contract.ts";
 import { canceled } from "../../member/errors.ts";
 import type { WatchStream, WatchStreamReceiver } from "../../member/watches/watch-contract.ts";
-import type { Requests } from "../requests.ts";
+import type { MemberCalls } from "../requests.ts";
 
 /** The name of the call that sends a request. */
 export const runningCall = new AsyncLocalStorage<string>();
@@ -44,9 +44,9 @@ export class SteppedLog {
     return [this.#store.revision, this.keys, [...this.#deletedAt]];
   }
 
-  member(): Requests {
-    const parts: Pick<Requests, "reads" | "writes"> & {
-      watches: Pick<Requests["watches"], "open">;
+  member(): MemberCalls {
+    const parts: Pick<MemberCalls, "reads" | "writes"> & {
+      watches: Pick<MemberCalls["watches"], "open">;
     } = {
       reads: { range: (request, context) => this.#send(fromRequest.range(request), context!) },
       writes: {
@@ -55,7 +55,7 @@ export class SteppedLog {
       },
       watches: { open: (receiver) => this.#watchDeletion(receiver) as WatchStream },
     };
-    return parts as Requests;
+    return parts as MemberCalls;
   }
 
   /**

@@ -44,7 +44,7 @@ import { ElectionDefinition } from "../../base/proto/generated/v3electionpb/elec
 import { LockDefinition } from "../../base/proto/generated/v3lockpb/lock.ts";
 import { RequestError } from "../member/errors.ts";
 import { PrometheusMetrics } from "./metrics.ts";
-import { createHandlers } from "./services.ts";
+import { createHandlers } from "./services/handlers.ts";
 import { type ApiFixture, apiFixture, metadataOf, same } from "./test-support/fixture.ts";
 
 /** A method in a service definition. */
@@ -383,7 +383,7 @@ test("the caller's token is passed to the member", async (t) => {
   assert.equal(member.contexts[1]!.signal!.aborted, true, "the call has ended");
 });
 
-test("maintenance answers: status, alarms, defragmentation without a header, members", async (t) => {
+test("maintenance responses: status, alarms, defragmentation without a header, members", async (t) => {
   const { call, member } = await callFixture(t);
   assert.equal(
     StatusResponse.decode(await call("/etcdserverpb.Maintenance/Status")).version,
@@ -403,7 +403,7 @@ test("maintenance answers: status, alarms, defragmentation without a header, mem
   assert.deepEqual(members[0]?.peerURLs, ["http://localhost:2380"]);
 });
 
-test("members are added, updated, promoted and removed; each answer lists all members and has no revision", async (t) => {
+test("members are added, updated, promoted and removed; each response lists all members and has no revision", async (t) => {
   const { call, member } = await callFixture(t);
   const { memberId, clusterId } = member;
   const header = { clusterId, memberId, revision: 0, raftTerm: 2 };
@@ -680,7 +680,7 @@ test("the number of client version labels is limited; further versions are count
   assert.equal(sum, 100, "every call is counted");
 });
 
-test("a change of the version changes the next answers of a running member", async (t) => {
+test("a change of the version changes the next responses of a running member", async (t) => {
   const { member, failure, get } = await callFixture(t);
   const answers = async (): Promise<string[]> => {
     member.learner = true;

@@ -2,7 +2,7 @@
  * Assembles the servers behind a member's client ports. Start here to see how a request reaches the
  * member.
  *
- *     gRPC  ──────────────────────────────────────▶ handlers (services.ts) ──▶ member
+ *     gRPC  ──────────────────────────────────────▶ handlers (services/) ──▶ member
  *     HTTP  ──▶ gate (access-control.ts) ──┬──▶ JSON gateway, below /v3/ ──▶ the same handlers
  *                                          └──▶ /version, /health, /metrics (http.ts), /walnut/…
  *
@@ -36,7 +36,7 @@ import { FormerClients } from "./former-clients.ts";
 import { createHttpTable, createMetricsTable, type HttpDependencies, onlyGet } from "./http.ts";
 import { quotasPage } from "./quotas-page.ts";
 import { behaviourOf } from "./request-handling.ts";
-import { createHandlers } from "./services.ts";
+import { createHandlers } from "./services/handlers.ts";
 import type { ClientUsage } from "./usage/client-usage.ts";
 import { USAGE_PATH } from "../usage/report.ts";
 import type { ServingState } from "./serving-state.ts";

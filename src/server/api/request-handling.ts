@@ -6,7 +6,8 @@
  *
  * 1. `decodeRequest` converts the bytes to a message.
  * 2. `checkCall` makes the checks that etcd has in its gRPC interceptors.
- * 3. The handler validates the message (`checks.ts`), and calls the member with `contextOf(call)`.
+ * 3. The handler validates the message (`services/checks.ts`), and calls the member with
+ *    `contextOf(call)`.
  * 4. The handler encodes the response. If it throws instead, `errors.ts` finds the gRPC status.
  *
  * `unary` builds such a handler for a method with one request and one response.

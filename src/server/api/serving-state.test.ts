@@ -8,7 +8,7 @@ import {
   HealthCheckResponse_ServingStatus,
 } from "../../base/proto/generated/grpc/health/v1/health.ts";
 import { noMetrics } from "../member/metrics.ts";
-import { healthHandlers } from "./health.ts";
+import { healthHandlers } from "./services/health.ts";
 import { ServingState } from "./serving-state.ts";
 import { FakeMember } from "./test-support/fake-member.ts";
 

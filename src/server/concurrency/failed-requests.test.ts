@@ -71,7 +71,7 @@ async function withOwner(t: TestContext) {
   return { ...fixture, hooks, lock, campaign, slowLock };
 }
 
-test("a campaign whose key was deleted fails when its turn comes, and does not queue again", async (t) => {
+test("a campaign whose key was deleted fails when no older key is left, and does not queue again", async (t) => {
   const { campaign, deleteKey, revoke, settled, keys } = await withOwner(t);
   const second = await campaign(2n);
   await deleteKey("n/2");
@@ -80,7 +80,7 @@ test("a campaign whose key was deleted fails when its turn comes, and does not q
   assert.deepEqual([second.state, await keys()], ["ELECTION_NOT_LEADER", []]);
 });
 
-test("a lock that is given up before its first answer keeps a key that has become first meanwhile", async (t) => {
+test("a lock that is given up before its first response keeps a key that has become first meanwhile", async (t) => {
   const { slowLock, lock, revoke } = await withOwner(t);
   const giveUp = await slowLock(2n);
   const third = await lock(3n);
@@ -89,7 +89,7 @@ test("a lock that is given up before its first answer keeps a key that has becom
   assert.equal(third.state, "waiting");
 });
 
-test("a lock that is given up before its first answer leaves the key of a waiting call alone", async (t) => {
+test("a lock that is given up before its first response leaves the key of a waiting call alone", async (t) => {
   const { slowLock, lock, revoke, settled } = await withOwner(t);
   const waiting = await lock(2n);
   const giveUp = await slowLock(2n);

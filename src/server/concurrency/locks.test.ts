@@ -71,7 +71,7 @@ test("a request that is canceled immediately leaves no key", async (t) => {
   assert.deepEqual(await fixture.keys(), []);
 });
 
-test("a lease that ends while its lock waits: the error is reported when its turn comes", async (t) => {
+test("a lease that ends while its lock waits: the error is reported when no older key is left", async (t) => {
   const fixture = await concurrencyFixture(t);
   const [, second, third] = await lockInOrder(fixture, [1n, 2n, 3n]);
   await fixture.revoke(2n);

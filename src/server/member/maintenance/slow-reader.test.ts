@@ -9,7 +9,12 @@ import {
 } from "../../../base/proto/generated/etcdserverpb/maintenance.ts";
 import type { MessageInParts, UnaryCall } from "../../../net/grpc/handler.ts";
 import { OutgoingParts } from "../../../net/grpc/outgoing-parts.ts";
-import { sendDeleteRange, sendRange, sendReadTxn, sendWriteTxn } from "../../api/kv-responses.ts";
+import {
+  sendDeleteRange,
+  sendRange,
+  sendReadTxn,
+  sendWriteTxn,
+} from "../../api/services/kv-responses.ts";
 import type { ServiceDependencies } from "../../api/request-handling.ts";
 import {
   deleteRequest,

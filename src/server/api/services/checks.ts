@@ -5,10 +5,10 @@
  * The order of the checks is etcd's, because a request with two mistakes must get the same error as
  * there. A few checks are added for requests that would crash a member of etcd.
  */
-import { KeySet } from "../../base/collections/key-set.ts";
-import { TXN_LEVELS_MAX } from "../../base/limits.ts";
-import { parsePeerUrls } from "../../base/addresses/peer-urls.ts";
-import { latin1FromBytes } from "../../base/binary/text.ts";
+import { KeySet } from "../../../base/collections/key-set.ts";
+import { TXN_LEVELS_MAX } from "../../../base/limits.ts";
+import { parsePeerUrls } from "../../../base/addresses/peer-urls.ts";
+import { latin1FromBytes } from "../../../base/binary/text.ts";
 import {
   type DeleteRangeRequest,
   type PutRequest,
@@ -17,14 +17,14 @@ import {
   RangeRequest_SortTarget,
   type RequestOp,
   type TxnRequest,
-} from "../../base/proto/generated/etcdserverpb/kv.ts";
+} from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import {
   type AlarmRequest,
   AlarmRequest_AlarmAction as AlarmAction,
   AlarmType,
-} from "../../base/proto/generated/etcdserverpb/maintenance.ts";
-import type { AnswerBehaviour } from "../../base/versions/answers.ts";
-import { ApiError } from "./errors.ts";
+} from "../../../base/proto/generated/etcdserverpb/maintenance.ts";
+import type { AnswerBehaviour } from "../../../base/versions/answers.ts";
+import { ApiError } from "../errors.ts";
 
 /** The checks that depend on the etcd version. */
 export type CheckRules = Pick<AnswerBehaviour, "rejectsUnknownSortOrder">;

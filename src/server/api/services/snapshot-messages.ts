@@ -6,18 +6,18 @@
  * garbage collector busy, and its pauses grow with the number of keys.
  */
 import { createHash } from "node:crypto";
-import { invariant } from "../../base/errors.ts";
-import { kibibytes } from "../../base/units.ts";
-import { UNSENT_BYTES_MAX } from "../../net/grpc/handler.ts";
-import { BackgroundPacer } from "../../base/platform/background-pacer.ts";
-import type { Clock } from "../../base/platform/clock.ts";
+import { invariant } from "../../../base/errors.ts";
+import { kibibytes } from "../../../base/units.ts";
+import { UNSENT_BYTES_MAX } from "../../../net/grpc/handler.ts";
+import { BackgroundPacer } from "../../../base/platform/background-pacer.ts";
+import type { Clock } from "../../../base/platform/clock.ts";
 import {
   bytesFieldSize,
   varintSize,
   writeBytesField,
   writeVarint,
-} from "../../base/proto/fast/varint.ts";
-import type { DatabaseStream } from "../member/contract.ts";
+} from "../../../base/proto/fast/varint.ts";
+import type { DatabaseStream } from "../../member/contract.ts";
 
 /**
  * The bytes of `db` in one message. With etcd's 32 KiB, the encoded message is just above 32 KiB,

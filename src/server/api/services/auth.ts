@@ -37,14 +37,14 @@ import {
   AuthUserListResponse,
   AuthUserRevokeRoleRequest,
   AuthUserRevokeRoleResponse,
-} from "../../base/proto/generated/etcdserverpb/auth.ts";
-import type { AuthRequestKind, AuthRequests } from "../member/contract.ts";
+} from "../../../base/proto/generated/etcdserverpb/auth.ts";
+import type { AuthRequestKind, AuthRequests } from "../../member/contract.ts";
 import {
   type Codec,
   type HandlerEntry,
   type ServiceDependencies,
   unary,
-} from "./request-handling.ts";
+} from "../request-handling.ts";
 
 export function authHandlers(dependencies: ServiceDependencies): HandlerEntry[] {
   const { auth } = dependencies.member;

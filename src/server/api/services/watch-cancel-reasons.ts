@@ -2,9 +2,9 @@
  * The texts for the field `cancel_reason` of a watch response. A rejected watcher does not end its
  * stream, so it gets no gRPC status. Clients match on this text instead, and it must be etcd's.
  */
-import { CodedError } from "../../base/errors.ts";
-import { GRPC_STATUS_NAMES, GrpcError, GrpcStatus } from "../../net/grpc/status.ts";
-import { CLIENT_ERRORS, type ClientError, toClientError } from "./errors.ts";
+import { CodedError } from "../../../base/errors.ts";
+import { GRPC_STATUS_NAMES, GrpcError, GrpcStatus } from "../../../net/grpc/status.ts";
+import { CLIENT_ERRORS, type ClientError, toClientError } from "../errors.ts";
 
 /** The reasons for errors of the store, by error code. */
 const STORE_CANCEL_REASONS: Readonly<Record<string, string>> = {

@@ -2,13 +2,13 @@
  * The KV service. The handlers of its frequent calls, Range, Put and Txn, are in
  * `kv-fast-paths.ts`. Responses that may be large are sent by `kv-responses.ts`.
  */
-import type { Handler } from "../../net/grpc/handler.ts";
+import type { Handler } from "../../../net/grpc/handler.ts";
 import {
   CompactionRequest,
   CompactionResponse,
   DeleteRangeRequest,
   RangeRequest,
-} from "../../base/proto/generated/etcdserverpb/kv.ts";
+} from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import { checkDeleteRange, checkRangeStream } from "./checks.ts";
 import { putHandler, rangeHandler, txnHandler } from "./kv-fast-paths.ts";
 import { rangeStreamMessages, sendDeleteRange } from "./kv-responses.ts";
@@ -20,7 +20,7 @@ import {
   type HandlerEntry,
   type ServiceDependencies,
   unary,
-} from "./request-handling.ts";
+} from "../request-handling.ts";
 
 export function kvHandlers(dependencies: ServiceDependencies): HandlerEntry[] {
   const handlers: HandlerEntry[] = [

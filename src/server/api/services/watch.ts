@@ -14,50 +14,50 @@
  *
  * The member calls this code in the middle of its own work, so nothing here may throw into it.
  */
-import { WireError } from "../../base/binary/bytes.ts";
+import { WireError } from "../../../base/binary/bytes.ts";
 import {
   REQUEST_OVERHEAD_BYTES,
   WATCH_QUEUE_BYTES_MAX,
   WATCH_QUEUE_BYTES_PER_WATCHER,
-} from "../../base/limits.ts";
+} from "../../../base/limits.ts";
 import type {
   Call,
   Handler,
   MessagePieces,
   MessageStream,
   RepeatMessages,
-} from "../../net/grpc/handler.ts";
-import { GrpcError } from "../../net/grpc/status.ts";
+} from "../../../net/grpc/handler.ts";
+import { GrpcError } from "../../../net/grpc/status.ts";
 import {
   PackedEvents,
   type RevisionRange,
   revisionsOf,
   type WatchEvents,
-} from "../../storage/mvcc/watch/packed-events.ts";
-import { keyRangeOf } from "../../storage/mvcc/requests/requests.ts";
-import type { WatchEvent } from "../../storage/mvcc/watch/watch-event.ts";
-import type { Watcher } from "../../storage/mvcc/watch/watcher.ts";
+} from "../../../storage/mvcc/watch/packed-events.ts";
+import { keyRangeOf } from "../../../storage/mvcc/requests/requests.ts";
+import type { WatchEvent } from "../../../storage/mvcc/watch/watch-event.ts";
+import type { Watcher } from "../../../storage/mvcc/watch/watcher.ts";
 import {
   type LargeWatchResponse,
   type EncodedWatchResponse,
   WatchResponseEncoder,
-} from "../../base/proto/fast/watch-responses.ts";
+} from "../../../base/proto/fast/watch-responses.ts";
 import {
   type WatchCreateRequest,
   WatchCreateRequest_FilterType as FilterType,
   WatchRequest,
-} from "../../base/proto/generated/etcdserverpb/watch.ts";
-import { encodeWatchResponse, watchIdOf, type WatchId } from "../../base/proto/watch-id.ts";
-import type { Clock } from "../../base/platform/clock.ts";
-import type { MemberServices } from "../member/services.ts";
+} from "../../../base/proto/generated/etcdserverpb/watch.ts";
+import { encodeWatchResponse, watchIdOf, type WatchId } from "../../../base/proto/watch-id.ts";
+import type { Clock } from "../../../base/platform/clock.ts";
+import type { MemberServices } from "../../member/services.ts";
 import type {
   WatchCreation,
   WatchNotice,
   WatchStream,
   WatchStreamReceiver,
-} from "../member/watches/watch-contract.ts";
-import { MalformedRequest } from "./errors.ts";
-import { WatchTimes } from "./metrics/watch-times.ts";
+} from "../../member/watches/watch-contract.ts";
+import { MalformedRequest } from "../errors.ts";
+import { WatchTimes } from "../metrics/watch-times.ts";
 import { ProgressRequests } from "./progress-requests.ts";
 import {
   checkCall,
@@ -65,9 +65,9 @@ import {
   type HandlerEntry,
   requiresLeader,
   type ServiceDependencies,
-} from "./request-handling.ts";
-import { CallAccount } from "./usage/call-account.ts";
-import { WatchAccount } from "./usage/watch-account.ts";
+} from "../request-handling.ts";
+import { CallAccount } from "../usage/call-account.ts";
+import { WatchAccount } from "../usage/watch-account.ts";
 import { cancelReasonOf } from "./watch-cancel-reasons.ts";
 
 /** An upper bound for the bytes of a response apart from its events. */

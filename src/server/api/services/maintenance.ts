@@ -6,8 +6,8 @@
  * may list the alarms, and since etcd 3.6 any user may call Status. A learner serves only Status
  * and Snapshot.
  */
-import type { Handler } from "../../net/grpc/handler.ts";
-import { memberIdText } from "../../storage/membership/member.ts";
+import type { Handler } from "../../../net/grpc/handler.ts";
+import { memberIdText } from "../../../storage/membership/member.ts";
 import {
   AlarmRequest,
   AlarmRequest_AlarmAction as AlarmAction,
@@ -26,12 +26,12 @@ import {
   SnapshotRequest,
   StatusRequest,
   StatusResponse,
-} from "../../base/proto/generated/etcdserverpb/maintenance.ts";
-import type { CallContext } from "../member/contract.ts";
-import type { MemberServices } from "../member/services.ts";
-import { clusterBehaviour } from "../../base/versions/cluster.ts";
+} from "../../../base/proto/generated/etcdserverpb/maintenance.ts";
+import type { CallContext } from "../../member/contract.ts";
+import type { MemberServices } from "../../member/services.ts";
+import { clusterBehaviour } from "../../../base/versions/cluster.ts";
 import { checkAlarm } from "./checks.ts";
-import { ApiError, withoutAuthStatus } from "./errors.ts";
+import { ApiError, withoutAuthStatus } from "../errors.ts";
 import {
   behaviourOf,
   checkCall,
@@ -40,8 +40,8 @@ import {
   type HandlerEntry,
   type ServiceDependencies,
   unary,
-} from "./request-handling.ts";
-import { ServingState } from "./serving-state.ts";
+} from "../request-handling.ts";
+import { ServingState } from "../serving-state.ts";
 import { SNAPSHOT_CHUNK_BYTES, snapshotMessages } from "./snapshot-messages.ts";
 
 export function maintenanceHandlers(dependencies: ServiceDependencies): HandlerEntry[] {

@@ -1,20 +1,20 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type * as grpc from "@grpc/grpc-js";
-import { until } from "../../base/test-support/until.ts";
-import { CodedError } from "../../base/errors.ts";
-import { PackedEvents } from "../../storage/mvcc/watch/packed-events.ts";
-import { Watcher, type WatchReceiver } from "../../storage/mvcc/watch/watcher.ts";
-import { WatchEvent } from "../../storage/mvcc/watch/watch-event.ts";
-import { encodeKeyValue } from "../../base/proto/fast/key-value.ts";
+import { until } from "../../../base/test-support/until.ts";
+import { CodedError } from "../../../base/errors.ts";
+import { PackedEvents } from "../../../storage/mvcc/watch/packed-events.ts";
+import { Watcher, type WatchReceiver } from "../../../storage/mvcc/watch/watcher.ts";
+import { WatchEvent } from "../../../storage/mvcc/watch/watch-event.ts";
+import { encodeKeyValue } from "../../../base/proto/fast/key-value.ts";
 import {
   WatchCreateRequest,
   WatchRequest,
   WatchResponse,
-} from "../../base/proto/generated/etcdserverpb/watch.ts";
-import { RequestError } from "../member/errors.ts";
-import { FakeMember, type FakeWatch } from "./test-support/fake-member.ts";
-import { apiFixture, metadataOf, same } from "./test-support/fixture.ts";
+} from "../../../base/proto/generated/etcdserverpb/watch.ts";
+import { RequestError } from "../../member/errors.ts";
+import { FakeMember, type FakeWatch } from "../test-support/fake-member.ts";
+import { apiFixture, metadataOf, same } from "../test-support/fixture.ts";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, "latin1");
 
@@ -213,7 +213,7 @@ test("events have the options of their watcher, and are sent in fragments if it 
   );
 });
 
-test("the packed events of a large revision give the same answers and fragments as single events", async (t) => {
+test("the packed events of a large revision give the same responses and fragments as single events", async (t) => {
   const { watch, answer } = await openWithWatcher(t);
   const span = { key: "a", end: undefined };
   const large = Array.from({ length: 3_500 }, (_, at) => putOf(new Uint8Array(500).fill(at), 7));
@@ -280,7 +280,7 @@ test("streams that are not read leave the others of their connection ready", asy
   await until(() => bytes > 26_000_000 && watches.every(({ receiver }) => receiver.isReady));
 });
 
-test("a client that sends requests but reads no answers is paused", async (t) => {
+test("a client that sends requests but reads no responses is paused", async (t) => {
   const { watch, stream, client, send } = await openWithWatcher(t);
   stream.pause();
   for (let i = 0; i < 6_000; i++) {

@@ -14,11 +14,11 @@ import {
   joinParts,
   type MessageInParts,
   type UnaryCall,
-} from "../../net/grpc/handler.ts";
-import { maybeTooLargeToSend } from "../../net/grpc/framing.ts";
-import type { Room } from "../../base/platform/byte-budget.ts";
-import { runInSlices } from "../../base/platform/slices.ts";
-import { SMALL_RESPONSE_BYTES } from "../../base/platform/work-memory.ts";
+} from "../../../net/grpc/handler.ts";
+import { maybeTooLargeToSend } from "../../../net/grpc/framing.ts";
+import type { Room } from "../../../base/platform/byte-budget.ts";
+import { runInSlices } from "../../../base/platform/slices.ts";
+import { SMALL_RESPONSE_BYTES } from "../../../base/platform/work-memory.ts";
 import {
   type MessageInParts as ResponseInParts,
   writeTxnMessage,
@@ -26,15 +26,15 @@ import {
   rangeMessage,
   rangeStreamMessage,
   readTxnMessage,
-} from "../../base/proto/fast/large-responses.ts";
+} from "../../../base/proto/fast/large-responses.ts";
 import type {
   DeleteRangeResponse,
   RangeRequest,
   TxnRequest,
   TxnResponse,
-} from "../../base/proto/generated/etcdserverpb/kv.ts";
-import type { MemberServices } from "../member/services.ts";
-import { contextOf, type ServiceDependencies } from "./request-handling.ts";
+} from "../../../base/proto/generated/etcdserverpb/kv.ts";
+import type { MemberServices } from "../../member/services.ts";
+import { contextOf, type ServiceDependencies } from "../request-handling.ts";
 
 /**
  * Without a memory limit, a message up to this size is joined into one buffer, so that it can share

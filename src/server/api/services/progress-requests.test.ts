@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SimClock } from "../../../sim/clock.ts";
+import { SimClock } from "../../../../sim/clock.ts";
 import { PROGRESS_BURST, PROGRESS_INTERVAL_MS, ProgressRequests } from "./progress-requests.ts";
 
 function after(count: number): {
@@ -15,13 +15,13 @@ function after(count: number): {
   return { clock, requests, reports: () => reports };
 }
 
-test("each progress request of a burst is answered at once", () => {
+test("each progress request of a burst is served at once", () => {
   const { clock, reports } = after(PROGRESS_BURST);
   assert.equal(reports(), PROGRESS_BURST);
   assert.equal(clock.timers, 0);
 });
 
-test("further requests share one answer at the end of the interval, and later ones are answered at once again", () => {
+test("further requests share one response at the end of the interval, and later ones are served at once again", () => {
   const { clock, requests, reports } = after(10 * PROGRESS_BURST);
   assert.equal(reports(), PROGRESS_BURST);
   clock.advance(PROGRESS_INTERVAL_MS);

@@ -5,23 +5,23 @@
  * These calls pass the same checks as all others, as they pass etcd's interceptors. So a learner
  * rejects them.
  */
-import type { Handler } from "../../net/grpc/handler.ts";
-import { GrpcError, GrpcStatus } from "../../net/grpc/status.ts";
+import type { Handler } from "../../../net/grpc/handler.ts";
+import { GrpcError, GrpcStatus } from "../../../net/grpc/status.ts";
 import {
   HealthCheckRequest,
   HealthCheckResponse,
   HealthCheckResponse_ServingStatus as ServingStatus,
   HealthListRequest,
   HealthListResponse,
-} from "../../base/proto/generated/grpc/health/v1/health.ts";
+} from "../../../base/proto/generated/grpc/health/v1/health.ts";
 import {
   checkCall,
   decodeRequest,
   type HandlerEntry,
   type ServiceDependencies,
   unary,
-} from "./request-handling.ts";
-import { ServingState } from "./serving-state.ts";
+} from "../request-handling.ts";
+import { ServingState } from "../serving-state.ts";
 
 /** The service name that stands for the server as a whole. As in etcd, no other name has a status. */
 const WHOLE_SERVER = "";

@@ -5,12 +5,12 @@
  * their errors have etcd's usual texts, but the status UNKNOWN. The exception is a member that
  * stops: etcd then only closes the connection, while these handlers also report UNAVAILABLE.
  */
-import { CodedError } from "../../base/errors.ts";
-import { Elections, type Leadership } from "../concurrency/elections.ts";
-import { Locks } from "../concurrency/locks.ts";
-import type { MemberCalls } from "../concurrency/requests.ts";
-import type { Handler } from "../../net/grpc/handler.ts";
-import { GrpcError, GrpcStatus } from "../../net/grpc/status.ts";
+import { CodedError } from "../../../base/errors.ts";
+import { Elections, type Leadership } from "../../concurrency/elections.ts";
+import { Locks } from "../../concurrency/locks.ts";
+import type { MemberCalls } from "../../concurrency/requests.ts";
+import type { Handler } from "../../../net/grpc/handler.ts";
+import { GrpcError, GrpcStatus } from "../../../net/grpc/status.ts";
 import {
   CampaignRequest,
   CampaignResponse,
@@ -20,17 +20,17 @@ import {
   ProclaimResponse,
   ResignRequest,
   ResignResponse,
-} from "../../base/proto/generated/v3electionpb/election.ts";
+} from "../../../base/proto/generated/v3electionpb/election.ts";
 import {
   LockRequest,
   LockResponse,
   UnlockRequest,
   UnlockResponse,
-} from "../../base/proto/generated/v3lockpb/lock.ts";
-import type { AccessChecks, CallContext } from "../member/contract.ts";
-import type { MemberServices } from "../member/services.ts";
+} from "../../../base/proto/generated/v3lockpb/lock.ts";
+import type { AccessChecks, CallContext } from "../../member/contract.ts";
+import type { MemberServices } from "../../member/services.ts";
 import { checkDeleteRange, checkTxn } from "./checks.ts";
-import { toClientError } from "./errors.ts";
+import { toClientError } from "../errors.ts";
 import {
   behaviourOf,
   checkCall,
@@ -41,7 +41,7 @@ import {
   requiresLeader,
   type ServiceDependencies,
   unary,
-} from "./request-handling.ts";
+} from "../request-handling.ts";
 import { cancelReasonOf } from "./watch-cancel-reasons.ts";
 
 export function concurrencyHandlers(dependencies: ServiceDependencies): HandlerEntry[] {

@@ -6,12 +6,12 @@
  * revoked. Here each renewal gets its response as soon as it is done, so responses can overtake
  * each other.
  */
-import { concatBytes } from "../../base/binary/bytes.ts";
-import { KEEP_ALIVES_WAITING_MAX } from "../../base/limits.ts";
-import { CodedError } from "../../base/errors.ts";
-import type { Clock } from "../../base/platform/clock.ts";
-import { encodeTimeToLive } from "../../base/proto/fast/lease-keys.ts";
-import type { Call, Handler, MessageStream } from "../../net/grpc/handler.ts";
+import { concatBytes } from "../../../base/binary/bytes.ts";
+import { KEEP_ALIVES_WAITING_MAX } from "../../../base/limits.ts";
+import { CodedError } from "../../../base/errors.ts";
+import type { Clock } from "../../../base/platform/clock.ts";
+import { encodeTimeToLive } from "../../../base/proto/fast/lease-keys.ts";
+import type { Call, Handler, MessageStream } from "../../../net/grpc/handler.ts";
 import {
   LeaseGrantRequest,
   LeaseGrantResponse,
@@ -22,10 +22,10 @@ import {
   LeaseRevokeRequest,
   LeaseRevokeResponse,
   LeaseTimeToLiveRequest,
-} from "../../base/proto/generated/etcdserverpb/lease.ts";
-import type { ResponseHeader } from "../../base/proto/generated/etcdserverpb/header.ts";
-import type { CallContext, LeaseList, Receiver } from "../member/contract.ts";
-import type { MemberServices } from "../member/services.ts";
+} from "../../../base/proto/generated/etcdserverpb/lease.ts";
+import type { ResponseHeader } from "../../../base/proto/generated/etcdserverpb/header.ts";
+import type { CallContext, LeaseList, Receiver } from "../../member/contract.ts";
+import type { MemberServices } from "../../member/services.ts";
 import {
   checkCall,
   contextOf,
@@ -35,7 +35,7 @@ import {
   type ServiceDependencies,
   unary,
   unaryWithEncoder,
-} from "./request-handling.ts";
+} from "../request-handling.ts";
 
 /** The number of leases that are encoded without a pause. That takes 1 to 2 ms. */
 const LEASES_PER_SLICE = 10_000;

@@ -4,7 +4,7 @@
  *
  * As in etcd, every response lists all members after the call, and its header has no revision.
  */
-import type { Member } from "../../storage/membership/member.ts";
+import type { Member } from "../../../storage/membership/member.ts";
 import {
   MemberAddRequest,
   MemberAddResponse,
@@ -17,10 +17,10 @@ import {
   MemberRemoveResponse,
   MemberUpdateRequest,
   MemberUpdateResponse,
-} from "../../base/proto/generated/etcdserverpb/cluster.ts";
-import type { MembersResponse } from "../member/contract.ts";
+} from "../../../base/proto/generated/etcdserverpb/cluster.ts";
+import type { MembersResponse } from "../../member/contract.ts";
 import { checkPeerUrls, checkUpdatedUrls } from "./checks.ts";
-import { type HandlerEntry, type ServiceDependencies, unary } from "./request-handling.ts";
+import { type HandlerEntry, type ServiceDependencies, unary } from "../request-handling.ts";
 
 export function clusterHandlers(dependencies: ServiceDependencies): HandlerEntry[] {
   const { member } = dependencies;

@@ -9,12 +9,12 @@ import {
   RangeRequest,
   type RequestOp,
   TxnRequest,
-} from "../../base/proto/generated/etcdserverpb/kv.ts";
-import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
-import { ANSWERS } from "../../base/versions/answers.ts";
+} from "../../../base/proto/generated/etcdserverpb/kv.ts";
+import { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.ts";
+import { ANSWERS } from "../../../base/versions/answers.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./checks.ts";
-import { ApiError } from "./errors.ts";
-import { decodeRequest } from "./request-handling.ts";
+import { ApiError } from "../errors.ts";
+import { decodeRequest } from "../request-handling.ts";
 
 const RULES = ANSWERS["3.5"];
 

@@ -6,7 +6,7 @@
  * The handlers are thin. They decode, validate and encode (see `request-handling.ts`), and the
  * member does the work. The JSON gateway calls the same handlers.
  */
-import type { Handler, HandlerTable } from "../../net/grpc/handler.ts";
+import type { Handler, HandlerTable } from "../../../net/grpc/handler.ts";
 import { authHandlers } from "./auth.ts";
 import { clusterHandlers } from "./cluster.ts";
 import { concurrencyHandlers } from "./concurrency.ts";
@@ -14,7 +14,7 @@ import { healthHandlers } from "./health.ts";
 import { kvHandlers } from "./kv.ts";
 import { leaseHandlers } from "./lease.ts";
 import { maintenanceHandlers } from "./maintenance.ts";
-import type { ServiceDependencies } from "./request-handling.ts";
+import type { ServiceDependencies } from "../request-handling.ts";
 import { watchHandlers } from "./watch.ts";
 
 /** Returns the handlers of all methods, by gRPC path. */

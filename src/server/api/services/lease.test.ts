@@ -10,11 +10,11 @@ import {
   LeaseRevokeRequest,
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
-} from "../../base/proto/generated/etcdserverpb/lease.ts";
-import { withEncodedKeys } from "../../base/proto/fast/lease-keys.ts";
-import { RequestError } from "../member/errors.ts";
-import type { FakeMember } from "./test-support/fake-member.ts";
-import { apiFixture, metadataOf, same } from "./test-support/fixture.ts";
+} from "../../../base/proto/generated/etcdserverpb/lease.ts";
+import { withEncodedKeys } from "../../../base/proto/fast/lease-keys.ts";
+import { RequestError } from "../../member/errors.ts";
+import type { FakeMember } from "../test-support/fake-member.ts";
+import { apiFixture, metadataOf, same } from "../test-support/fixture.ts";
 
 interface Fixture {
   readonly member: FakeMember;
@@ -106,7 +106,7 @@ test("leases are granted, read, listed and revoked", async (t) => {
   assert.equal(LeaseTimeToLiveResponse.decode(await call("LeaseTimeToLive", timeToLive)).TTL, -1);
 });
 
-test("each renewal on a stream is answered; a missing lease has TTL 0", async (t) => {
+test("each renewal on a stream gets a response; a missing lease has TTL 0", async (t) => {
   const { member, keepAlive } = await leaseFixture(t);
   member.ttls.set(1n, 10);
   member.ttls.set(2n, 20);
@@ -117,7 +117,7 @@ test("each renewal on a stream is answered; a missing lease has TTL 0", async (t
   assert.equal(await stream.ended, "0");
 });
 
-test("a renewal that waits for its lease to be revoked does not block others, and is answered before the stream ends", async (t) => {
+test("a renewal that waits for its lease to be revoked does not block others, and gets its response before the stream ends", async (t) => {
   const { member, keepAlive } = await leaseFixture(t);
   member.ttls.set(1n, 0);
   member.ttls.set(2n, 20);

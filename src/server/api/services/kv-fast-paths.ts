@@ -10,23 +10,23 @@
  *
  * All handlers here return undefined, which tells the transport that they respond through the call.
  */
-import type { Handler, UnaryCall } from "../../net/grpc/handler.ts";
-import { ResponseEncoder } from "../../base/proto/fast/response-encoder.ts";
-import { decodeGet, decodeSimpleRange } from "../../base/proto/fast/get.ts";
-import { isLargeTxn } from "../../base/proto/fast/large-responses.ts";
-import { decodePut } from "../../base/proto/fast/put.ts";
-import { decodeTxn } from "../../base/proto/fast/txn.ts";
+import type { Handler, UnaryCall } from "../../../net/grpc/handler.ts";
+import { ResponseEncoder } from "../../../base/proto/fast/response-encoder.ts";
+import { decodeGet, decodeSimpleRange } from "../../../base/proto/fast/get.ts";
+import { isLargeTxn } from "../../../base/proto/fast/large-responses.ts";
+import { decodePut } from "../../../base/proto/fast/put.ts";
+import { decodeTxn } from "../../../base/proto/fast/txn.ts";
 import {
   PutRequest,
   PutResponse,
   RangeRequest,
   TxnRequest,
   TxnResponse,
-} from "../../base/proto/generated/etcdserverpb/kv.ts";
-import type { StoredKeyValues } from "../../storage/mvcc/range/key-value-reader.ts";
-import { isReadOnlyTxn } from "../../storage/mvcc/requests/txn.ts";
-import type { Receiver } from "../member/contract.ts";
-import type { MemberServices } from "../member/services.ts";
+} from "../../../base/proto/generated/etcdserverpb/kv.ts";
+import type { StoredKeyValues } from "../../../storage/mvcc/range/key-value-reader.ts";
+import { isReadOnlyTxn } from "../../../storage/mvcc/requests/txn.ts";
+import type { Receiver } from "../../member/contract.ts";
+import type { MemberServices } from "../../member/services.ts";
 import { checkPut, checkRange, checkTxn } from "./checks.ts";
 import { sendWriteTxn, sendRange, sendReadTxn, trySend } from "./kv-responses.ts";
 import {
@@ -35,7 +35,7 @@ import {
   contextOf,
   decodeRequest,
   type ServiceDependencies,
-} from "./request-handling.ts";
+} from "../request-handling.ts";
 
 export function putHandler(dependencies: ServiceDependencies): Handler {
   const { member } = dependencies;

@@ -8,7 +8,7 @@
  *
  * Invariant: every request is followed by a report, at the latest at the end of its interval.
  */
-import type { Clock, Timer } from "../../base/platform/clock.ts";
+import type { Clock, Timer } from "../../../base/platform/clock.ts";
 
 /** The number of requests in each interval that are served individually. */
 export const PROGRESS_BURST = 128;

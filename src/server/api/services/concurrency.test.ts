@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type * as grpc from "@grpc/grpc-js";
-import { until } from "../../base/test-support/until.ts";
-import { AuthError } from "../auth/errors.ts";
-import { PutRequest, RangeRequest } from "../../base/proto/generated/etcdserverpb/kv.ts";
-import * as v3electionpb from "../../base/proto/generated/v3electionpb/election.ts";
-import * as v3lockpb from "../../base/proto/generated/v3lockpb/lock.ts";
-import { RequestError } from "../member/errors.ts";
-import type { FakeMember } from "./test-support/fake-member.ts";
-import { apiFixture, metadataOf, same } from "./test-support/fixture.ts";
+import { until } from "../../../base/test-support/until.ts";
+import { AuthError } from "../../auth/errors.ts";
+import { PutRequest, RangeRequest } from "../../../base/proto/generated/etcdserverpb/kv.ts";
+import * as v3electionpb from "../../../base/proto/generated/v3electionpb/election.ts";
+import * as v3lockpb from "../../../base/proto/generated/v3lockpb/lock.ts";
+import { RequestError } from "../../member/errors.ts";
+import type { FakeMember } from "../test-support/fake-member.ts";
+import { apiFixture, metadataOf, same } from "../test-support/fixture.ts";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, "latin1");
 const LOCK = "/v3lockpb.Lock/Lock";

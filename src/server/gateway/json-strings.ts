@@ -1,75 +1,100 @@
 /**
- * Decodes strings in a valid JSON text like Go's `protojson`. It is stricter than JSON: invalid
- * UTF-8 and unpaired surrogates are rejected.
+ * Decodes the strings of a JSON text whose syntax `JsonReader` has already checked. Like Go's
+ * `protojson`, it is stricter than JSON: it rejects invalid UTF-8 and unpaired surrogates.
  */
-import { JsonError, type Span } from "./json-reader.ts";
+import { JsonError, type TextRange } from "./json-reader.ts";
 import { quoteBytes } from "../../base/go/go-quote.ts";
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 const BACKSLASH = 0x5c;
-const NAMED: Readonly<Record<string, string>> = { b: "\b", f: "\f", n: "\n", r: "\r", t: "\t" };
+const LETTER_U = 0x75;
+
+/** The escapes that stand for a control character. Any other letter stands for itself. */
+const CONTROL_ESCAPES: Readonly<Record<string, string>> = {
+  b: "\b",
+  f: "\f",
+  n: "\n",
+  r: "\r",
+  t: "\t",
+};
+
+/** The length of `\uXXXX`. */
+const UNICODE_ESCAPE_BYTES = 6;
+
+/** Creates the error for an invalid string. The caller adds the string's position to the reason. */
+type ErrorFactory = (reason: string) => JsonError;
 
 /**
- * Length of `\uXXXX`. Go requires that many bytes after the first half of a surrogate pair,
- * whatever they are.
- */
-const ESCAPE_BYTES = 6;
-
-/**
- * Decodes a string.
+ * Decodes the string in a range of `text`. The range includes the quotes.
  *
- * @param textEnd end of the whole JSON text
- * @param refuse creates the error for a reason
+ * @param documentEnd the offset at which the string's document ends
+ * @throws JsonError
  */
 export function stringAt(
   text: Uint8Array,
-  { start, end }: Span,
-  textEnd: number,
-  refuse: (why: string) => JsonError,
+  { start, end }: TextRange,
+  documentEnd: number,
+  createError: ErrorFactory,
 ): string {
+  const contentEnd = end - 1;
   let result = "";
-  let at = start + 1;
+  let offset = start + 1;
   for (;;) {
-    const backslash = text.subarray(0, end - 1).indexOf(BACKSLASH, at);
-    const plainEnd = backslash < 0 ? end - 1 : backslash;
-    result += decode(text.subarray(at, plainEnd), refuse);
-    if (backslash < 0) return result;
-    const letter = String.fromCharCode(text[backslash + 1]!);
-    at = backslash + 2;
+    // Decode the plain text up to the next escape.
+    const escapeAt = text.subarray(0, contentEnd).indexOf(BACKSLASH, offset);
+    const plainEnd = escapeAt < 0 ? contentEnd : escapeAt;
+    result += decodeUtf8(text.subarray(offset, plainEnd), createError);
+    if (escapeAt < 0) return result;
+
+    const letter = String.fromCharCode(text[escapeAt + 1]!);
     if (letter !== "u") {
-      result += NAMED[letter] ?? letter;
+      result += CONTROL_ESCAPES[letter] ?? letter;
+      offset = escapeAt + 2;
       continue;
     }
-    const first = codeUnitAt(text, backslash);
-    at = backslash + ESCAPE_BYTES;
-    result += String.fromCharCode(first);
-    if (!isSurrogate(first)) continue;
-    if (textEnd - at < ESCAPE_BYTES) throw new JsonError("proto: unexpected EOF");
-    const second = isEscape(text, at) ? codeUnitAt(text, at) : Number.NaN;
-    if (!(first < 0xdc00 && second >= 0xdc00 && second < 0xe000)) {
-      throw refuse(
-        `invalid escape code ${quoteBytes(text.subarray(at, at + ESCAPE_BYTES))} in string`,
-      );
+
+    const codeUnit = codeUnitAt(text, escapeAt);
+    result += String.fromCharCode(codeUnit);
+    offset = escapeAt + UNICODE_ESCAPE_BYTES;
+    if (!isHighSurrogate(codeUnit) && !isLowSurrogate(codeUnit)) continue;
+
+    // A surrogate must be the first half of a pair. Go first requires six more bytes, whatever they
+    // are, and quotes them in its error.
+    if (documentEnd - offset < UNICODE_ESCAPE_BYTES) throw new JsonError("proto: unexpected EOF");
+    const isValidPair = isHighSurrogate(codeUnit) && isLowSurrogateEscape(text, offset);
+    if (!isValidPair) {
+      const nextBytes = text.subarray(offset, offset + UNICODE_ESCAPE_BYTES);
+      throw createError(`invalid escape code ${quoteBytes(nextBytes)} in string`);
     }
-    result += String.fromCharCode(second);
-    at += ESCAPE_BYTES;
+    result += String.fromCharCode(codeUnitAt(text, offset));
+    offset += UNICODE_ESCAPE_BYTES;
   }
 }
 
-const isSurrogate = (unit: number): boolean => unit >= 0xd800 && unit < 0xe000;
-const isEscape = (text: Uint8Array, at: number): boolean =>
-  text[at] === BACKSLASH && text[at + 1] === 0x75;
-
-/** The code unit of a `\uXXXX` escape. */
-function codeUnitAt(text: Uint8Array, at: number): number {
-  return Number.parseInt(String.fromCharCode(...text.subarray(at + 2, at + ESCAPE_BYTES)), 16);
+function isHighSurrogate(codeUnit: number): boolean {
+  return codeUnit >= 0xd800 && codeUnit < 0xdc00;
 }
 
-function decode(bytes: Uint8Array, refuse: (why: string) => JsonError): string {
+function isLowSurrogate(codeUnit: number): boolean {
+  return codeUnit >= 0xdc00 && codeUnit < 0xe000;
+}
+
+function isLowSurrogateEscape(text: Uint8Array, offset: number): boolean {
+  const isUnicodeEscape = text[offset] === BACKSLASH && text[offset + 1] === LETTER_U;
+  return isUnicodeEscape && isLowSurrogate(codeUnitAt(text, offset));
+}
+
+/** Returns the code unit of the `\uXXXX` escape that begins at an offset. */
+function codeUnitAt(text: Uint8Array, offset: number): number {
+  const hexDigits = text.subarray(offset + 2, offset + UNICODE_ESCAPE_BYTES);
+  return Number.parseInt(String.fromCharCode(...hexDigits), 16);
+}
+
+function decodeUtf8(bytes: Uint8Array, createError: ErrorFactory): string {
   try {
     return utf8.decode(bytes);
   } catch {
-    throw refuse("invalid UTF-8 in string");
+    throw createError("invalid UTF-8 in string");
   }
 }

@@ -1,41 +1,44 @@
 /**
- * The lines of a streamed answer: a queue between the handler and the connection. Each line is one
- * HTTP chunk, because clients such as etcd3gw parse each chunk as one message.
+ * The queue of lines between the handler of a bidirectional stream and its connection. The handler
+ * puts lines in, and the connection iterates over the queue as the body of the response. Each line
+ * is one HTTP chunk, because clients such as etcd3gw parse each chunk as one message.
  *
- * Invariant: the queue holds at most its limit plus the lines of one more message. A full queue is
- * reported by `put`, and `onDrain` is called when it has space again.
+ * The queue never rejects a line for its size. `put` reports that the queue is full, and the
+ * handler then waits for `onDrain`. So the queue holds at most its limit, plus one more message.
  */
 import type { BodyPart, LongChunk } from "../../net/http/messages.ts";
 
-/** Default limit of the queue in bytes: that of a gRPC stream. */
-const WAITING_BYTES_MAX = 64 * 1024;
+/** The default limit of the queue. It is the same as for a gRPC stream. */
+const DEFAULT_LIMIT_BYTES = 64 * 1024;
 
 /** A line that is encoded while it is sent, because it may be long. */
 interface LongLine {
   readonly pieces: LongChunk;
-  /** Counted as queued until the line was sent. */
+  /** The approximate size of the line, which counts as queued until the line is sent. */
   readonly bytes: number;
 }
 
 export class ResponseLines implements AsyncIterable<BodyPart> {
-  readonly #lines: (Uint8Array | LongLine)[] = [];
-  #waitingBytes = 0;
-  #markBytes = WAITING_BYTES_MAX;
-  #isEnded = false;
-  #hasReaderStopped = false;
-  #wake: (() => void) | undefined;
-  /** The queue has space again. */
+  /** Called when a full queue has space again. */
   onDrain: () => void = () => undefined;
-  /** The reader has stopped. */
+  /** Called when the connection stops reading, whether at the end of the lines or before. */
   onReaderStopped: () => void = () => undefined;
 
-  /** @returns false if the queue is full: wait for `onDrain` */
+  readonly #lines: (Uint8Array | LongLine)[] = [];
+  #queuedBytes = 0;
+  #limitBytes = DEFAULT_LIMIT_BYTES;
+  #isEnded = false;
+  #hasReaderStopped = false;
+  /** Set while the connection waits for a line. */
+  #resumeReader: (() => void) | undefined;
+
+  /** Adds a line. Returns false if the queue is full now, or if it has ended and drops the line. */
   put(line: string): boolean {
     const bytes = Buffer.from(line);
     return this.#put(bytes, bytes.length);
   }
 
-  /** Adds a long line. @param bytes its approximate size */
+  /** Like `put`, for a line that is generated while it is sent. `bytes` is its approximate size. */
   putLong(pieces: LongChunk, bytes: number): boolean {
     return this.#put({ pieces, bytes }, bytes);
   }
@@ -43,42 +46,48 @@ export class ResponseLines implements AsyncIterable<BodyPart> {
   #put(line: Uint8Array | LongLine, bytes: number): boolean {
     if (this.#isEnded || this.#hasReaderStopped) return false;
     this.#lines.push(line);
-    this.#waitingBytes += bytes;
-    this.#wakeUp();
+    this.#queuedBytes += bytes;
+    this.#wakeReader();
     return !this.isFull;
   }
 
   get isFull(): boolean {
-    return this.#waitingBytes >= this.#markBytes;
+    return this.#queuedBytes >= this.#limitBytes;
   }
 
   /** Raises the limit, like `MessageStream.raiseQueueMark`. */
-  raiseMark(bytes: number): void {
-    this.#markBytes = Math.max(bytes, WAITING_BYTES_MAX);
+  raiseLimit(bytes: number): void {
+    this.#limitBytes = Math.max(bytes, DEFAULT_LIMIT_BYTES);
   }
 
+  /** Ends the body after the lines that are queued. */
   end(): void {
     this.#isEnded = true;
-    this.#wakeUp();
+    this.#wakeReader();
   }
 
-  #wakeUp(): void {
-    this.#wake?.();
-    this.#wake = undefined;
+  #wakeReader(): void {
+    this.#resumeReader?.();
+    this.#resumeReader = undefined;
   }
 
-  /** Yields the first line if it is a long one, otherwise all lines before the next long one. */
-  *#take(): Generator<BodyPart> {
-    const [first] = this.#lines;
-    if (first !== undefined && !(first instanceof Uint8Array)) {
+  /**
+   * Removes and yields one part of the body. That is either a long line, or all short lines before
+   * the next long line, which the connection writes together.
+   */
+  *#takePart(): Generator<BodyPart> {
+    const [firstLine] = this.#lines;
+    if (firstLine !== undefined && !(firstLine instanceof Uint8Array)) {
       this.#lines.shift();
-      yield first.pieces;
-      this.#waitingBytes -= first.bytes;
+      yield firstLine.pieces;
+      this.#queuedBytes -= firstLine.bytes;
       return;
     }
-    const next = this.#lines.findIndex((line) => !(line instanceof Uint8Array));
-    const lines = this.#lines.splice(0, next < 0 ? this.#lines.length : next) as Uint8Array[];
-    for (const { length } of lines) this.#waitingBytes -= length;
+
+    const nextLongLine = this.#lines.findIndex((line) => !(line instanceof Uint8Array));
+    const shortLineCount = nextLongLine < 0 ? this.#lines.length : nextLongLine;
+    const lines = this.#lines.splice(0, shortLineCount) as Uint8Array[];
+    for (const { length } of lines) this.#queuedBytes -= length;
     yield lines;
   }
 
@@ -87,12 +96,13 @@ export class ResponseLines implements AsyncIterable<BodyPart> {
       for (;;) {
         if (this.#lines.length > 0) {
           const wasFull = this.isFull;
-          yield* this.#take();
+          yield* this.#takePart();
           if (wasFull && !this.isFull) this.onDrain();
-        } else if (this.#isEnded) return;
-        else {
+        } else if (this.#isEnded) {
+          return;
+        } else {
           const woken = Promise.withResolvers<void>();
-          this.#wake = woken.resolve;
+          this.#resumeReader = woken.resolve;
           await woken.promise;
         }
       }

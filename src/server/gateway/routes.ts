@@ -5,6 +5,7 @@
 import { invariant } from "../../base/errors.ts";
 import { type Method, methodOf } from "../../base/proto/descriptors.ts";
 
+/** For each gRPC service, the paths below `/v3/` with the names of their methods. */
 const SERVICES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "etcdserverpb.KV": {
     "kv/range": "Range",
@@ -70,8 +71,9 @@ const SERVICES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   },
 };
 
+/** A gRPC method, with the types of its request and its response. */
 export interface GatewayRoute extends Method {
-  /** Path of the gRPC handler, such as `/etcdserverpb.KV/Put`. */
+  /** The path of the gRPC handler, such as `/etcdserverpb.KV/Put`. */
   readonly path: string;
 }
 
@@ -80,21 +82,24 @@ const OLD_PREFIX = "/v3beta/";
 
 function makeRoutes(): ReadonlyMap<string, GatewayRoute> {
   const routes = new Map<string, GatewayRoute>();
-  for (const [service, names] of Object.entries(SERVICES)) {
-    for (const [name, methodName] of Object.entries(names)) {
+  for (const [service, methodNames] of Object.entries(SERVICES)) {
+    for (const [httpPath, methodName] of Object.entries(methodNames)) {
       const path = `/${service}/${methodName}`;
       const method = methodOf(path);
       invariant(method !== undefined, () => `${path} is in the definitions`);
-      routes.set(`${PREFIX}${name}`, { path, ...method });
+      routes.set(`${PREFIX}${httpPath}`, { path, ...method });
     }
   }
   return routes;
 }
 
-/** All paths with their methods. */
+/** The route of each HTTP path, such as `/v3/kv/put`. */
 export const GATEWAY_ROUTES: ReadonlyMap<string, GatewayRoute> = makeRoutes();
 
-/** The path as a key of the table; undefined if it does not belong to the gateway. */
+/**
+ * Returns a path with the prefix `/v3/`, as `GATEWAY_ROUTES` has it. Returns undefined if the path
+ * has neither prefix of the gateway.
+ */
 export function gatewayPath(path: string): string | undefined {
   if (path.startsWith(PREFIX)) return path;
   return path.startsWith(OLD_PREFIX) ? `${PREFIX}${path.slice(OLD_PREFIX.length)}` : undefined;

@@ -3,11 +3,12 @@
  *
  * etcd's gateway always ignores them. So a transaction with a misspelt `compare` writes
  * unconditionally, and a put with a misspelt `lease` never expires. Walnut ignores them only in
- * messages of which nothing is stored. A message that is not listed here counts as a write.
+ * messages of which nothing is stored.
  */
 import type { MessageType } from "../../base/proto/descriptors.ts";
 
-const READING_MESSAGES: ReadonlySet<string> = new Set([
+/** The messages of which nothing is stored. Any other message counts as a write. */
+const READ_ONLY_MESSAGES: ReadonlySet<string> = new Set([
   "etcdserverpb.RangeRequest",
   "etcdserverpb.WatchRequest",
   "etcdserverpb.WatchCreateRequest",
@@ -30,6 +31,7 @@ const READING_MESSAGES: ReadonlySet<string> = new Set([
   "v3electionpb.LeaderRequest",
 ]);
 
+/** Whether an unknown field or enum value in a message of this type is an error. */
 export function rejectsUnknownInput(type: MessageType): boolean {
-  return !READING_MESSAGES.has(type.name);
+  return !READ_ONLY_MESSAGES.has(type.name);
 }

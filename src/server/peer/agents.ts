@@ -1,47 +1,106 @@
 /**
- * HTTP agents whose connections are opened by the caller of a request. For TLS, the handshake runs
- * on that connection.
+ * Lets Node's HTTP client use connections that the `Dialer` opens.
+ *
+ * An agent of Node normally connects by itself. These agents instead call a function in the
+ * request's options, so that the dialer can resolve the name, choose the address and track the
+ * socket. For TLS, the agent then runs the handshake on that socket.
  */
 import * as http from "node:http";
 import * as https from "node:https";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
+import { TCP_KEEP_ALIVE_MS } from "../../base/limits.ts";
 import { setImmediate } from "../../base/platform/node/real-time.ts";
 
-/** Additional options of a request that uses such an agent. */
+/** The options that each request through these agents must have, in addition to those of Node. */
 export interface ConnectionSetup {
-  /** Opens a connection for this request; not called if an idle one is reused. */
+  /** Opens a connection for this request. It is not called if an idle connection is reused. */
   readonly openSocket: () => Promise<Socket>;
   /**
-   * Checks the server's certificate after the handshake, before anything is sent; destroys the
-   * socket if it is rejected.
+   * Checks the server's certificate after the handshake, before anything is sent. It destroys the
+   * socket if it rejects the certificate.
    */
   readonly onSecured: (socket: TLSSocket) => void;
 }
 
 /** The callback of Node's agents. Its type requires a stream even with an error. */
-type Created = (error: Error | null, stream: Duplex) => void;
+type ConnectionCallback = (error: Error | null, stream: Duplex) => void;
 
-/** An agent for requests without TLS. */
-export function plainAgent(options: http.AgentOptions = {}): http.Agent {
+/**
+ * An agent for HTTP and an agent for HTTPS, with the same options. Each is created for its first
+ * request, because a member without peers needs neither.
+ */
+export class ConnectionPool {
+  readonly #options: http.AgentOptions;
+  #plain: http.Agent | undefined;
+  #secure: https.Agent | undefined;
+
+  private constructor(options: http.AgentOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Returns a pool that reuses its connections. The peer may close an idle connection at any time,
+   * so the caller must be able to repeat a request. The caller must also limit the number of
+   * requests, because the pool does not limit its connections.
+   *
+   * @param idleMs the time after which an idle connection is closed
+   */
+  static withKeepAlive(idleMs: number): ConnectionPool {
+    return new ConnectionPool({
+      keepAlive: true,
+      keepAliveMsecs: TCP_KEEP_ALIVE_MS,
+      timeout: idleMs,
+    });
+  }
+
+  /** Returns a pool that opens a new connection for each request. */
+  static withoutKeepAlive(): ConnectionPool {
+    return new ConnectionPool({});
+  }
+
+  get plain(): http.Agent {
+    this.#plain ??= plainAgent(this.#options);
+    return this.#plain;
+  }
+
+  get secure(): https.Agent {
+    this.#secure ??= secureAgent(this.#options);
+    return this.#secure;
+  }
+
+  close(): void {
+    this.#plain?.destroy();
+    this.#secure?.destroy();
+  }
+}
+
+/** Returns an agent for requests without TLS. */
+function plainAgent(options: http.AgentOptions): http.Agent {
   const agent = new http.Agent(options);
-  agent.createConnection = (request: http.ClientRequestArgs, done?: Created): undefined => {
-    void openFor(request, done!, (socket) => socket);
+  agent.createConnection = (
+    request: http.ClientRequestArgs,
+    done?: ConnectionCallback,
+  ): undefined => {
+    void openForRequest(request, done!, (socket) => socket);
   };
   return agent;
 }
 
 /**
- * An agent for requests over TLS. Without session resumption, so that each handshake includes the
- * certificates.
+ * Returns an agent for requests over TLS. It resumes no sessions, so that each handshake includes
+ * the certificates.
  */
 export function secureAgent(options: https.AgentOptions = {}): https.Agent {
   const agent = new https.Agent({ ...options, maxCachedSessions: 0 });
-  const shakeHands = agent.createConnection.bind(agent);
-  agent.createConnection = (request: https.RequestOptions, done?: Created): undefined => {
-    const secure = (socket: Socket): Duplex => {
-      const secured = shakeHands({
+  const startHandshake = agent.createConnection.bind(agent);
+  agent.createConnection = (
+    request: https.RequestOptions,
+    done?: ConnectionCallback,
+  ): undefined => {
+    const addTls = (socket: Socket): Duplex => {
+      const secured = startHandshake({
         ...request,
         socket: asConnecting(socket),
       } as https.RequestOptions) as TLSSocket;
@@ -50,18 +109,22 @@ export function secureAgent(options: https.AgentOptions = {}): https.Agent {
       );
       return secured;
     };
-    void openFor(request, done!, secure);
+    void openForRequest(request, done!, addTls);
   };
   return agent;
 }
 
 /**
  * Makes a connected socket look as if it were still connecting, until the request has taken it. TLS
- * starts its handshake only then. Node ends a request with "socket hang up" if its socket has
- * unread input when it is taken, and counts the server's part of the handshake as such.
+ * starts its handshake only then.
+ *
+ * Node ends a request with "socket hang up" if its socket has unread input when the request takes
+ * it. The server's part of an earlier handshake would count as such input.
  */
 function asConnecting(socket: Socket): Socket {
-  if (socket.connecting) return socket; // a unix socket, whose flag Node still needs
+  // A unix socket really is still connecting, and Node needs its flag unchanged.
+  if (socket.connecting) return socket;
+
   Object.assign(socket, { connecting: true });
   setImmediate(() => {
     if (socket.destroyed) return;
@@ -71,9 +134,10 @@ function asConnecting(socket: Socket): Socket {
   return socket;
 }
 
-async function openFor(
+/** Opens the socket for a request with these options, wraps it, and passes it to the agent. */
+async function openForRequest(
   options: object,
-  done: Created,
+  done: ConnectionCallback,
   wrap: (socket: Socket) => Duplex,
 ): Promise<void> {
   let socket: Socket | undefined;

@@ -1,14 +1,18 @@
 /**
- * The stream of append messages (etcd's `msgappv2`). The first byte of a frame is its type; numbers
- * are 8 bytes, big-endian (docs/internals/formats/peer.md):
+ * The format of the append stream, which carries only raft's appends. It is etcd's `msgappv2`
+ * (docs/internals/formats/peer.md).
  *
- *     0 link heartbeat
- *     1 an append that continues the last one in the same term: number of entries, length and bytes of each entry,
+ * Most appends continue the previous append in the same term. Their sender, receiver, term and
+ * previous entry are then known to both sides, and need not be sent. So the encoder and the decoder
+ * each remember the term and the last index of the previous append.
  *
- * commit index.
+ * The first byte of a frame is its type. Numbers have 8 bytes and are big-endian.
  *
- *        Both sides know the sender, the receiver, and the term and index of the previous entry.
- *     2 any append: length, and the whole message
+ * | type | frame             | content                                                       |
+ * | ---- | ----------------- | ------------------------------------------------------------- |
+ * | 0    | link heartbeat    | nothing                                                       |
+ * | 1    | continuing append | number of entries; length and bytes of each; the commit index |
+ * | 2    | any append        | length and bytes of the whole message                         |
  */
 import { readUint64BE, type WireWriter, writeUint64BE } from "../../base/binary/bytes.ts";
 import { PEER_MESSAGE_ENTRIES_MAX } from "../../base/limits.ts";
@@ -18,8 +22,10 @@ import {
   type Entry,
   entrySize,
   makeMessage,
+  type Message,
+  MessageType,
+  writeEntry,
 } from "../../base/proto/raft.ts";
-import { type Message, MessageType, writeEntry } from "../../base/proto/raft.ts";
 import { PeerError } from "./errors.ts";
 import {
   isLinkHeartbeat,
@@ -33,32 +39,39 @@ import {
 import { assertEntryCount } from "./message-checks.ts";
 import { ChunkBuffer } from "./chunk-buffer.ts";
 
-const Kind = { heartbeat: 0, entries: 1, message: 2 } as const;
-const HEARTBEAT_FRAME = Uint8Array.of(Kind.heartbeat);
-const ENTRIES_FRAME = Uint8Array.of(Kind.entries);
-const MESSAGE_FRAME = Uint8Array.of(Kind.message);
+const FrameType = { heartbeat: 0, entries: 1, message: 2 } as const;
+const HEARTBEAT_FRAME = Uint8Array.of(FrameType.heartbeat);
+const ENTRIES_FRAME = Uint8Array.of(FrameType.entries);
+const MESSAGE_FRAME = Uint8Array.of(FrameType.message);
 
 export class AppendEncoder implements StreamEncoder {
-  /** Of the last append: its term, and the index of the last entry that both sides know. */
+  /** The term of the previous append. */
   #term = 0;
-  #index = 0;
-  readonly #number = new Uint8Array(8);
+  /** The index at which the previous append has ended. */
+  #lastIndex = 0;
+  /** A scratch buffer for encoding a number. */
+  readonly #numberBytes = new Uint8Array(8);
 
   encode(writer: WireWriter, message: Message): void {
     if (isLinkHeartbeat(message)) {
       writer.raw(HEARTBEAT_FRAME);
-    } else if (
-      message.index === this.#index &&
-      message.logTerm === this.#term &&
-      message.logTerm === message.term
-    ) {
+    } else if (this.#continuesPreviousAppend(message)) {
       this.#encodeEntries(writer, message);
     } else {
       writer.raw(MESSAGE_FRAME);
       writeLengthAndMessage(writer, message);
       this.#term = message.term;
-      this.#index = lastIndex(message);
+      this.#lastIndex = lastIndex(message);
     }
+  }
+
+  /** Whether the decoder can infer all fields of an append except its entries and commit index. */
+  #continuesPreviousAppend(message: Message): boolean {
+    return (
+      message.index === this.#lastIndex &&
+      message.logTerm === this.#term &&
+      message.logTerm === message.term
+    );
   }
 
   #encodeEntries(writer: WireWriter, message: Message): void {
@@ -68,21 +81,28 @@ export class AppendEncoder implements StreamEncoder {
       this.#encodeNumber(writer, entrySize(entry));
       writeEntry(writer, entry);
     }
-    this.#index += message.entries.length;
+    this.#lastIndex += message.entries.length;
     this.#encodeNumber(writer, message.commit);
   }
 
   #encodeNumber(writer: WireWriter, value: number): void {
-    writeUint64BE(this.#number, 0, value);
-    writer.raw(this.#number);
+    writeUint64BE(this.#numberBytes, 0, value);
+    writer.raw(this.#numberBytes);
   }
 }
 
-/** What is read next. */
-type State =
+/**
+ * What the decoder reads next. A `length` is set once the length field of a message or an entry is
+ * read, while its bytes are still missing.
+ */
+type DecoderState =
+  /** The type of the next frame. */
   | { readonly kind: "frame" }
+  /** The whole message of a frame of type 2. */
   | { readonly kind: "message"; readonly length: number | undefined }
+  /** The number of entries of a frame of type 1. */
   | { readonly kind: "count" }
+  /** The next entry of that frame, or its commit index once `entries` has `count` entries. */
   | {
       readonly kind: "entries";
       readonly entries: Entry[];
@@ -92,19 +112,24 @@ type State =
 
 export class AppendDecoder implements StreamDecoder {
   readonly #buffer = new ChunkBuffer();
-  readonly #local: bigint;
-  readonly #remote: bigint;
+  readonly #localId: bigint;
+  readonly #remoteId: bigint;
   readonly #bytesMax: number;
-  #state: State = { kind: "frame" };
+  #state: DecoderState = { kind: "frame" };
+  /** The term of the previous append. */
   #term = 0;
-  #index = 0;
-  /** Size of the entries in the current frame. */
+  /** The index at which the previous append has ended. */
+  #lastIndex = 0;
+  /** The size of the current frame's entries so far, including their length fields. */
   #entryBytes = 0;
 
-  /** @param bytesMax limit for a message, and for all entries of an append together */
+  /**
+   * @param ids the receiver and the sender of the stream, which a frame of type 1 omits
+   * @param bytesMax the size limit of a message, and of all entries of an append together
+   */
   constructor(ids: { readonly local: bigint; readonly remote: bigint }, bytesMax: number) {
-    this.#local = ids.local;
-    this.#remote = ids.remote;
+    this.#localId = ids.local;
+    this.#remoteId = ids.remote;
     this.#bytesMax = bytesMax;
   }
 
@@ -113,12 +138,15 @@ export class AppendDecoder implements StreamDecoder {
     while (this.#step(onMessage)) continue;
   }
 
-  /** Reads the next part of a frame; false when more bytes are needed. */
+  /**
+   * Reads the next part of a frame. Like each method that it calls, it returns false if more bytes
+   * have to arrive first.
+   */
   #step(onMessage: (message: Message) => void): boolean {
     const state = this.#state;
     switch (state.kind) {
       case "frame":
-        return this.#readFrame(onMessage);
+        return this.#readFrameType(onMessage);
       case "message":
         return this.#readMessage(state.length, onMessage);
       case "count":
@@ -130,40 +158,49 @@ export class AppendDecoder implements StreamDecoder {
     }
   }
 
-  #readFrame(onMessage: (message: Message) => void): boolean {
-    const kind = this.#buffer.take(1)?.[0];
-    if (kind === undefined) return false;
-    if (kind === Kind.heartbeat) onMessage(LINK_HEARTBEAT);
-    else if (kind === Kind.entries) this.#state = { kind: "count" };
-    else if (kind === Kind.message) this.#state = { kind: "message", length: undefined };
-    else {
-      throw new PeerError(
-        "PEER_MALFORMED",
-        `frame of kind ${kind} in a stream of appends, expected 0 to 2`,
-      );
+  #readFrameType(onMessage: (message: Message) => void): boolean {
+    const frameType = this.#buffer.take(1)?.[0];
+    if (frameType === undefined) return false;
+
+    switch (frameType) {
+      case FrameType.heartbeat:
+        onMessage(LINK_HEARTBEAT);
+        return true;
+      case FrameType.entries:
+        this.#state = { kind: "count" };
+        return true;
+      case FrameType.message:
+        this.#state = { kind: "message", length: undefined };
+        return true;
+      default:
+        throw new PeerError(
+          "PEER_MALFORMED",
+          `frame of kind ${frameType} in a stream of appends, expected 0 to 2`,
+        );
     }
-    return true;
   }
 
-  #readMessage(known: number | undefined, onMessage: (message: Message) => void): boolean {
-    const length = known ?? takeLength(this.#buffer, this.#bytesMax);
+  #readMessage(knownLength: number | undefined, onMessage: (message: Message) => void): boolean {
+    const length = knownLength ?? takeLength(this.#buffer, this.#bytesMax);
     if (length === undefined) return false;
-    const span = this.#buffer.take(length);
-    if (span === undefined) {
+    const bytes = this.#buffer.take(length);
+    if (bytes === undefined) {
       this.#state = { kind: "message", length };
       return false;
     }
+
     this.#state = { kind: "frame" };
-    assertEntryCount(span);
-    const message = decodeMessage(span);
+    assertEntryCount(bytes);
+    const message = decodeMessage(bytes);
     if (message.type !== MessageType.append) {
       throw new PeerError(
         "PEER_MALFORMED",
         `a message of type ${message.type} in the append stream`,
       );
     }
+
     this.#term = message.term;
-    this.#index = lastIndex(message);
+    this.#lastIndex = lastIndex(message);
     onMessage(message);
     return true;
   }
@@ -183,19 +220,18 @@ export class AppendDecoder implements StreamDecoder {
     return true;
   }
 
-  #readEntry(entries: Entry[], count: number, known: number | undefined): boolean {
-    const length = known ?? takeLength(this.#buffer, this.#bytesMax - this.#entryBytes);
+  #readEntry(entries: Entry[], count: number, knownLength: number | undefined): boolean {
+    const length = knownLength ?? takeLength(this.#buffer, this.#bytesMax - this.#entryBytes);
     if (length === undefined) return false;
-    const span = this.#buffer.take(length);
-    this.#state = {
-      kind: "entries",
-      entries,
-      count,
-      length: span === undefined ? length : undefined,
-    };
-    if (span === undefined) return false;
-    const entry = decodeEntry(span);
-    const expected = this.#index + entries.length + 1;
+    const bytes = this.#buffer.take(length);
+    if (bytes === undefined) {
+      this.#state = { kind: "entries", entries, count, length };
+      return false;
+    }
+
+    this.#state = { kind: "entries", entries, count, length: undefined };
+    const entry = decodeEntry(bytes);
+    const expected = this.#lastIndex + entries.length + 1;
     if (entry.index !== expected) {
       throw new PeerError(
         "PEER_MALFORMED",
@@ -207,20 +243,22 @@ export class AppendDecoder implements StreamDecoder {
     return true;
   }
 
+  /** Reads the last field of a frame of type 1, and rebuilds the whole append. */
   #readCommit(entries: Entry[], onMessage: (message: Message) => void): boolean {
     const field = this.#buffer.take(8);
     if (field === undefined) return false;
+
     this.#state = { kind: "frame" };
-    const index = this.#index;
-    this.#index += entries.length;
+    const previousIndex = this.#lastIndex;
+    this.#lastIndex += entries.length;
     onMessage(
       makeMessage({
         type: MessageType.append,
-        to: this.#local,
-        from: this.#remote,
+        to: this.#localId,
+        from: this.#remoteId,
         term: this.#term,
         logTerm: this.#term,
-        index,
+        index: previousIndex,
         entries,
         commit: readUint64BE(field, 0),
       }),
@@ -229,6 +267,7 @@ export class AppendDecoder implements StreamDecoder {
   }
 }
 
+/** Returns the index of an append's last entry, or of the entry before it if the append is empty. */
 function lastIndex(message: Message): number {
   return message.entries.length === 0
     ? message.index

@@ -1,13 +1,16 @@
 /**
- * Sends small requests to one peer URL and reads their answers. Connections are kept for later
- * calls.
+ * An HTTP client for calls to one peer URL. A call is a small request with its response, such as a
+ * lease renewal that a follower forwards to the leader.
  *
- * Invariants:
+ * Node's client sends one request at a time on a connection, so the round-trip time would limit the
+ * rate of calls. This client keeps a pool of connections, and pipelines requests on them once the
+ * pool may not grow. It makes two promises:
  *
- * - No call waits for a free connection, so distance does not limit their rate. Node's client
- *   cannot do this.
- * - A kept connection never fails a call. If it was closed, or stays silent because a firewall has
- *   forgotten it, the request is repeated on a new one.
+ * - No call waits for a free connection.
+ * - A reused connection never makes a call fail. If the connection was closed, or stays silent
+ *   because a firewall has forgotten it, the request is repeated on a new connection.
+ *
+ * This file chooses the connection for a call, and `call-connection.ts` repeats calls.
  */
 import { validateHeaderValue } from "node:http";
 import {
@@ -15,116 +18,139 @@ import {
   PEER_CALL_CONNECTIONS_MAX,
   PEER_RESPONSE_BYTES_MAX,
 } from "../../base/limits.ts";
-import type { Timer } from "../../base/platform/clock.ts";
-import type { Answer } from "./answer-reader.ts";
+import type { PeerResponse } from "./response-reader.ts";
 import {
   CallConnection,
   CallPool,
   type CallsDependencies,
-  OPENING_MAX,
+  OPENING_CONNECTIONS_MAX,
 } from "./call-connection.ts";
 import type { DialOptions } from "./dialer.ts";
 import { PeerError } from "./errors.ts";
 import { PIPELINING_HEADER } from "./headers.ts";
 import { afterSilence } from "./timeouts.ts";
-import { peerAddress } from "./urls.ts";
+import { hostAndPort, peerAddress } from "./urls.ts";
 
 export interface Call extends Pick<DialOptions, "method" | "path" | "headers"> {
   readonly body?: string | Uint8Array;
-  /** For the whole call, including a new connection. */
+  /** The time for the whole call, including dialing and repetitions. */
   readonly timeoutMs: number;
-  /** The request must not be sent twice, so it gets a new connection. */
-  readonly once?: boolean;
-  readonly answerBytesMax?: number;
+  /** Set if the request must not be sent twice. It then gets a new connection of its own. */
+  readonly atMostOnce?: boolean;
+  /** The size limit of the response's body. The default is `PEER_RESPONSE_BYTES_MAX`. */
+  readonly responseBytesMax?: number;
 }
 
 export class Calls {
   readonly #url: string;
-  readonly #host: string;
-  readonly #d: CallsDependencies;
+  readonly #hostHeader: string;
+  readonly #dependencies: CallsDependencies;
   readonly #pool = new CallPool();
-  /** Whether the other member holds back the renewal of an expired lease, and all calls behind it. */
-  #mayBlock = false;
+
+  /**
+   * Whether the peer holds back the renewal of an expired lease, as etcd does. That blocks all
+   * calls behind the renewal on its connection, so the pool may grow much larger. Each successful
+   * renewal updates this field.
+   */
+  #mayPeerBlock = false;
 
   /** @throws PeerError for an invalid URL */
-  constructor(url: string, d: CallsDependencies) {
+  constructor(url: string, dependencies: CallsDependencies) {
     this.#url = url;
-    this.#host = hostOf(url);
-    this.#d = d;
+    this.#hostHeader = hostHeaderOf(url);
+    this.#dependencies = dependencies;
   }
 
-  /** @throws PeerError, or the error of the connection */
-  async send(call: Call): Promise<Answer> {
-    const { path, timeoutMs, once = false, answerBytesMax = PEER_RESPONSE_BYTES_MAX } = call;
-    const request = encodeRequest(this.#host, call);
+  /**
+   * Makes a call, and resolves with its response, whatever the status is.
+   *
+   * @throws PeerError, or the error of the connection
+   */
+  async send(call: Call): Promise<PeerResponse> {
+    const { path, timeoutMs, atMostOnce = false } = call;
+    const responseBytesMax = call.responseBytesMax ?? PEER_RESPONSE_BYTES_MAX;
+    const request = encodeRequest(this.#hostHeader, call);
     const connections = new Set<CallConnection>();
-    let timer: Timer | undefined;
+
+    const { promise, resolve, reject } = Promise.withResolvers<PeerResponse>();
+    const timer = afterSilence(this.#dependencies.clock, timeoutMs, () => {
+      const detail = `${this.#url}${path} does not answer within ${timeoutMs} ms`;
+      reject(new PeerError("PEER_TIMEOUT", detail));
+    });
+
     try {
-      const answer = await new Promise<Answer>((resolve, reject) => {
-        timer = afterSilence(this.#d.clock, timeoutMs, () => {
-          reject(
-            new PeerError(
-              "PEER_TIMEOUT",
-              `${this.#url}${path} does not answer within ${timeoutMs} ms`,
-            ),
-          );
-        });
-        const connection =
-          (once ? undefined : this.#maybeKept()) ??
-          new CallConnection(this.#url, this.#d, this.#pool);
-        connection.send({ request, answerBytesMax, connections, resolve, reject });
-        if (once) connection.retire();
-      });
-      if (path === "/leases" && answer.status === 200) {
-        this.#mayBlock = answer.header(PIPELINING_HEADER) === undefined;
+      const connection = atMostOnce ? this.#openConnection() : this.#chooseConnection();
+      connection.send({ request, responseBytesMax, connections, resolve, reject });
+      if (atMostOnce) connection.retire();
+
+      const response = await promise;
+      if (path === "/leases" && response.status === 200) {
+        this.#mayPeerBlock = response.header(PIPELINING_HEADER) === undefined;
       }
-      return answer;
+      return response;
     } finally {
-      timer?.cancel();
-      for (const late of connections) {
-        connections.delete(late);
-        late.retire();
+      timer.cancel();
+      // A connection that still owes this response is slow or dead, so it gets no further calls.
+      for (const lateConnection of connections) {
+        connections.delete(lateConnection);
+        lateConnection.retire();
       }
     }
   }
 
   /**
-   * A slow answer delays those behind it, so calls share a connection only when no further one is
-   * allowed.
+   * Returns an idle connection, or else a new connection, or else the least busy connection.
+   * Sharing comes last, because a slow response delays all responses behind it.
    */
-  #maybeKept(): CallConnection | undefined {
-    let best: CallConnection | undefined;
-    let opening = 0;
+  #chooseConnection(): CallConnection {
+    let leastBusy: CallConnection | undefined;
+    let openingCount = 0;
     for (const connection of this.#pool) {
-      if (connection.isOpening) opening++;
-      if (connection.load === 0) return connection;
-      if (best === undefined || connection.load < best.load) best = connection;
+      if (connection.isOpening) openingCount++;
+      if (connection.pendingCount === 0) return connection;
+      if (leastBusy === undefined || connection.pendingCount < leastBusy.pendingCount) {
+        leastBusy = connection;
+      }
     }
-    const { size } = this.#pool;
-    const mayOpen = this.#mayBlock
-      ? size < BLOCKING_PEER_CALL_CONNECTIONS_MAX
-      : size < PEER_CALL_CONNECTIONS_MAX && opening < OPENING_MAX;
-    return mayOpen ? undefined : best;
+
+    if (leastBusy === undefined || this.#mayGrowPool(openingCount)) return this.#openConnection();
+    return leastBusy;
+  }
+
+  /** @param openingCount the number of connections in the pool that are not established yet */
+  #mayGrowPool(openingCount: number): boolean {
+    if (this.#mayPeerBlock) return this.#pool.size < BLOCKING_PEER_CALL_CONNECTIONS_MAX;
+    return this.#pool.size < PEER_CALL_CONNECTIONS_MAX && openingCount < OPENING_CONNECTIONS_MAX;
+  }
+
+  #openConnection(): CallConnection {
+    return new CallConnection(this.#url, this.#dependencies, this.#pool);
   }
 }
 
-/** The value of the header `Host`. @throws PeerError for an invalid URL */
-export function hostOf(url: string): string {
+/**
+ * Returns the value of the header `Host` for a peer URL.
+ *
+ * @throws PeerError for an invalid URL
+ */
+export function hostHeaderOf(url: string): string {
   const { host, port } = peerAddress(url);
-  return `${host.includes(":") ? `[${host}]` : host}:${port}`;
+  return hostAndPort(host, port);
 }
 
-/** Head and body, one character for each byte. */
+/** Returns the head and the body of a request, as a string that must be written as Latin-1. */
 export function encodeRequest(
   host: string,
   { method, path, headers = {}, body }: Omit<Call, "timeoutMs">,
 ): string {
   let head = `${method} ${path} HTTP/1.1\r\nHost: ${host}\r\n`;
   for (const [name, value] of Object.entries(headers)) {
-    validateHeaderValue(name, value); // a token comes from a client
+    // A value can be a client's auth token, which must not be able to add headers.
+    validateHeaderValue(name, value);
     head += `${name}: ${value}\r\n`;
   }
   if (body === undefined) return `${head}\r\n`;
+
   const content = Buffer.from(body).toString("latin1");
   return `${head}Content-Length: ${content.length}\r\n\r\n${content}`;
 }

@@ -1,70 +1,73 @@
 /**
- * Buffers the chunks of a connection and returns them in spans of the requested size.
+ * Collects the chunks that a connection delivers, so that a decoder can take exactly as many bytes
+ * as its next field has.
  *
- * Invariant: a span within one chunk is a view of it; a span across chunks is copied once. Memory
- * is only used for bytes that have arrived: a large length field alone allocates nothing.
+ * Bytes that lie within one chunk are returned as a view of that chunk. Bytes that lie in several
+ * chunks are copied once. Memory is only used for bytes that have arrived, so a large length field
+ * alone allocates nothing.
  */
 import { concatBytes } from "../../base/binary/bytes.ts";
 
 export class ChunkBuffer {
-  /** Chunks that were not read yet; the first one starts at `#start`. */
+  /** The chunks that have unread bytes, oldest first. */
   #chunks: Uint8Array[] = [];
-  #start = 0;
-  #size = 0;
-
-  /** Number of buffered bytes. */
-  get size(): number {
-    return this.#size;
-  }
+  /** The offset of the first unread byte in the first chunk. */
+  #readOffset = 0;
+  #unreadBytes = 0;
 
   push(chunk: Uint8Array): void {
     if (chunk.length === 0) return;
     this.#chunks.push(chunk);
-    this.#size += chunk.length;
+    this.#unreadBytes += chunk.length;
   }
 
-  /** Returns the next `count` bytes; undefined if fewer have arrived. */
+  /** Removes and returns the next `count` bytes. Returns undefined if fewer have arrived. */
   take(count: number): Uint8Array | undefined {
-    if (count > this.#size) return undefined;
+    if (count > this.#unreadBytes) return undefined;
     if (count === 0) return new Uint8Array(0);
+
     const first = this.#chunks[0]!;
-    if (first.length - this.#start < count) return this.#join(count);
-    const span = first.subarray(this.#start, this.#start + count);
-    this.#start += count;
-    this.#size -= count;
-    if (this.#start === first.length) this.#drop(1, 0);
-    return span;
+    if (first.length - this.#readOffset < count) return this.#takeAcrossChunks(count);
+
+    const view = first.subarray(this.#readOffset, this.#readOffset + count);
+    this.#readOffset += count;
+    this.#unreadBytes -= count;
+    if (this.#readOffset === first.length) this.#dropChunks(1, 0);
+    return view;
   }
 
-  /** Returns all remaining bytes. */
+  /** Removes and returns all unread bytes. */
   takeRest(): Uint8Array {
-    return this.take(this.#size)!;
+    return this.take(this.#unreadBytes)!;
   }
 
-  #join(count: number): Uint8Array {
+  /** Takes bytes that lie in several chunks, and copies them into one array. */
+  #takeAcrossChunks(count: number): Uint8Array {
     const parts: Uint8Array[] = [];
-    let missing = count;
-    let taken = 0;
-    let start = this.#start;
-    while (missing > 0) {
-      const chunk = this.#chunks[taken]!;
-      const end = Math.min(chunk.length, start + missing);
+    let missingBytes = count;
+    let finishedChunks = 0;
+    let start = this.#readOffset;
+    while (missingBytes > 0) {
+      const chunk = this.#chunks[finishedChunks]!;
+      const end = Math.min(chunk.length, start + missingBytes);
       parts.push(chunk.subarray(start, end));
-      missing -= end - start;
+      missingBytes -= end - start;
       start = end;
       if (end === chunk.length) {
-        taken++;
+        finishedChunks++;
         start = 0;
       }
     }
-    this.#size -= count;
-    this.#drop(taken, start);
+
+    this.#unreadBytes -= count;
+    this.#dropChunks(finishedChunks, start);
     return concatBytes(parts);
   }
 
-  #drop(count: number, start: number): void {
+  /** Drops the first `count` chunks. Reading continues at the offset `start` of the next chunk. */
+  #dropChunks(count: number, start: number): void {
     if (count === this.#chunks.length) this.#chunks = [];
     else if (count > 0) this.#chunks.splice(0, count);
-    this.#start = start;
+    this.#readOffset = start;
   }
 }

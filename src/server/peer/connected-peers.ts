@@ -1,6 +1,12 @@
 /**
- * The other members as a running member sees them: keeps a `RemotePeer` for each, hands it its
- * messages, and reports failures at the end of the turn.
+ * The connections of a running member to all other members. It is the counterpart of etcd's
+ * `rafthttp.Transport`, and like that it knows two kinds of destinations:
+ *
+ * - A peer is a member that the local member knows from its membership. It has a `RemotePeer`, with
+ *   streams.
+ * - A remote is a sender that the local member does not know as a member yet, such as the leader of
+ *   a member that has just joined. Its URLs come from the headers of its requests, and it has only
+ *   a pipeline. That lets the local member respond, and so catch up with the membership.
  */
 import { RepeatedWarnings } from "../../base/platform/repeated-warnings.ts";
 import { PEER_REMOTES_MAX } from "../../base/limits.ts";
@@ -9,7 +15,6 @@ import type { Timer } from "../../base/platform/clock.ts";
 import { queueMicrotask } from "../../base/platform/node/real-time.ts";
 import { type Message, MessageType } from "../../base/proto/raft.ts";
 import type {
-  AutopilotTransport,
   DatabaseStream,
   LocalIdentity,
   PeerReceiver,
@@ -17,45 +22,51 @@ import type {
 } from "../../storage/membership/peer-transport.ts";
 import { identityHeaders } from "./headers.ts";
 import { Pipeline } from "./pipeline.ts";
-import type { PeerClient } from "./peer-client.ts";
+import type { PeerClient, WalnutResponse } from "./peer-client.ts";
 import { Routes } from "./routes.ts";
-import { release } from "./snapshot-sender.ts";
+import { releaseDatabase } from "./snapshot-sender.ts";
 import { PeerStatus } from "./peer-status.ts";
 import { isPeerUrl, UrlPicker } from "./urls.ts";
-import type { TransportContext } from "./transport-context.ts";
+import type { PortContext, ReceiverNotices, TransportContext } from "./transport-context.ts";
 import { RemotePeer } from "./remote-peer.ts";
 
+/** The oldest version of a peer that is accepted. It is etcd's value. */
 const MIN_CLUSTER_VERSION = "3.0.0";
 
-/** A report to the receiver at the end of the turn. */
-interface Notice {
-  run(receiver: PeerReceiver): void;
-}
+/** How often the streams are checked within one connection timeout. */
+const TICKS_PER_TIMEOUT = 3;
 
+/** `Peers` documents the public methods. */
 export class ConnectedPeers implements Peers {
+  /** Handles the requests that arrive at the peer port. */
   readonly routes: Routes;
+
   readonly #context: TransportContext;
   readonly #client: PeerClient;
-  readonly #peers = new Map<bigint, RemotePeer>();
-  /** Senders that are not members yet, the oldest first. */
-  readonly #remotes = new Map<bigint, Pipeline>();
-  readonly #closePorts: () => Promise<void>;
+  readonly #closeSockets: () => Promise<void>;
+  readonly #notices: NoticeQueue;
   readonly #ticker: Timer;
-  /** Removed peers that are still closing. */
-  readonly #leaving = new Set<Promise<void>>();
-  #notices: Notice[] = [];
-  readonly #unreachable = new Set<bigint>();
-  #stopped: Promise<void> | undefined;
 
+  readonly #peers = new Map<bigint, RemotePeer>();
+  /** The pipelines to senders that are not known as members yet, oldest first. */
+  readonly #remotes = new Map<bigint, Pipeline>();
+  /** One promise for each removed peer whose connections are still closing. */
+  readonly #closingPeers = new Set<Promise<void>>();
+  /** The result of the first call of `stop`. Undefined while the transport runs. */
+  #stopping: Promise<void> | undefined;
+
+  /** @param closeSockets closes the peer port and the dialer; `stop` calls it */
   constructor(
-    context: Omit<TransportContext, "local" | "versions" | "receiver" | "notify" | "warnings">,
+    context: PortContext,
     client: PeerClient,
     local: LocalIdentity,
     receiver: PeerReceiver,
-    closePorts: () => Promise<void>,
+    closeSockets: () => Promise<void>,
   ) {
     this.#client = client;
-    this.#closePorts = closePorts;
+    this.#closeSockets = closeSockets;
+    this.#notices = new NoticeQueue(receiver, this.#peers);
+
     const log = context.log.with({ "local-member-id": memberIdText(local.memberId) });
     this.#context = {
       ...context,
@@ -69,20 +80,9 @@ export class ConnectedPeers implements Peers {
         minCluster: MIN_CLUSTER_VERSION,
       },
       receiver,
-      notify: {
-        unreachable: (id) => this.#reportUnreachable(id),
-        refused: (id) => {
-          if (this.#peers.get(id)?.hasJustGone() === true) {
-            this.#enqueueNotice({ run: (receiver) => receiver.onGone?.(id) });
-          }
-        },
-        snapshotSent: (id, delivered) =>
-          this.#enqueueNotice({ run: (receiver) => receiver.onSnapshotSent(id, delivered) }),
-        snapshotDamaged: () =>
-          this.#enqueueNotice({ run: (receiver) => receiver.onSnapshotDamaged?.() }),
-        removed: () => this.#enqueueNotice({ run: (receiver) => receiver.onRemoved() }),
-      },
+      notify: this.#notices,
     };
+
     this.routes = new Routes(this.#context, {
       isPeer: (id) => this.#peers.has(id),
       attachStream: (id, kind, stream) => {
@@ -92,13 +92,14 @@ export class ConnectedPeers implements Peers {
       },
       addRemote: (id, urls) => this.#addRemote(id, urls),
     });
-    this.#ticker = context.clock.every(context.timeouts.connectionMs / 3, () => {
+
+    this.#ticker = context.clock.every(context.timeouts.connectionMs / TICKS_PER_TIMEOUT, () => {
       for (const peer of this.#peers.values()) peer.tick();
     });
   }
 
   send(messages: readonly Message[]): void {
-    const touched = new Set<RemotePeer>();
+    const peersToFlush = new Set<RemotePeer>();
     for (const message of messages) {
       if (message.to === 0n || message.type === MessageType.snapshot) continue;
       const peer = this.#peers.get(message.to);
@@ -107,103 +108,119 @@ export class ConnectedPeers implements Peers {
         continue;
       }
       peer.send(message);
-      touched.add(peer);
+      peersToFlush.add(peer);
     }
-    for (const peer of touched) peer.flush();
+
+    // Flush only now, so that the messages for one stream leave in one write.
+    for (const peer of peersToFlush) peer.flush();
   }
 
   sendSnapshot(message: Message, database: DatabaseStream): void {
     const peer = this.#peers.get(message.to);
-    if (peer !== undefined && this.#stopped === undefined) {
-      peer.sendSnapshot(message, database);
+    if (peer === undefined || this.#isStopped) {
+      void releaseDatabase(database);
+      this.#notices.snapshotSent(message.to, false);
       return;
     }
-    void release(database);
-    this.#context.notify.snapshotSent(message.to, false);
+    peer.sendSnapshot(message, database);
   }
 
   add(id: bigint, urls: readonly string[]): void {
-    if (this.#stopped !== undefined || id === this.#context.local.memberId) return;
-    const usable = urls.filter(isPeerUrl);
+    if (this.#isStopped || id === this.#context.local.memberId) return;
+    const { log } = this.#context;
     const fields = { "remote-peer-id": memberIdText(id), "remote-peer-urls": urls };
-    if (usable.length === 0) {
-      // The log entry cannot be rejected: the member exists, but is unreachable.
-      this.#context.log.error("failed NewURLs: no peer URL of the member can be dialed", fields);
+
+    const validUrls = urls.filter(isPeerUrl);
+    if (validUrls.length === 0) {
+      // The entry that has added the member cannot be rejected any more. So the member exists, but
+      // cannot be reached.
+      log.error("failed NewURLs: no peer URL of the member can be dialed", fields);
       return;
     }
-    const present = this.#peers.get(id);
-    if (present !== undefined) {
-      present.update(usable);
-      this.#context.log.info("updated remote peer", fields);
+
+    const knownPeer = this.#peers.get(id);
+    if (knownPeer !== undefined) {
+      knownPeer.updateUrls(validUrls);
+      log.info("updated remote peer", fields);
       return;
     }
+
     this.#dropRemote(id);
-    this.#peers.set(id, new RemotePeer(this.#context, this.#client, id, usable));
-    this.#context.log.info("added remote peer", fields);
+    this.#peers.set(id, new RemotePeer(this.#context, this.#client, id, validUrls));
+    log.info("added remote peer", fields);
   }
 
   remove(id: bigint): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
     this.#peers.delete(id);
-    const leaving = peer.stop().finally(() => this.#leaving.delete(leaving));
-    this.#leaving.add(leaving);
+    const closing = peer.stop().finally(() => this.#closingPeers.delete(closing));
+    this.#closingPeers.add(closing);
     this.#context.log.info("removed remote peer", { "removed-remote-peer-id": memberIdText(id) });
   }
 
   activeSince(id: bigint): number | undefined {
-    return this.#peers.get(id)?.status.since;
+    return this.#peers.get(id)?.status.activeSince;
   }
 
-  failureOf(id: bigint): PeerStatus["failure"] {
-    return this.#peers.get(id)?.status.failure;
+  failureOf(id: bigint): PeerStatus["dialFailure"] {
+    return this.#peers.get(id)?.status.dialFailure;
   }
 
-  async askTokens(id: bigint, question: string): ReturnType<AutopilotTransport["ask"]> {
-    const { local, versions, advertiseUrls } = this.#context;
+  async askTokens(id: bigint, question: string): Promise<WalnutResponse | undefined> {
     const peer = this.#peers.get(id);
-    return (
-      peer &&
-      this.#client.askTokens(peer.url, question, identityHeaders(local, versions, advertiseUrls))
-    );
+    if (peer === undefined) return undefined;
+    const { local, versions, advertiseUrls } = this.#context;
+    const headers = identityHeaders(local, versions, advertiseUrls);
+    return this.#client.askTokens(peer.url, question, headers);
   }
 
+  /** See `HttpPeers.describe`. */
   describe(id: bigint): string {
-    return (
-      this.#peers.get(id)?.describe() ?? (this.#remotes.has(id) ? "not a member yet" : "unknown")
-    );
+    const peer = this.#peers.get(id);
+    if (peer !== undefined) return peer.describe();
+    return this.#remotes.has(id) ? "not a member yet" : "unknown";
   }
 
   stop(): Promise<void> {
-    this.#stopped ??= this.#stop();
-    return this.#stopped;
+    this.#stopping ??= this.#stop();
+    return this.#stopping;
+  }
+
+  get #isStopped(): boolean {
+    return this.#stopping !== undefined;
   }
 
   async #stop(): Promise<void> {
+    // 1. Stop the channels to all peers and remotes.
     this.#ticker.cancel();
     for (const id of this.#peers.keys()) this.remove(id);
     for (const id of this.#remotes.keys()) this.#dropRemote(id);
-    await Promise.all(this.#leaving);
-    await this.#closePorts();
-    await this.routes.settled();
-    this.#deliverNotices();
+    await Promise.all(this.#closingPeers);
+
+    // 2. Close all sockets. That makes the snapshots fail that are being received.
+    await this.#closeSockets();
+    await this.routes.whenSnapshotReadsEnded();
+
+    // 3. Deliver the last reports now, because no callback may run after the stop.
+    this.#notices.deliver();
   }
 
-  // ---- senders that are not members yet ---------------------------------------------------------------------------
-
+  /** Opens a pipeline to a sender, unless it is known already. */
   #addRemote(id: bigint, urls: readonly string[]): void {
-    if (this.#stopped !== undefined || id === this.#context.local.memberId) return;
+    const { local, log } = this.#context;
+    if (this.#isStopped || id === local.memberId) return;
     if (this.#peers.has(id) || this.#remotes.has(id)) return;
-    for (const oldest of this.#remotes.keys()) {
+
+    // A sender can claim any ID, so the number of remotes is limited.
+    for (const oldestId of this.#remotes.keys()) {
       if (this.#remotes.size < PEER_REMOTES_MAX) break;
-      this.#dropRemote(oldest);
+      this.#dropRemote(oldestId);
     }
-    const status = new PeerStatus(
-      { local: this.#context.local.memberId, remote: id },
-      this.#context,
-    );
+
+    const status = new PeerStatus(this.#context, id);
     this.#remotes.set(id, new Pipeline(this.#context, id, new UrlPicker(urls), status));
-    this.#context.log.info("added new remote peer", {
+    log.info("added new remote peer", {
       "remote-peer-id": memberIdText(id),
       "remote-peer-urls": urls,
     });
@@ -213,24 +230,54 @@ export class ConnectedPeers implements Peers {
     this.#remotes.get(id)?.stop();
     this.#remotes.delete(id);
   }
+}
 
-  // ---- reports to the receiver ------------------------------------------------------------------------------------
+/** Collects reports for the local member, and delivers them in order from one microtask. */
+class NoticeQueue implements ReceiverNotices {
+  readonly #receiver: PeerReceiver;
+  readonly #peers: ReadonlyMap<bigint, RemotePeer>;
+  #notices: (() => void)[] = [];
+  /** The peers that a queued notice reports as unreachable. One such notice for each is enough. */
+  readonly #unreachableIds = new Set<bigint>();
 
-  #reportUnreachable(id: bigint): void {
-    if (this.#unreachable.has(id)) return; // at most once per turn
-    this.#unreachable.add(id);
-    this.#enqueueNotice({ run: (receiver) => receiver.onUnreachable(id) });
+  constructor(receiver: PeerReceiver, peers: ReadonlyMap<bigint, RemotePeer>) {
+    this.#receiver = receiver;
+    this.#peers = peers;
   }
 
-  #enqueueNotice(notice: Notice): void {
-    this.#notices.push(notice);
-    if (this.#notices.length === 1) queueMicrotask(() => this.#deliverNotices());
+  unreachable(id: bigint): void {
+    if (this.#unreachableIds.has(id)) return;
+    this.#unreachableIds.add(id);
+    this.#enqueue(() => this.#receiver.onUnreachable(id));
   }
 
-  #deliverNotices(): void {
+  connectionRefused(id: bigint): void {
+    const hasJustGone = this.#peers.get(id)?.maybeMarkGone() === true;
+    if (hasJustGone) this.#enqueue(() => this.#receiver.onGone?.(id));
+  }
+
+  snapshotSent(id: bigint, delivered: boolean): void {
+    this.#enqueue(() => this.#receiver.onSnapshotSent(id, delivered));
+  }
+
+  snapshotDamaged(): void {
+    this.#enqueue(() => this.#receiver.onSnapshotDamaged?.());
+  }
+
+  removed(): void {
+    this.#enqueue(() => this.#receiver.onRemoved());
+  }
+
+  /** Delivers all queued notices now. */
+  deliver(): void {
     const notices = this.#notices;
     this.#notices = [];
-    this.#unreachable.clear();
-    for (const notice of notices) notice.run(this.#context.receiver);
+    this.#unreachableIds.clear();
+    for (const notice of notices) notice();
+  }
+
+  #enqueue(notice: () => void): void {
+    this.#notices.push(notice);
+    if (this.#notices.length === 1) queueMicrotask(() => this.deliver());
   }
 }

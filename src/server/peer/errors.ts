@@ -1,14 +1,17 @@
-/** Errors of the peer protocol, and rejections by other members. */
+/**
+ * The two kinds of errors of the peer transport. A `PeerError` means that the transport has failed,
+ * so another URL or a later attempt may succeed. A `PeerRejection` is a peer's final response.
+ */
 import { CodedError } from "../../base/errors.ts";
 
 /**
- * - `PEER_LISTEN_FAILED`: cannot listen on the peer port
+ * - `PEER_LISTEN_FAILED`: the peer port cannot be bound
  * - `PEER_URL_INVALID`: a peer URL is invalid
  * - `PEER_TLS_INVALID`: a peer URL uses https without a certificate
- * - `PEER_MALFORMED`: another member sent invalid data
+ * - `PEER_MALFORMED`: a peer has sent invalid data
  * - `PEER_TOO_LARGE`: a message is above the size limit
- * - `PEER_REFUSED`: another member rejected the request
- * - `PEER_TIMEOUT`: another member did not answer or continue in time
+ * - `PEER_REFUSED`: a peer has rejected the request, or a certificate was rejected
+ * - `PEER_TIMEOUT`: a peer did not respond or make progress in time
  * - `PEER_CUT`: the connection was closed too early
  * - `PEER_CLOSED`: this member's peer port is closed
  */
@@ -28,10 +31,10 @@ export class PeerError extends CodedError<PeerErrorCode> {
 }
 
 /**
- * Rejections by another member, with the codes of the module that rejects the same request locally,
- * so that clients get the same error.
+ * The reasons for which a peer rejects a valid request. They are the codes with which a member
+ * rejects the same request locally, so that a client gets the same error in both cases.
  */
-export type PeerRefusalCode =
+export type PeerRejectionCode =
   | "MVCC_COMPACTED"
   | "MVCC_FUTURE_REVISION"
   | "MEMBER_NOT_FOUND"
@@ -46,6 +49,11 @@ export type PeerRefusalCode =
   | "LEASE_NOT_FOUND"
   | "CLUSTER_MISMATCH";
 
-export class PeerRefusal extends CodedError<PeerRefusalCode> {
-  override readonly name = "PeerRefusal";
+export class PeerRejection extends CodedError<PeerRejectionCode> {
+  override readonly name = "PeerRejection";
+}
+
+/** Returns the error for a request whose connection was closed before the response arrived. */
+export function closedWithoutResponse(url: string): PeerError {
+  return new PeerError("PEER_CUT", `${url} closed the connection without an answer`);
 }

@@ -44,7 +44,7 @@ const append = (from: TestNode, to: TestNode, index: number, sizes: readonly num
 class Database {
   readonly totalBytes: number;
   readonly chunks: AsyncIterable<Uint8Array>;
-  timeouts = 0;
+  readBytes = 0;
   released = false;
   /** Called before each chunk. */
   onPiece: () => void | Promise<void> = () => undefined;
@@ -56,12 +56,12 @@ class Database {
 
   async *#generate(realBytes: number, pieceBytes: number): AsyncGenerator<Uint8Array> {
     try {
-      while (this.timeouts < realBytes) {
+      while (this.readBytes < realBytes) {
         await this.onPiece();
-        const piece = new Uint8Array(Math.min(pieceBytes, realBytes - this.timeouts)).fill(
-          this.timeouts / pieceBytes,
+        const piece = new Uint8Array(Math.min(pieceBytes, realBytes - this.readBytes)).fill(
+          this.readBytes / pieceBytes,
         );
-        this.timeouts += piece.length;
+        this.readBytes += piece.length;
         yield piece;
       }
     } finally {
@@ -453,13 +453,13 @@ test("a slow receiver slows the sender down", async (t) => {
   let before = -1;
   // It has stopped when nothing is read between two checks.
   await until(() => {
-    const isSame = before === database.timeouts;
-    before = database.timeouts;
+    const isSame = before === database.readBytes;
+    before = database.readBytes;
     return isSame;
   }, "the sender's pause");
   assert.ok(
-    database.timeouts < mebibytes(50),
-    `${database.timeouts} bytes were read from the database`,
+    database.readBytes < mebibytes(50),
+    `${database.readBytes} bytes were read from the database`,
   );
   resume();
   await a.member.until(() => a.member.snapshotsSent.length > 0, "the end of the snapshot");
@@ -475,7 +475,7 @@ test("a snapshot that is interrupted is not saved, and reported as failed once",
   a.peers.add(b.id, [proxy.url]);
   const database = new Database(mebibytes(50));
   database.onPiece = () => {
-    if (database.timeouts >= mebibytes(20)) proxy.cut();
+    if (database.readBytes >= mebibytes(20)) proxy.cut();
   };
   a.peers.sendSnapshot(fixture.snapshotMessage(a, b, 9), database);
   await a.member.until(() => a.member.snapshotsSent.length > 0, "the end of the snapshot");
@@ -517,7 +517,7 @@ test("a snapshot that cannot be saved, or whose database cannot be read, is repo
   b.member.beforeReading = () => Promise.resolve();
   const failing = new Database(mebibytes(4));
   failing.onPiece = () => {
-    if (failing.timeouts > 1000) throw new Error("disk error");
+    if (failing.readBytes > 1000) throw new Error("disk error");
   };
   a.peers.sendSnapshot(fixture.snapshotMessage(a, b, 10), failing);
   await a.member.until(() => a.member.snapshotsSent.length === 2, "the end of the second snapshot");
@@ -557,7 +557,7 @@ test("snapshots to unknown and removed members, and at shutdown, are reported as
   a.peers.sendSnapshot({ ...fixture.snapshotMessage(a, b, 9), to: 77n }, unknown);
   await a.member.until(() => a.member.snapshotsSent.length === 1, "the first end");
   removed.onPiece = () => {
-    if (removed.timeouts > mebibytes(1)) a.peers.remove(b.id);
+    if (removed.readBytes > mebibytes(1)) a.peers.remove(b.id);
   };
   a.peers.sendSnapshot(fixture.snapshotMessage(a, b, 9), removed);
   await a.member.until(() => a.member.snapshotsSent.length === 2, "the second end");

@@ -1,21 +1,33 @@
 /**
- * A member's peer port and its connections to the other members: etcd 3.5's protocol
- * (docs/internals/formats/peer.md) over HTTP/1.1.
+ * The transport between members. It speaks the peer protocol of etcd 3.5 (`rafthttp`) over
+ * HTTP/1.1, so that etcd and Walnut can be members of one cluster. The format is described in
+ * docs/internals/formats/peer.md.
  *
- * Everything here runs on the member's event loop, and heartbeats must not be delayed. A raft
- * heartbeat is a few bytes on an open stream, so only a blocked event loop can delay it. Long work
- * is therefore split:
+ * `HttpPeers` goes through three states:
  *
- * - A stream is encoded in parts of 256 KiB, and decoded in the system's chunks of 64 KiB: each
+ * 1. After `open`, the peer port is bound, but the member is still starting. The port responds with
+ *    503, except to autopilot. The member can already send requests, for example to ask for the
+ *    cluster that it joins.
+ * 2. After `connect`, the port serves all its routes, and `ConnectedPeers` keeps raft's channels to
+ *    each peer: two streams in each direction, the pipeline, and snapshots.
+ * 3. After `close`, or `stop` of the connected peers, no socket, timer or promise is left.
+ *
+ * Unlike in etcd, all of this runs on one thread, which also runs raft. The danger is a delayed
+ * heartbeat, which causes an election. A heartbeat is a few bytes on an open stream, so only a
+ * blocked event loop can delay it. Long work is therefore split:
+ *
+ * - A stream is encoded in batches of 256 KiB, and decoded in the system's chunks of 64 KiB. Each
  *   takes less than 1 ms.
- * - A snapshot has its own connection, waits for the receiver, and yields to the event loop after
- *   each 256 KiB. It is never queued before a heartbeat.
- * - Small requests have small bodies. The longest turn measured was 7 ms (200 MB with both ends in
- *   one process, including garbage collection); the election timeout is 1 s. When a timeout fires
- *   after the event loop was blocked, it is checked again after pending input was handled.
+ * - A snapshot has its own connection, so it is never queued before a heartbeat. Its sender waits
+ *   for the receiver, and yields to the event loop after each 256 KiB.
+ * - Small requests have small bodies.
  *
- * Invariants: no call blocks its caller; failures are reported to the receiver at the end of the
- * turn, never during a call; after `stop()` no socket, timer or promise is left.
+ * The longest event loop iteration that was measured took 7 ms, against an election timeout of 1 s.
+ * That was with 200 MB and both ends in one process, and includes garbage collection. If the event
+ * loop is blocked all the same, a timeout is checked again after the pending input is handled.
+ *
+ * The transport never blocks its caller. It never reports a failure to the member during a call
+ * from the member, but only after the running code has returned.
  */
 import { invariant } from "../../base/errors.ts";
 import { PEER_CONNECTIONS_MAX, PEER_REQUESTS_BYTES_MAX } from "../../base/limits.ts";
@@ -48,29 +60,30 @@ import { loadClientTls } from "../../net/tls/load-tls.ts";
 import type { ServerTls } from "../../net/tls/server-tls.ts";
 import { isPeerUrl, peerAddress } from "./urls.ts";
 import { type PeerTimeouts, peerTimeouts } from "./timeouts.ts";
-import type { TransportContext } from "./transport-context.ts";
+import type { PortContext } from "./transport-context.ts";
 
 export interface HttpPeersOptions {
-  /** `http://HOST:PORT` or `https://HOST:PORT`; port 0 lets the system choose. */
+  /** The URLs to listen on, such as `http://HOST:PORT`. With port 0, the system chooses a port. */
   readonly listenUrls: readonly string[];
-  /** URLs to advertise to other members; by default those of `listenUrls`. */
+  /** The URLs to advertise to peers. The default is the bound `listenUrls`. */
   readonly advertiseUrls?: readonly string[];
-  /** Without `client`, the certificates of other members are verified with the system's authorities. */
-  readonly tls?: { readonly server?: ServerTls; readonly client?: ClientTls };
-  /** Source IP address of the connections to other members; by default the system chooses it. */
-  readonly localAddress?: string | undefined;
   /**
-   * The election timeout of the member in milliseconds, on which the default timeouts depend; 1000
-   * by default.
+   * TLS for accepting and for dialing. Without `client`, the certificates of peers are verified
+   * with the system's authorities.
    */
+  readonly tls?: { readonly server?: ServerTls; readonly client?: ClientTls };
+  /** The source IP address of connections to peers. By default, the system chooses it. */
+  readonly localAddress?: string | undefined;
+  /** The member's election timeout, on which the default timeouts depend. The default is 1000. */
   readonly electionMs?: number | undefined;
+  /** Overrides single timeouts. */
   readonly timeouts?: Partial<PeerTimeouts>;
   /**
-   * Largest raft message in a request; must be larger than the largest entry. The streams that this
-   * member opens take any entry.
+   * The size limit of a raft message that a peer posts. It must be larger than the largest entry.
+   * It does not apply to the streams that this member requests, which accept any entry.
    */
   readonly messageBytesMax?: number;
-  /** Maximum number of connections to the peer port; `PEER_CONNECTIONS_MAX` by default. */
+  /** The most connections that the peer port accepts. The default is `PEER_CONNECTIONS_MAX`. */
   readonly connectionsMax?: number;
 }
 
@@ -80,25 +93,23 @@ export interface HttpPeersDependencies {
   readonly metrics?: PeerMetrics;
 }
 
-/** The oldest version of another member that is accepted (etcd's value). */
+/** The peer port and the outgoing connections of one member. `PeerTransport` documents its methods. */
 export class HttpPeers implements PeerTransport {
   /** The bound URLs, with the actual ports. */
   readonly listenUrls: readonly string[];
   readonly autopilot: AutopilotTransport = {
-    serve: (answer) => this.#port.serveAlways(AUTOPILOT_PATH, autopilotRoute(answer)),
+    serve: (handler) => this.#port.serveAlways(AUTOPILOT_PATH, autopilotRoute(handler)),
     ask: (...request) => this.#client.askAutopilot(...request),
-    maybeTlsFailure: (urls) =>
-      urls.filter(isPeerUrl).flatMap((url) => this.#dialer.maybeTlsFailure(url) ?? [])[0],
-    isSought: () => this.#port.isSought,
+    maybeTlsFailure: (urls) => this.#maybeTlsFailure(urls),
+    isSought: () => this.#port.hasRecentStreamRequest,
   };
+
   readonly #port: PeerPort;
   readonly #dialer: Dialer;
   readonly #client: PeerClient;
-  readonly #context: Omit<
-    TransportContext,
-    "local" | "versions" | "receiver" | "notify" | "warnings"
-  >;
-  #transport: ConnectedPeers | undefined;
+  readonly #context: PortContext;
+  /** Undefined until `connect`. */
+  #connectedPeers: ConnectedPeers | undefined;
 
   private constructor(
     port: PeerPort,
@@ -109,6 +120,7 @@ export class HttpPeers implements PeerTransport {
     const timeouts = timeoutsOf(options);
     this.#port = port;
     this.listenUrls = port.urls;
+
     const tls = options.tls?.client ?? loadClientTls({}, log);
     this.#dialer = new Dialer({
       clock,
@@ -130,14 +142,17 @@ export class HttpPeers implements PeerTransport {
   }
 
   /**
-   * Binds the peer port. Before `connect`, it answers that the member is not serving yet. @throws
-   * PeerError
+   * Binds the peer port. Until `connect`, the port responds that the member is not serving yet.
+   *
+   * @throws PeerError if a URL is invalid, or cannot be bound
    */
   static async open(
     options: HttpPeersOptions,
     dependencies: HttpPeersDependencies,
   ): Promise<HttpPeers> {
+    // Parsing throws for an invalid URL, before any port is bound.
     for (const url of options.advertiseUrls ?? []) peerAddress(url);
+
     const port = await PeerPort.listen({
       listenUrls: options.listenUrls,
       tls: options.tls?.server,
@@ -151,13 +166,13 @@ export class HttpPeers implements PeerTransport {
   }
 
   connect(local: LocalIdentity, receiver: PeerReceiver): Peers {
-    invariant(this.#transport === undefined, "a peer port is connected once");
-    const transport = new ConnectedPeers(this.#context, this.#client, local, receiver, () =>
-      this.#closePorts(),
+    invariant(this.#connectedPeers === undefined, "a peer port is connected once");
+    const peers = new ConnectedPeers(this.#context, this.#client, local, receiver, () =>
+      this.#closeSockets(),
     );
-    this.#transport = transport;
-    this.#port.serve((request) => transport.routes.handle(request));
-    return transport;
+    this.#connectedPeers = peers;
+    this.#port.serve((request) => peers.routes.handle(request));
+    return peers;
   }
 
   fetchCluster(
@@ -201,29 +216,40 @@ export class HttpPeers implements PeerTransport {
     return this.#client.leaseTimeToLive(urls, request);
   }
 
-  /** The members of other clusters that keep calling this one. */
+  /** Returns the members of other clusters that keep requesting streams from this member. */
   rejectedPeers(): RejectedPeer[] {
-    return this.#transport?.routes.rejectedPeers.recent() ?? [];
+    return this.#connectedPeers?.routes.rejectedPeers.recent() ?? [];
   }
 
   /**
-   * Lists the open streams to and from a member, for logs and tests, such as `append+message out,
+   * Describes the open streams to and from a peer, for tests. An example is `append+message out,
    * append in`.
    */
   describe(id: bigint): string {
-    return this.#transport?.describe(id) ?? "not connected";
+    return this.#connectedPeers?.describe(id) ?? "not connected";
   }
 
   async close(): Promise<void> {
-    if (this.#transport === undefined) await this.#closePorts();
-    else await this.#transport.stop();
+    if (this.#connectedPeers === undefined) await this.#closeSockets();
+    else await this.#connectedPeers.stop();
   }
 
-  async #closePorts(): Promise<void> {
+  /** Returns the certificate failure of the first URL that has such a failure. */
+  #maybeTlsFailure(urls: readonly string[]): string | undefined {
+    for (const url of urls.filter(isPeerUrl)) {
+      const failure = this.#dialer.maybeTlsFailure(url);
+      if (failure !== undefined) return failure;
+    }
+    return undefined;
+  }
+
+  /** Closes the peer port, and all incoming and outgoing connections. */
+  async #closeSockets(): Promise<void> {
     await Promise.all([this.#port.close(), this.#dialer.close()]);
   }
 }
 
+/** Returns the default timeouts for these options, with the overrides applied. */
 function timeoutsOf({ electionMs, timeouts }: HttpPeersOptions): PeerTimeouts {
   return { ...peerTimeouts(electionMs, timeouts?.connectionMs), ...timeouts };
 }

@@ -1,22 +1,26 @@
-/** The JSON bodies of the peer protocol, in Go's format. */
+/**
+ * Encodes and decodes the JSON bodies of the peer protocol, as Go's `encoding/json` writes them in
+ * etcd. Each decoder throws a `PeerError` with the code `PEER_MALFORMED` for invalid input.
+ */
 import { isObject } from "../../base/input/json.ts";
 import { textFromUtf8 } from "../../base/binary/text.ts";
-import { CodedError } from "../../base/errors.ts";
 import { decodeMember, encodeMember, type Member } from "../../storage/membership/member.ts";
 import type { HashKVResponse } from "../../base/proto/generated/etcdserverpb/maintenance.ts";
 import type { PeerVersions } from "../../storage/membership/peer-transport.ts";
-import { PeerError, PeerRefusal } from "./errors.ts";
+import { PeerError } from "./errors.ts";
 
+/** Encodes the response of `/members` and of a promotion. */
 export function encodeMembers(members: readonly Member[]): string {
   return `[${members.map((member) => textFromUtf8(encodeMember(member))).join(",")}]\n`;
 }
 
-/** @throws PeerError PEER_MALFORMED */
 export function decodeMembers(text: string): Member[] {
-  // Inside a JSON string, quotes are escaped, so `"id":` with an unescaped quote is always the
-  // field. IDs exceed JavaScript's safe integers.
-  const value = parse(text.replace(/(?<!\\)"id":\s*(\d+)/g, '"id":"$1"'), "members");
+  // IDs exceed JavaScript's safe integers, so they are quoted before parsing. Quotes inside a JSON
+  // string are escaped, so `"id":` with an unescaped quote is always the field.
+  const withQuotedIds = text.replace(/(?<!\\)"id":\s*(\d+)/g, '"id":"$1"');
+  const value = parse(withQuotedIds, "members");
   if (!Array.isArray(value)) throw malformed("members", text);
+
   try {
     return value.map((item) => decodeMember(new TextEncoder().encode(JSON.stringify(item))));
   } catch (cause) {
@@ -24,30 +28,33 @@ export function decodeMembers(text: string): Member[] {
   }
 }
 
+/** Encodes the response of `/version`. */
 export function encodeVersions({ server, cluster, storage }: PeerVersions): string {
   return JSON.stringify({ etcdserver: server, etcdcluster: cluster, storage });
 }
 
-/** @throws PeerError PEER_MALFORMED */
+/** Decodes the versions of the server and the cluster. The storage version is ignored. */
 export function decodeVersions(text: string): PeerVersions {
-  const { etcdserver: server, etcdcluster: cluster } = fieldsOf(text, "versions");
+  const { etcdserver: server, etcdcluster: cluster } = parseObject(text, "versions");
   if (typeof server !== "string" || typeof cluster !== "string") throw malformed("versions", text);
   return { server, cluster };
 }
 
+/** Encodes the request of `/members/hashkv`. Like Go, it omits a revision of 0. */
 export function encodeHashKvRequest(revision: number): string {
   return revision === 0 ? "{}" : JSON.stringify({ revision });
 }
 
-/** The requested revision. @throws PeerError PEER_MALFORMED */
+/** Returns the revision that a request of `/members/hashkv` asks for. */
 export function decodeHashKvRequest(text: string): number {
-  const revision = fieldsOf(text, "hashKV request")["revision"] ?? 0;
+  const revision = parseObject(text, "hashKV request")["revision"] ?? 0;
   if (typeof revision !== "number" || !Number.isSafeInteger(revision)) {
     throw malformed("hashKV request", text);
   }
   return revision;
 }
 
+/** Encodes the response of `/members/hashkv`. Like Go, it omits each field that is 0. */
 export function encodeHashKv({
   header,
   hash,
@@ -63,24 +70,25 @@ export function encodeHashKv({
   });
 }
 
-/** @throws PeerError PEER_MALFORMED */
+/** Decodes the response of `/members/hashkv`. Of its header, only the revision is read. */
 export function decodeHashKv(text: string): HashKVResponse {
-  const fields = fieldsOf(text, "hashKV");
+  const fields = parseObject(text, "hashKV");
   const header = (fields["header"] ?? {}) as Readonly<Record<string, unknown>>;
-  const number = (value: unknown): number => {
+  const integerOf = (value: unknown): number => {
     if (value === undefined) return 0;
     if (typeof value !== "number" || !Number.isSafeInteger(value)) throw malformed("hashKV", text);
     return value;
   };
   return {
-    header: { clusterId: 0n, memberId: 0n, revision: number(header["revision"]), raftTerm: 0 },
-    hash: number(fields["hash"]),
-    compactRevision: number(fields["compact_revision"]),
-    hashRevision: number(fields["hash_revision"]),
+    header: { clusterId: 0n, memberId: 0n, revision: integerOf(header["revision"]), raftTerm: 0 },
+    hash: integerOf(fields["hash"]),
+    compactRevision: integerOf(fields["compact_revision"]),
+    hashRevision: integerOf(fields["hash_revision"]),
   };
 }
 
-function fieldsOf(text: string, what: string): Readonly<Record<string, unknown>> {
+/** Parses a JSON object. `what` names the body in the error. */
+function parseObject(text: string, what: string): Readonly<Record<string, unknown>> {
   const value = parse(text, what);
   if (!isObject(value)) throw malformed(what, text);
   return value;
@@ -97,118 +105,4 @@ function parse(text: string, what: string): unknown {
 function malformed(what: string, text: string, cause?: unknown): PeerError {
   const detail = `invalid ${what} from another member: ${text.slice(0, 200)}`;
   return new PeerError("PEER_MALFORMED", detail, cause === undefined ? undefined : { cause });
-}
-
-// ---- rejections ---------------------------------------------------------------------------------------------------
-
-interface Refusal {
-  readonly status: number;
-  readonly text: string;
-}
-
-const HASH_KV_REFUSALS = {
-  MVCC_COMPACTED: { status: 400, text: "mvcc: required revision has been compacted" },
-  MVCC_FUTURE_REVISION: { status: 400, text: "mvcc: required revision is a future revision" },
-  CLUSTER_MISMATCH: { status: 412, text: "cluster ID mismatch" },
-} as const satisfies Readonly<Record<string, Refusal>>;
-
-const PROMOTE_REFUSALS = {
-  MEMBER_NOT_FOUND: { status: 404, text: "membership: ID not found" },
-  MEMBER_NOT_LEARNER: { status: 412, text: "membership: can only promote a learner member" },
-  SERVER_LEARNER_NOT_READY: {
-    status: 412,
-    text: "etcdserver: can only promote a learner member which is in sync with leader",
-  },
-} as const satisfies Readonly<Record<string, Refusal>>;
-
-const LEASE_REFUSALS = {
-  LEASE_NOT_FOUND: { status: 404, text: "lease not found" },
-  SERVER_TIMEOUT_APPLIED_INDEX: {
-    status: 408,
-    text: "waiting for node to catch up its applied index has timed out",
-  },
-  SERVER_NOT_PRIMARY: { status: 400, text: "not a primary lessor" },
-} as const satisfies Readonly<Record<string, Refusal>>;
-
-/** etcd's status and text for a failed lease request. */
-export function leaseRefusal(thrown: unknown): Refusal {
-  return refusalOf(LEASE_REFUSALS, thrown) ?? { status: 400, text: textOf(thrown) };
-}
-
-/** Converts another member's rejection: the lease does not exist, or the request must be retried. */
-export function leaseError(status: number, text: string): PeerRefusal | PeerError {
-  return status === 404
-    ? new PeerRefusal("LEASE_NOT_FOUND", "the leader has no such lease")
-    : refused(status, text);
-}
-
-/** etcd's status and text for a failed hash request. */
-export function hashKvRefusal(thrown: unknown): Refusal {
-  return refusalOf(HASH_KV_REFUSALS, thrown) ?? { status: 400, text: textOf(thrown) };
-}
-
-/** etcd's status and text for a failed promotion; undefined for errors that etcd reports as 500. */
-export function promoteRefusal(thrown: unknown): Refusal | undefined {
-  return refusalOf(PROMOTE_REFUSALS, thrown);
-}
-
-function refusalOf(table: Readonly<Record<string, Refusal>>, thrown: unknown): Refusal | undefined {
-  return thrown instanceof CodedError ? table[(thrown as CodedError<string>).code] : undefined;
-}
-
-function textOf(thrown: unknown): string {
-  return thrown instanceof Error ? thrown.message : String(thrown);
-}
-
-/** Converts another member's rejection of a hash request. */
-export function hashKvError(status: number, text: string): PeerRefusal | PeerError {
-  return errorOf(HASH_KV_REFUSALS, status, text) ?? refused(status, text);
-}
-
-/**
- * Reasons of a failed promotion that repeating it does not change, and that etcd reports only as
- * status 500.
- */
-const FINAL_PROMOTE_CODES = [
-  "SERVER_NOT_ENOUGH_STARTED",
-  "AUTH_TOKEN_INVALID",
-  "AUTH_USER_EMPTY",
-  "AUTH_PERMISSION_DENIED",
-  "AUTH_OLD_REVISION",
-] as const;
-
-/**
- * Converts another member's rejection of a promotion. There, 404 always means an unknown member.
- *
- * @param code of the error, which only Walnut sends
- */
-export function promoteError(status: number, text: string, code?: string): PeerRefusal | PeerError {
-  const final = FINAL_PROMOTE_CODES.find((known) => known === code);
-  if (final !== undefined) return new PeerRefusal(final, "the leader rejects the promotion");
-  if (status === 408) {
-    return new PeerRefusal("SERVER_TIMEOUT", "the promotion timed out on the leader");
-  }
-  if (status === 404) return new PeerRefusal("MEMBER_NOT_FOUND", text.trimEnd());
-  return errorOf(PROMOTE_REFUSALS, status, text) ?? refused(status, text);
-}
-
-function errorOf<Code extends keyof typeof HASH_KV_REFUSALS | keyof typeof PROMOTE_REFUSALS>(
-  table: Readonly<Record<Code, Refusal>>,
-  status: number,
-  text: string,
-): PeerRefusal | undefined {
-  const codes = Object.keys(table) as Code[];
-  const code = codes.find(
-    (code) => table[code].status === status && text.includes(table[code].text),
-  );
-  return code === undefined
-    ? undefined
-    : new PeerRefusal(code, `the other member answers: ${text.trimEnd()}`);
-}
-
-function refused(status: number, text: string): PeerError {
-  return new PeerError(
-    "PEER_REFUSED",
-    `the other member answers ${status}: ${text.trimEnd().slice(0, 200)}`,
-  );
 }

@@ -1,4 +1,9 @@
-/** Chooses the channel for each message, and validates received ones. Does no I/O. */
+/**
+ * Checks the raft messages that arrive from peers.
+ *
+ * etcd trusts its peer port, and raft trusts its input: it would take an impossible message for a
+ * bug of its own. So the transport rejects such a message before raft sees it.
+ */
 import { WireReader } from "../../base/binary/bytes.ts";
 import { kibibytes } from "../../base/units.ts";
 import { PEER_MESSAGE_ENTRIES_MAX, RAFT_TERM_MAX } from "../../base/limits.ts";
@@ -6,33 +11,22 @@ import { memberIdText } from "../../storage/membership/member.ts";
 import { isLocalMessage, type Message, MessageType } from "../../base/proto/raft.ts";
 import { PeerError } from "./errors.ts";
 
-/** The channels to another member. */
-export type Channel = "append stream" | "message stream" | "pipeline";
+/** A message of up to this size cannot exceed the limit on entries, so they are not counted. */
+const UNCOUNTED_BYTES_MAX = kibibytes(256);
+/** The protobuf tag of `Message.entries`: field 7, with a length. */
+const ENTRIES_FIELD_TAG = 7 * 8 + 2;
 
 /**
- * Chooses like etcd: appends have their own stream; without a stream, each message is a separate
- * request.
- */
-export function channelOf(
-  type: MessageType,
-  working: { readonly append: boolean; readonly message: boolean },
-): Channel {
-  if (type === MessageType.append && working.append) return "append stream";
-  return working.message ? "message stream" : "pipeline";
-}
-
-/**
- * Validates a decoded message before raft receives it: raft trusts other members, and would treat
- * such a message as its own bug.
+ * Rejects a decoded message that no correct member would send.
  *
  * @throws PeerError PEER_MALFORMED
  */
 export function assertValidMessage(message: Message): void {
-  const why = invalidMessageReason(message);
-  if (why !== undefined) {
+  const reason = invalidMessageReason(message);
+  if (reason !== undefined) {
     throw new PeerError(
       "PEER_MALFORMED",
-      `a message of type ${message.type} from ${memberIdText(message.from)}: ${why}`,
+      `a message of type ${message.type} from ${memberIdText(message.from)}: ${reason}`,
     );
   }
 }
@@ -52,32 +46,32 @@ function invalidMessageReason(message: Message): string | undefined {
   return type === MessageType.append ? invalidAppendReason(message) : undefined;
 }
 
-/** Checks that indexes are consecutive, and that terms never decrease or exceed the sender's. */
+/**
+ * Returns why an append is invalid, if it is. The indexes of its entries must be consecutive. Their
+ * terms must neither decrease nor exceed the sender's term.
+ */
 function invalidAppendReason({ entries, index, logTerm, term }: Message): string | undefined {
-  let last = logTerm;
+  let previousTerm = logTerm;
   for (let i = 0; i < entries.length; i++) {
     const entry = entries[i]!;
     if (entry.index !== index + i + 1) return `entry ${entry.index}, expected ${index + i + 1}`;
-    if (entry.term < last || entry.term > term) {
-      return `entry ${entry.index} of term ${entry.term} after term ${last}`;
+    if (entry.term < previousTerm || entry.term > term) {
+      return `entry ${entry.index} of term ${entry.term} after term ${previousTerm}`;
     }
-    last = entry.term;
+    previousTerm = entry.term;
   }
   return undefined;
 }
 
-/** Smaller messages cannot have enough entries to matter. */
-const UNCOUNTED_BYTES_MAX = kibibytes(256);
-const ENTRIES_FIELD_TAG = 7 * 8 + 2;
-
 /**
- * Rejects an encoded message with too many entries before objects are created: an empty entry has 2
- * bytes on the wire and about 50 in memory.
+ * Rejects an encoded message that has too many entries. Call it before decoding, because an empty
+ * entry takes 2 bytes on the wire, but about 50 in memory.
  *
  * @throws PeerError PEER_TOO_LARGE, WireError
  */
 export function assertEntryCount(bytes: Uint8Array): void {
   if (bytes.length <= UNCOUNTED_BYTES_MAX) return;
+
   const reader = new WireReader(bytes);
   let count = 0;
   while (!reader.done) {
@@ -85,6 +79,7 @@ export function assertEntryCount(bytes: Uint8Array): void {
     reader.skip(tag);
     if (tag === ENTRIES_FIELD_TAG) count++;
   }
+
   if (count > PEER_MESSAGE_ENTRIES_MAX) {
     throw new PeerError(
       "PEER_TOO_LARGE",
@@ -94,10 +89,10 @@ export function assertEntryCount(bytes: Uint8Array): void {
 }
 
 /**
- * Messages on a stream or the pipeline must be for this member, and no snapshots, which are sent
- * with their database.
+ * Rejects a message that may not arrive on a stream or through the pipeline. That is a message for
+ * another member, or a snapshot, which must come in a request together with its database.
  *
- * @throws PeerError
+ * @throws PeerError PEER_MALFORMED
  */
 export function assertAllowedOnStream(message: Message, localId: bigint): void {
   if (message.to !== localId) {

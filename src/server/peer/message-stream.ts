@@ -1,7 +1,9 @@
 /**
- * The stream for all messages: a sequence of 8-byte big-endian lengths, each followed by a message.
- * A heartbeat without sender and receiver only keeps the connection open
- * (docs/internals/formats/peer.md).
+ * The format of the message stream, which can carry any raft message. Each message is preceded by
+ * its length, as 8 big-endian bytes (docs/internals/formats/peer.md). These are the counterparts of
+ * etcd's `messageEncoder` and `messageDecoder`.
+ *
+ * The append stream and the head of a snapshot reuse this framing.
  */
 import { readUint64BE, type WireWriter, writeUint64BE } from "../../base/binary/bytes.ts";
 import {
@@ -16,37 +18,38 @@ import { assertEntryCount } from "./message-checks.ts";
 import { ChunkBuffer } from "./chunk-buffer.ts";
 
 export const LENGTH_BYTES = 8;
-const NO_LENGTH = new Uint8Array(LENGTH_BYTES);
+/** Reserves the bytes of a length that is filled in later. */
+const LENGTH_PLACEHOLDER = new Uint8Array(LENGTH_BYTES);
 
-/** Keeps an idle stream open. */
+/** A heartbeat without sender and receiver. It keeps an idle stream open, and never reaches raft. */
 export const LINK_HEARTBEAT: Message = makeMessage({ type: MessageType.heartbeat });
 
 export function isLinkHeartbeat(message: Message): boolean {
   return message.type === MessageType.heartbeat && message.from === 0n && message.to === 0n;
 }
 
-/** Encodes the messages of one stream. */
+/** Encodes the messages of one stream. An encoder may have state, so each stream needs its own. */
 export interface StreamEncoder {
   encode(writer: WireWriter, message: Message): void;
 }
 
-/** Decodes one stream. Link heartbeats are returned as messages, too: see `isLinkHeartbeat`. */
+/** Decodes one stream. Link heartbeats are passed on like other messages; see `isLinkHeartbeat`. */
 export interface StreamDecoder {
   /**
-   * Passes each message that `chunk` completes to `onMessage`. Entries that are contained in one
-   * chunk are views of it.
+   * Passes each message that `chunk` completes to `onMessage`. The data of an entry is not copied
+   * if its message lies within one chunk.
    *
-   * @throws PeerError, WireError for invalid data; the stream cannot be used afterwards
+   * @throws PeerError, WireError for invalid data. The decoder cannot be used afterwards.
    */
   push(chunk: Uint8Array, onMessage: (message: Message) => void): void;
 }
 
-/** Writes the length and the message. */
+/** Writes a message, preceded by its length. */
 export function writeLengthAndMessage(writer: WireWriter, message: Message): void {
-  const at = writer.length;
-  writer.raw(NO_LENGTH);
+  const lengthOffset = writer.length;
+  writer.raw(LENGTH_PLACEHOLDER);
   writeMessage(writer, message);
-  writeUint64BE(writer.view(), at, writer.length - at - LENGTH_BYTES);
+  writeUint64BE(writer.view(), lengthOffset, writer.length - lengthOffset - LENGTH_BYTES);
 }
 
 export class MessageEncoder implements StreamEncoder {
@@ -58,9 +61,10 @@ export class MessageEncoder implements StreamEncoder {
 export class MessageDecoder implements StreamDecoder {
   readonly #buffer = new ChunkBuffer();
   readonly #bytesMax: number;
-  /** Length of the current message; undefined before it is known. */
-  #length: number | undefined;
+  /** The length of the message that is being received. Undefined until its length field is read. */
+  #messageLength: number | undefined;
 
+  /** @param bytesMax the size limit of one message */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
@@ -68,20 +72,22 @@ export class MessageDecoder implements StreamDecoder {
   push(chunk: Uint8Array, onMessage: (message: Message) => void): void {
     this.#buffer.push(chunk);
     for (;;) {
-      this.#length ??= takeLength(this.#buffer, this.#bytesMax);
-      if (this.#length === undefined) return;
-      const span = this.#buffer.take(this.#length);
-      if (span === undefined) return;
-      this.#length = undefined;
-      assertEntryCount(span);
-      onMessage(decodeMessage(span));
+      this.#messageLength ??= takeLength(this.#buffer, this.#bytesMax);
+      if (this.#messageLength === undefined) return;
+      const bytes = this.#buffer.take(this.#messageLength);
+      if (bytes === undefined) return;
+
+      this.#messageLength = undefined;
+      assertEntryCount(bytes);
+      onMessage(decodeMessage(bytes));
     }
   }
 }
 
 /**
- * Reads the 8-byte length of the next message; undefined if it is incomplete. @throws PeerError,
- * WireError
+ * Takes a length field from the buffer. Returns undefined if the field has not fully arrived.
+ *
+ * @throws PeerError, WireError if the length is above `bytesMax`
  */
 export function takeLength(buffer: ChunkBuffer, bytesMax: number): number | undefined {
   const field = buffer.take(LENGTH_BYTES);

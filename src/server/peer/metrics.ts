@@ -1,13 +1,13 @@
 /**
- * Metrics of this module, under etcd's names. The program that embeds a member decides where they
- * are stored.
+ * The metrics of the peer transport, under etcd's names. This file only declares them. The program
+ * that runs the member stores them, by implementing `PeerMetrics`.
  */
 
-interface Description {
+interface MetricDescription {
   readonly kind: "counter" | "gauge" | "histogram";
   readonly help: string;
   readonly labels?: readonly string[];
-  /** Upper bounds in seconds. */
+  /** The upper bounds of a histogram's buckets, in seconds. */
   readonly buckets?: readonly number[];
 }
 
@@ -89,7 +89,7 @@ export const PEER_METRICS = {
     labels: ["From"],
     buckets: SNAPSHOT_BUCKETS,
   },
-} as const satisfies Record<string, Description>;
+} as const satisfies Record<string, MetricDescription>;
 
 export type PeerMetricName = keyof typeof PEER_METRICS;
 
@@ -98,12 +98,12 @@ export interface PeerMetrics {
   count(name: PeerMetricName, by?: number, labels?: Readonly<Record<string, string>>): void;
   set(name: PeerMetricName, value: number, labels?: Readonly<Record<string, string>>): void;
   observe(name: PeerMetricName, value: number, labels?: Readonly<Record<string, string>>): void;
-  /** Creates the series of a histogram. */
+  /** Creates the series of a histogram, without adding a value to it. */
   observations?(name: PeerMetricName, labels: Readonly<Record<string, string>>): unknown;
 }
 
-/** Creates the series of a peer, so that `rate()` sees its first failure. */
-export function listPeer(metrics: PeerMetrics, id: string): void {
+/** Creates a peer's series with the value 0, so that Prometheus' `rate()` sees the first failure. */
+export function createPeerSeries(metrics: PeerMetrics, id: string): void {
   metrics.count("etcd_network_peer_sent_bytes_total", 0, { To: id });
   metrics.count("etcd_network_peer_sent_failures_total", 0, { To: id });
   metrics.count("etcd_network_peer_received_bytes_total", 0, { From: id });

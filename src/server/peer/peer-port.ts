@@ -1,10 +1,15 @@
 /**
- * The peer port: limits the number of connections and their idle time. `http/` parses the requests,
- * as on the client port; their meaning is unknown here.
+ * The peer port: binds the listen URLs, accepts connections, checks client certificates, and passes
+ * each request to a handler. `net/http` parses the requests, as on the client port, and `Routes`
+ * gives them their meaning.
  *
- * Limits: the number of connections (`PEER_CONNECTIONS_MAX`), a timeout for the TLS handshake, and
- * one (etcd's 5 s) for the head of a request, pauses within a body, and unread answers. Invalid
- * HTTP is rejected and counted.
+ * The port is bound before the member has read its data. Until `serve` is called, it responds with
+ * 503, except on the paths of `serveAlways`.
+ *
+ * A broken client must not hold resources for ever. So the port limits the number of connections
+ * and the time of a TLS handshake. The connection timeout (etcd's 5 s) applies to the head of a
+ * request, to a pause within a body, and to a response that is not read. Invalid HTTP is rejected
+ * and counted.
  */
 import * as net from "node:net";
 import * as tls from "node:tls";
@@ -27,7 +32,16 @@ import { logRejectedConnection, type ServerTls } from "../../net/tls/server-tls.
 import { PeerError } from "./errors.ts";
 import type { PeerMetrics } from "./metrics.ts";
 import type { PeerTimeouts } from "./timeouts.ts";
-import { isEncrypted, type PeerAddress, peerAddress } from "./urls.ts";
+import { hostAndPort, isEncrypted, type PeerAddress, peerAddress } from "./urls.ts";
+
+/** etcd's log line for a connection that is closed before any request was served. */
+const REJECTED_CONNECTION = "rejected connection on peer endpoint";
+
+/**
+ * The most handshakes that a stopping peer can abandon: those of two streams, a probe, a small
+ * request and the pipeline. More failed handshakes in a row have another cause.
+ */
+const CANCELED_DIALS_MAX = 4 + PIPELINE_REQUESTS_MAX;
 
 export type PeerHandler = HttpHandler<StreamedAnswer>;
 
@@ -46,15 +60,18 @@ export class PeerPort {
   readonly #options: PeerPortOptions;
   readonly #http: HttpServer<StreamedAnswer>;
   readonly #servers: net.Server[] = [];
-  /** All open connections, including those without a finished handshake. */
+  /** All open connections, including connections whose TLS handshake has not finished. */
   readonly #sockets = new Set<net.Socket>();
   readonly #urls: string[] = [];
+
+  /** Undefined while the member is starting. */
   #handler: PeerHandler | undefined;
-  /** By path; they do not depend on `serve`. */
-  readonly #early = new Map<string, PeerHandler>();
-  /** Each ends the wait of a request that came before `serve`. */
-  readonly #waiting = new Set<() => void>();
-  #soughtAt = -Infinity;
+  /** The handlers of `serveAlways`, by path. */
+  readonly #handlersByPath = new Map<string, PeerHandler>();
+  /** One function for each stream request that waits for `serve`. It lets the request continue. */
+  readonly #serveWaiters = new Set<() => void>();
+  /** When a peer last requested a stream before `serve`. */
+  #streamRequestedAt = -Infinity;
 
   private constructor(options: PeerPortOptions) {
     const { clock } = options;
@@ -65,20 +82,22 @@ export class PeerPort {
         bodyBytesMax: PEER_BODY_BYTES_MAX,
         limits: {
           sweepMs: timeoutMs / 4,
-          idleMs: 2 * timeoutMs, // etcd closes such a connection after two timeouts of reading
+          // etcd closes an idle connection after two read timeouts.
+          idleMs: 2 * timeoutMs,
           headMs: timeoutMs,
           requestStallMs: timeoutMs,
           answerStallMs: timeoutMs,
         },
-        onBroken: (peer, why) => this.#refused(peer, why),
+        onBroken: (peer, reason) => this.#onRejected(peer, reason),
       },
       { clock, table: { get: () => (request) => this.#handle(request) } },
     );
   }
 
   /**
-   * @throws PeerError PEER_LISTEN_FAILED, PEER_URL_INVALID, PEER_TLS_INVALID; no port stays open
-   *   then
+   * Binds all listen URLs. If any of them fails, none stays bound.
+   *
+   * @throws PeerError PEER_LISTEN_FAILED, PEER_URL_INVALID, PEER_TLS_INVALID
    */
   static async listen(options: PeerPortOptions): Promise<PeerPort> {
     const port = new PeerPort(options);
@@ -97,88 +116,96 @@ export class PeerPort {
   }
 
   /**
-   * Whether another member has just asked for a stream before `serve`. It asks again as soon as its
-   * request has ended.
+   * Whether a peer has requested a stream before `serve`, within the last connection timeout. That
+   * stays true while a peer is trying, because it repeats its request as soon as that has ended.
    */
-  get isSought(): boolean {
+  get hasRecentStreamRequest(): boolean {
     const { clock, timeouts } = this.#options;
-    return clock.now() - this.#soughtAt < timeouts.connectionMs;
+    return clock.now() - this.#streamRequestedAt < timeouts.connectionMs;
   }
 
-  /** Sets the handler of all further requests. */
+  /** Sets the handler of all further requests, and of the stream requests that are waiting. */
   serve(handler: PeerHandler): void {
     this.#handler = handler;
-    for (const endWait of this.#waiting) endWait();
+    for (const endWait of this.#serveWaiters) endWait();
   }
 
-  /** Sets the handler of one path, which is served before `serve`, too. */
+  /** Sets the handler of one path. That path is served both before and after `serve`. */
   serveAlways(path: string, handler: PeerHandler): void {
-    this.#early.set(path, handler);
+    this.#handlersByPath.set(path, handler);
   }
 
-  /** Closes all connections. Resolves when they are closed. */
+  /** Stops listening, and closes all connections. Resolves when they are closed. */
   async close(): Promise<void> {
     const closed = this.#servers.map(
       (server) => new Promise<void>((resolve) => void server.close(() => resolve())),
     );
     for (const socket of this.#sockets) socket.destroy();
-    for (const endWait of this.#waiting) endWait();
+    for (const endWait of this.#serveWaiters) endWait();
     await Promise.all([...closed, this.#http.stop(0)]);
   }
 
-  /**
-   * A request for a stream waits for a member that is starting, which then reaches the others at
-   * once and not at their next attempt. Other requests cannot wait: the members of a new cluster
-   * ask each other before they start.
-   */
   #handle(request: HttpRequest): ReturnType<PeerHandler> {
     // After DNS rebinding, a web page could send any header, and so act as a member.
     if (request.header("origin") !== undefined || isFromBrowser(request)) {
       return plainAnswer(403, "the peer port serves no browser");
     }
-    const handler = this.#early.get(request.path) ?? this.#handler;
-    if (handler !== undefined) return handler(request);
-    if (!request.path.startsWith("/raft/stream/")) return notServing(request);
-    this.#soughtAt = this.#options.clock.now();
-    return this.#whileStarting().then(() => (this.#handler ?? notServing)(request));
-  }
 
-  /** Resolves at the latest after half of the time for which the other member waits. */
-  #whileStarting(): Promise<void> {
-    return new Promise((resolve) => {
-      const endWait = (): void => {
-        this.#waiting.delete(endWait);
-        timer.cancel();
-        resolve();
-      };
-      const timer = this.#options.clock.after(this.#options.timeouts.connectionMs / 2, endWait);
-      this.#waiting.add(endWait);
-    });
+    const handler = this.#handlersByPath.get(request.path) ?? this.#handler;
+    if (handler !== undefined) return handler(request);
+
+    // The member is starting. A stream request waits for it, so that the member reaches its peers
+    // at once, and not at their next attempt. Other requests must not wait, because the members of
+    // a new cluster ask each other before they start.
+    if (!request.path.startsWith("/raft/stream/")) return notServing(request);
+    this.#streamRequestedAt = this.#options.clock.now();
+    return this.#waitForServe().then(() => (this.#handler ?? notServing)(request));
   }
 
   /**
-   * An address that another one includes is not bound: it gets its connections from the wider
-   * address.
+   * Resolves when `serve` or `close` is called. At the latest, it resolves after half of the
+   * connection timeout, so that the peer gets a response before it gives up.
+   */
+  #waitForServe(): Promise<void> {
+    const { clock, timeouts } = this.#options;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const endWait = (): void => {
+      this.#serveWaiters.delete(endWait);
+      timer.cancel();
+      resolve();
+    };
+    const timer = clock.after(timeouts.connectionMs / 2, endWait);
+    this.#serveWaiters.add(endWait);
+    return promise;
+  }
+
+  /**
+   * Creates a server for each URL. An address that a wider address includes, as `0.0.0.0` includes
+   * `127.0.0.1`, is not bound. Its server gets its connections from the wider address, so wildcard
+   * addresses are bound first.
    */
   async #listen(urls: readonly string[]): Promise<void> {
-    const all = urls.map((url, at) => ({ url, at, address: peerAddress(url) }));
-    const isWide = ({ address }: (typeof all)[number]): number =>
-      Number(listeningHost(address.host) === undefined);
+    const wildcardsFirst = urls
+      .map((url, position) => ({ url, position, address: peerAddress(url) }))
+      .toSorted((a, b) => Number(isWildcard(b.address)) - Number(isWildcard(a.address)));
+
     const bound: { readonly address: PeerAddress; readonly server: net.Server }[] = [];
-    for (const { url, at, address } of all.toSorted((a, b) => isWide(b) - isWide(a))) {
+    for (const { url, position, address } of wildcardsFirst) {
       const server = this.#addServer(address, url);
       const wider = bound.find((other) => mayServe(other.address, address));
       if (wider !== undefined) {
         listenWithin(wider.server, address.host, server);
-        this.#urls[at] = url;
+        this.#urls[position] = url;
         continue;
       }
+
       if (address.socketPath !== undefined) await removeStaleSocket(address.socketPath);
-      this.#urls[at] = await bind(server, address, url);
+      this.#urls[position] = await bind(server, address, url);
       bound.push({ address, server });
     }
   }
 
+  /** Creates the server of a URL, and limits and tracks its connections. */
   #addServer(address: PeerAddress, url: string): net.Server {
     const server = this.#createServer(address, url);
     this.#servers.push(server);
@@ -188,7 +215,7 @@ export class PeerPort {
       socket.once("close", () => this.#sockets.delete(socket));
     });
     server.on("drop", (data) =>
-      this.#refused(
+      this.#onRejected(
         remoteHost(data ?? {}),
         `more than ${this.#options.connectionsMax} connections`,
       ),
@@ -197,91 +224,100 @@ export class PeerPort {
   }
 
   #createServer(address: PeerAddress, url: string): net.Server {
-    const { tls: secure } = this.#options;
-    const common: net.ServerOpts = {
+    const serverTls = this.#options.tls;
+    const socketOptions: net.ServerOpts = {
       highWaterMark: STREAM_WRITE_BYTES,
       noDelay: true,
       keepAlive: true,
       keepAliveInitialDelay: TCP_KEEP_ALIVE_MS,
     };
-    if (!isEncrypted(address, secure !== undefined)) {
-      return net.createServer(common, (socket) => this.#http.accept(socket));
+    if (!isEncrypted(address, serverTls !== undefined)) {
+      return net.createServer(socketOptions, (socket) => this.#http.accept(socket));
     }
-    if (secure === undefined) {
+    if (serverTls === undefined) {
       const detail = `${url} needs a certificate and a key: --peer-cert-file and --peer-key-file`;
       throw new PeerError("PEER_TLS_INVALID", detail);
     }
-    return this.#createSecure(common, secure);
+    return this.#createTlsServer(socketOptions, serverTls);
   }
 
   /**
-   * Reloads this member's certificate before each handshake, and checks the client's certificate
-   * afterwards, before any HTTP is read.
+   * Creates a TLS server. It reloads the member's certificate before each handshake. It checks the
+   * client's certificate after the handshake, before any HTTP is read.
    */
-  #createSecure(common: net.ServerOpts, secure: ServerTls): tls.Server {
+  #createTlsServer(socketOptions: net.ServerOpts, serverTls: ServerTls): tls.Server {
     const server = tls.createServer({
-      ...common,
+      ...socketOptions,
       ALPNProtocols: ["http/1.1"],
-      ...secure.options(),
+      ...serverTls.options(),
       handshakeTimeout: this.#options.timeouts.handshakeMs,
     });
     server.prependListener("connection", (socket: net.Socket) => {
-      // Caches the address, so that a rejection can log it after the socket was closed.
+      // Reading the address caches it, so that a rejection can log it after the socket was closed.
       // oxlint-disable-next-line typescript/no-meaningless-void-operator -- the getter has an effect
       void socket.remoteAddress;
-      secure.refresh(server);
+      serverTls.refresh(server);
     });
+
     let failuresInARow = 0;
     const warnings = new RepeatedWarnings(this.#options.log, this.#options.clock);
-    const refuse = (socket: tls.TLSSocket, why: Error | string): void => {
-      this.#count(remoteHost(socket));
-      logRejectedConnection(warnings, REFUSED, socket, why, ++failuresInARow > CANCELED_DIALS_MAX);
+    const reject = (socket: tls.TLSSocket, reason: Error | string): void => {
+      this.#countFailure(remoteHost(socket));
+      failuresInARow++;
+      const keepsFailing = failuresInARow > CANCELED_DIALS_MAX;
+      logRejectedConnection(warnings, REJECTED_CONNECTION, socket, reason, keepsFailing);
       socket.destroy();
     };
-    const admit = (socket: tls.TLSSocket, why: string | undefined): void => {
-      if (why !== undefined) {
-        refuse(socket, why);
+    const onChecked = (socket: tls.TLSSocket, rejectionReason: string | undefined): void => {
+      if (rejectionReason !== undefined) {
+        reject(socket, rejectionReason);
         return;
       }
       failuresInARow = 0;
       if (!socket.destroyed) this.#http.accept(socket);
     };
-    server.on("tlsClientError", (error, socket) => refuse(socket, error));
+
+    server.on("tlsClientError", (error, socket) => reject(socket, error));
     server.on("secureConnection", (socket) => {
-      socket.on("error", () => socket.destroy()); // no other listener exists during name resolution
-      const why = secure.rejectionReason(socket);
-      if (why instanceof Promise) void why.then((found) => admit(socket, found));
-      else admit(socket, why);
+      // The check may wait for a name lookup, and the socket has no other error listener until
+      // then.
+      socket.on("error", () => socket.destroy());
+      const result = serverTls.rejectionReason(socket);
+      if (result instanceof Promise) void result.then((reason) => onChecked(socket, reason));
+      else onChecked(socket, result);
     });
     return server;
   }
 
-  #refused(remote: string | undefined, error: string): void {
-    this.#count(undefined);
-    this.#options.log.debug(REFUSED, { "remote-addr": remote, error });
+  /** Records a connection that has sent invalid HTTP, or has exceeded a limit. */
+  #onRejected(remote: string | undefined, error: string): void {
+    this.#countFailure(undefined);
+    this.#options.log.debug(REJECTED_CONNECTION, { "remote-addr": remote, error });
   }
 
-  #count(from: string | undefined): void {
+  #countFailure(from: string | undefined): void {
     this.#options.metrics.count("etcd_network_peer_received_failures_total", 1, {
       From: from ?? "unknown",
     });
   }
 }
 
-const REFUSED = "rejected connection on peer endpoint";
-
-/** Handshakes that a stopping member can abandon: two streams, the pipeline, a probe and a call. */
-const CANCELED_DIALS_MAX = 4 + PIPELINE_REQUESTS_MAX;
-
-/** One address cannot have both schemes, because a peer port does not detect TLS. */
-function mayServe(wider: PeerAddress, other: PeerAddress): boolean {
-  if ((wider.socketPath ?? other.socketPath) !== undefined) return false;
-  return (
-    includesAddress(wider, other) &&
-    (wider.secure === other.secure || !includesAddress(other, wider))
-  );
+/** Whether an address stands for all interfaces, like `0.0.0.0`. */
+function isWildcard(address: PeerAddress): boolean {
+  return listeningHost(address.host) === undefined;
 }
 
+/** Whether the listener of the address `wider` can accept the connections for `narrower`. */
+function mayServe(wider: PeerAddress, narrower: PeerAddress): boolean {
+  if (wider.socketPath !== undefined || narrower.socketPath !== undefined) return false;
+  if (!includesAddress(wider, narrower)) return false;
+
+  // The same address cannot have both schemes, because the peer port does not detect TLS.
+  const isSameAddress = includesAddress(narrower, wider);
+  return !isSameAddress || wider.secure === narrower.secure;
+}
+
+/** Makes a server listen. Resolves with the bound URL, which has the actual port. */
 function bind(
   server: net.Server,
   { host, port, secure, socketPath }: PeerAddress,
@@ -289,25 +325,28 @@ function bind(
 ): Promise<string> {
   return new Promise((resolve, reject) => {
     server.once("error", (cause: NodeJS.ErrnoException) => {
-      const why =
+      const reason =
         cause.code === "EADDRINUSE" ? "the port is in use by another process" : cause.message;
-      reject(new PeerError("PEER_LISTEN_FAILED", `cannot listen on ${url}: ${why}`, { cause }));
+      reject(new PeerError("PEER_LISTEN_FAILED", `cannot listen on ${url}: ${reason}`, { cause }));
     });
-    const place =
+
+    const endpoint =
       socketPath === undefined ? { host: listeningHost(host), port } : { path: socketPath };
-    server.listen({ ...place, exclusive: true }, () => {
-      // Later errors are failed accepts, such as "too many open files": the client gets a reset,
+    server.listen({ ...endpoint, exclusive: true }, () => {
+      // Later errors are failed accepts, such as "too many open files". The client gets a reset,
       // and the server continues.
       server.removeAllListeners("error");
       server.on("error", () => undefined);
-      if (socketPath !== undefined) return resolve(url);
-      const shown = host.includes(":") ? `[${host}]` : host;
-      resolve(
-        `${secure ? "https" : "http"}://${shown}:${(server.address() as net.AddressInfo).port}`,
-      );
+
+      if (socketPath !== undefined) {
+        resolve(url);
+        return;
+      }
+      const boundPort = (server.address() as net.AddressInfo).port;
+      resolve(`${secure ? "https" : "http"}://${hostAndPort(host, boundPort)}`);
     });
   });
 }
 
-/** Used before the member is connected; others retry on the same connection. */
+/** Responds while the member is starting. The connection stays open for the next attempt. */
 const notServing: PeerHandler = () => plainAnswer(503, "member is not serving yet");

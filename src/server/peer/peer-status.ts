@@ -1,71 +1,79 @@
 /**
- * Whether a member is connected, and since when. As in etcd, any successful channel makes it active
- * and any failed one inactive. But a member whose streams all work stays active, because nothing
- * would make it active again.
+ * Tracks whether a peer is connected, and since when, like etcd's `peerStatus`. A success on any
+ * channel makes the peer active, and a failure on any channel makes it inactive.
+ *
+ * There is one difference: a failed POST does not deactivate a peer whose streams are all open. An
+ * open stream reports no further success, so nothing would make that peer active again.
  */
 import type { DialFailure } from "../../base/incidents/events.ts";
 import { memberIdText } from "../../storage/membership/member.ts";
-import type { Clock } from "../../base/platform/clock.ts";
-import type { Log } from "../../base/platform/log.ts";
-import type { PeerMetrics } from "./metrics.ts";
+import type { TransportContext } from "./transport-context.ts";
+
+/** What has failed, in the words of etcd's text `failed to ACTION ID on SOURCE (REASON)`. */
+interface FailedOperation {
+  /** Such as `dial`. */
+  readonly action: string;
+  /** The channel, such as `stream Message`. */
+  readonly source: string;
+}
 
 export class PeerStatus {
-  readonly #clock: Clock;
-  readonly #log: Log;
-  readonly #metrics: PeerMetrics;
-  readonly #labels: Readonly<Record<string, string>>;
-  readonly #peerId: string;
-  #since: number | undefined;
-  /** Set by the stream readers, which dial all the time. */
-  failure: DialFailure | undefined;
-  /** Set for a member that has streams. */
-  areStreamsWorking = (): boolean => false;
+  /**
+   * Why the last attempt to connect has failed, if that says something about the peer. The stream
+   * readers set it, because they keep dialing while the peer is away.
+   */
+  dialFailure: DialFailure | undefined;
 
+  readonly #context: TransportContext;
+  readonly #peerIdText: string;
+  readonly #metricLabels: Readonly<Record<string, string>>;
+  readonly #areAllStreamsOpen: () => boolean;
+  #activeSince: number | undefined;
+
+  /** @param areAllStreamsOpen omitted for a sender that is not a member yet, and has no streams */
   constructor(
-    ids: { readonly local: bigint; readonly remote: bigint },
-    {
-      clock,
-      log,
-      metrics,
-    }: { readonly clock: Clock; readonly log: Log; readonly metrics: PeerMetrics },
+    context: TransportContext,
+    peerId: bigint,
+    areAllStreamsOpen: () => boolean = () => false,
   ) {
-    this.#clock = clock;
-    this.#log = log;
-    this.#metrics = metrics;
-    this.#peerId = memberIdText(ids.remote);
-    this.#labels = { Local: memberIdText(ids.local), Remote: this.#peerId };
+    this.#context = context;
+    this.#peerIdText = memberIdText(peerId);
+    this.#metricLabels = { Local: memberIdText(context.local.memberId), Remote: this.#peerIdText };
+    this.#areAllStreamsOpen = areAllStreamsOpen;
   }
 
-  get since(): number | undefined {
-    return this.#since;
+  /** The time (`Clock.now`) at which the peer became active. Undefined while it is inactive. */
+  get activeSince(): number | undefined {
+    return this.#activeSince;
   }
 
   activate(): void {
-    this.failure = undefined;
-    if (this.#since !== undefined) return;
-    this.#since = this.#clock.now();
-    this.#log.info("peer became active", { "peer-id": this.#peerId });
-    this.#metrics.set("etcd_network_active_peers", 1, this.#labels);
+    this.dialFailure = undefined;
+    if (this.#activeSince !== undefined) return;
+
+    const { clock, log, metrics } = this.#context;
+    this.#activeSince = clock.now();
+    log.info("peer became active", { "peer-id": this.#peerIdText });
+    metrics.set("etcd_network_active_peers", 1, this.#metricLabels);
   }
 
-  /** A request beside the streams has failed. */
-  onFailedPost(...failure: Parameters<PeerStatus["deactivate"]>): void {
-    if (!this.areStreamsWorking()) this.deactivate(...failure);
+  /** Deactivates the peer after a failed pipeline request or snapshot, unless all streams are open. */
+  onFailedPost(operation: FailedOperation, reason: string): void {
+    if (!this.#areAllStreamsOpen()) this.deactivate(operation, reason);
   }
 
-  /** @param what used in `failed to dial ID on stream Message (REASON)` */
-  deactivate(what: { readonly action: string; readonly source: string }, reason: string): void {
-    const error = `failed to ${what.action} ${this.#peerId} on ${what.source} (${reason})`;
-    if (this.#since === undefined) {
-      this.#log.debug("peer deactivated again", { "peer-id": this.#peerId, error });
+  deactivate({ action, source }: FailedOperation, reason: string): void {
+    const { log, metrics } = this.#context;
+    const error = `failed to ${action} ${this.#peerIdText} on ${source} (${reason})`;
+    const fields = { "peer-id": this.#peerIdText, error };
+    if (this.#activeSince === undefined) {
+      log.debug("peer deactivated again", fields);
       return;
     }
-    this.#since = undefined;
-    this.#log.warn("peer became inactive (message send to peer failed)", {
-      "peer-id": this.#peerId,
-      error,
-    });
-    this.#metrics.set("etcd_network_active_peers", 0, this.#labels);
-    this.#metrics.count("etcd_network_disconnected_peers_total", 1, this.#labels);
+
+    this.#activeSince = undefined;
+    log.warn("peer became inactive (message send to peer failed)", fields);
+    metrics.set("etcd_network_active_peers", 0, this.#metricLabels);
+    metrics.count("etcd_network_disconnected_peers_total", 1, this.#metricLabels);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Probes another member periodically, for metrics and logs only: round-trip time and clock
- * difference.
+ * Probes a peer periodically, to measure the round-trip time and the difference between the two
+ * wall clocks. The results go only to the metrics and the log; they do not affect raft.
  */
 import { describeError } from "../../base/errors.ts";
 import { memberIdText } from "../../storage/membership/member.ts";
@@ -9,73 +9,82 @@ import type { PeerClient } from "./peer-client.ts";
 import type { UrlPicker } from "./urls.ts";
 import type { TransportContext } from "./transport-context.ts";
 
-/** Fraction of the connection timeout between two probes (etcd: 4 s of 5). */
+/** The interval between probes, as a share of the connection timeout. etcd's is 4 s of 5 s. */
 const INTERVAL_SHARE = 0.8;
-/** Larger clock differences are logged. */
-const CLOCK_DIFFERENCE_MS = 1_000;
+/** A larger difference between the clocks is logged. */
+const CLOCK_DRIFT_MS_MAX = 1_000;
 
-type Verdict = "healthy" | "unhealthy" | "clock differs";
+type PeerHealth = "healthy" | "unhealthy" | "clock differs";
 
 export class Prober {
   readonly #context: TransportContext;
   readonly #client: PeerClient;
   readonly #picker: UrlPicker;
-  readonly #peerId: string;
+  readonly #peerIdText: string;
   readonly #timer: Timer;
-  #isProbing = false;
-  #stopped = false;
-  #failedBefore = false;
-  #verdict: Verdict = "healthy";
 
+  #isProbing = false;
+  #isStopped = false;
+  #hasLastProbeFailed = false;
+  #reportedHealth: PeerHealth = "healthy";
+
+  /** Starts the timer. The first probe is sent after one interval. */
   constructor(context: TransportContext, client: PeerClient, id: bigint, picker: UrlPicker) {
     this.#context = context;
     this.#client = client;
     this.#picker = picker;
-    this.#peerId = memberIdText(id);
-    this.#timer = context.clock.every(
-      context.timeouts.connectionMs * INTERVAL_SHARE,
-      () => void this.#probe(),
-    );
+    this.#peerIdText = memberIdText(id);
+    const intervalMs = context.timeouts.connectionMs * INTERVAL_SHARE;
+    this.#timer = context.clock.every(intervalMs, () => void this.#probe());
   }
 
   stop(): void {
-    this.#stopped = true;
+    this.#isStopped = true;
     this.#timer.cancel();
   }
 
-  /** Never rejects. */
+  /** Sends a probe, unless the previous probe is still waiting. Never rejects. */
   async #probe(): Promise<void> {
     if (this.#isProbing) return;
     this.#isProbing = true;
-    const { clock, metrics } = this.#context;
-    const began = clock.now();
-    const wallBegan = clock.wallNow();
+    const { clock } = this.#context;
+    const startedAt = clock.now();
+    const localWallTime = clock.wallNow();
+
     try {
-      const theirs = await this.#client.probe(this.#picker.pick());
-      this.#failedBefore = false;
-      const tookMs = clock.now() - began;
-      metrics.observe("etcd_network_peer_round_trip_time_seconds", tookMs / 1000, {
-        To: this.#peerId,
-      });
-      const differenceMs = Math.abs(theirs - (wallBegan + tookMs / 2)) - tookMs / 2;
-      const differs = differenceMs > CLOCK_DIFFERENCE_MS;
-      this.#report(differs ? "clock differs" : "healthy", {
-        "clock-drift": `${Math.round(differenceMs)}ms`,
-      });
+      const peerWallTime = await this.#client.probe(this.#picker.pick());
+      this.#hasLastProbeFailed = false;
+      this.#onResponse(localWallTime, peerWallTime, clock.now() - startedAt);
     } catch (error) {
-      // One failure is normal while the other member starts.
-      if (this.#failedBefore) this.#report("unhealthy", { error: describeError(error) });
-      this.#failedBefore = true;
+      // A single failure is normal while the peer starts.
+      if (this.#hasLastProbeFailed) this.#report("unhealthy", { error: describeError(error) });
+      this.#hasLastProbeFailed = true;
     }
     this.#isProbing = false;
   }
 
-  /** Logs a result only when it changes. */
-  #report(verdict: Verdict, fields: Record<string, unknown>): void {
-    if (this.#stopped || verdict === this.#verdict) return;
-    this.#verdict = verdict;
-    const all = { "remote-peer-id": this.#peerId, ...fields };
-    if (verdict === "unhealthy") this.#context.log.warn("prober detected unhealthy status", all);
-    if (verdict === "clock differs") this.#context.log.warn("prober found high clock drift", all);
+  /** @param localWallTime the local time at which the probe was sent */
+  #onResponse(localWallTime: number, peerWallTime: number, roundTripMs: number): void {
+    this.#context.metrics.observe("etcd_network_peer_round_trip_time_seconds", roundTripMs / 1000, {
+      To: this.#peerIdText,
+    });
+
+    // The peer has read its clock at some time during the round trip. Only the difference that the
+    // round trip cannot explain counts as drift.
+    const halfTripMs = roundTripMs / 2;
+    const driftMs = Math.abs(peerWallTime - (localWallTime + halfTripMs)) - halfTripMs;
+    const health = driftMs > CLOCK_DRIFT_MS_MAX ? "clock differs" : "healthy";
+    this.#report(health, { "clock-drift": `${Math.round(driftMs)}ms` });
+  }
+
+  /** Logs a problem when it begins, but not again while it lasts. */
+  #report(health: PeerHealth, details: Record<string, unknown>): void {
+    if (this.#isStopped || health === this.#reportedHealth) return;
+    this.#reportedHealth = health;
+
+    const { log } = this.#context;
+    const fields = { "remote-peer-id": this.#peerIdText, ...details };
+    if (health === "unhealthy") log.warn("prober detected unhealthy status", fields);
+    if (health === "clock differs") log.warn("prober found high clock drift", fields);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The header of a snapshot request, before the database: an 8-byte big-endian length and the
- * snapshot message.
+ * The head of a snapshot request's body, which comes before the bytes of the database. It is raft's
+ * snapshot message, preceded by its length as in the message stream.
  */
 import { WireWriter } from "../../base/binary/bytes.ts";
 import { decodeMessage, type Message } from "../../base/proto/raft.ts";
@@ -13,24 +13,35 @@ export function encodeSnapshotHead(message: Message): Uint8Array {
   return writer.view();
 }
 
+export interface SnapshotHead {
+  readonly message: Message;
+  /** The first bytes of the database, which have arrived in the same chunk as the head's end. */
+  readonly rest: Uint8Array;
+}
+
 export class SnapshotHeadDecoder {
   readonly #buffer = new ChunkBuffer();
   readonly #bytesMax: number;
-  #length: number | undefined;
+  /** Undefined until the length field is read. */
+  #messageLength: number | undefined;
 
+  /** @param bytesMax the size limit of the message */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
 
   /**
-   * Returns the message and the first bytes of the database when the header is complete. @throws
-   * PeerError, WireError
+   * Adds the next chunk of the body. Returns the head once it is complete, and undefined before.
+   *
+   * @throws PeerError, WireError for invalid data
    */
-  push(chunk: Uint8Array): { readonly message: Message; readonly rest: Uint8Array } | undefined {
+  push(chunk: Uint8Array): SnapshotHead | undefined {
     this.#buffer.push(chunk);
-    this.#length ??= takeLength(this.#buffer, this.#bytesMax);
-    const span = this.#length === undefined ? undefined : this.#buffer.take(this.#length);
-    if (span === undefined) return undefined;
-    return { message: decodeMessage(span), rest: this.#buffer.takeRest() };
+    this.#messageLength ??= takeLength(this.#buffer, this.#bytesMax);
+    if (this.#messageLength === undefined) return undefined;
+
+    const bytes = this.#buffer.take(this.#messageLength);
+    if (bytes === undefined) return undefined;
+    return { message: decodeMessage(bytes), rest: this.#buffer.takeRest() };
   }
 }

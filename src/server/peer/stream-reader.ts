@@ -1,9 +1,10 @@
 /**
- * The receiving end of a stream from another member: connects, reads messages until the connection
- * ends, and reconnects.
+ * The receiving end of one stream from a peer, like etcd's `streamReader`. It dials the peer,
+ * requests the stream, and passes its messages to the member. When the request fails or the stream
+ * ends, it pauses briefly and starts over, until it is stopped.
  *
- * The receiver connects, so that a restarted member requests its streams again; a newer request
- * replaces an older one.
+ * The receiver is the side that connects. So a restarted member requests its streams again by
+ * itself, and the sender replaces the older stream with the newer.
  */
 import type { Socket } from "node:net";
 import { plainBytes } from "../../base/binary/bytes.ts";
@@ -16,9 +17,9 @@ import {
 import { memberIdText } from "../../storage/membership/member.ts";
 import type { Message } from "../../base/proto/raft.ts";
 import { AppendDecoder } from "./append-stream.ts";
-import { type Answer, AnswerReader } from "./answer-reader.ts";
-import { encodeRequest, hostOf } from "./calls.ts";
-import { PeerError } from "./errors.ts";
+import { type PeerResponse, ResponseReader } from "./response-reader.ts";
+import { encodeRequest, hostHeaderOf } from "./calls.ts";
+import { closedWithoutResponse, PeerError } from "./errors.ts";
 import {
   CLUSTER_ID_MISMATCH,
   identityHeaders,
@@ -34,32 +35,42 @@ import { CONNECTION_AGE_MS_MAX } from "./timeouts.ts";
 import type { UrlPicker } from "./urls.ts";
 import type { TransportContext } from "./transport-context.ts";
 
+interface Connection {
+  readonly url: string;
+  readonly socket: Socket;
+  /** Until this time, a rejected request may be repeated on this connection. */
+  readonly reusableUntil: number;
+}
+
 export class StreamReader {
   readonly #context: TransportContext;
   readonly #peerId: bigint;
   readonly #kind: StreamKind;
   readonly #picker: UrlPicker;
   readonly #status: PeerStatus;
-  readonly #labels: Readonly<Record<string, string>>;
+  readonly #metricLabels: Readonly<Record<string, string>>;
+
   /**
-   * Kept for a moment after a refusal: a member that is starting should not spend its time on TLS
-   * handshakes.
+   * The connection that was dialed last. It is reused for a short time after a rejected request, so
+   * that a peer that is starting does not spend its time on TLS handshakes.
    */
-  #connection:
-    | { readonly url: string; readonly socket: Socket; readonly keptUntil: number }
-    | undefined;
-  #dialing: AbortController | undefined;
-  #isWorking = false;
-  /** The messages of the current read. */
-  #messages: Message[] = [];
+  #connection: Connection | undefined;
+  /** Aborts the last dial, and destroys the connection that it has opened. */
+  #dialController: AbortController | undefined;
+  #isOpen = false;
+  /** The messages that were decoded from the current chunk, and are not delivered yet. */
+  #decodedMessages: Message[] = [];
   /**
-   * When data was last received, or the stream was requested. Before that, the dialer limits the
-   * time.
+   * When data was last received, or the stream was requested. It is `Infinity` while no request is
+   * in progress, so that `tick` sees no silence. The dialer has its own timeouts.
    */
-  #readAt = Infinity;
-  #stopped = false;
-  #wake: (() => void) | undefined;
-  #done: Promise<void> = Promise.resolve();
+  #lastReadAt = Infinity;
+
+  #isStopped = false;
+  /** Ends the pause between two attempts early. */
+  #endPause: (() => void) | undefined;
+  /** Resolves when `#run` has returned. */
+  #running: Promise<void> = Promise.resolve();
 
   constructor(
     context: TransportContext,
@@ -73,114 +84,131 @@ export class StreamReader {
     this.#kind = kind;
     this.#picker = picker;
     this.#status = status;
-    this.#labels = { From: memberIdText(peerId) };
+    this.#metricLabels = { From: memberIdText(peerId) };
   }
 
-  get working(): boolean {
-    return this.#isWorking;
+  /** Whether the peer has accepted the request, and the stream has not ended since. */
+  get isOpen(): boolean {
+    return this.#isOpen;
   }
 
   start(): void {
-    this.#done = this.#run();
+    this.#running = this.#run();
   }
 
-  /** Resolves when the stream delivers no more messages. */
+  /** Closes the stream for good. Resolves when it delivers no more messages. */
   stop(): Promise<void> {
-    this.#stopped = true;
-    this.#dialing?.abort(new PeerError("PEER_CLOSED", "the stream was stopped"));
-    this.#wake?.();
-    return this.#done;
+    this.#isStopped = true;
+    this.#dialController?.abort(new PeerError("PEER_CLOSED", "the stream was stopped"));
+    this.#endPause?.();
+    return this.#running;
   }
 
-  /** Called three times per connection timeout: closes a stream without heartbeats. */
+  /**
+   * Closes the connection if nothing has arrived for a connection timeout, not even a link
+   * heartbeat. Call it three times per connection timeout.
+   */
   async tick(): Promise<void> {
     if (!this.#isSilent()) return;
-    // If only the event loop was blocked, data may be pending: let it be read first.
-    await this.#context.clock.yield();
+    const { clock, timeouts } = this.#context;
+
+    // If only the event loop was blocked, data is pending. Let it be read first.
+    await clock.yield();
     if (!this.#isSilent()) return;
-    const detail = `nothing read from member ${this.#labels["From"]} for ${this.#context.timeouts.connectionMs} ms`;
+
+    const peerIdText = memberIdText(this.#peerId);
+    const detail = `nothing read from member ${peerIdText} for ${timeouts.connectionMs} ms`;
     this.#connection?.socket.destroy(new PeerError("PEER_TIMEOUT", detail));
   }
 
   #isSilent(): boolean {
-    return this.#context.clock.now() - this.#readAt > this.#context.timeouts.connectionMs;
+    return this.#context.clock.now() - this.#lastReadAt > this.#context.timeouts.connectionMs;
   }
 
+  /** Requests and reads the stream again and again, at most once per `PEER_DIAL_PAUSE_MS`. */
   async #run(): Promise<void> {
-    while (!this.#stopped) {
-      const dialedAt = this.#context.clock.now();
+    const { clock } = this.#context;
+    while (!this.#isStopped) {
+      const dialedAt = clock.now();
       const url = this.#picker.pick();
       try {
-        const answer = await this.#read(url, await this.#connect(url));
-        if (answer.status !== 200) this.#refused(answer);
+        const socket = await this.#connect(url);
+        const response = await this.#readStream(url, socket);
+        if (response.status !== 200) this.#throwRejection(response);
       } catch (error) {
-        if (!this.#isWorking) this.#picker.unreachable(url);
-        this.#failed(error, url);
+        // A URL that has delivered a stream gets another try.
+        if (!this.#isOpen) this.#picker.onUnreachable(url);
+        this.#reportFailure(error, url);
       }
-      this.#isWorking = false;
-      this.#readAt = Infinity;
-      if (!this.#stopped) {
-        await this.#pause(dialedAt + PEER_DIAL_PAUSE_MS - this.#context.clock.now());
-      }
+
+      this.#isOpen = false;
+      this.#lastReadAt = Infinity;
+      if (!this.#isStopped) await this.#pause(dialedAt + PEER_DIAL_PAUSE_MS - clock.now());
     }
   }
 
-  #failed(error: unknown, url: string): void {
-    if (this.#stopped) return;
-    const wasOpen = this.#isWorking;
+  /** Records that the stream could not be opened, or that the open stream has broken. */
+  #reportFailure(error: unknown, url: string): void {
+    if (this.#isStopped) return;
+    const { dialer, notify, metrics, log } = this.#context;
+    const wasOpen = this.#isOpen;
     const reason = describeError(error);
-    this.#status.deactivate(
-      { action: wasOpen ? "read" : "dial", source: STREAM_NAMES[this.#kind] },
-      reason,
-    );
-    const isUnresolved = !wasOpen && this.#context.dialer.isUnresolved(url);
-    if (isRefusal(error)) this.#status.failure = "refused";
-    else this.#status.failure = isUnresolved ? "dns" : undefined;
-    if (isRefusal(error)) this.#context.notify.refused(this.#peerId);
-    if (!wasOpen) return;
-    // A disconnection is already a warning of the member's status.
-    const level = isDisconnection(error) ? "info" : "warn";
-    if (level === "warn") {
-      this.#context.metrics.count("etcd_network_peer_received_failures_total", 1, this.#labels);
+    const action = wasOpen ? "read" : "dial";
+    this.#status.deactivate({ action, source: STREAM_NAMES[this.#kind] }, reason);
+
+    if (isConnectionRefused(error)) {
+      this.#status.dialFailure = "refused";
+      notify.connectionRefused(this.#peerId);
+    } else if (!wasOpen && dialer.isUnresolved(url)) {
+      this.#status.dialFailure = "dns";
+    } else {
+      this.#status.dialFailure = undefined;
     }
-    this.#context.log[level]("lost TCP streaming connection with remote peer", {
-      ...this.#fields(),
-      error: reason,
-    });
+    if (!wasOpen) return;
+
+    const line = "lost TCP streaming connection with remote peer";
+    const fields = { ...this.#logFields(), error: reason };
+    if (isDisconnection(error)) {
+      // The peer's status has already logged a warning, and a disconnection needs no second one.
+      log.info(line, fields);
+    } else {
+      metrics.count("etcd_network_peer_received_failures_total", 1, this.#metricLabels);
+      log.warn(line, fields);
+    }
   }
 
+  /** Resolves after the delay, or when the reader is stopped. */
   #pause(delayMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = this.#context.clock.after(delayMs, resolve);
-      this.#wake = () => {
-        timer.cancel();
-        resolve();
-      };
-    });
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = this.#context.clock.after(delayMs, resolve);
+    this.#endPause = () => {
+      timer.cancel();
+      resolve();
+    };
+    return promise;
   }
 
-  // ---- dialing ----------------------------------------------------------------------------------------------------
-
+  /** Returns the previous connection if it can be reused, and otherwise dials. */
   async #connect(url: string): Promise<Socket> {
     const { clock, dialer } = this.#context;
-    if (
-      this.#connection?.url !== url ||
-      !this.#connection.socket.writable ||
-      clock.now() > this.#connection.keptUntil
-    ) {
-      this.#connection?.socket.destroy();
-      this.#dialing = new AbortController();
-      const socket = await dialer.connect(url, this.#dialing.signal);
-      this.#connection = { url, socket, keptUntil: clock.now() + CONNECTION_AGE_MS_MAX.refused };
-    }
-    return this.#connection.socket;
+    const previous = this.#connection;
+    const isReusable =
+      previous?.url === url && previous.socket.writable && clock.now() <= previous.reusableUntil;
+    if (isReusable) return previous.socket;
+
+    previous?.socket.destroy();
+    this.#dialController = new AbortController();
+    const socket = await dialer.connect(url, this.#dialController.signal);
+    this.#connection = { url, socket, reusableUntil: clock.now() + CONNECTION_AGE_MS_MAX.rejected };
+    return socket;
   }
 
-  #request(url: string): string {
+  #encodeRequest(url: string): string {
     const { local, versions, advertiseUrls } = this.#context;
-    return encodeRequest(hostOf(url), {
+    const streamType = this.#kind === "append" ? "msgapp" : "message";
+    return encodeRequest(hostHeaderOf(url), {
       method: "GET",
-      path: `/raft/stream/${this.#kind === "append" ? "msgapp" : "message"}/${memberIdText(local.memberId)}`,
+      path: `/raft/stream/${streamType}/${memberIdText(local.memberId)}`,
       headers: {
         ...identityHeaders(local, versions, advertiseUrls),
         "X-Raft-To": memberIdText(this.#peerId),
@@ -188,119 +216,144 @@ export class StreamReader {
     });
   }
 
-  /** Throws an error with the other member's reason. */
-  #refused(answer: Answer): never {
-    const version = answer.header(SERVER_VERSION_HEADER);
-    const text = answer.text.trimEnd();
-    const peer = memberIdText(this.#peerId);
-    if (answer.status === 410) {
-      this.#context.notify.removed();
+  /**
+   * Throws an error with the reason for which the peer has rejected the request. If the reason is
+   * that the local member was removed, the member is notified first.
+   */
+  #throwRejection(response: PeerResponse): never {
+    const { notify, warnings } = this.#context;
+    const { status } = response;
+    const text = response.text.trimEnd();
+    const peerIdText = memberIdText(this.#peerId);
+
+    if (status === 410) {
+      notify.removed();
       throw new PeerError(
         "PEER_REFUSED",
-        `member ${peer} reports that this member was removed from the cluster`,
+        `member ${peerIdText} reports that this member was removed from the cluster`,
       );
     }
-    if (answer.status === 412 && (text === INCOMPATIBLE_VERSION || text === CLUSTER_ID_MISMATCH)) {
-      this.#context.warnings.warn(
-        `request sent was ignored by remote peer due to ${text}`,
-        this.#fields(),
-      );
+
+    const version = response.header(SERVER_VERSION_HEADER);
+    const isIncompatible =
+      status === 412 && (text === INCOMPATIBLE_VERSION || text === CLUSTER_ID_MISMATCH);
+    if (isIncompatible) {
+      warnings.warn(`request sent was ignored by remote peer due to ${text}`, this.#logFields());
     } else if (!supportsStreams(version)) {
       throw new PeerError(
         "PEER_REFUSED",
-        `member ${peer} of version ${String(version)} does not support this stream`,
+        `member ${peerIdText} of version ${String(version)} does not support this stream`,
       );
     }
-    throw new PeerError("PEER_REFUSED", `member ${peer} answers ${answer.status}: ${text}`);
+    throw new PeerError("PEER_REFUSED", `member ${peerIdText} answers ${status}: ${text}`);
   }
 
-  // ---- reading ----------------------------------------------------------------------------------------------------
-
-  /** Requests the stream. Resolves with the answer when that has ended. */
-  async #read(url: string, socket: Socket): Promise<Answer> {
-    let stopListening = (): unknown => undefined;
-    const ended = new Promise<Answer>((resolve, reject) => {
-      const reader = new AnswerReader({
-        answerBytesMax: PEER_RESPONSE_BYTES_MAX,
-        maybeStream: ({ status }) => (status === 200 ? this.#onEstablished() : undefined),
-        onAnswer: resolve,
-      });
-      const onData = (chunk: Uint8Array): void => this.#onData(socket, reader, chunk);
-      const onClose = (): void => {
-        if (socket.errored === null) reader.end();
-        const detail = this.#isWorking
-          ? "the connection ended"
-          : `${url} closed the connection without an answer`;
-        reject(socket.errored ?? new PeerError("PEER_CUT", detail));
-      };
-      if (socket.destroyed) return onClose();
-      stopListening = () => socket.off("data", onData).off("close", onClose);
-      this.#readAt = this.#context.clock.now();
-      socket.on("data", onData).on("close", onClose).write(this.#request(url), "latin1");
+  /**
+   * Requests the stream, and delivers its messages. Resolves with the response when that is
+   * complete, which usually means that the peer has rejected the request. Rejects if the connection
+   * ends before that, which is how an open stream usually ends.
+   */
+  async #readStream(url: string, socket: Socket): Promise<PeerResponse> {
+    const ended = Promise.withResolvers<PeerResponse>();
+    const reader = new ResponseReader({
+      responseBytesMax: PEER_RESPONSE_BYTES_MAX,
+      maybeStream: ({ status }) => (status === 200 ? this.#onEstablished() : undefined),
+      onResponse: ended.resolve,
     });
-    const answer = await ended.finally(stopListening);
-    if (answer.isLast) socket.destroy();
-    return answer;
+    const onData = (chunk: Uint8Array): void => this.#onData(socket, reader, chunk);
+    const onClose = (): void => {
+      // This completes a response without a length. The rejection below then has no effect.
+      if (socket.errored === null) reader.end();
+      ended.reject(socket.errored ?? this.#closedError(url));
+    };
+
+    try {
+      if (socket.destroyed) {
+        onClose();
+      } else {
+        this.#lastReadAt = this.#context.clock.now();
+        socket.on("data", onData).on("close", onClose);
+        socket.write(this.#encodeRequest(url), "latin1");
+      }
+
+      const response = await ended.promise;
+      if (response.closesConnection) socket.destroy();
+      return response;
+    } finally {
+      socket.off("data", onData).off("close", onClose);
+    }
   }
 
-  /** Returns the function that decodes the parts of the stream. */
+  /** Returns the error for a connection that was closed without an error of its own. */
+  #closedError(url: string): PeerError {
+    if (this.#isOpen) return new PeerError("PEER_CUT", "the connection ended");
+    return closedWithoutResponse(url);
+  }
+
+  /** Marks the stream as open, and returns the function that decodes the parts of its body. */
   #onEstablished(): (part: Uint8Array) => void {
     const { log, metrics, local } = this.#context;
-    this.#isWorking = true;
+    this.#isOpen = true;
     this.#status.activate();
-    log.info("established TCP streaming connection with remote peer", this.#fields());
-    const decoder = this.#decoder();
+    log.info("established TCP streaming connection with remote peer", this.#logFields());
+
+    const decoder = this.#createDecoder();
     const onMessage = (message: Message): void => {
       if (isLinkHeartbeat(message)) return;
       assertValidMessage(message);
       assertAllowedOnStream(message, local.memberId);
-      this.#messages.push(message);
+      this.#decodedMessages.push(message);
     };
     return (part) => {
-      metrics.count("etcd_network_peer_received_bytes_total", part.length, this.#labels);
+      metrics.count("etcd_network_peer_received_bytes_total", part.length, this.#metricLabels);
       decoder.push(part, onMessage);
     };
   }
 
-  #decoder(): StreamDecoder {
+  #createDecoder(): StreamDecoder {
     const { local } = this.#context;
     if (this.#kind === "message") return new MessageDecoder(ENTRIES_BYTES_MAX);
     return new AppendDecoder({ local: local.memberId, remote: this.#peerId }, ENTRIES_BYTES_MAX);
   }
 
-  /** Invalid input ends the connection. Errors thrown by raft are not caught. */
-  #onData(socket: Socket, reader: AnswerReader, chunk: Uint8Array): void {
+  /** Decodes a chunk from the connection, and delivers its messages. */
+  #onData(socket: Socket, reader: ResponseReader, chunk: Uint8Array): void {
     if (socket.destroyed) return;
-    this.#readAt = this.#context.clock.now();
+    this.#lastReadAt = this.#context.clock.now();
+
+    // Invalid input ends the connection. The valid messages before it are still delivered.
     try {
       reader.push(plainBytes(chunk));
     } catch (error) {
       socket.destroy(error as Error);
     }
-    const messages = this.#messages;
-    this.#messages = [];
+
+    // Deliver outside of the `try`, so that an error of raft is not mistaken for invalid input.
+    const messages = this.#decodedMessages;
+    this.#decodedMessages = [];
     for (const message of messages) this.#context.receiver.receive(message);
   }
 
-  #fields(): Record<string, unknown> {
+  #logFields(): Record<string, unknown> {
     return {
       "stream-reader-type": STREAM_NAMES[this.#kind],
-      "remote-peer-id": this.#labels["From"],
+      "remote-peer-id": memberIdText(this.#peerId),
     };
   }
 }
 
-/** Whether nothing listens at a port or a unix socket. */
-function isRefusal(error: unknown): boolean {
+/** Whether an error means that nothing listens at a port or a unix socket. */
+function isConnectionRefused(error: unknown): boolean {
   const { code } = error as { readonly code?: unknown };
   return code === "ECONNREFUSED" || code === "ENOENT";
 }
 
 /**
- * Whether the connection was closed by the other side or by the network, which is not counted as a
- * failure.
+ * Whether an error means that the peer or the network has closed the connection. The metrics do not
+ * count that as a failure to receive.
  */
 function isDisconnection(error: unknown): boolean {
   const { code } = error as { readonly code?: unknown };
-  return code === "PEER_CUT" || (typeof code === "string" && /^E[A-Z]+$/.test(code));
+  const isSystemError = typeof code === "string" && /^E[A-Z]+$/.test(code);
+  return code === "PEER_CUT" || isSystemError;
 }

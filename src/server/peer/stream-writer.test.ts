@@ -1,4 +1,4 @@
-/** How a stream divides its messages among the turns of the event loop. */
+/** How a stream divides its messages among the iterations of the event loop. */
 import assert from "node:assert/strict";
 import test from "node:test";
 import { concatBytes } from "../../base/binary/bytes.ts";
@@ -24,7 +24,7 @@ const append = (bytes: number, fill: number): Message => {
 /** Like a socket, it reads the bytes of a part only when it reports them as sent. */
 class Connection {
   readonly parts: Uint8Array[] = [];
-  hasRoom = true;
+  hasSpace = true;
   drain = ignore;
 
   constructor(writer: StreamWriter) {
@@ -38,7 +38,7 @@ class Connection {
           this.parts[at] = part.slice();
           onSent();
         });
-        return this.hasRoom;
+        return this.hasSpace;
       },
       destroy: ignore,
     };
@@ -71,24 +71,24 @@ function setUp(...messages: Message[]): {
   return { writer, connection, unreachable };
 }
 
-async function turns(count: number): Promise<void> {
-  for (let turn = 0; turn < count; turn++) await clock.yield();
+async function iterations(count: number): Promise<void> {
+  for (let iteration = 0; iteration < count; iteration++) await clock.yield();
 }
 
-test("a large uncommitted entry leaves in parts, one in each turn, however often the stream is flushed", async () => {
+test("a large uncommitted entry leaves in parts, one in each iteration, however often the stream is flushed", async () => {
   const message = append(3.5 * STREAM_PART_BYTES, 1);
   const { writer, connection } = setUp(message);
-  for (let turn = 1; turn <= 4; turn++) {
+  for (let iteration = 1; iteration <= 4; iteration++) {
     writer.flush();
     writer.flush();
-    assert.equal(connection.parts.length, turn);
-    await turns(1);
+    assert.equal(connection.parts.length, iteration);
+    await iterations(1);
   }
   assert.ok(connection.parts.every(({ length }) => length <= STREAM_PART_BYTES));
   assert.deepEqual(connection.messages, [message]);
 });
 
-test("small messages never wait for another turn", () => {
+test("small messages never wait for another iteration", () => {
   const { writer, connection } = setUp();
   for (let count = 1; count <= 3; count++) {
     writer.add(append(1_000, count));
@@ -97,7 +97,7 @@ test("small messages never wait for another turn", () => {
   }
 });
 
-test("committed entries and forwarded proposals never wait for another turn", () => {
+test("committed entries and forwarded proposals never wait for another iteration", () => {
   const large = append(3.5 * STREAM_PART_BYTES, 1);
   const messages = [
     { ...large, commit: 1 },
@@ -117,9 +117,9 @@ test("neither later messages nor link heartbeats get between the parts of a mess
     writer.add(message);
     writer.flush();
     await writer.tick();
-    await turns(1);
+    await iterations(1);
   }
-  await turns(10);
+  await iterations(10);
   assert.deepEqual(
     connection.messages.filter(({ type }) => type === MessageType.append),
     messages,
@@ -129,9 +129,9 @@ test("neither later messages nor link heartbeats get between the parts of a mess
 test("the rest of a message waits while the connection is full", async () => {
   const message = append(1.5 * STREAM_PART_BYTES, 1);
   const { writer, connection } = setUp(message);
-  connection.hasRoom = false;
+  connection.hasSpace = false;
   writer.flush();
-  await turns(3);
+  await iterations(3);
   assert.equal(connection.parts.length, 1);
   connection.drain();
   assert.deepEqual(connection.messages, [message]);
@@ -146,7 +146,7 @@ test("a new stream does not get the rest of a message, and raft is told of the l
   const message = append(10, 2);
   writer.add(message);
   writer.flush();
-  await turns(3);
+  await iterations(3);
   assert.deepEqual(next.messages, [message]);
 });
 

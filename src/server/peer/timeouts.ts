@@ -2,23 +2,25 @@
 import { PEER_CONNECTION_TIMEOUT_MS } from "../../base/limits.ts";
 import type { Clock, Timer } from "../../base/platform/clock.ts";
 
-/** In milliseconds. */
 export interface PeerTimeouts {
-  /** Resolving the name of another member and connecting to it. */
+  /** The time to resolve a peer's name and connect to it. */
   readonly dialMs: number;
-  /** The TLS handshake, on both sides. */
+  /** The time for a TLS handshake, both when dialing and when accepting. */
   readonly handshakeMs: number;
-  /** Reading from an established connection, or a write without progress. */
+  /**
+   * How long a read or a write on an open connection may go without progress. Operators set it with
+   * `--raft-read-timeout`.
+   */
   readonly connectionMs: number;
-  /** A small request that is answered immediately. */
+  /** The time for a small request to which a peer can respond at once. */
   readonly requestMs: number;
-  /** A request that needs consensus or a computation on the other member. */
+  /** The time for a request that needs consensus, or a computation on the peer. */
   readonly consensusMs: number;
 }
 
 /**
- * The timeouts of a member with this election timeout, which operators raise for slow networks, and
- * this read timeout.
+ * Derives all timeouts from a member's election timeout and read timeout. They grow with the
+ * election timeout, because operators raise that for a slow network.
  */
 export function peerTimeouts(
   electionMs = 1_000,
@@ -35,12 +37,17 @@ export function peerTimeouts(
 }
 
 /**
- * Like `clock.after`, but handles pending input first. If it was this process that did not run, the
- * awaited event has arrived, and cancels the timer.
+ * Like `clock.after`, but lets the event loop handle pending input before `run` is called.
+ *
+ * A timer also expires if this process was paused, although the peer has responded in time. The
+ * response is then among the pending input, and its handler can still cancel the timer.
  */
 export function afterSilence(clock: Clock, delayMs: number, run: () => void): Timer {
   let isCanceled = false;
-  const timer = clock.after(delayMs, () => void clock.yield().then(() => isCanceled || run()));
+  const runUnlessCanceled = (): void => {
+    if (!isCanceled) run();
+  };
+  const timer = clock.after(delayMs, () => void clock.yield().then(runUnlessCanceled));
   return {
     cancel: () => {
       isCanceled = true;
@@ -50,7 +57,8 @@ export function afterSilence(clock: Clock, delayMs: number, run: () => void): Ti
 }
 
 /**
- * How long a connection takes further requests, by its last answer. Its address may belong to
- * another member, and only a new one resolves the name again.
+ * How long a connection may be reused, depending on whether its last request was rejected or
+ * served. Its IP address may belong to a different member by now, and only a new connection
+ * resolves the peer's name again.
  */
-export const CONNECTION_AGE_MS_MAX = { refused: 2_000, served: 60_000 } as const;
+export const CONNECTION_AGE_MS_MAX = { rejected: 2_000, served: 60_000 } as const;

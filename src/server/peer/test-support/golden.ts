@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** The repository's root, relative to the compiled tests (`dist/src/server/peer/test-support`). */
+/** The repository's root, relative to this file. */
 export const REPOSITORY = join(import.meta.dirname, "../../../..");
 
 export function golden(

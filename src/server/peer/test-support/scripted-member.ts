@@ -15,7 +15,7 @@ import type {
   LeaseTimeToLiveResponse,
 } from "../../../base/proto/generated/etcdserverpb/lease.ts";
 import type { HashKVResponse } from "../../../base/proto/generated/etcdserverpb/maintenance.ts";
-import { PeerRefusal } from "../errors.ts";
+import { PeerRejection } from "../errors.ts";
 import { type Entry, makeMessage, type Message, MessageType } from "../../../base/proto/raft.ts";
 
 export class ScriptedMember implements PeerReceiver {
@@ -184,10 +184,10 @@ export class ScriptedMember implements PeerReceiver {
   async hashKv(revision: number): Promise<HashKVResponse> {
     const { newestRevision, compactRevision } = this;
     if (revision > newestRevision) {
-      throw new PeerRefusal("MVCC_FUTURE_REVISION", `${revision} > ${newestRevision}`);
+      throw new PeerRejection("MVCC_FUTURE_REVISION", `${revision} > ${newestRevision}`);
     }
     if (revision !== 0 && revision < compactRevision) {
-      throw new PeerRefusal("MVCC_COMPACTED", `${revision} < ${compactRevision}`);
+      throw new PeerRejection("MVCC_COMPACTED", `${revision} < ${compactRevision}`);
     }
     const header = { clusterId: 0n, memberId: 0n, revision: newestRevision, raftTerm: 0 };
     return { header, hash: 17, compactRevision, hashRevision: 0 };
@@ -196,7 +196,7 @@ export class ScriptedMember implements PeerReceiver {
   renewLease(id: bigint): Promise<number> {
     const seconds = this.leases.get(id);
     return seconds === undefined
-      ? Promise.reject(new PeerRefusal("LEASE_NOT_FOUND", `no lease ${id}`))
+      ? Promise.reject(new PeerRejection("LEASE_NOT_FOUND", `no lease ${id}`))
       : Promise.resolve(seconds);
   }
 
@@ -213,9 +213,9 @@ export class ScriptedMember implements PeerReceiver {
   async promote(id: bigint, token?: string): Promise<readonly Member[]> {
     this.promotedFor = token;
     const found = this.memberList.find((member) => member.id === id);
-    if (found === undefined) throw new PeerRefusal("MEMBER_NOT_FOUND", `${id}`);
-    if (!found.isLearner) throw new PeerRefusal("MEMBER_NOT_LEARNER", `${id}`);
-    if (!this.learnersReady) throw new PeerRefusal("SERVER_LEARNER_NOT_READY", `${id}`);
+    if (found === undefined) throw new PeerRejection("MEMBER_NOT_FOUND", `${id}`);
+    if (!found.isLearner) throw new PeerRejection("MEMBER_NOT_LEARNER", `${id}`);
+    if (!this.learnersReady) throw new PeerRejection("SERVER_LEARNER_NOT_READY", `${id}`);
     return this.memberList.map((member) =>
       member.id === id ? { ...member, isLearner: false } : member,
     );

@@ -15,7 +15,7 @@ import { loadClientTls, loadTls } from "../../net/tls/load-tls.ts";
 import { TestAuthority } from "../../net/tls/test-support/authority.ts";
 import { Dialer } from "./dialer.ts";
 import { HttpPeers } from "./http-peers.ts";
-import { REFUSALS_BEFORE_PAUSE } from "./refused-hosts.ts";
+import { FAILURES_BEFORE_PAUSE } from "./certificate-failures.ts";
 import { peerTimeouts } from "./timeouts.ts";
 import { PeerFixture } from "./test-support/fixture.ts";
 
@@ -62,14 +62,14 @@ test("a host with a rejected certificate gets no request, and after several atte
   const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const why =
     /_REFUSED: tls: failed to verify certificate: x509: certificate is valid for 10\.0\.0\.1, not 127\.0\.0\.1$/;
-  for (let count = 0; count < 2 * REFUSALS_BEFORE_PAUSE; count++) {
+  for (let count = 0; count < 2 * FAILURES_BEFORE_PAUSE; count++) {
     assert.match(await failureOf(dialer, url), why);
   }
-  assert.equal(received.connections, REFUSALS_BEFORE_PAUSE);
+  assert.equal(received.connections, FAILURES_BEFORE_PAUSE);
   clock.advance(1_000);
   assert.match(await failureOf(dialer, url), why);
   await dialer.close();
-  assert.deepEqual(received, { connections: REFUSALS_BEFORE_PAUSE + 1, bytes: 0 });
+  assert.deepEqual(received, { connections: FAILURES_BEFORE_PAUSE + 1, bytes: 0 });
 });
 
 test("a member whose certificate is rejected by others logs the reason", async (t) => {
@@ -88,7 +88,7 @@ test("a member whose certificate is rejected by others logs the reason", async (
   );
   fixture.onCleanup(() => refused.close());
   const other = await fixture.openPort({ tls: { client: loadClientTls(authority, silentLog) } });
-  for (let count = 0; count < REFUSALS_BEFORE_PAUSE; count++) {
+  for (let count = 0; count < FAILURES_BEFORE_PAUSE; count++) {
     assert.equal(await other.fetchVersions(refused.listenUrls), undefined);
   }
   await until(() => logged.length > 0, "a line in the log");

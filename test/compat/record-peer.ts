@@ -19,12 +19,12 @@ import {
   memberIdText,
 } from "../../src/storage/membership/member.ts";
 import { HttpPeers } from "../../src/server/peer/http-peers.ts";
-import { AppendDecoder } from "../../src/server/peer/append-stream.ts";
+import { AppendDecoder } from "../../src/server/peer/wire/append-stream.ts";
 import {
   isLinkHeartbeat,
   MessageDecoder,
   type StreamDecoder,
-} from "../../src/server/peer/message-stream.ts";
+} from "../../src/server/peer/wire/message-stream.ts";
 import { ScriptedMember } from "../../src/server/peer/test-support/scripted-member.ts";
 import { silentLog } from "../../src/base/platform/exports.ts";
 import { NodeClock } from "../../src/base/platform/node/exports.ts";

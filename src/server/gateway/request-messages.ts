@@ -7,8 +7,8 @@ import { BodyFault } from "../../net/http/http1/body.ts";
 import type { HttpRequest } from "../../net/http/messages.ts";
 import { GrpcError, GrpcStatus } from "../../net/grpc/status.ts";
 import type { GatewayContext } from "./call-context.ts";
-import { JsonError, type JsonDocument, JsonReader } from "./json-reader.ts";
-import { messageFromJson } from "./json-to-message.ts";
+import { JsonError, type JsonDocument, JsonReader } from "./json/json-reader.ts";
+import { messageFromJson } from "./json/json-to-message.ts";
 import type { GatewayRoute } from "./routes.ts";
 
 /**

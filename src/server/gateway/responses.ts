@@ -13,7 +13,7 @@ import type { AnswerBehaviour } from "../../base/versions/answers.ts";
 import { type ErrorMapper, joinParts, type MessageInParts } from "../../net/grpc/handler.ts";
 import { GrpcStatus } from "../../net/grpc/status.ts";
 import type { HttpAnswer } from "../../net/http/messages.ts";
-import { JsonError } from "./json-reader.ts";
+import { JsonError } from "./json/json-reader.ts";
 
 /** The HTTP status for each gRPC status, as in grpc-gateway. */
 const HTTP_STATUS: Readonly<Record<number, number>> = {

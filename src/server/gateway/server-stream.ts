@@ -8,7 +8,7 @@ import { GrpcStatus } from "../../net/grpc/status.ts";
 import type { HttpAnswer } from "../../net/http/messages.ts";
 import type { CallContext } from "./call-context.ts";
 import { CLIENT_CANCELED, type GatewayCall } from "./gateway-call.ts";
-import { jsonInSlices } from "./message-to-json.ts";
+import { jsonInSlices } from "./json/message-to-json.ts";
 import { bytesOf, type ResponseMessage, resultLine, SUCCESS_HEADERS } from "./responses.ts";
 
 type StreamingHandler = Extract<Handler, { kind: "serverStreaming" }>["handle"];

@@ -13,7 +13,7 @@ import { GrpcStatus } from "../../net/grpc/status.ts";
 import type { BodyPart, HttpAnswer } from "../../net/http/messages.ts";
 import type { CallContext } from "./call-context.ts";
 import { CLIENT_CANCELED, type GatewayCall } from "./gateway-call.ts";
-import { isLarge, jsonInPieces, jsonOf } from "./message-to-json.ts";
+import { isLarge, jsonInPieces, jsonOf } from "./json/message-to-json.ts";
 import { bytesOf, type ResponseMessage } from "./responses.ts";
 
 type UnaryHandler = Extract<Handler, { kind: "unary" }>["handle"];

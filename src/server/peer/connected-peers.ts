@@ -20,11 +20,11 @@ import type {
   PeerReceiver,
   Peers,
 } from "../../storage/membership/peer-transport.ts";
-import { identityHeaders } from "./headers.ts";
-import { Pipeline } from "./pipeline.ts";
-import type { PeerClient, WalnutResponse } from "./peer-client.ts";
-import { Routes } from "./routes.ts";
-import { releaseDatabase } from "./snapshot-sender.ts";
+import { identityHeaders } from "./wire/headers.ts";
+import { Pipeline } from "./channels/pipeline.ts";
+import type { PeerClient, WalnutResponse } from "./calls/peer-client.ts";
+import { Routes } from "./port/routes.ts";
+import { releaseDatabase } from "./channels/snapshot-sender.ts";
 import { PeerStatus } from "./peer-status.ts";
 import { isPeerUrl, UrlPicker } from "./urls.ts";
 import type { PortContext, ReceiverNotices, TransportContext } from "./transport-context.ts";

@@ -13,7 +13,7 @@ import test from "node:test";
 import { until } from "../../base/test-support/until.ts";
 import { mebibytes } from "../../base/units.ts";
 import { type Entry, makeMessage, type Message, MessageType } from "../../base/proto/raft.ts";
-import { identityHeaders } from "./headers.ts";
+import { identityHeaders } from "./wire/headers.ts";
 import { CLUSTER_ID, PeerFixture, type TestNode, wrongWallClock } from "./test-support/fixture.ts";
 import { headerLines, RawConnection } from "./test-support/raw.ts";
 import { ScriptedMember } from "./test-support/scripted-member.ts";

@@ -12,6 +12,9 @@
  *    each peer: two streams in each direction, the pipeline, and snapshots.
  * 3. After `close`, or `stop` of the connected peers, no socket, timer or promise is left.
  *
+ * The directories are `port/` for incoming requests, `dialing/` for outgoing connections,
+ * `channels/` for raft's messages, `calls/` for small requests, and `wire/` for the formats.
+ *
  * Unlike in etcd, all of this runs on one thread, which also runs raft. The danger is a delayed
  * heartbeat, which causes an election. A heartbeat is a few bytes on an open stream, so only a
  * blocked event loop can delay it. Long work is therefore split:
@@ -48,12 +51,12 @@ import type {
   PeerVersions,
   RemoteCluster,
 } from "../../storage/membership/peer-transport.ts";
-import { autopilotRoute, AUTOPILOT_PATH } from "./autopilot-route.ts";
+import { autopilotRoute, AUTOPILOT_PATH } from "./port/autopilot-route.ts";
 import { ConnectedPeers } from "./connected-peers.ts";
-import { Dialer } from "./dialer.ts";
+import { Dialer } from "./dialing/dialer.ts";
 import { noPeerMetrics, type PeerMetrics } from "./metrics.ts";
-import { PeerPort } from "./peer-port.ts";
-import { PeerClient } from "./peer-client.ts";
+import { PeerPort } from "./port/peer-port.ts";
+import { PeerClient } from "./calls/peer-client.ts";
 import type { RejectedPeer } from "../../base/reports/host-page.ts";
 import type { ClientTls } from "../../net/tls/client-tls.ts";
 import { loadClientTls } from "../../net/tls/load-tls.ts";

@@ -5,7 +5,7 @@
 import { describeError } from "../../base/errors.ts";
 import { memberIdText } from "../../storage/membership/member.ts";
 import type { Timer } from "../../base/platform/clock.ts";
-import type { PeerClient } from "./peer-client.ts";
+import type { PeerClient } from "./calls/peer-client.ts";
 import type { UrlPicker } from "./urls.ts";
 import type { TransportContext } from "./transport-context.ts";
 

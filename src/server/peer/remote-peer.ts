@@ -15,12 +15,12 @@ import { type Message, MessageType } from "../../base/proto/raft.ts";
 import type { DatabaseStream } from "../../storage/membership/peer-transport.ts";
 import { createPeerSeries } from "./metrics.ts";
 import { Prober } from "./prober.ts";
-import { Pipeline } from "./pipeline.ts";
-import type { PeerClient } from "./peer-client.ts";
-import { SnapshotSender } from "./snapshot-sender.ts";
+import { Pipeline } from "./channels/pipeline.ts";
+import type { PeerClient } from "./calls/peer-client.ts";
+import { SnapshotSender } from "./channels/snapshot-sender.ts";
 import { PeerStatus } from "./peer-status.ts";
-import { StreamReader } from "./stream-reader.ts";
-import { type StreamKind, StreamWriter } from "./stream-writer.ts";
+import { StreamReader } from "./channels/stream-reader.ts";
+import { type StreamKind, StreamWriter } from "./channels/stream-writer.ts";
 import { UrlPicker } from "./urls.ts";
 import type { TransportContext } from "./transport-context.ts";
 

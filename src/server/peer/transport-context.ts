@@ -2,8 +2,8 @@
 import type { Clock } from "../../base/platform/clock.ts";
 import type { Log } from "../../base/platform/log.ts";
 import type { LocalIdentity, PeerReceiver } from "../../storage/membership/peer-transport.ts";
-import type { Dialer } from "./dialer.ts";
-import type { OwnVersions } from "./headers.ts";
+import type { Dialer } from "./dialing/dialer.ts";
+import type { OwnVersions } from "./wire/headers.ts";
 import type { PeerMetrics } from "./metrics.ts";
 import type { PeerTimeouts } from "./timeouts.ts";
 

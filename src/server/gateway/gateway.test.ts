@@ -234,7 +234,7 @@ test("each message of a stream, small or large, is one chunk or one message of a
   socket.terminate();
 });
 
-test("a large unary answer is one message of a websocket", async (t) => {
+test("a large unary response is one message of a websocket", async (t) => {
   const kvs = Array.from({ length: 1_000 }, () => ({
     ...KeyValue.create(),
     value: Buffer.alloc(1_000),

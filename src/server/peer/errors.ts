@@ -55,5 +55,5 @@ export class PeerRejection extends CodedError<PeerRejectionCode> {
 
 /** Returns the error for a request whose connection was closed before the response arrived. */
 export function closedWithoutResponse(url: string): PeerError {
-  return new PeerError("PEER_CUT", `${url} closed the connection without an answer`);
+  return new PeerError("PEER_CUT", `${url} closed the connection without a response`);
 }

@@ -90,7 +90,7 @@ for (const [what, bytes, status] of [
   });
 }
 
-test("an unfinished request head is closed without an answer, as in etcd", async (t) => {
+test("an unfinished request head is closed without a response, as in etcd", async (t) => {
   const { node } = await isolatedNode(t);
   assert.equal(await answerTo(node, "GET /version HTTP/1.1\r\nHost: x\r\n"), "");
 });
@@ -368,7 +368,7 @@ for (const [what, bytes] of [
   });
 }
 
-test("a refused stream is requested again on the same connection, and one that has ended is reopened", async (t) => {
+test("a rejected stream is requested again on the same connection, and one that has ended is reopened", async (t) => {
   const fixture = PeerFixture.for(t);
   const node = await fixture.startNode(0xan, { timeouts: { connectionMs: 5_000 } });
   const sockets: net.Socket[] = [];
@@ -411,7 +411,7 @@ function snapshotMessage(): Message {
   });
 }
 
-test("invalid answers to small requests are handled like missing ones", async (t) => {
+test("invalid responses to small requests are handled like missing ones", async (t) => {
   const fixture = PeerFixture.for(t);
   const httpPeers = await fixture.openPort();
   const answers = [

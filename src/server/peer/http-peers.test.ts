@@ -194,7 +194,7 @@ test("without a stream, each message is sent as a separate request", async (t) =
   assert.equal(b.httpPeers.describe(a.id), "not a member yet");
 });
 
-test("a new member that knows no one can answer its leader, at the URLs in the leader's headers", async (t) => {
+test("a new member that knows no one can respond to its leader, at the URLs in the leader's headers", async (t) => {
   const fixture = PeerFixture.for(t);
   const leader = await fixture.startNode(0xan);
   const joining = await fixture.startNode(0xbn);
@@ -206,7 +206,7 @@ test("a new member that knows no one can answer its leader, at the URLs in the l
   await fixture.connected(leader, joining);
 });
 
-test("if the first URL does not answer, the second is tried; new URLs replace old ones", async (t) => {
+test("if the first URL does not respond, the second is tried; new URLs replace old ones", async (t) => {
   const fixture = PeerFixture.for(t);
   const a = await fixture.startNode(0xan);
   const b = await fixture.startNode(0xbn);
@@ -218,7 +218,7 @@ test("if the first URL does not answer, the second is tried; new URLs replace ol
 
 // ---- broken connections -------------------------------------------------------------------------------------------
 
-test("a member that does not answer is reported as unreachable", async (t) => {
+test("a member that does not respond is reported as unreachable", async (t) => {
   const fixture = PeerFixture.for(t);
   const a = await fixture.startNode(0xan);
   a.peers.add(0xbn, ["http://127.0.0.1:1"]);
@@ -228,7 +228,7 @@ test("a member that does not answer is reported as unreachable", async (t) => {
   assert.equal(a.peers.activeSince(0xbn), undefined);
 });
 
-test("a stream that is refused again and again dials anew, because the name may have moved", async (t) => {
+test("a stream that is rejected again and again dials anew, because the name may have moved", async (t) => {
   const fixture = PeerFixture.for(t);
   const sockets = new Set<net.Socket>();
   const server = http.createServer(({ url, socket }, response) => {

@@ -42,7 +42,7 @@ test("members connect if a TLS handshake takes longer than the timeouts for dial
   assert.equal(versions?.server, "3.5.30");
 });
 
-test("a handshake that gets no answer ends", async (t) => {
+test("a handshake that gets no response ends", async (t) => {
   const fixture = PeerFixture.for(t);
   const relay = await holdingRelay(fixture, (await fixture.startNode(1n)).url, 600_000);
   const peers = await fixture.openPort({ timeouts: { handshakeMs: 50, requestMs: 600_000 } });

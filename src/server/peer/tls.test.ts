@@ -129,7 +129,7 @@ async function receivedBy(
   return text;
 }
 
-test("no request is answered before the hosts of the client's certificate were checked", async (t) => {
+test("no request is served before the hosts of the client's certificate were checked", async (t) => {
   const authority = TestAuthority.for(t);
   const settings = { ...authority.issue(), trustedAuthority: authority.trustedAuthority };
   const fixture = PeerFixture.for(t);

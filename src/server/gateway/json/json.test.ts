@@ -335,7 +335,7 @@ test("a message survives the conversion to JSON and back", async () => {
 
 const HEADER = { clusterId: 18446744073709551615n, memberId: 1n, revision: 7, raftTerm: 2 };
 
-test("an answer has the names and order of the definition, and omits zeros", () => {
+test("a response has the names and order of the definition, and omits zeros", () => {
   const kv = {
     key: Buffer.from("k"),
     createRevision: 2,
@@ -380,7 +380,7 @@ test("an answer has the names and order of the definition, and omits zeros", () 
   );
 });
 
-test("encoding a large answer in slices gives the same text", async () => {
+test("encoding a large response in slices gives the same text", async () => {
   const kvs = Array.from({ length: 20_000 }, (_, i) => ({
     key: Buffer.from(`key ${i}`),
     createRevision: i,
@@ -403,7 +403,7 @@ test("encoding a large answer in slices gives the same text", async () => {
   assert.equal((JSON.parse(text) as { kvs: unknown[] }).kvs.length, 20_000);
 });
 
-test("encoding a large answer in parts gives the same text, for nested messages too", async () => {
+test("encoding a large response in parts gives the same text, for nested messages too", async () => {
   const kvs = Array.from({ length: 9_000 }, (_, i) => ({
     key: Buffer.from(`key ${i}`),
     value: Buffer.alloc(60, i),

@@ -7,7 +7,7 @@ import type { Dialer } from "../dialing/dialer.ts";
 import { PIPELINING_HEADER } from "../wire/headers.ts";
 import { peerTimeouts } from "../timeouts.ts";
 
-test("a member that pauses with 40 calls gets only a few new connections, and its late answers count", async () => {
+test("a member that pauses with 40 calls gets only a few new connections, and its late responses count", async () => {
   const clock = new SimClock();
   const sockets: Duplex[] = [];
   let hanging = 0;

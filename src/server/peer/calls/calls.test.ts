@@ -53,7 +53,7 @@ function countHandshakes(server: ServerTls): ServerTls & { handshakes: number } 
   };
 }
 
-test("calls share one TLS connection, even if the answer is that a lease does not exist", async (t) => {
+test("calls share one TLS connection, even if the response is that a lease does not exist", async (t) => {
   const authority = TestAuthority.for(t);
   const { server, client } = loadTls(
     { ...authority.issue(), trustedAuthority: authority.trustedAuthority },
@@ -88,7 +88,7 @@ test("calls share one TLS connection, even if the answer is that a lease does no
   );
 });
 
-test("a member that is starting is not dialed again for each refused stream and message", async (t) => {
+test("a member that is starting is not dialed again for each rejected stream and message", async (t) => {
   const authority = TestAuthority.for(t);
   const { server, client } = loadTls(
     { ...authority.issue(), trustedAuthority: authority.trustedAuthority },
@@ -121,8 +121,8 @@ test("a member that is starting is not dialed again for each refused stream and 
   assert.equal(counting.handshakes, 3, "one for each stream, and one for the messages");
 });
 
-for (const answersMax of [Infinity, 7]) {
-  test(`1,000 renewals arrive before the first answer, at a server with ${answersMax} answers for a connection`, async (t) => {
+for (const responsesMax of [Infinity, 7]) {
+  test(`1,000 renewals arrive before the first response, at a server with ${responsesMax} responses for a connection`, async (t) => {
     const fixture = PeerFixture.for(t);
     const ttls = Array.from({ length: 1_000 }, (_, at) => at + 1);
     let arrived = 0;
@@ -134,7 +134,7 @@ for (const answersMax of [Infinity, 7]) {
       if (counts.get(request.socket)! > 1) {
         assert.equal(request.headers["x-padding"]?.length, 4_096);
       }
-      if (counts.get(request.socket) === answersMax) response.setHeader("Connection", "close");
+      if (counts.get(request.socket) === responsesMax) response.setHeader("Connection", "close");
       request.once("data", (body: Buffer) => {
         const { ID } = LeaseKeepAliveRequest.decode(body);
         response.write(

@@ -74,7 +74,7 @@ export class Calls {
 
     const { promise, resolve, reject } = Promise.withResolvers<PeerResponse>();
     const timer = afterSilence(this.#dependencies.clock, timeoutMs, () => {
-      const detail = `${this.#url}${path} does not answer within ${timeoutMs} ms`;
+      const detail = `${this.#url}${path} did not respond within ${timeoutMs} ms`;
       reject(new PeerError("PEER_TIMEOUT", detail));
     });
 

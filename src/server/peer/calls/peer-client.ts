@@ -321,9 +321,9 @@ function notServing(url: string, response: PeerResponse): NotServing {
 }
 
 function describeResponse(url: string, { status, text }: PeerResponse): string {
-  return `${url} answers ${status}: ${text.trimEnd().slice(0, 200)}`;
+  return `${url} responds with ${status}: ${text.trimEnd().slice(0, 200)}`;
 }
 
 function wrongLease(url: string): PeerError {
-  return new PeerError("PEER_MALFORMED", `${url} answers for a different lease`);
+  return new PeerError("PEER_MALFORMED", `${url} responds for a different lease`);
 }

@@ -136,5 +136,5 @@ function framingOf(response: PeerResponse): BodyFrame {
 }
 
 function invalidHttp(): PeerError {
-  return new PeerError("PEER_MALFORMED", "the answer is not valid HTTP");
+  return new PeerError("PEER_MALFORMED", "the response is not valid HTTP");
 }

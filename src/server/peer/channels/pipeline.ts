@@ -144,7 +144,7 @@ export class Pipeline {
     const timeoutCount = TIMEOUTS_PER_REQUEST + Math.floor(bytes.length / mebibytes(1));
     const limitMs = timeoutCount * timeouts.connectionMs;
     const timer = afterSilence(clock, limitMs, () => {
-      request.destroy(new PeerError("PEER_TIMEOUT", `${url} does not answer within ${limitMs} ms`));
+      request.destroy(new PeerError("PEER_TIMEOUT", `${url} did not respond within ${limitMs} ms`));
     });
 
     const response = new Promise<IncomingMessage>((resolve, reject) => {

@@ -34,7 +34,7 @@ export async function assertAccepted(
       "local-member-cluster-id": memberIdText(local.clusterId),
     });
   }
-  throw new PeerError("PEER_REFUSED", `${url} answers ${response.statusCode}: ${text}`);
+  throw new PeerError("PEER_REFUSED", `${url} responds with ${response.statusCode}: ${text}`);
 }
 
 /**

@@ -58,7 +58,9 @@ export class SnapshotSender {
   async stop(): Promise<void> {
     const transfers = [...this.#transfers];
     for (const { controller } of transfers) {
-      controller.abort(new PeerError("PEER_CLOSED", "the member was removed, or this one stops"));
+      controller.abort(
+        new PeerError("PEER_CLOSED", "the peer was removed, or this member is stopping"),
+      );
     }
     await Promise.all(transfers.map(({ ended }) => ended));
   }
@@ -278,7 +280,7 @@ class Upload {
     if (earlyResponse !== undefined) {
       throw new PeerError(
         "PEER_REFUSED",
-        `${this.#url} answers ${earlyResponse.statusCode} in the middle of a snapshot`,
+        `${this.#url} responds with ${earlyResponse.statusCode} in the middle of a snapshot`,
       );
     }
   }

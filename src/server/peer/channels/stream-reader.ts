@@ -245,7 +245,7 @@ export class StreamReader {
         `member ${peerIdText} of version ${String(version)} does not support this stream`,
       );
     }
-    throw new PeerError("PEER_REFUSED", `member ${peerIdText} answers ${status}: ${text}`);
+    throw new PeerError("PEER_REFUSED", `member ${peerIdText} responds with ${status}: ${text}`);
   }
 
   /**

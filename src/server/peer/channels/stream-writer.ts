@@ -106,7 +106,7 @@ export class StreamWriter {
    * dropped: the peer requests a new stream only when it has given up the old stream.
    */
   attach(stream: ResponseStream): void {
-    this.#detach("replaced by a newer one");
+    this.#detach("replaced by a newer stream");
 
     const encoder = this.#kind === "append" ? new AppendEncoder() : new MessageEncoder();
     const connection: Connection = { stream, encoder };

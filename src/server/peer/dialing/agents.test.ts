@@ -15,7 +15,7 @@ const SERVER = `
   const server = require("node:https").createServer(workerData, (request, response) => response.end());
   server.listen(0, "127.0.0.1", () => parentPort.postMessage(server.address().port));`;
 
-test("a request succeeds if the server answers the handshake before the client runs again", async (t) => {
+test("a request succeeds if the server responds to the handshake before the client runs again", async (t) => {
   const { certificate, key } = TestAuthority.for(t).issue();
   const workerData = {
     cert: readFileSync(certificate.path, "utf8"),

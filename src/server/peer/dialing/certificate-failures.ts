@@ -26,7 +26,7 @@ const RECENT_MS = 3 * PAUSE_MS;
 const CLOSED_CONNECTIONS_MIN = 3;
 
 const CLOSED_REASON =
-  "the connection was closed without an answer: this member's certificate may be refused there";
+  "the connection was closed without a response: the peer may have rejected this member's certificate";
 
 /** The failures in a row at one endpoint. */
 interface Failures {

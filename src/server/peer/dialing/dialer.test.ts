@@ -107,7 +107,7 @@ test("a damaged TLS record closes the connection, and an invalid path only fails
   });
 });
 
-test("requests over TLS on a unix socket are answered in whichever phase of the event loop they begin", async (t) => {
+test("requests over TLS on a unix socket get a response in whichever phase of the event loop they begin", async (t) => {
   const authority = TestAuthority.for(t);
   const { certificate, key } = authority.issue();
   const path = join(authority.folder, "s");

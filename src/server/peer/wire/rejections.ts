@@ -115,7 +115,7 @@ function findError<Code extends keyof typeof HASH_KV_REJECTIONS | keyof typeof P
   for (const code of Object.keys(table) as Code[]) {
     const row = table[code];
     if (row.status === status && text.includes(row.text)) {
-      return new PeerRejection(code, `the other member answers: ${text.trimEnd()}`);
+      return new PeerRejection(code, `the other member responds: ${text.trimEnd()}`);
     }
   }
   return undefined;
@@ -123,5 +123,5 @@ function findError<Code extends keyof typeof HASH_KV_REJECTIONS | keyof typeof P
 
 function unexpectedResponse(status: number, text: string): PeerError {
   const excerpt = text.trimEnd().slice(0, 200);
-  return new PeerError("PEER_REFUSED", `the other member answers ${status}: ${excerpt}`);
+  return new PeerError("PEER_REFUSED", `the other member responds with ${status}: ${excerpt}`);
 }

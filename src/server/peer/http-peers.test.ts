@@ -443,6 +443,33 @@ test("members whose histories have different names exchange nothing, and one wit
   await b.member.until(() => b.member.received.length > 0, "a message");
 });
 
+test("the gauges of snapshots in flight count the snapshots of each peer", async (t) => {
+  const fixture = PeerFixture.for(t);
+  const [a, b] = await fixture.startPair();
+  const c = await fixture.startNode(0xcn);
+  c.peers.add(b.id, [b.url]);
+  const sending = (): number => fixture.counted("etcd_network_snapshot_send_inflights_total", "b");
+  const receiving = (): number[] =>
+    ["a", "c"].map((id) => fixture.counted("etcd_network_snapshot_receive_inflights_total", id));
+  const { promise: held, resolve: resume } = Promise.withResolvers<void>();
+  b.member.beforeReading = () => held;
+
+  a.peers.sendSnapshot(fixture.snapshotMessage(a, b, 9), new Database(1_000));
+  c.peers.sendSnapshot(fixture.snapshotMessage(c, b, 9), new Database(1_000));
+  await b.member.until(() => b.member.snapshotsBegun === 2, "the start of both snapshots");
+  const inFlight = { sending: sending(), receiving: receiving() };
+
+  resume();
+  for (const { member } of [a, c]) {
+    await member.until(() => member.snapshotsSent.length > 0, "the end of the snapshot");
+  }
+  assert.deepEqual(inFlight, { sending: 1, receiving: [1, 1] });
+  assert.deepEqual(
+    { sending: sending(), receiving: receiving() },
+    { sending: 0, receiving: [0, 0] },
+  );
+});
+
 test("a slow receiver slows the sender down", async (t) => {
   const fixture = PeerFixture.for(t);
   const [a, b] = await fixture.startPair();

@@ -81,7 +81,8 @@ export class SnapshotSender {
     };
     const startedAt = clock.now();
     log.info("sending database snapshot", fields);
-    metrics.set("etcd_network_snapshot_send_inflights_total", this.#transfers.size, labels);
+    // `send` adds this transfer to the set only after the first `await` below.
+    metrics.set("etcd_network_snapshot_send_inflights_total", this.#transfers.size + 1, labels);
 
     const url = this.#picker.pick();
     try {

@@ -23,6 +23,8 @@ export class SnapshotReceiver {
 
   /** The number of snapshot requests in progress. */
   #requestCount = 0;
+  /** For each sender, the number of its snapshots that the member is saving. */
+  readonly #inFlightBySender = new Map<string, number>();
   /** One promise for each database that the member is reading. None of them rejects. */
   readonly #reads = new Set<Promise<unknown>>();
 
@@ -73,8 +75,8 @@ export class SnapshotReceiver {
       "incoming-snapshot-index": message.snapshot?.metadata.index,
     };
     log.info("receiving database snapshot", fields);
-    metrics.set("etcd_network_snapshot_receive_inflights_total", this.#requestCount, labels);
     const saved = receiver.receiveSnapshot(message, body.remainingPieces(rest));
+    this.#countInFlight(senderIdText, 1);
     this.#trackRead(saved, body);
     try {
       await saved;
@@ -85,7 +87,7 @@ export class SnapshotReceiver {
       log.warn("failed to save incoming database snapshot", { ...fields, error: reason });
       throw new RejectedRequest(500, `failed to save KV snapshot (${reason})`, { cause });
     } finally {
-      metrics.set("etcd_network_snapshot_receive_inflights_total", this.#requestCount - 1, labels);
+      this.#countInFlight(senderIdText, -1);
     }
 
     // 3. Report the success.
@@ -97,6 +99,15 @@ export class SnapshotReceiver {
     metrics.count("etcd_network_snapshot_receive_success", 1, labels);
     const tookSeconds = (clock.now() - startedAt) / 1000;
     metrics.observe("etcd_network_snapshot_receive_total_duration_seconds", tookSeconds, labels);
+  }
+
+  #countInFlight(senderIdText: string, change: 1 | -1): void {
+    const count = (this.#inFlightBySender.get(senderIdText) ?? 0) + change;
+    if (count === 0) this.#inFlightBySender.delete(senderIdText);
+    else this.#inFlightBySender.set(senderIdText, count);
+
+    const labels = { From: senderIdText };
+    this.#context.metrics.set("etcd_network_snapshot_receive_inflights_total", count, labels);
   }
 
   /** Keeps a promise in `#reads` until the body has ended, or the member's saving has. */

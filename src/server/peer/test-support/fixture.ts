@@ -78,7 +78,7 @@ export function wrongWallClock(clock: Clock, aheadMs: number): Clock {
   };
 }
 
-/** Sums up metrics under `name` and `name ID`. */
+/** Sums up counters under `name` and `name ID`, and keeps the value of a gauge under `name ID`. */
 class CountingMetrics implements PeerMetrics {
   readonly counts = new Map<string, number>();
 
@@ -88,7 +88,9 @@ class CountingMetrics implements PeerMetrics {
     }
   }
 
-  set(): void {}
+  set(name: PeerMetricName, value: number, labels: Readonly<Record<string, string>> = {}): void {
+    this.counts.set(`${name} ${Object.values(labels).join(" ")}`, value);
+  }
 
   observe(
     name: PeerMetricName,

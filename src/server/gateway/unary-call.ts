@@ -38,11 +38,14 @@ export function runUnaryHandler(
     call.onFailure = reject;
     if (call.hasEnded) throw CLIENT_CANCELED;
 
+    const retryLater = (): void => {
+      void gateway.clock.yield().then(() => invokeHandler(handle, message, call));
+    };
     let retryCount = 0;
     call.maybeRetry = (error) => {
       if (retryCount >= RETRIES_MAX || !isOvertakenByAuthChange(error, call)) return false;
       retryCount++;
-      void gateway.clock.yield().then(() => invokeHandler(handle, message, call));
+      retryLater();
       return true;
     };
     invokeHandler(handle, message, call);

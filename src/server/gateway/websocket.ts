@@ -246,8 +246,9 @@ class GatewaySocket {
       const endsLine = lineFeedAt >= 0;
       const end = endsLine ? lineFeedAt : lines.length;
       // An empty frame is needed only to finish a message.
-      if (end > start || this.#isInLine)
+      if (end > start || this.#isInLine) {
         sent.push(this.#sendFrame(lines.subarray(start, end), endsLine));
+      }
       this.#isInLine = !endsLine;
       start = end + 1;
     }

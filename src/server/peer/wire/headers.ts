@@ -91,8 +91,9 @@ export function incompatibilityReason(
   const isSenderTooNew = compareVersions(senderMinimum, parseMinorVersion(own.server)!) > 0;
   if (isSenderTooNew) return INCOMPATIBLE_VERSION;
 
-  if (headerOrEmpty(request, CLUSTER_ID_HEADER) !== memberIdText(clusterId))
+  if (headerOrEmpty(request, CLUSTER_ID_HEADER) !== memberIdText(clusterId)) {
     return CLUSTER_ID_MISMATCH;
+  }
   return undefined;
 }
 

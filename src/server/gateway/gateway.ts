@@ -41,7 +41,7 @@ import { ObservedCall } from "./observed-call.ts";
 import { DocumentReader, requestMessageOf } from "./request-messages.ts";
 import { RequestReservation } from "./request-reservation.ts";
 import { ErrorResponses, SUCCESS_HEADERS } from "./responses.ts";
-import { GATEWAY_ROUTES, gatewayPath, type GatewayRoute } from "./routes.ts";
+import { gatewayRoutes, gatewayPath, type GatewayRoute } from "./routes.ts";
 import { respondWithStream } from "./server-stream.ts";
 import { runUnaryHandler, unaryResponseBody } from "./unary-call.ts";
 
@@ -200,7 +200,7 @@ export class Gateway implements HttpTable {
 
 /** @throws GrpcError for an unknown path, or a method other than POST */
 function routeOf(request: HttpRequest): GatewayRoute {
-  const route = GATEWAY_ROUTES.get(gatewayPath(request.path)!);
+  const route = gatewayRoutes().get(gatewayPath(request.path)!);
   if (route === undefined) throw NOT_FOUND;
   if (request.method !== "POST") throw WRONG_METHOD;
 

@@ -93,11 +93,19 @@ function makeRoutes(): ReadonlyMap<string, GatewayRoute> {
   return routes;
 }
 
-/** The route of each HTTP path, such as `/v3/kv/put`. */
-export const GATEWAY_ROUTES: ReadonlyMap<string, GatewayRoute> = makeRoutes();
+let cachedRoutes: ReadonlyMap<string, GatewayRoute> | undefined;
 
 /**
- * Returns a path with the prefix `/v3/`, as `GATEWAY_ROUTES` has it. Returns undefined if the path
+ * Returns the route of each HTTP path, such as `/v3/kv/put`. The first call builds the table, which
+ * takes a few milliseconds, because most members never get a request for the gateway.
+ */
+export function gatewayRoutes(): ReadonlyMap<string, GatewayRoute> {
+  cachedRoutes ??= makeRoutes();
+  return cachedRoutes;
+}
+
+/**
+ * Returns a path with the prefix `/v3/`, as `gatewayRoutes` has it. Returns undefined if the path
  * has neither prefix of the gateway.
  */
 export function gatewayPath(path: string): string | undefined {

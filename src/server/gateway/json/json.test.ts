@@ -16,7 +16,7 @@ import { AlarmResponse } from "../../../base/proto/generated/etcdserverpb/mainte
 import { JsonError, JsonReader, type JsonDocument } from "./json-reader.ts";
 import { messageFromJson } from "./json-to-message.ts";
 import { jsonInPieces, jsonInSlices, jsonOf } from "./message-to-json.ts";
-import { GATEWAY_ROUTES } from "../routes.ts";
+import { gatewayRoutes } from "../routes.ts";
 
 const parse = (text: string | Uint8Array): JsonDocument | undefined =>
   new JsonReader(Buffer.from(text)).last();
@@ -35,7 +35,7 @@ function errorOf(run: () => unknown): string {
 }
 
 test("every path of the gateway has a method, and every method with a path in etcd is served", () => {
-  const served = new Set([...GATEWAY_ROUTES.values()].map(({ path }) => path));
+  const served = new Set([...gatewayRoutes().values()].map(({ path }) => path));
   for (const path of served) assert.ok(METHOD_PATHS.includes(path), path);
   assert.deepEqual(
     METHOD_PATHS.filter((path) => !served.has(path) && !path.startsWith("/grpc.")),
@@ -75,7 +75,7 @@ test("null omits a field, and an unknown enum name is ignored", () => {
 
 /** Converts a request as the gateway does for a path below `/v3/`. */
 function requestAt(path: string, text: string): Uint8Array {
-  return messageFromJson(GATEWAY_ROUTES.get(`/v3/${path}`)!.request, parse(text)!);
+  return messageFromJson(gatewayRoutes().get(`/v3/${path}`)!.request, parse(text)!);
 }
 
 test("a write with an unknown field or enum value is rejected with its place and the valid names", () => {

@@ -5,7 +5,7 @@
 import { Agent, request, type ClientRequest, type OutgoingHttpHeaders } from "node:http";
 import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from "node:http2";
 import type { Readable } from "node:stream";
-import { GATEWAY_ROUTES } from "../../../../src/server/gateway/routes.ts";
+import { gatewayRoutes } from "../../../../src/server/gateway/routes.ts";
 import { AUTH_CALLS, authPath, type AuthCall } from "../../../support/auth.ts";
 import { METHODS } from "../../../support/client.ts";
 import { CONCURRENCY_CALLS } from "../../../support/concurrency.ts";
@@ -41,7 +41,7 @@ const SIGNATURES = Object.fromEntries([
   ...Object.entries({ ...CONCURRENCY_CALLS, ...STREAMS }),
 ]) as Readonly<Record<Call, Signature>>;
 
-const JSON_PATHS = new Map([...GATEWAY_ROUTES].map(([route, { path }]) => [path, route]));
+const JSON_PATHS = new Map([...gatewayRoutes()].map(([route, { path }]) => [path, route]));
 const WINDOW_BYTES = 16 * 2 ** 20;
 const CLOSED = { error: "the connection has ended" };
 

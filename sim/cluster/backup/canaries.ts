@@ -37,8 +37,8 @@ export const BACKUP_CANARIES: readonly Canary[] = [
     ({ timing }) => timing.keepMs === 10_000,
     [
       `${WRITING}/maintenance/decide-upkeep`,
-      "Math.min(found, committed.length - SNAPSHOTS_MIN)",
-      "found + 1",
+      "Math.min(lastExpired, complete.length - SNAPSHOTS_MIN)",
+      "lastExpired + 1",
     ],
   ),
   canary(
@@ -68,15 +68,15 @@ export const BACKUP_CANARIES: readonly Canary[] = [
     "a frame replaces that of another writer",
     beginsWith("calm-loss", 3),
     [
-      `${WRITING}/log/chain`,
+      `${WRITING}/log/frame-appender`,
       "store.create(logKey(this.timeline.number, sequence), bytes)",
       "store.write(logKey(this.timeline.number, sequence), [bytes], 0).then(() => true)",
     ],
   ),
   canary("no-seal", "a timeline begins while the last one is open", restores, [
-    `${WRITING}/attach/succession`,
-    "previous !== undefined && !(await seal(",
-    "false && !(await seal(",
+    `${WRITING}/attach/begin-timeline`,
+    "const isSealed = await seal(",
+    "const isSealed = true || await seal(",
   ]),
   canary(
     "twin-writes",
@@ -84,8 +84,8 @@ export const BACKUP_CANARIES: readonly Canary[] = [
     ({ rival }) => rival === "twin",
     [
       "backup/continuous/format/proof",
-      "if (mark !== undefined && own.length === 0)",
-      'if (own.at(-1)?.index === index) return "proven"; if (mark !== undefined && own.length === 0)',
+      "if (mark !== undefined) {",
+      'if (ownEntries.at(-1)?.index === index) return "proven"; if (mark !== undefined) {',
     ],
   ),
   canary(
@@ -170,13 +170,13 @@ export const BACKUP_CANARIES: readonly Canary[] = [
   // ---- left alone ----
   canary("lag-stays", "the last entry waits for another one", any, [
     `${WRITING}/writer`,
-    "isDue && status.appliedIndex > chain.head.position.index",
-    "isDue && status.appliedIndex > chain.head.position.index + 3",
+    "isDue && status.appliedIndex > appender.head.position.index",
+    "isDue && status.appliedIndex > appender.head.position.index + 3",
   ]),
   canary("rehearsal-differs", "a rehearsal compares with another revision", any, [
     `${WRITING}/maintenance/rehearsal`,
     "? expected.revision : 0",
-    "? expected.revision : store.revision - 1",
+    "? expected.revision : keyStore.revision - 1",
   ]),
   canary(
     "problem-stays",

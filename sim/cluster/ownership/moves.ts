@@ -1,5 +1,5 @@
 /** All that can happen next in a world. Each move changes the copy that it is given. */
-import type { Newest } from "../../../src/backup/continuous/writing/attach/attach-facts.ts";
+import type { NewestTimeline } from "../../../src/backup/continuous/writing/attach/newest-timeline.ts";
 import {
   causeOf,
   mayContinue,
@@ -8,7 +8,7 @@ import {
   tenureOf,
   viewOf,
 } from "../../../src/backup/continuous/writing/attach/finding.ts";
-import { nextRecord } from "../../../src/backup/continuous/writing/attach/succession.ts";
+import { nextTimelineRecord } from "../../../src/backup/continuous/writing/attach/begin-timeline.ts";
 import type { TimelineRecord } from "../../../src/backup/continuous/format/records.ts";
 import {
   type Addressee,
@@ -73,7 +73,7 @@ export class Actor {
     Object.assign(this.c, {
       mode: "serving",
       startIndex,
-      refusal: undefined,
+      rejectionNote: undefined,
       uncheckedAfter: undefined,
     });
     this.#step({ kind: "role", isFollower: true });
@@ -139,7 +139,7 @@ export class Actor {
     const note = { ...facts.newest!.end, clusterId: view.owner.clusterId };
     c.chain = undefined;
     for (const effect of effects) {
-      if (effect === "note-answer") c.refusal = { ...note, timelineId: view.tenure };
+      if (effect === "note-answer") c.rejectionNote = { ...note, timelineId: view.tenure };
       if (effect === "reject") c.rejectedAt = world.handOvers;
       if (effect === "begin") this.#begin(c, causeOf(facts));
       if (effect !== "begin" && effect !== "continue") continue;
@@ -166,7 +166,7 @@ export class Actor {
 
   restore(voters: Cluster["voters"], isAutomatic = false): void {
     const { timeline, head } = this.world.backup;
-    const succession = { timelineId: timeline.record.id, sequence: head.sequence, clusterId: "b" };
+    const restoreNote = { timelineId: timeline.record.id, sequence: head.sequence, clusterId: "b" };
     const b: Cluster = {
       ...NO_NOTES,
       name: "B",
@@ -175,7 +175,7 @@ export class Actor {
       voters,
       mode: "down",
       process: AT_START,
-      succession,
+      restoreNote,
     };
     if (isAutomatic && !this.#isCleared({ clusterId: "a", needsLeader: false }, b)) return;
     if (isAutomatic) this.#begin(b, "restore");
@@ -230,7 +230,11 @@ export class Actor {
   #begin(c: Cluster, cause: TimelineRecord["cause"]): void {
     const { world } = this;
     const content = { clusterId: c.clusterId, cause, start: positionAfter({}, c) };
-    const record = nextRecord(NO_RANDOM, world.backup as unknown as Newest, content);
+    const record = nextTimelineRecord(
+      NO_RANDOM,
+      world.backup as unknown as NewestTimeline,
+      content,
+    );
     const number = world.backup.timeline.record.number + 1;
     if (cause !== "gap" && world.backup.sealedFor !== c.name) world.handOvers++;
     world.former = cause === "restore" ? world.backup : undefined;

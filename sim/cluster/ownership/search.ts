@@ -109,7 +109,7 @@ function maybeUnasked(before: World, { clusters }: World, move: string): string 
 function maybeOutage(rules: Rules, world: World): string | undefined {
   for (const [
     at,
-    { rejectedAt, orderedAt, orderedBeside, refusal, mode },
+    { rejectedAt, orderedAt, orderedBeside, rejectionNote, mode },
   ] of world.clusters.entries()) {
     const isOrdered = orderedAt === world.handOvers;
     if (!isOrdered && rejectedAt !== world.handOvers) continue;
@@ -120,7 +120,12 @@ function maybeOutage(rules: Rules, world: World): string | undefined {
       return isOrdered ? "a decision needs no store" : "a restart changes nothing";
     }
     const isOtherDown = world.clusters.every((each, other) => other === at || each.mode === "down");
-    if (!isOrdered || !isOtherDown || refusal !== undefined || orderedBeside !== world.backup.log) {
+    if (
+      !isOrdered ||
+      !isOtherDown ||
+      rejectionNote !== undefined ||
+      orderedBeside !== world.backup.log
+    ) {
       continue;
     }
     actor.upload();

@@ -7,7 +7,7 @@ import { decideReturn } from "../../../src/autopilot/members/decide-return.ts";
 import { matchOf, proofAfter } from "../../../src/backup/continuous/format/proof.ts";
 import type {
   Position,
-  Succession,
+  BackupNote,
   TimelineRecord,
 } from "../../../src/backup/continuous/format/records.ts";
 import type { Head } from "../../../src/backup/continuous/reading/timeline.ts";
@@ -37,8 +37,8 @@ export interface Cluster {
   chain?: string | undefined;
   /** The length of the log when the members began to serve. */
   startIndex?: number | undefined;
-  succession?: Succession | undefined;
-  refusal?: Succession | undefined;
+  restoreNote?: BackupNote | undefined;
+  rejectionNote?: BackupNote | undefined;
   conflict?: string | undefined;
   takesOver?: readonly string[];
   uncheckedAfter?: number | undefined;
@@ -83,7 +83,7 @@ export interface World {
  * have the same JSON.
  */
 export const NO_NOTES: Partial<Cluster> = Object.fromEntries(
-  "isCut chain startIndex succession refusal conflict takesOver uncheckedAfter rejectedAt orderedAt orderedBeside"
+  "isCut chain startIndex restoreNote rejectionNote conflict takesOver uncheckedAfter rejectedAt orderedAt orderedBeside"
     .split(" ")
     .map((name) => [name, undefined]),
 );
@@ -172,8 +172,8 @@ export function factsOf(rules: Rules, { backup }: World, c: Cluster): AttachFact
       end: { timelineId: record.id, sequence: backup.head.sequence },
     },
     comparison: record.clusterId === c.clusterId ? rules.matchOf(position, own) : undefined,
-    succession: c.succession,
-    refusal: c.refusal,
+    restoreNote: c.restoreNote,
+    rejectionNote: c.rejectionNote,
     startIndex: c.startIndex ?? 0,
     isLongBehind: true,
   };

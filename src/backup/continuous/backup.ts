@@ -1,17 +1,54 @@
 /**
- * The continuous backup at one URL, for a member or an archiver. The URL names a bucket or a folder
- * (docs/operate/backup.md).
+ * The continuous backup at one URL, for a member or for `walnut archive` (docs/operate/backup.md).
+ * The URL names an S3 bucket or a directory. Comments in this module say "bucket" for both.
+ *
+ * The leader uploads its committed log entries once a second, as one object called a frame. Now and
+ * then it also uploads a snapshot of `db`. A snapshot and the frames after it rebuild the state at
+ * any point in time. Frames form a timeline, which is one history of one cluster without gaps. A
+ * restore, a change of the owner, or a loss of entries begins the next timeline.
+ *
+ * ## Why two clusters cannot write one backup
+ *
+ * If a second cluster wrote into a backup, a restore could bring back staging's data in place of
+ * production's. That is an easy mistake: a clone, which starts from copies of production's disks,
+ * has production's cluster ID, log and backup URL. So only one cluster, the owner, may write. A
+ * bucket has no locks, and the clusters may not reach each other, so Walnut has these safeguards:
+ *
+ * 1. Frames have consecutive numbers, and each is written on the condition that its number is still
+ *    free. Of two writers that race, one loses, and must qualify again by the following rules
+ *    (`writing/log/frame-appender.ts`).
+ * 2. A writer appends only if it has the timeline's cluster ID, and its own log has the timeline's
+ *    very last entry (`format/proof.ts`). That keeps out unrelated clusters, and a clone whose
+ *    history has diverged.
+ * 3. A fresh clone passes that test, and looks just like a restart. So a cluster that has started
+ *    leaves a question in the bucket, and uploads nothing for 8 s. If the owner still runs, it
+ *    answers, and the newcomer is rejected (`owner-check.ts`).
+ * 4. The owner may be silent only because it was switched off to be cloned. So a cluster that
+ *    shares no peer address with the owner is rejected even without an answer
+ *    (`writing/attach/addresses.ts`).
+ * 5. The owner changes through a seal, a last frame that names the successor. The seal takes the
+ *    number that the former owner needs next, so rule 1 fences that cluster out
+ *    (`writing/attach/begin-timeline.ts`). A person can order such a change (`hand-over.ts`).
+ *
+ * `writing/attach/attacher.ts` gathers the facts for these rules, and the table in
+ * `backup/service/ownership.ts` decides. A rejected cluster serves its clients, but is not backed
+ * up.
+ *
+ * The safeguards have two limits. Rule 1 needs a bucket with conditional writes
+ * (`writing/checked-store.ts`). And a clone that seems to have the owner's addresses takes the
+ * backup if the owner does not answer. The former owner then fails rule 2, so even in that case no
+ * timeline mixes two histories.
+ *
+ * ## Directories
  *
  * `format/` defines the stored objects, `writing/` uploads them, and `reading/` has their readers.
+ * `node/` has the real buckets and the real codec. `thread/` runs a `Backup` on a worker thread.
  */
 import { invariant } from "../../base/errors.ts";
-import { formatDuration } from "../../base/go/go-values.ts";
 import type { Entry } from "../../base/proto/raft.ts";
-import { hexOfBytes, hexText } from "../../base/binary/text.ts";
 import {
   type Addressee,
   type BackupComparison,
-  type BackupEnd,
   type BackupFinding,
   type BackupService,
   type BackupSource,
@@ -21,106 +58,100 @@ import {
   type RestoreOrder,
   type StoredMember,
 } from "../service/contract.ts";
-import { BackupError } from "../service/errors.ts";
 import type { WriteCounts } from "../service/histories.ts";
 import { advertisedBy } from "../service/places.ts";
-import { layoutOf } from "../../storage/data-directory/layout.ts";
 import { keyIdsOf } from "./codec.ts";
 import type { BackupDependencies } from "./dependencies.ts";
-import type { TimelineRecord } from "./format/records.ts";
 import { handOver } from "./hand-over.ts";
-import { OwnerProbe, OwnerResponder } from "./owner-check.ts";
-import type { RebuildProgress } from "./reading/rebuild.ts";
-import { patiently } from "./reading/patient-store.ts";
+import { OwnerProbe, OwnerResponder, type Owner } from "./owner-check.ts";
 import { Catalog } from "./reading/catalog.ts";
 import { rejectParentOfBackup } from "./reading/parent-url.ts";
-import { restoreBackup } from "./restore.ts";
-import { maybeNewest, type Newest } from "./writing/attach/attach-facts.ts";
-import { compareMember, entriesAfter, countWritesOfMember } from "./writing/attach/compare.ts";
+import { TwoPhaseRestore, type PreparedRestore } from "./two-phase-restore.ts";
+import { compareMember, countWritesOfMember, entriesAfter } from "./writing/attach/compare.ts";
 import { CheckedStore } from "./writing/checked-store.ts";
 import { CopyGuard } from "./writing/copy-guard.ts";
 import type { BackupOptions } from "./writing/options.ts";
-import { Scratch } from "./writing/scratch.ts";
-import {
-  commitSnapshot,
-  describeCopy,
-  FIRST_POSITION,
-  uploadSnapshot,
-} from "./writing/snapshots.ts";
-import { commitTimeline, nextRecord } from "./writing/attach/succession.ts";
-import { Tasks } from "./writing/tasks.ts";
 import { Pacer } from "./writing/pacer.ts";
+import { ScratchSpace } from "./writing/scratch-space.ts";
+import { Tasks, type Problem } from "./writing/tasks.ts";
 import { Writer, type Totals } from "./writing/writer.ts";
 
-const PROGRESS_MS = 5000;
-/** Interval between two checks of the identity file. */
-const RELOAD_MS = 1000;
+/** The interval between two reads of the identity file. */
+const KEY_RELOAD_MS = 1000;
 
+/**
+ * Connects the parts of the backup. `BackupService` describes the public methods. A `Backup`
+ * outlives the restarts of its member within a process, and has a new `Writer` for each run of the
+ * member.
+ */
 export class Backup implements BackupService {
   readonly url: string;
-  readonly #d: BackupDependencies;
+
+  /** The given dependencies, with `#store` in place of the bare bucket. */
+  readonly #dependencies: BackupDependencies;
   readonly #options: BackupOptions;
-  readonly #guard: CopyGuard;
+  readonly #copyGuard: CopyGuard;
   readonly #store: CheckedStore;
   readonly #tasks: Tasks;
-  readonly #scratch: Scratch;
+  readonly #scratch: ScratchSpace;
+  /** Lets `close` cancel the background loops and a restore. It limits no rate. */
   readonly #pacer: Pacer;
   readonly #totals: Totals = { uploadedBytes: { log: 0, snapshot: 0 }, gaps: 0 };
   readonly #probe: OwnerProbe;
   readonly #responder: OwnerResponder;
-  /** The cluster of a member that has data and does not serve yet. */
+  readonly #restore: TwoPhaseRestore;
+
+  /** The cluster ID of a member that has data, but does not serve yet. See `answerFor`. */
   #waitingClusterId: string | undefined;
+  /** Exists from `follow` until `unfollow`. */
   #writer: Writer | undefined;
-  #prepared: { readonly previous: Newest | undefined; readonly record: TimelineRecord } | undefined;
-  /** The timeline that this process has begun with a restore, until the restored member runs. */
-  #restoredId: string | undefined;
 
   /**
-   * Checks the store in the background, so that each member reports wrong settings at its start,
-   * and not when it first leads.
+   * Begins to check the bucket in the background, so that each member reports wrong settings at its
+   * start, and not when it first leads.
    */
-  constructor(d: BackupDependencies, options: BackupOptions) {
-    this.url = d.store.url;
-    this.#guard = new CopyGuard(d);
-    this.#store = new CheckedStore({ ...d, store: this.#guard.store });
-    this.#d = { ...d, store: this.#store };
+  constructor(dependencies: BackupDependencies, options: BackupOptions) {
+    const { clock, codec, disk, log, store } = dependencies;
+    this.url = store.url;
     this.#options = options;
-    this.#tasks = new Tasks(d, options.uploadMs);
-    this.#scratch = new Scratch(d.disk, options.scratch);
-    this.#pacer = new Pacer(d.clock, Infinity);
-    this.#probe = new OwnerProbe(this.#d);
-    this.#responder = new OwnerResponder({ ...d, store: this.#guard.store }, this.#probe, () => {
-      const clusterId = this.#waitingClusterId;
-      return clusterId === undefined ? this.#writer?.maybeOwner() : { clusterId, isLeader: false };
-    });
-    if (d.codec.encrypts && !d.codec.canDecrypt) {
-      d.log.warn(
+
+    this.#copyGuard = new CopyGuard(dependencies);
+    const guardedDependencies = { ...dependencies, store: this.#copyGuard.store };
+    this.#store = new CheckedStore(guardedDependencies);
+    this.#dependencies = { ...dependencies, store: this.#store };
+
+    this.#tasks = new Tasks(dependencies, options.uploadMs);
+    this.#scratch = new ScratchSpace(disk, options.scratch);
+    this.#pacer = new Pacer(clock, Infinity);
+    this.#probe = new OwnerProbe(this.#dependencies);
+    this.#responder = new OwnerResponder(guardedDependencies, this.#probe, () =>
+      this.#maybeOwner(),
+    );
+    this.#restore = new TwoPhaseRestore(this.#dependencies, this.#pacer);
+
+    if (codec.encrypts && !codec.canDecrypt) {
+      log.warn(
         "the backup is encrypted and there is no identity file: a rehearsal only compares checksums, and autopilot cannot restore",
       );
     }
     void this.#checkStore();
-    if (d.codec.canDecrypt && d.codec.reload !== undefined) void this.#followKeys();
+    if (codec.canDecrypt && codec.reload !== undefined) void this.#reloadKeysUntilClosed();
   }
 
   get keyIds(): readonly string[] {
-    return keyIdsOf(this.#d.codec);
+    return keyIdsOf(this.#dependencies.codec);
   }
 
   get state(): BackupState {
-    const { problems, failures } = this.#tasks;
+    const { codec } = this.#dependencies;
+    const { problems: taskProblems, failures } = this.#tasks;
     const { uploadedBytes, gaps, gapAt } = this.#totals;
-    const { isConditional } = this.#store;
-    const fault = this.#d.codec.keyFault?.error;
-    const ofKeys =
-      fault === undefined
-        ? []
-        : [{ task: "store" as const, code: fault.code, reason: fault.detail }];
     return {
       ...(this.#writer?.state ?? NOT_UPLOADING),
-      isConditional,
-      isEncrypted: this.#d.codec.encrypts,
-      recipientsId: this.#d.codec.recipientsId,
-      problems: [...problems, ...ofKeys, ...(this.#writer?.flaws ?? [])],
+      isConditional: this.#store.isConditional,
+      isEncrypted: codec.encrypts,
+      recipientsId: codec.recipientsId,
+      problems: [...taskProblems, ...this.#keyProblems(), ...(this.#writer?.problems ?? [])],
       failures: { ...failures },
       uploadedBytes: { ...uploadedBytes },
       gaps,
@@ -129,29 +160,25 @@ export class Backup implements BackupService {
   }
 
   answerFor(clusterId: string): void {
-    this.#guard.onCluster(clusterId);
+    this.#copyGuard.onCluster(clusterId);
     this.#waitingClusterId = clusterId;
   }
 
   follow(source: BackupSource): void {
     invariant(this.#writer === undefined, "a backup follows one member at a time");
     this.#waitingClusterId = undefined;
-    const parts = {
+    this.#writer = new Writer({
+      ...this.#dependencies,
       options: this.#options,
       tasks: this.#tasks,
       scratch: this.#scratch,
       totals: this.#totals,
-    };
-    this.#writer = new Writer({
-      ...this.#d,
-      ...parts,
       source,
       probe: this.#probe,
-      restoredId: this.#restoredId,
-      onCluster: (clusterId) => this.#guard.onCluster(clusterId),
+      restoredId: this.#restore.takeTimelineId(),
+      onCluster: (clusterId) => this.#copyGuard.onCluster(clusterId),
       isConditional: () => this.#store.isConditional === true,
     });
-    this.#restoredId = undefined;
   }
 
   async unfollow(): Promise<void> {
@@ -162,20 +189,19 @@ export class Backup implements BackupService {
   }
 
   async find(): Promise<BackupFinding> {
-    const catalog = await Catalog.maybeOpen(this.#d);
+    const catalog = await Catalog.maybeOpen(this.#dependencies);
     if (catalog === undefined) {
       await rejectParentOfBackup(this.#store);
       return { kind: "empty" };
     }
+
     const position = await catalog.lastPosition();
-    const { index, at } = position;
-    const { clusterId } = catalog.newest.timeline.record;
     return {
       kind: "backup",
       end: catalog.end,
-      clusterId,
-      index,
-      at,
+      clusterId: catalog.newest.timeline.record.clusterId,
+      index: position.index,
+      at: position.at,
       voters: advertisedBy(position),
     };
   }
@@ -189,85 +215,28 @@ export class Backup implements BackupService {
   }
 
   compare(member: StoredMember): Promise<BackupComparison> {
-    return compareMember(this.#d, member);
+    return compareMember(this.#dependencies, member);
   }
 
   countWrites(member: StoredMember): Promise<WriteCounts> {
-    return countWritesOfMember(this.#d, member);
+    return countWritesOfMember(this.#dependencies, member);
   }
 
   entriesAfter(clusterId: string, index: number): Promise<Entry[]> {
-    return entriesAfter(this.#d, clusterId, index);
+    return entriesAfter(this.#dependencies, clusterId, index);
   }
 
   async handOver(clusterId: string, seen?: BackupComparison): Promise<void> {
-    await handOver(this.#d, clusterId, !seen?.mayContinue, seen?.tenure);
+    const isForOtherHistory = seen?.mayContinue !== true;
+    await handOver(this.#dependencies, clusterId, isForOtherHistory, seen?.tenure);
   }
 
-  async prepareRestore(
-    order: RestoreOrder,
-  ): Promise<{ readonly index: number; readonly revision: number }> {
-    const d = {
-      ...this.#d,
-      store: patiently(this.#d, (ms, error) => this.#waitForStore(ms, error)),
-    };
-    const began = d.clock.now();
-    const { end, name, peerUrls, dataDir } = order;
-    this.#prepared = undefined;
-    const [previous, catalog] = [await maybeNewest(d), await Catalog.maybeOpen(d)];
-    const isSame = (other: BackupEnd): boolean =>
-      other.timelineId === end.timelineId && other.sequence === end.sequence;
-    if (catalog === undefined || !isSame(catalog.end) || !isSame(previous?.end ?? end)) {
-      throw new BackupError(
-        "BACKUP_OTHER_CLUSTER",
-        `the backup at ${this.url} has changed since this member last read it`,
-      );
-    }
-    const {
-      clusterId,
-      index,
-      revision,
-      at: stateAt,
-      warnings,
-    } = await restoreBackup(d, catalog, {
-      ...order,
-      initialCluster: peerUrls.map((url) => `${name}=${url}`).join(","),
-      initialAdvertisePeerUrls: peerUrls,
-      initialClusterToken: hexOfBytes(d.random.bytes(8)),
-      onProgress: this.#progressLog(),
-    });
-    for (const warning of warnings) {
-      d.log.warn("a part of the backup is damaged or cannot be used", { warning });
-    }
-    d.log.info("uploading the restored database, with which the next timeline begins", {
-      index,
-      revision,
-    });
-    const copy = await describeCopy(d, layoutOf(dataDir).dbPath);
-    // The new cluster's random ID proves that its log begins here.
-    const start = { index: copy.index, at: copy.at, tailCrc: 0, voters: [peerUrls], logBytes: 0 };
-    const restore = { at: copy.at, stateAt, index };
-    const record = nextRecord(d, previous, {
-      clusterId: hexText(clusterId),
-      cause: "restore",
-      start,
-      restore,
-    });
-    await commitSnapshot(
-      d,
-      await uploadSnapshot(d, record, copy, FIRST_POSITION, this.#pacer.pace),
-    );
-    this.#prepared = { previous, record };
-    d.log.info("prepared the restore", { took: formatDuration(d.clock.now() - began) });
-    return { index, revision };
+  prepareRestore(order: RestoreOrder): Promise<PreparedRestore> {
+    return this.#restore.prepare(order);
   }
 
-  async completeRestore(): Promise<boolean> {
-    invariant(this.#prepared !== undefined, "a restore is prepared before it is completed");
-    const { previous, record } = this.#prepared;
-    const isCommitted = await commitTimeline(this.#d, previous, record);
-    if (isCommitted) this.#restoredId = record.id;
-    return isCommitted;
+  completeRestore(): Promise<boolean> {
+    return this.#restore.complete();
   }
 
   async close(): Promise<void> {
@@ -277,52 +246,53 @@ export class Backup implements BackupService {
     this.#store.close();
   }
 
+  /** Returns the cluster for which this process answers questions to the owner, if there is one. */
+  #maybeOwner(): Owner | undefined {
+    const clusterId = this.#waitingClusterId;
+    if (clusterId !== undefined) return { clusterId, isLeader: false };
+    return this.#writer?.maybeOwner();
+  }
+
+  #keyProblems(): Problem[] {
+    const error = this.#dependencies.codec.keyFault?.error;
+    if (error === undefined) return [];
+    return [{ task: "store", code: error.code, reason: error.detail }];
+  }
+
+  /** Runs the task `store` until it has found out whether the bucket has conditional writes. */
   async #checkStore(): Promise<void> {
-    for (; !this.#pacer.isCanceled; await this.#pacer.pause(this.#options.uploadMs)) {
+    while (!this.#pacer.isCanceled) {
       this.#tasks.begin("store", async () => {
         await this.#store.check();
       });
       await this.#tasks.ended("store");
-      if (this.#store.isConditional !== undefined) return this.#tasks.forget("store");
+      if (this.#store.isConditional !== undefined) {
+        this.#tasks.forget("store");
+        return;
+      }
+      await this.#pacer.pause(this.#options.uploadMs);
     }
   }
 
   /**
-   * Reloads the identity file at intervals: a key that exists only in memory restores nothing after
-   * a disaster.
+   * Reads the identity file again at intervals, and logs what has changed. A key that exists only
+   * in memory restores nothing after a disaster.
    */
-  async #followKeys(): Promise<void> {
-    const { codec, log } = this.#d;
-    for (; !this.#pacer.isCanceled; await this.#pacer.pause(RELOAD_MS)) {
-      const [keys, before] = [this.keyIds.join(), codec.keyFault?.error.detail];
-      await codec.reload!(this.#writer !== undefined);
+  async #reloadKeysUntilClosed(): Promise<void> {
+    const { codec, log } = this.#dependencies;
+    while (!this.#pacer.isCanceled) {
+      const previousKeys = this.keyIds.join();
+      const previousReason = codec.keyFault?.error.detail;
+      const isInUse = this.#writer !== undefined;
+      await codec.reload!(isInUse);
+
+      const keys = this.keyIds.join();
       const reason = codec.keyFault?.error.detail;
-      if (this.keyIds.join() !== keys) {
-        log.info("the backup's keys have changed", { keys: this.keyIds.join() });
-      }
-      if (reason !== undefined && reason !== before) {
+      if (keys !== previousKeys) log.info("the backup's keys have changed", { keys });
+      if (reason !== undefined && reason !== previousReason) {
         log.error("the backup's identity file needs attention", { reason });
       }
+      await this.#pacer.pause(KEY_RELOAD_MS);
     }
-  }
-
-  async #waitForStore(pauseMs: number, { detail }: BackupError): Promise<void> {
-    this.#d.log.warn("the restore waits for a busy store", {
-      error: detail,
-      pause: formatDuration(pauseMs),
-    });
-    await this.#pacer.pause(pauseMs);
-    this.#pacer.check();
-  }
-
-  #progressLog(): (progress: RebuildProgress) => void {
-    const { clock, log } = this.#d;
-    let loggedAt = clock.now();
-    return ({ phase, done, total }) => {
-      this.#pacer.check();
-      if (clock.now() - loggedAt < PROGRESS_MS) return;
-      loggedAt = clock.now();
-      log.info("restoring the backup", { phase, percent: Math.floor((100 * done) / total) });
-    };
   }
 }

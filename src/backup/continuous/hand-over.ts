@@ -1,43 +1,52 @@
-/** Gives a backup to another cluster at a person's command. Nothing is removed. */
+/**
+ * Gives a backup to another cluster at a person's command, such as `walnut archive hand-over`.
+ * Nothing is removed: the former owner's timeline can be restored until its retention ends.
+ */
 import { BackupError } from "../service/errors.ts";
 import type { BackupDependencies } from "./dependencies.ts";
 import { mustHaveTimeline } from "./reading/timeline.ts";
-import { maybeNewest } from "./writing/attach/attach-facts.ts";
+import { seal } from "./writing/attach/begin-timeline.ts";
 import { tenureOf } from "./writing/attach/finding.ts";
+import { maybeNewestTimeline } from "./writing/attach/newest-timeline.ts";
 import { CheckedStore } from "./writing/checked-store.ts";
-import { seal } from "./writing/attach/succession.ts";
 
 /** A running cluster adds a frame each second, so the seal may lose the race several times. */
 const ATTEMPTS_MAX = 20;
 
 /**
- * Ends the newest timeline. Its cluster stops writing, and the leader of the other one begins the
- * next.
+ * Seals the newest timeline. The cluster that has written it can then no longer append, and the
+ * leader of the successor begins the next timeline.
  *
- * @param clusterId in hexadecimal, without leading zeros
+ * @param clusterId the successor's ID, in hexadecimal without leading zeros
  * @param isForOtherHistory see `FrameHeader.isForTwin`
- * @param tenure if given, the timeline is ended only if it belongs to this tenure
- * @returns the timeline that has ended, and its cluster
+ * @param tenure if it is given, a timeline of any other tenure is left as it is
+ * @returns the number of the newest timeline, and the cluster that has written it
  * @throws BackupError
  */
 export async function handOver(
-  given: BackupDependencies,
+  givenDependencies: BackupDependencies,
   clusterId: string,
   isForOtherHistory = false,
   tenure?: string,
 ): Promise<{ readonly timeline: number; readonly clusterId: string }> {
-  const d = { ...given, store: new CheckedStore(given) };
-  await mustHaveTimeline(d);
+  const dependencies = { ...givenDependencies, store: new CheckedStore(givenDependencies) };
+  await mustHaveTimeline(dependencies);
+
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-    const newest = await maybeNewest(d);
+    const newest = await maybeNewestTimeline(dependencies);
     if (newest === undefined) continue;
-    const hasEnded = tenure !== undefined && tenure !== tenureOf(newest);
-    if (hasEnded || (await seal(d, newest, { clusterId, cause: "hand-over" }, isForOtherHistory))) {
-      return { timeline: newest.timeline.number, clusterId: newest.timeline.record.clusterId };
-    }
+    const { number, record } = newest.timeline;
+    const ended = { timeline: number, clusterId: record.clusterId };
+
+    const hasTenureEnded = tenure !== undefined && tenure !== tenureOf(newest);
+    if (hasTenureEnded) return ended;
+
+    const successor = { clusterId, cause: "hand-over" } as const;
+    const isSealed = await seal(dependencies, newest, successor, isForOtherHistory);
+    if (isSealed) return ended;
   }
   throw new BackupError(
     "BACKUP_OTHER_CLUSTER",
-    `a cluster keeps writing to ${d.store.url}: stop it, and try again`,
+    `a cluster keeps writing to ${dependencies.store.url}: stop it, and try again`,
   );
 }

@@ -80,15 +80,15 @@ test("a later question does not cost the first to ask its head start", async () 
   );
 });
 
-test("an answer from before the start does not count while the store refuses the new question", async () => {
+test("an answer from before the start does not count while the bucket denies the new question", async () => {
   const f = await BackupFixture.start();
   await f.stop();
   const store = new MemoryStore(f.store.objects);
   const to = { clusterId: "ab", needsLeader: true };
   await new OwnerProbe(dependenciesOf(f.running, store)).ask(to, true);
   store.objects.set(ANSWER_KEY, store.objects.get(QUESTION_KEY)!);
-  const refusal = new BackupError("BACKUP_DENIED", "the object is locked");
-  const write = mock.method(store, "write", () => Promise.reject(refusal));
+  const denial = new BackupError("BACKUP_DENIED", "the object is locked");
+  const write = mock.method(store, "write", () => Promise.reject(denial));
   const probe = new OwnerProbe(dependenciesOf(f.running, store));
   for (const isNew of [true, false, false]) {
     await assert.rejects(probe.ask(to, isNew), /cannot carry the question.*the object is locked/);

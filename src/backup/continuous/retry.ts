@@ -1,35 +1,39 @@
 /**
- * When a failed task may run again: the pause doubles with each failure, by default from a second
- * to a minute.
+ * Exponential backoff: says when a failed task may run again. The pause doubles with each failure,
+ * by default from a second to a minute. All times are milliseconds on the monotonic clock.
  */
 
+const DOUBLINGS_MAX = 10;
+
 export class Retry {
-  /** Number of failures since the last success. */
+  /** The number of failures since the last success. */
   failures = 0;
   readonly #pauseMsMin: number;
   readonly #pauseMsMax: number;
-  #nextAt = 0;
+  #nextAttemptAt = 0;
 
   constructor(pauseMsMin = 1000, pauseMsMax = 60_000) {
     this.#pauseMsMin = pauseMsMin;
     this.#pauseMsMax = pauseMsMax;
   }
 
-  /** @param now monotonic time in milliseconds */
+  /** Whether the pause after the last failure is over. */
   isDue(now: number): boolean {
-    return now >= this.#nextAt;
+    return now >= this.#nextAttemptAt;
   }
 
-  /** Returns the pause in milliseconds. */
+  /** Records a failure, and returns the pause until the next attempt. */
   failed(now: number): number {
-    const pause = Math.min(this.#pauseMsMax, this.#pauseMsMin * 2 ** Math.min(this.failures, 10));
+    const doublings = Math.min(this.failures, DOUBLINGS_MAX);
+    const pauseMs = Math.min(this.#pauseMsMax, this.#pauseMsMin * 2 ** doublings);
     this.failures++;
-    this.#nextAt = now + pause;
-    return pause;
+    this.#nextAttemptAt = now + pauseMs;
+    return pauseMs;
   }
 
+  /** Records a success. The next attempt is due at once, and the pauses begin anew. */
   succeeded(): void {
     this.failures = 0;
-    this.#nextAt = 0;
+    this.#nextAttemptAt = 0;
   }
 }

@@ -1,42 +1,50 @@
 /**
- * Counts the age of a history in running time, for retention. The dates of files come from clocks
- * that may be wrong, and so does "now". Time that was counted on a monotonic clock has really
- * passed, so nothing is ever taken for older than it is. Pure.
+ * Counts how old the parts of a history are, in running time, for retention. It does no I/O.
+ *
+ * The dates of objects come from wall clocks, and so does "now". A clock that jumps a week ahead
+ * would make the whole backup look expired. Time that was counted on a monotonic clock has really
+ * passed, so with these marks nothing is ever taken for older than it is.
  */
 
-/** The history had reached this entry at least `ageMs` ago. */
+/** Says that the history had reached the entry `index` at least `ageMs` ago. */
 export interface AgeMark {
   readonly index: number;
   readonly ageMs: number;
 }
 
 /**
- * Limits the number of marks. Files may be kept longer than the retention time, by up to this
- * fraction of it.
+ * The least distance between two marks, as a share of the retention time. It limits the number of
+ * marks. In return, objects may be kept longer than the retention time, by up to this share.
  */
-const SPACING = 1 / 100;
+const SPACING_SHARE = 1 / 100;
 
 /**
- * The marks after some more running time, oldest first. They stop changing once the newest one has
- * expired.
+ * Returns the marks after `elapsedMs` more running time, oldest first. An expired mark ages no
+ * further, so the marks of an idle history stop changing once the newest mark has expired.
  *
- * @param added where the history stands now, with the age 0; undefined if that is the last mark
+ * @param newMark where the history stands now, with the age 0. It is undefined if the history has
+ *   not moved since the last mark, and is left out if the last mark is too recent.
+ * @param keepMs the retention time
  */
 export function advanceMarks<Mark extends AgeMark>(
   marks: readonly Mark[],
   elapsedMs: number,
-  added: Mark | undefined,
+  newMark: Mark | undefined,
   keepMs: number,
 ): Mark[] {
-  const aged = marks.map((mark) =>
+  const agedMarks = marks.map((mark) =>
     mark.ageMs >= keepMs ? mark : { ...mark, ageMs: mark.ageMs + Math.floor(elapsedMs) },
   );
-  if (added !== undefined && (aged.at(-1)?.ageMs ?? Infinity) >= SPACING * keepMs) aged.push(added);
-  const expired = maybeExpiredMark(aged, keepMs);
-  return expired === undefined ? aged : aged.slice(aged.indexOf(expired));
+
+  const lastAgeMs = agedMarks.at(-1)?.ageMs ?? Infinity;
+  if (newMark !== undefined && lastAgeMs >= SPACING_SHARE * keepMs) agedMarks.push(newMark);
+
+  // Of the expired marks, only the newest is needed.
+  const expiredMark = maybeExpiredMark(agedMarks, keepMs);
+  return expiredMark === undefined ? agedMarks : agedMarks.slice(agedMarks.indexOf(expiredMark));
 }
 
-/** The newest mark that is older than the retention time. */
+/** Returns the newest mark that has reached the retention time, if there is one. */
 export function maybeExpiredMark<Mark extends AgeMark>(
   marks: readonly Mark[],
   keepMs: number,

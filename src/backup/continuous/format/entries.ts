@@ -1,7 +1,19 @@
 /**
- * The payload of a frame before it is packed: the timeline's ID (32 bytes of text) and the first
- * index (8), which bind it to its header; then for each entry its type (1), term (8) and size (4),
- * and its data. Numbers are big-endian.
+ * The payload of a frame, before it is compressed and encrypted. Numbers are big-endian.
+ *
+ * | bytes | content                      |
+ * | ----- | ---------------------------- |
+ * | 32    | the timeline's ID, as text   |
+ * | 8     | the index of the first entry |
+ *
+ * These two fields bind the payload to the frame's header. For each entry there follow:
+ *
+ * | bytes | content              |
+ * | ----- | -------------------- |
+ * | 1     | its type             |
+ * | 8     | its term             |
+ * | 4     | the size of its data |
+ * |       | its data             |
  */
 import {
   readUint32BE,
@@ -10,77 +22,91 @@ import {
   writeUint32BE,
   writeUint64BE,
 } from "../../../base/binary/bytes.ts";
+import { bytesFromLatin1, hexText, latin1FromBytes } from "../../../base/binary/text.ts";
 import { decodeRaftRequest } from "../../../base/proto/raft-request.ts";
 import { decodeConfChange, EntryType, type Entry } from "../../../base/proto/raft.ts";
-import { bytesFromLatin1, hexText, latin1FromBytes } from "../../../base/binary/text.ts";
 import { damaged } from "./frame.ts";
 import type { FrameHeader, Mark } from "./records.ts";
 
-const ID_BYTES = 32;
-const HEAD_BYTES = ID_BYTES + 8;
-const ENTRY_HEAD_BYTES = 13;
+const TIMELINE_ID_BYTES = 32;
+const PAYLOAD_HEADER_BYTES = TIMELINE_ID_BYTES + 8;
 
-/** The number of bytes that an entry adds to a payload. */
-export const bytesOfEntry = ({ data }: Entry): number => ENTRY_HEAD_BYTES + data.length;
+/** The offsets within an entry's header, and that header's size. */
+const TERM_OFFSET = 1;
+const SIZE_OFFSET = 9;
+const ENTRY_HEADER_BYTES = 13;
 
-/** @param entries at least one */
+/** Returns the number of bytes that an entry adds to a payload. */
+export const bytesOfEntry = ({ data }: Entry): number => ENTRY_HEADER_BYTES + data.length;
+
+/** Returns the payload for consecutive entries. There must be at least one entry. */
 export function encodeEntries(timelineId: string, entries: readonly Entry[]): Uint8Array {
-  const bytes = new Uint8Array(
-    entries.reduce((sum, entry) => sum + bytesOfEntry(entry), HEAD_BYTES),
-  );
+  const size = entries.reduce((total, entry) => total + bytesOfEntry(entry), PAYLOAD_HEADER_BYTES);
+  const bytes = new Uint8Array(size);
   bytes.set(bytesFromLatin1(timelineId));
-  writeUint64BE(bytes, ID_BYTES, entries[0]!.index);
-  let at = HEAD_BYTES;
+  writeUint64BE(bytes, TIMELINE_ID_BYTES, entries[0]!.index);
+
+  let offset = PAYLOAD_HEADER_BYTES;
   for (const { type, term, data } of entries) {
-    bytes[at] = type;
-    writeUint64BE(bytes, at + 1, term);
-    writeUint32BE(bytes, at + 9, data.length);
-    bytes.set(data, at + ENTRY_HEAD_BYTES);
-    at += ENTRY_HEAD_BYTES + data.length;
+    bytes[offset] = type;
+    writeUint64BE(bytes, offset + TERM_OFFSET, term);
+    writeUint32BE(bytes, offset + SIZE_OFFSET, data.length);
+    bytes.set(data, offset + ENTRY_HEADER_BYTES);
+    offset += ENTRY_HEADER_BYTES + data.length;
   }
   return bytes;
 }
 
-/** @throws BackupError `BACKUP_DAMAGED`, with a clause as its detail */
+/**
+ * Returns the entries of a payload, after checking them against the frame's header. Their data are
+ * views into `bytes`.
+ *
+ * @throws BackupError `BACKUP_DAMAGED`, with a clause as its detail
+ */
 export function decodeEntries(
   { timelineId, first, position }: FrameHeader,
   bytes: Uint8Array,
 ): Entry[] {
-  const isBound =
-    bytes.length >= HEAD_BYTES &&
-    latin1FromBytes(bytes, 0, ID_BYTES) === timelineId &&
-    readUint64BE(bytes, ID_BYTES) === first;
-  if (!isBound) throw damaged("its entries belong to another header");
+  const belongsToHeader =
+    bytes.length >= PAYLOAD_HEADER_BYTES &&
+    latin1FromBytes(bytes, 0, TIMELINE_ID_BYTES) === timelineId &&
+    readUint64BE(bytes, TIMELINE_ID_BYTES) === first;
+  if (!belongsToHeader) throw damaged("its entries belong to another header");
+
   const entries: Entry[] = [];
-  let at = HEAD_BYTES;
-  while (at + ENTRY_HEAD_BYTES <= bytes.length && bytes[at]! <= EntryType.confChangeV2) {
-    const end = at + ENTRY_HEAD_BYTES + readUint32BE(bytes, at + 9);
-    const data = bytes.subarray(at + ENTRY_HEAD_BYTES, end);
+  let offset = PAYLOAD_HEADER_BYTES;
+  while (offset + ENTRY_HEADER_BYTES <= bytes.length) {
+    const type = bytes[offset]!;
+    if (type > EntryType.confChangeV2) break;
+    const dataStart = offset + ENTRY_HEADER_BYTES;
+    const dataEnd = dataStart + readUint32BE(bytes, offset + SIZE_OFFSET);
     entries.push({
-      type: bytes[at] as EntryType,
-      term: readUint64BE(bytes, at + 1),
+      type: type as EntryType,
+      term: readUint64BE(bytes, offset + TERM_OFFSET),
       index: first + entries.length,
-      data,
+      data: bytes.subarray(dataStart, dataEnd),
     });
-    at = end;
+    offset = dataEnd;
   }
-  if (at !== bytes.length || first + entries.length !== position.index + 1) {
-    throw damaged(`it does not hold the entries ${first} to ${position.index}`);
-  }
+
+  const isComplete = offset === bytes.length && first + entries.length === position.index + 1;
+  if (!isComplete) throw damaged(`it does not hold the entries ${first} to ${position.index}`);
   return entries;
 }
 
-/** The mark of the last of these entries that has a request. */
+/** Returns the mark of the last entry that has a request ID, or undefined if no entry has one. */
 export function maybeMarkOf(entries: readonly Entry[]): Mark | undefined {
-  const entry = entries.findLast((each) => requestOf(each) !== 0n);
-  return entry && { index: entry.index, request: hexText(requestOf(entry)) };
+  const lastRequest = entries.findLast((entry) => requestIdOf(entry) !== 0n);
+  if (lastRequest === undefined) return undefined;
+  return { index: lastRequest.index, request: hexText(requestIdOf(lastRequest)) };
 }
 
-/** The ID of the entry's request; 0n if it has none. */
-function requestOf({ type, data }: Entry): bigint {
+/** Returns the ID of the entry's request, or 0 if the entry has none or cannot be decoded. */
+function requestIdOf({ type, data }: Entry): bigint {
   if (data.length === 0 || type === EntryType.confChangeV2) return 0n;
   try {
     if (type === EntryType.confChange) return decodeConfChange(data).id;
+    // Both kinds of requests have two fields that may carry the ID.
     const decoded = decodeRaftRequest(data);
     if (decoded.kind === "v2") return decoded.id || decoded.request.id;
     return decoded.request.ID || (decoded.request.header?.ID ?? 0n);

@@ -1,14 +1,17 @@
 /**
- * A frame: consecutive entries, with a header that can be read without a key. An object of the log
- * is one frame, a merged object several.
+ * A frame is the unit in which the log is uploaded: consecutive entries, normally those of a
+ * second. Its header is not encrypted, so frames can be merged, checked and continued without a
+ * key. An object below `log/` is one frame, and an object below `merged/` is several frames in a
+ * row.
  *
- * | bytes | content                                |
- * | ----- | -------------------------------------- |
- * | 4     | `WLB1`                                 |
- * | 4, 4  | sizes of the header and of the payload |
- * |       | the header, JSON                       |
- * |       | the payload, packed (`entries.ts`)     |
- * | 32    | SHA-256 of all that                    |
+ * | bytes | content                                              |
+ * | ----- | ---------------------------------------------------- |
+ * | 4     | `WLB1`                                               |
+ * | 4     | the size of the header, big-endian                   |
+ * | 4     | the size of the payload, big-endian                  |
+ * |       | the header, as JSON (`FrameHeader`)                  |
+ * |       | the payload (`entries.ts`), compressed and encrypted |
+ * | 32    | the SHA-256 of all bytes before it                   |
  */
 import {
   concatBytes,
@@ -18,108 +21,140 @@ import {
 } from "../../../base/binary/bytes.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.ts";
 import { ENTRIES_BYTES_MAX } from "../../../base/limits.ts";
-import { BackupError } from "../../service/errors.ts";
 import type { Digest } from "../../../recovery/restore/snapshot-file.ts";
+import { BackupError } from "../../service/errors.ts";
 import { decodeFrameHeader, encodeRecord, RECORD_BYTES_MAX, type FrameHeader } from "./records.ts";
 
+/** The prefix of a frame consists of the magic bytes and the two sizes. */
 const MAGIC = bytesFromLatin1("WLB1");
+const HEADER_SIZE_OFFSET = 4;
+const PAYLOAD_SIZE_OFFSET = 8;
 const PREFIX_BYTES = 12;
+
+/** The size of a SHA-256. */
 export const DIGEST_BYTES = 32;
 /**
- * Limit of a payload, packed or unpacked. A writer ends a frame after a few megabytes, so only one
- * huge entry comes near it.
+ * The limit of a payload, packed or unpacked. A writer ends a frame after a few megabytes, so only
+ * one huge entry comes near the limit.
  */
 export const PAYLOAD_BYTES_MAX = ENTRIES_BYTES_MAX;
 
+/** A frame that was read, and whose SHA-256 matches. */
 export interface Frame {
   readonly header: FrameHeader;
+  /** The payload, still packed. */
   readonly payload: Uint8Array;
-  /** The whole frame. */
+  /** The whole frame, as it is stored. */
   readonly bytes: Uint8Array;
 }
 
+/**
+ * Returns the bytes of a frame.
+ *
+ * @param payload is already packed
+ * @param digest a SHA-256 that has had no input yet
+ */
 export function encodeFrame(header: FrameHeader, payload: Uint8Array, digest: Digest): Uint8Array {
-  const { timelineId, sequence, ...rest } = header;
-  // The order that `splitFramesFrom` looks for.
-  const json = encodeRecord({ timelineId, sequence, ...rest });
+  // These two fields come first, because `splitFramesFrom` searches for their text.
+  const { timelineId, sequence, ...otherFields } = header;
+  const json = encodeRecord({ timelineId, sequence, ...otherFields });
+
   const prefix = new Uint8Array(PREFIX_BYTES);
   prefix.set(MAGIC);
-  writeUint32BE(prefix, 4, json.length);
-  writeUint32BE(prefix, 8, payload.length);
+  writeUint32BE(prefix, HEADER_SIZE_OFFSET, json.length);
+  writeUint32BE(prefix, PAYLOAD_SIZE_OFFSET, payload.length);
+
   const parts = [prefix, json, payload];
   for (const part of parts) digest.update(part);
   return concatBytes([...parts, digest.digest()]);
 }
 
-/** Returns the size of the frame that `start` begins, or that of a prefix if it is still unknown. */
-function bytesWanted(start: Uint8Array): number {
-  return start.length < PREFIX_BYTES ? PREFIX_BYTES : frameBytes(start);
-}
-
-/** The frames of an object. @throws BackupError `BACKUP_DAMAGED`, with a clause as its detail */
+/**
+ * Yields the frames of an object, which arrives as a stream of parts.
+ *
+ * @throws BackupError `BACKUP_DAMAGED`, with a clause as its detail
+ */
 export async function* splitFrames(
   parts: AsyncIterable<Uint8Array>,
   sha256: () => Digest,
 ): AsyncGenerator<Frame> {
-  let held: Uint8Array[] = [];
-  let heldBytes = 0;
-  let wanted = PREFIX_BYTES;
+  let pendingParts: Uint8Array[] = [];
+  let pendingBytes = 0;
+  let neededBytes = PREFIX_BYTES;
   for await (const part of parts) {
-    held.push(part);
-    heldBytes += part.length;
-    if (heldBytes < wanted) continue;
-    let rest = concatBytes(held);
-    wanted = bytesWanted(rest);
-    while (rest.length >= wanted) {
-      yield decodeFrame(rest.subarray(0, wanted), sha256());
-      rest = rest.subarray(wanted);
-      wanted = bytesWanted(rest);
+    pendingParts.push(part);
+    pendingBytes += part.length;
+    if (pendingBytes < neededBytes) continue;
+
+    let rest = concatBytes(pendingParts);
+    neededBytes = bytesNeededFor(rest);
+    while (rest.length >= neededBytes) {
+      yield decodeFrame(rest.subarray(0, neededBytes), sha256());
+      rest = rest.subarray(neededBytes);
+      neededBytes = bytesNeededFor(rest);
     }
-    [held, heldBytes] = [[rest], rest.length];
+    pendingParts = [rest];
+    pendingBytes = rest.length;
   }
-  if (heldBytes > 0) {
+
+  if (pendingBytes > 0) {
     throw damaged(
-      `it is truncated: ${heldBytes} bytes of a frame are there, of at least ${wanted}`,
+      `it is truncated: ${pendingBytes} bytes of a frame are there, of at least ${neededBytes}`,
     );
   }
 }
 
 /**
- * Like `splitFrames`, but from one frame on. The frame is found by the start of its header, so
- * damage in earlier frames does not matter.
+ * Yields the frames of an object like `splitFrames`, but begins with the given frame. That frame is
+ * found by the text with which its header begins, so damage in earlier frames does not matter.
  */
 export function splitFramesFrom(
   parts: AsyncIterable<Uint8Array>,
   sha256: () => Digest,
-  { timelineId, sequence }: Pick<FrameHeader, "timelineId" | "sequence">,
+  firstFrame: Pick<FrameHeader, "timelineId" | "sequence">,
 ): AsyncGenerator<Frame> {
-  const wanted = `${JSON.stringify({ timelineId, sequence }).slice(0, -1)},`;
-  async function* rest(): AsyncGenerator<Uint8Array> {
-    let before: Uint8Array | undefined = new Uint8Array(0);
-    for await (const part of parts) {
-      if (before === undefined) {
-        yield part;
-        continue;
-      }
-      const bytes: Uint8Array = concatBytes([before, part]);
-      const at = latin1FromBytes(bytes).indexOf(wanted, PREFIX_BYTES);
-      before = at < 0 ? bytes.subarray(-(PREFIX_BYTES + wanted.length)) : undefined;
-      if (at >= 0) yield bytes.subarray(at - PREFIX_BYTES);
-    }
-    if (before !== undefined) throw damaged(`it lacks frame ${sequence}`);
-  }
-  return splitFrames(rest(), sha256);
+  return splitFrames(skipToFrame(parts, firstFrame), sha256);
 }
 
-function frameBytes(prefix: Uint8Array): number {
-  const [headerBytes, payloadBytes] = [readUint32BE(prefix, 4), readUint32BE(prefix, 8)];
-  if (
-    !equalBytes(prefix.subarray(0, 4), MAGIC) ||
-    headerBytes > RECORD_BYTES_MAX ||
-    payloadBytes > PAYLOAD_BYTES_MAX
-  ) {
-    throw damaged("it is not a part of a log");
+/** Yields the bytes of an object from the prefix of the given frame on. */
+async function* skipToFrame(
+  parts: AsyncIterable<Uint8Array>,
+  { timelineId, sequence }: Pick<FrameHeader, "timelineId" | "sequence">,
+): AsyncGenerator<Uint8Array> {
+  const headerStart = `${JSON.stringify({ timelineId, sequence }).slice(0, -1)},`;
+  let isFound = false;
+  // The prefix and that text may straddle two parts, so the end of a part is searched again.
+  let overlap: Uint8Array = new Uint8Array(0);
+
+  for await (const part of parts) {
+    if (isFound) {
+      yield part;
+      continue;
+    }
+    const bytes = concatBytes([overlap, part]);
+    const headerOffset = latin1FromBytes(bytes).indexOf(headerStart, PREFIX_BYTES);
+    if (headerOffset < 0) {
+      overlap = bytes.subarray(-(PREFIX_BYTES + headerStart.length));
+    } else {
+      isFound = true;
+      yield bytes.subarray(headerOffset - PREFIX_BYTES);
+    }
   }
+  if (!isFound) throw damaged(`it lacks frame ${sequence}`);
+}
+
+/**
+ * Returns the size of the frame that begins at `start`. While the frame's prefix is incomplete, it
+ * returns the size of a prefix.
+ */
+function bytesNeededFor(start: Uint8Array): number {
+  if (start.length < PREFIX_BYTES) return PREFIX_BYTES;
+
+  const headerBytes = readUint32BE(start, HEADER_SIZE_OFFSET);
+  const payloadBytes = readUint32BE(start, PAYLOAD_SIZE_OFFSET);
+  const hasMagic = equalBytes(start.subarray(0, MAGIC.length), MAGIC);
+  const isTooLarge = headerBytes > RECORD_BYTES_MAX || payloadBytes > PAYLOAD_BYTES_MAX;
+  if (!hasMagic || isTooLarge) throw damaged("it is not a part of a log");
   return PREFIX_BYTES + headerBytes + payloadBytes + DIGEST_BYTES;
 }
 
@@ -128,15 +163,19 @@ function decodeFrame(bytes: Uint8Array, digest: Digest): Frame {
   if (!equalBytes(digest.digest(), bytes.subarray(-DIGEST_BYTES))) {
     throw damaged("its SHA-256 does not match");
   }
-  const payloadAt = PREFIX_BYTES + readUint32BE(bytes, 4);
-  const header = decodeFrameHeader(bytes.subarray(PREFIX_BYTES, payloadAt));
+
+  const payloadOffset = PREFIX_BYTES + readUint32BE(bytes, HEADER_SIZE_OFFSET);
+  const header = decodeFrameHeader(bytes.subarray(PREFIX_BYTES, payloadOffset));
   if (header.plainBytes > PAYLOAD_BYTES_MAX || header.first > header.position.index + 1) {
     throw damaged("its header is out of range");
   }
-  return { header, payload: bytes.subarray(payloadAt, -DIGEST_BYTES), bytes };
+  return { header, payload: bytes.subarray(payloadOffset, -DIGEST_BYTES), bytes };
 }
 
-/** A `BACKUP_DAMAGED` error for code that reads one object and does not know its name. */
+/**
+ * Returns a `BACKUP_DAMAGED` error for code that reads one object and does not know its name. A
+ * caller puts the object's URL before the clause.
+ */
 export function damaged(clause: string): BackupError {
   return new BackupError("BACKUP_DAMAGED", clause);
 }

@@ -1,64 +1,90 @@
 /**
- * The names of a backup's objects (docs/internals/formats/backup.md). Numbers are decimal, and
- * padded where listings must be in their order. Names come from the store, so each parser accepts
- * only what its counterpart writes.
+ * The keys of a backup's objects (docs/internals/formats/backup.md).
+ *
+ * Numbers are decimal, and are padded with zeros where a listing must have them in order. A bucket
+ * may hold anything, so each `maybe…` parser accepts only the keys that Walnut writes, and returns
+ * undefined for any other key.
  */
 
-/** The folders that have a subfolder for each timeline, in the order of their removal. */
+/**
+ * The top-level directories that have a subdirectory for each timeline. An expired timeline is
+ * removed from them in this order.
+ */
 export const DATA_FOLDERS = ["merged", "log", "rehearsals", "snapshots"] as const;
 export type DataFolder = (typeof DATA_FOLDERS)[number];
 
+/** The prefix of the timelines' records. */
 export const TIMELINES_FOLDER = "timelines/";
-/** Written twice at each start, to test whether the store has conditional writes. */
+/** The object that a start writes twice, to test whether the bucket has conditional writes. */
 export const PROBE_KEY = "conditional-write-check";
-/** The ages that retention has counted. */
+/** The object with the ages that retention has counted (`age-marks.ts`). */
 export const RETENTION_KEY = "retention.json";
-/**
- * A process that wants to take over the backup asks whether the owning cluster still runs, and that
- * cluster answers.
- */
+/** The question whether the backup's owner still runs, and its answer (`owner-check.ts`). */
 export const QUESTION_KEY = "owner-question.json";
 export const ANSWER_KEY = "owner-answer.json";
 
-/** Characters of a timeline's ID in the names of its snapshots. */
-const OWNER_CHARS = 8;
+/** The keys of a timeline's snapshots have this many characters of its ID. */
+const SHORT_ID_LENGTH = 8;
 
-const timelineText = (timeline: number): string => String(timeline).padStart(6, "0");
+const paddedTimeline = (timeline: number): string => String(timeline).padStart(6, "0");
 const padded = (value: number): string => String(value).padStart(15, "0");
 
-export const folderOf = (folder: DataFolder, timeline: number): string =>
-  `${folder}/${timelineText(timeline)}/`;
-export const timelineKey = (timeline: number): string =>
-  `${TIMELINES_FOLDER}${timelineText(timeline)}.json`;
-export const rehearsalKey = (timeline: number): string =>
-  `${folderOf("rehearsals", timeline)}last.json`;
-/** Exists once a cluster with the ID of that timeline and another history has served. */
-export const disputeKey = (timeline: number): string =>
-  `${folderOf("rehearsals", timeline)}disputed.json`;
-export const logKey = (timeline: number, sequence: number): string =>
-  folderOf("log", timeline) + padded(sequence);
-export const ownerOf = (timelineId: string): string => timelineId.slice(0, OWNER_CHARS);
-
-/**
- * The number of a timeline's record, or of the timeline that has an object. Undefined for a name
- * that Walnut does not write.
- */
-export function maybeTimelineOf(key: string): number | undefined {
-  const isRecord = /^timelines\/\d{6}\.json$|^rehearsals\/\d{6}\/(?:last|disputed)\.json$/.test(
-    key,
-  );
-  const isOwn =
-    isRecord ||
-    (maybeSequenceOf(key) ?? maybeMergedName(key) ?? maybeSnapshotName(key)) !== undefined;
-  return isOwn ? Number(/\d{6}/.exec(key)![0]) : undefined;
+/** Returns the prefix of one kind of objects of a timeline, such as `log/000001/`. */
+export function folderOf(directory: DataFolder, timeline: number): string {
+  return `${directory}/${paddedTimeline(timeline)}/`;
 }
 
+/** Returns the key of a `TimelineRecord`. */
+export function timelineKey(timeline: number): string {
+  return `${TIMELINES_FOLDER}${paddedTimeline(timeline)}.json`;
+}
+
+/** Returns the key of a timeline's `RehearsalRecord`. */
+export function rehearsalKey(timeline: number): string {
+  return `${folderOf("rehearsals", timeline)}last.json`;
+}
+
+/**
+ * Returns the key of a timeline's dispute record. That object exists once a cluster has served that
+ * has the timeline's cluster ID, but another history.
+ */
+export function disputeKey(timeline: number): string {
+  return `${folderOf("rehearsals", timeline)}disputed.json`;
+}
+
+/** Returns the key of a single frame. */
+export function logKey(timeline: number, sequence: number): string {
+  return folderOf("log", timeline) + padded(sequence);
+}
+
+/** Returns the beginning of a timeline's ID, as the keys of its snapshots have it. */
+export function ownerOf(timelineId: string): string {
+  return timelineId.slice(0, SHORT_ID_LENGTH);
+}
+
+/** Matches the keys of a timeline's record, its rehearsal record and its dispute record. */
+const RECORD_KEY = /^timelines\/\d{6}\.json$|^rehearsals\/\d{6}\/(?:last|disputed)\.json$/;
+
+/** Returns the number of the timeline to which an object belongs. */
+export function maybeTimelineOf(key: string): number | undefined {
+  const belongsToTimeline =
+    RECORD_KEY.test(key) ||
+    maybeSequenceOf(key) !== undefined ||
+    maybeMergedName(key) !== undefined ||
+    maybeSnapshotName(key) !== undefined;
+  return belongsToTimeline ? Number(/\d{6}/.exec(key)![0]) : undefined;
+}
+
+/** Parses the key of a single frame, and returns the frame's sequence number. */
 export function maybeSequenceOf(key: string): number | undefined {
   const match = /^log\/\d{6}\/(\d{15})$/.exec(key);
   return match === null ? undefined : Number(match[1]);
 }
 
-/** An object with the frames `first` to `last`, which end with the entry `index`. */
+/**
+ * What the key of a merged object says: the object has the frames `first` to `last`, inclusive, and
+ * ends with the entry `index`.
+ */
 export interface MergedName {
   readonly first: number;
   readonly last: number;
@@ -71,23 +97,28 @@ export function mergedKey(timeline: number, { first, last, index }: MergedName):
 
 export function maybeMergedName(key: string): MergedName | undefined {
   const match = /^merged\/\d{6}\/(\d{15})-(\d{15})-(0|[1-9]\d{0,14})$/.exec(key);
-  return match === null
-    ? undefined
-    : { first: Number(match[1]), last: Number(match[2]), index: Number(match[3]) };
+  if (match === null) return undefined;
+  return { first: Number(match[1]), last: Number(match[2]), index: Number(match[3]) };
 }
 
+/** What the keys of a snapshot and of its manifest say. */
 export interface SnapshotName {
-  /** The last entry in it, and the revision of its keys. */
+  /** The last entry that the snapshot includes. */
   readonly index: number;
+  /** The revision of the snapshot's keys. */
   readonly revision: number;
-  /** No earlier frame has an entry after `index`. */
+  /** The frame at which a restore continues. No earlier frame has an entry after `index`. */
   readonly sequence: number;
-  /** When it was taken, in milliseconds since 1970. */
+  /** When the snapshot was taken, in milliseconds since 1970. */
   readonly at: number;
-  /** The beginning of its timeline's ID: two clusters can prepare a timeline of the same number. */
+  /**
+   * The beginning of the ID of the snapshot's timeline. The number is not enough, because two
+   * clusters can each prepare a timeline with the same number.
+   */
   readonly owner: string;
 }
 
+/** Returns what the keys of a snapshot and of its manifest have in common. */
 function snapshotStem(
   timeline: number,
   { index, revision, sequence, at, owner }: SnapshotName,
@@ -95,16 +126,18 @@ function snapshotStem(
   return `${folderOf("snapshots", timeline)}${padded(index)}-${revision}-${sequence}-${at}-${owner}`;
 }
 
-/** A snapshot is complete once its manifest exists. */
-export const manifestKey = (timeline: number, name: SnapshotName): string =>
-  `${snapshotStem(timeline, name)}.json`;
+/** Returns the key of a snapshot's `Manifest`. A snapshot counts only once its manifest exists. */
+export function manifestKey(timeline: number, name: SnapshotName): string {
+  return `${snapshotStem(timeline, name)}.json`;
+}
 
+/** Returns the key of the object that has a snapshot's data. */
 export function snapshotKey(timeline: number, name: SnapshotName, isEncrypted: boolean): string {
   return `${snapshotStem(timeline, name)}.db.gz${isEncrypted ? ".age" : ""}`;
 }
 
 const NUMBER = String.raw`(0|[1-9]\d{0,14})`;
-const SNAPSHOT = new RegExp(
+const SNAPSHOT_KEY = new RegExp(
   String.raw`^snapshots/\d{6}/(\d{15})-${NUMBER}-${NUMBER}-${NUMBER}-([0-9a-f]{8})\.(json|db\.gz|db\.gz\.age)$`,
 );
 
@@ -112,13 +145,14 @@ const SNAPSHOT = new RegExp(
 export function maybeSnapshotName(
   key: string,
 ): (SnapshotName & { readonly isManifest: boolean }) | undefined {
-  const match = SNAPSHOT.exec(key);
+  const match = SNAPSHOT_KEY.exec(key);
   if (match === null) return undefined;
-  const [index, revision, sequence, at] = match.slice(1, 5).map(Number) as [
-    number,
-    number,
-    number,
-    number,
-  ];
-  return { index, revision, sequence, at, owner: match[5]!, isManifest: match[6] === "json" };
+  return {
+    index: Number(match[1]),
+    revision: Number(match[2]),
+    sequence: Number(match[3]),
+    at: Number(match[4]),
+    owner: match[5]!,
+    isManifest: match[6] === "json",
+  };
 }

@@ -1,6 +1,9 @@
 /**
- * The JSON in a backup. None of it is encrypted, so none has a key, a value or a name from the
- * database. All of it is checked when it is read.
+ * The JSON records of a backup, and their decoders (docs/internals/formats/backup.md).
+ *
+ * Records are not encrypted, so no record may contain a key, a value or a name from the database.
+ * Each record is validated when it is read. Unknown fields are ignored, so that a later release can
+ * add fields. Times are in milliseconds since 1970, and IDs are hexadecimal.
  */
 import {
   count,
@@ -22,71 +25,83 @@ import type { AutomaticRestore, Rehearsal } from "../../service/contract.ts";
 import { BackupError } from "../../service/errors.ts";
 import type { AgeMark } from "./age-marks.ts";
 
+/** The version of the format that this release writes and reads. */
 export const FORMAT = 1;
 export const RECORD_BYTES_MAX = mebibytes(1);
-/** The end of the year 9999, so that each time can be printed. */
+/** The latest valid time is the end of the year 9999, so that each time can be printed. */
 export const TIME_MAX = 253_402_300_799_999;
 /** The `clusterId` of a timeline whose record and manifests are all lost. */
 export const UNKNOWN_CLUSTER = "unknown";
 
 /**
- * An entry and the ID of its request, in hexadecimal. Two clusters with the same flags have the
- * same ID, but not the same requests.
+ * An entry that has a request, with the ID of that request. It identifies a history: two clusters
+ * with the same flags have the same cluster ID, but not the same request IDs.
  */
 export interface Mark {
   readonly index: number;
   readonly request: string;
 }
 
-/** A position in a timeline, with the state of the cluster there. */
+/** A position in a timeline, with what the writer knew about the cluster there. */
 export interface Position {
-  /** The last entry, and when it had been applied, in milliseconds since 1970. */
+  /** The last entry up to this position. */
   readonly index: number;
+  /** The time by which that entry had been applied. */
   readonly at: number;
-  /** The last entry with a request, as far as it is known. */
+  /** The last entry that has a request, if it is known. See `proof.ts`. */
   readonly mark?: Mark | undefined;
   /**
-   * See `proof.ts`. A checksum of the entries from the last request on. Releases before 0.4.0 omit
+   * A checksum of the entries from the last request on. See `proof.ts`. Releases before 0.4.0 omit
    * it, and their timelines may lack entries.
    */
   readonly tailCrc?: number | undefined;
   /** The peer URLs of each voter. */
   readonly voters: readonly (readonly string[])[];
-  /**
-   * The IDs of all members and the revision, at that entry or shortly after it, if the writer knew
-   * them.
-   */
+  /** The IDs of all members, at the entry `index` or shortly after it, if the writer knew them. */
   readonly memberIds?: readonly string[] | undefined;
+  /** The revision at the entry `index` or shortly after it, if the writer knew it. */
   readonly revision?: number | undefined;
-  /** See `SourceStatus`. */
+  /** The peer URLs that the writer advertised, if its cluster had stored other URLs for it. */
   readonly movedTo?: readonly string[] | undefined;
-  /** Size of all entries since the timeline began. */
+  /** The size of all unpacked payloads since the timeline began. */
   readonly logBytes: number;
   /**
    * The last entry of the last frame in which the clock was set back. Readers do not rely on the
-   * order of the times up to it.
+   * order of the times up to that entry.
    */
   readonly clockSetBackIndex?: number | undefined;
-  /** All entries after `sinceIndex` were packed by a codec with this `recipientsId`. */
+  /** Says that all entries after `sinceIndex` were packed by a codec whose `recipientsId` is `id`. */
   readonly recipients?:
     | { readonly id?: string | undefined; readonly sinceIndex: number }
     | undefined;
 }
 
+/**
+ * The reasons for which a timeline begins:
+ *
+ * - `first`: the bucket had no backup.
+ * - `restore`: a new cluster was restored from the backup.
+ * - `hand-over`: the backup was given to another history, or an original has taken it back.
+ * - `gap`: the owner's log could not prove or continue the end of the previous timeline.
+ * - `damage`: the newest frame of the previous timeline could not be read.
+ */
 export const CAUSES = ["first", "restore", "hand-over", "gap", "damage"] as const;
 
+/** Describes a timeline, which is one history of one cluster without gaps. */
 export interface TimelineRecord {
   readonly format: number;
+  /** Timelines are numbered from 1. The timeline with the highest number is the current one. */
   readonly number: number;
-  /** 32 random hexadecimal digits. */
+  /** 32 random digits. Each frame repeats them, so that no frame of another backup is accepted. */
   readonly id: string;
+  /** The cluster that writes the timeline. */
   readonly clusterId: string;
   readonly cause: (typeof CAUSES)[number];
-  /** The clusters of earlier timelines, which retention may have removed. */
+  /** The cluster IDs of earlier timelines. Retention may have removed those timelines. */
   readonly ancestors?: readonly string[] | undefined;
   /**
-   * The ID shared by all timelines that one owner has written in a row; this timeline's `id` by
-   * default.
+   * The ID of the tenure, which consists of all timelines that one owner has written in a row. By
+   * default it is this timeline's `id`.
    */
   readonly tenure?: string | undefined;
   /** The position of the timeline's first snapshot. */
@@ -94,61 +109,75 @@ export interface TimelineRecord {
   /** Set if autopilot has restored this cluster from the backup. */
   readonly restore?: AutomaticRestore | undefined;
   /**
-   * The clients' writes that the cluster has had before its first snapshot, if its log showed them:
-   * since a restore by a command or, with the cause `gap`, since the end of the timeline that a
-   * raise of the revision has ended.
+   * The number of client writes that the first snapshot includes and that no frame shows. It is set
+   * in two cases, if the log still had these writes:
+   *
+   * - After a restore by a command, it counts from the restore.
+   * - With the cause `gap`, if a revision bump has ended the previous timeline, it counts from the
+   *   end of that timeline.
    */
   readonly earlyWrites?: number | undefined;
 }
 
 /**
- * The entries after the previous range up to `last` were applied by `at`, and at most `withinMs`
- * earlier.
+ * Dates some entries of a frame. The entries after the previous range, up to `last`, were applied
+ * by the time `at`, and at most `withinMs` earlier.
  */
 export type ArrivalRange = readonly [last: number, at: number, withinMs: number];
 
+/**
+ * The header of a frame. A frame with a `successor` is a seal: it has no entries, and ends its
+ * timeline.
+ */
 export interface FrameHeader {
   readonly timelineId: string;
+  /** The frame's number. The frames of a timeline are numbered from 1, without gaps. */
   readonly sequence: number;
-  /** The first entry; `position.index + 1` in a frame without entries. */
+  /** The index of the first entry. In a frame without entries, it is `position.index + 1`. */
   readonly first: number;
+  /** The position after the frame's last entry. */
   readonly position: Position;
   readonly arrivals: readonly ArrivalRange[];
   readonly isEncrypted: boolean;
-  /** Size of the payload when it is unpacked. */
+  /** The size of the payload when it is unpacked. */
   readonly plainBytes: number;
-  /** Set in a seal, which ends the timeline: the ID of the cluster that may begin the next one. */
+  /** In a seal, the ID of the cluster that may begin the next timeline. */
   readonly successor?: string | undefined;
-  /** Set in a seal: why the next timeline begins. */
+  /** In a seal, the reason for which the next timeline begins. */
   readonly cause?: TimelineRecord["cause"] | undefined;
   /**
-   * Set in a seal for another history with this timeline's cluster ID. It does not admit a member
-   * whose log continues the timeline.
+   * Set in a seal whose successor is a twin: another history with this timeline's cluster ID. The
+   * ID cannot tell the two apart, so such a seal admits no member whose log continues the
+   * timeline.
    */
   readonly isForTwin?: boolean | undefined;
 }
 
+/** Describes a snapshot. It is written after the snapshot's data, and makes the snapshot count. */
 export interface Manifest {
   /** A copy of the timeline's record, which is used if the record is lost. */
   readonly timeline: TimelineRecord;
+  /** The last entry that the snapshot includes. */
   readonly index: number;
   readonly isEncrypted: boolean;
-  /** See `Codec`. Earlier releases have not written it. */
+  /** The `Codec.recipientsId` with which the snapshot was packed. Earlier releases omit it. */
   readonly recipientsId?: string | undefined;
-  /** Size and SHA-256 of the object as it is stored. */
+  /** The size and the SHA-256 of the object as it is stored. */
   readonly bytes: number;
   readonly sha256: string;
+  /** The size of the snapshot when it is unpacked. */
   readonly plainBytes: number;
   /** An estimate of `Position.logBytes` at the snapshot's entry. */
   readonly logBytes: number;
 }
 
+// The validators of fields that several records have.
 const time = only(count, (ms) => ms <= TIME_MAX);
 const matching = (pattern: RegExp): Reader<string> => only(text, (found) => pattern.test(found));
 const oneOf = (values: readonly string[]): Reader<string> =>
   only(text, (found) => values.includes(found));
 
-const timelineId = matching(/^[0-9a-f]{32}$/);
+const randomId = matching(/^[0-9a-f]{32}$/);
 const position = object({
   index: count,
   at: time,
@@ -163,9 +192,15 @@ const position = object({
   recipients: optional(object({ id: optional(text), sinceIndex: count })),
 });
 
-/** Reads one kind of record. @throws BackupError `BACKUP_DAMAGED`, with a clause as its detail */
+/**
+ * Parses and validates one kind of record.
+ *
+ * @throws BackupError `BACKUP_DAMAGED`, with a clause as its detail, or `BACKUP_SETTING_INVALID` if
+ *   the record has a newer format
+ */
 export type Decoder<Record> = (bytes: Uint8Array) => Record;
 
+/** Makes a decoder from a validator for each field. `kind` names the record in an error. */
 function decoder<Record>(
   kind: string,
   fields: Readonly<{ [Name in keyof Record]-?: Reader<unknown> }>,
@@ -185,17 +220,18 @@ function decoder<Record>(
   };
 }
 
+/** Returns a record as one line of JSON. */
 export const encodeRecord = (record: object): Uint8Array =>
   utf8FromText(`${JSON.stringify(record)}\n`);
 
 const TIMELINE_FIELDS = {
   format: only(count, (format) => format === FORMAT),
   number: count,
-  id: timelineId,
+  id: randomId,
   clusterId: id,
   cause: oneOf(CAUSES),
   ancestors: optional(list(id)),
-  tenure: optional(timelineId),
+  tenure: optional(randomId),
   start: position,
   restore: optional(object({ at: time, stateAt: time, index: count })),
   earlyWrites: optional(count),
@@ -207,7 +243,7 @@ export const decodeTimelineRecord = decoder<TimelineRecord>(
 );
 
 export const decodeFrameHeader = decoder<FrameHeader>("the header of a frame", {
-  timelineId,
+  timelineId: randomId,
   sequence: count,
   first: count,
   position,
@@ -230,13 +266,16 @@ export const decodeManifest = decoder<Manifest>("the manifest of a snapshot", {
   logBytes: count,
 });
 
-/** Rehearsals in a row that have begun and not ended, and when the last of them began. */
+/** Counts the rehearsals in a row that have begun and never ended. The last began `at` that time. */
 export interface UnfinishedRehearsals {
   readonly count: number;
   readonly at: number;
 }
 
-/** The fields of the last outcome are missing until a rehearsal has ended. */
+/**
+ * What the leaders of a timeline pass on about its rehearsals. The fields of the last outcome are
+ * missing until a rehearsal has ended.
+ */
 export interface RehearsalRecord extends Partial<Rehearsal> {
   readonly unfinished?: UnfinishedRehearsals | undefined;
 }
@@ -248,7 +287,7 @@ export const decodeRehearsal = decoder<RehearsalRecord>("the record of a rehears
   unfinished: optional(object<UnfinishedRehearsals>({ count, at: time })),
 });
 
-/** A timeline had a complete snapshot with the entry `index` at least `ageMs` ago. */
+/** Says that a timeline had a complete snapshot with the entry `index` at least `ageMs` ago. */
 export interface RetentionMark extends AgeMark {
   readonly timeline: number;
   readonly timelineId: string;
@@ -257,7 +296,7 @@ export interface RetentionMark extends AgeMark {
 export const decodeRetention = decoder<{ readonly marks: readonly RetentionMark[] }>(
   "a retention record",
   {
-    marks: list(object({ timeline: count, timelineId, index: count, ageMs: count })),
+    marks: list(object({ timeline: count, timelineId: randomId, index: count, ageMs: count })),
   },
 );
 
@@ -265,21 +304,21 @@ export const decodeRetention = decoder<{ readonly marks: readonly RetentionMark[
 export interface OwnerQuestion {
   /** 32 random hexadecimal digits. */
   readonly id: string;
-  /** `UNKNOWN_CLUSTER` asks any cluster that uses the backup. */
+  /** The cluster that is asked. `UNKNOWN_CLUSTER` asks any cluster that uses the backup. */
   readonly clusterId: string;
-  /** See `Addressee`. Earlier releases ignore it. */
+  /** Whether only a leader is to answer; see `Addressee`. Earlier releases ignore this field. */
   readonly needsLeader?: boolean | undefined;
   /**
-   * Set by a leader of 0.4.0 that goes on uploading. It does not answer this question, so silence
-   * proves nothing to others.
+   * Set by a leader of release 0.4.0 that goes on uploading while it asks. That leader does not
+   * answer its own question, so the silence proves nothing to other askers.
    */
   readonly isRoutine?: boolean | undefined;
-  /** Set in an answer, except by earlier releases. */
+  /** In an answer, says whether a leader has given it. Earlier releases omit this field. */
   readonly by?: "leader" | "member" | undefined;
 }
 
 export const decodeOwnerQuestion = decoder<OwnerQuestion>("a question to the backup's owner", {
-  id: timelineId,
+  id: randomId,
   clusterId: only(text, (found) => found === UNKNOWN_CLUSTER || fits(id, found)),
   needsLeader: optional(flag),
   isRoutine: optional(flag),
@@ -287,25 +326,29 @@ export const decodeOwnerQuestion = decoder<OwnerQuestion>("a question to the bac
 });
 
 /**
- * The note that a restore leaves in a data directory: this cluster may continue the backup, if it
- * still ends there.
+ * A note about the backup that a member keeps in its own directory `member`. It names an end of the
+ * backup and a cluster. The two files below say what it means.
  */
-export interface Succession {
+export interface BackupNote {
   readonly timelineId: string;
   readonly sequence: number;
   readonly clusterId: string;
 }
 
-/** The file with the `Succession`, in the folder `member`. */
-export const SUCCESSION_FILE = "restored-from.json";
 /**
- * A file in the folder `member` that records that the backup's owner has answered. It holds a
- * `Succession` whose `timelineId` is the tenure.
+ * The note that a restore leaves. It lets the restored cluster, `clusterId`, take over the backup
+ * if the backup still has that end.
  */
-export const REFUSAL_FILE = "backup-in-use.json";
+export const RESTORE_NOTE_FILE = "restored-from.json";
 
-export const decodeSuccession = decoder<Succession>("the note of a restore", {
-  timelineId,
+/**
+ * The note that the backup's owner, `clusterId`, has answered this member's question. It keeps the
+ * member rejected while the owner is down. Its `timelineId` is the ID of the owner's tenure.
+ */
+export const REJECTION_NOTE_FILE = "backup-in-use.json";
+
+export const decodeBackupNote = decoder<BackupNote>("the note of a restore", {
+  timelineId: randomId,
   sequence: count,
   clusterId: id,
 });

@@ -1,9 +1,10 @@
 /**
- * A disk that leaves libuv's pool to the member, whose log needs it for each sync. The pool belongs
- * to the process, and may have only four threads.
+ * A disk that runs the backup's calls one at a time, so that they cannot fill libuv's thread pool.
+ * The pool belongs to the process, may have only four threads, and the member needs it for each
+ * sync of its WAL.
  *
- * Invariant: at most two calls are in the pool, one for the member's log and one for all other
- * paths. So a scratch disk that hangs takes one thread, and does not hold up the uploads of the log
+ * At most two calls are in the pool: one for the member's WAL, and one for all other paths. So a
+ * scratch disk that hangs takes only one thread, and does not hold up the uploads of the log
  * either.
  */
 import type {
@@ -17,11 +18,13 @@ import type {
 
 /** Runs calls one after the other. */
 class Queue {
-  #last: Promise<unknown> = Promise.resolve();
+  /** Resolves when the call that was queued last has ended. */
+  #lastCall: Promise<unknown> = Promise.resolve();
 
   run<Result>(call: () => Promise<Result>): Promise<Result> {
-    const result = this.#last.then(call);
-    this.#last = result.catch(() => undefined); // its caller gets the error
+    const result = this.#lastCall.then(call);
+    // The caller gets the error of its call, and the next call runs all the same.
+    this.#lastCall = result.catch(() => undefined);
     return result;
   }
 }
@@ -29,8 +32,8 @@ class Queue {
 export class QueuedDisk implements Disk {
   readonly #disk: Disk & Required<Pick<Disk, "space">>;
   readonly #walDir: string;
-  readonly #ofLog = new Queue();
-  readonly #ofOthers = new Queue();
+  readonly #walQueue = new Queue();
+  readonly #otherQueue = new Queue();
 
   constructor(disk: Disk & Required<Pick<Disk, "space">>, walDir: string) {
     this.#disk = disk;
@@ -39,7 +42,8 @@ export class QueuedDisk implements Disk {
 
   async open(path: string, mode: OpenMode): Promise<DiskFile> {
     const queue = this.#queueOf(path);
-    return new QueuedFile(await queue.run(() => this.#disk.open(path, mode)), queue);
+    const file = await queue.run(() => this.#disk.open(path, mode));
+    return new QueuedFile(file, queue);
   }
 
   list(path: string): Promise<DiskEntry[]> {
@@ -51,34 +55,36 @@ export class QueuedDisk implements Disk {
   }
 
   space(path: string): Promise<DiskSpace> {
-    return this.#ofOthers.run(() => this.#disk.space(path));
+    return this.#otherQueue.run(() => this.#disk.space(path));
   }
 
   makeFolder(path: string): Promise<boolean> {
-    return this.#ofOthers.run(() => this.#disk.makeFolder(path));
+    return this.#otherQueue.run(() => this.#disk.makeFolder(path));
   }
 
   rename(from: string, to: string): Promise<void> {
-    return this.#ofOthers.run(() => this.#disk.rename(from, to));
+    return this.#otherQueue.run(() => this.#disk.rename(from, to));
   }
 
   removeFile(path: string): Promise<void> {
-    return this.#ofOthers.run(() => this.#disk.removeFile(path));
+    return this.#otherQueue.run(() => this.#disk.removeFile(path));
   }
 
   removeTree(path: string): Promise<void> {
-    return this.#ofOthers.run(() => this.#disk.removeTree(path));
+    return this.#otherQueue.run(() => this.#disk.removeTree(path));
   }
 
   syncFolder(path: string): Promise<void> {
-    return this.#ofOthers.run(() => this.#disk.syncFolder(path));
+    return this.#otherQueue.run(() => this.#disk.syncFolder(path));
   }
 
   #queueOf(path: string): Queue {
-    return `${path}/`.startsWith(`${this.#walDir}/`) ? this.#ofLog : this.#ofOthers;
+    const isInWalDir = `${path}/`.startsWith(`${this.#walDir}/`);
+    return isInWalDir ? this.#walQueue : this.#otherQueue;
   }
 }
 
+/** A file whose asynchronous calls go through the queue. Synchronous calls do not use the pool. */
 class QueuedFile implements DiskFile {
   readonly path: string;
   readonly #file: DiskFile;

@@ -129,7 +129,7 @@ test("a wrong setting keeps its class and code, and nothing is written", async (
   assert.deepEqual(readdirSync(setup.folder, { recursive: true }), ["store"]);
 });
 
-test("the scratch folder is a subfolder for each owner, with nothing of value in it", () => {
+test("the scratch directory is a subdirectory for each owner, with nothing of value in it", () => {
   const { folder, url } = makeSetup();
   const settings = { url, parent: folder, owner: "a", serverFolders: [`${folder}/data/member`] };
   const scratch = scratchFolder(settings);

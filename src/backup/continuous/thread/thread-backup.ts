@@ -1,16 +1,22 @@
 /**
  * The backup as the member's thread sees it. A worker thread does the work, so that I/O,
- * compression, encryption and hashing stay off the member's event loop. A thread that fails or
- * hangs is replaced, and the member goes on.
+ * compression, encryption and hashing stay off the member's event loop.
  *
- * Invariant: a thread is started only when the last one has exited, so a disk that hangs never
- * takes more of libuv's pool.
+ *     member's thread                                 worker thread (`main.ts`)
+ *     ThreadBackup → BackupThread  ── BackupCalls ─→  Backup
+ *     SharedSource, CombinedState  ←─ MemberCalls ──  its source, log and reports
+ *
+ * The backup must never take the member down. So this class supervises the worker, which reports
+ * about once a second. A worker that fails, or that stays silent for a minute, is ended. After a
+ * pause, a new worker starts and is told what its predecessor was doing.
+ *
+ * A worker is started only when the last worker has exited. So a disk that hangs never takes more
+ * and more threads of libuv's pool, which the member needs for its WAL.
  */
 import { describeError } from "../../../base/errors.ts";
 import { formatDuration } from "../../../base/go/go-values.ts";
 import type { Timer } from "../../../base/platform/clock.ts";
 import type { Platform } from "../../../base/platform/platform.ts";
-import { BackupError } from "../../service/errors.ts";
 import type {
   BackupService,
   BackupSetup,
@@ -18,35 +24,51 @@ import type {
   BackupState,
   RestoreOrder,
 } from "../../service/contract.ts";
+import { BackupError } from "../../service/errors.ts";
 import { Retry } from "../retry.ts";
 import { BackupThread, isOutOfMemory } from "./backup-thread.ts";
 import type { Forwarded } from "./calls.ts";
-import { ShownState } from "./shown-state.ts";
+import { CombinedState } from "./combined-state.ts";
 import { THREAD_CODE } from "./thread-code.ts";
 
+/** The interval at which the worker's silence is checked. */
 const CHECK_MS = 1000;
 /**
- * A silent thread is reported after the first number of checks, and ended after the second. Checks,
- * unlike time, stop while the process is suspended.
+ * A silent worker is reported after the first number of checks, and is ended after the second.
+ * Checks are counted in place of time, because they stop while the process is suspended.
  */
 const SILENT_CHECKS = 5;
 const HUNG_CHECKS = 60;
-const PAUSE_MS_MIN = 1000;
-const PAUSE_MS_MAX = 30_000;
-/** A thread that fails after running for this long does not count as a repeated failure. */
+
+const RESTART_PAUSE_MS_MIN = 1000;
+const RESTART_PAUSE_MS_MAX = 30_000;
+/** The failure of a worker that has run for this long does not count as a repeated failure. */
 const STEADY_MS = 60_000;
-/** The thread gives the last upload 3 s. */
+
+/** The time that `unfollow` waits. The worker gives its last upload 3 s. */
 const UNFOLLOW_MS_MAX = 4000;
+/** The time that `close` waits for the worker's response, and then for its exit. */
 const CLOSE_MS_MAX = 1000;
 
 export interface ThreadDependencies extends Pick<Platform, "clock" | "log"> {
-  /** Replaces the script of the thread. For tests. */
+  /** Tests replace the worker's script with this text. */
   readonly threadCode?: string;
 }
 
+type Phase =
+  | "running"
+  /** The worker has failed, and its calls are rejected. A new worker will be started. */
+  | "failed"
+  /** A new worker has been started, and checks its settings. */
+  | "opening"
+  /** No worker is started again. This also holds during the first start, whose failure is final. */
+  | "closed";
+
+/** `BackupService` describes the public members. */
 export class ThreadBackup implements BackupService {
   url = "";
   keyIds: readonly string[] = [];
+
   readonly find = this.#forwarded("find");
   readonly isStillStored = this.#forwarded("isStillStored");
   readonly askOwner = this.#forwarded("askOwner");
@@ -54,30 +76,38 @@ export class ThreadBackup implements BackupService {
   readonly countWrites = this.#forwarded("countWrites");
   readonly entriesAfter = this.#forwarded("entriesAfter");
   readonly handOver = this.#forwarded("handOver");
-  readonly #d: ThreadDependencies;
-  readonly #shown = new ShownState();
-  readonly #pauses = new Retry(PAUSE_MS_MIN, PAUSE_MS_MAX);
-  #setup: BackupSetup;
-  #thread: BackupThread;
-  /**
-   * A failed thread's calls reject. `closed` also holds during the first start, whose failure is
-   * final.
-   */
-  #phase: "opening" | "running" | "failed" | "closed" = "closed";
-  #startedAt = 0;
-  #silentChecks = 0;
-  #checks: Timer | undefined;
-  #source: BackupSource | undefined;
-  /** The argument of `answerFor`, kept for the next thread. */
-  #waitingClusterId: string | undefined;
-  /** The thread that has prepared a restore. */
-  #restoring: BackupThread | undefined;
 
-  /** Checks the settings. Nothing is written before the first other call. @throws BackupError */
+  readonly #dependencies: ThreadDependencies;
+  readonly #combinedState = new CombinedState();
+  readonly #restartRetry = new Retry(RESTART_PAUSE_MS_MIN, RESTART_PAUSE_MS_MAX);
+  readonly #checkTimer: Timer;
+
+  #thread: BackupThread;
+  #phase: Phase = "closed";
+  /** When `#thread` was started, on the monotonic clock. */
+  #threadStartedAt = 0;
+  /** The number of checks since the worker's last report. */
+  #silentChecks = 0;
+  /** The worker that has prepared a restore. */
+  #restoringThread: BackupThread | undefined;
+
+  // A new worker is told these: the settings, and the arguments of `follow` and of `answerFor`.
+  #setup: BackupSetup;
+  #source: BackupSource | undefined;
+  #waitingClusterId: string | undefined;
+
+  /**
+   * Starts the worker, which checks the settings. Nothing is written before another method is
+   * called.
+   *
+   * @throws BackupError
+   */
   static async open(setup: BackupSetup, dependencies: ThreadDependencies): Promise<ThreadBackup> {
     const backup = new ThreadBackup(setup, dependencies);
     try {
-      ({ url: backup.url, keyIds: backup.keyIds } = await backup.#thread.link.call("open", setup));
+      const { url, keyIds } = await backup.#thread.link.call("open", setup);
+      backup.url = url;
+      backup.keyIds = keyIds;
       backup.#phase = "running";
       backup.#thread.unref();
       return backup;
@@ -89,13 +119,13 @@ export class ThreadBackup implements BackupService {
 
   private constructor(setup: BackupSetup, dependencies: ThreadDependencies) {
     this.#setup = setup;
-    this.#d = dependencies;
+    this.#dependencies = dependencies;
     this.#thread = this.#startThread();
-    this.#checks = dependencies.clock.every(CHECK_MS, () => this.#check());
+    this.#checkTimer = dependencies.clock.every(CHECK_MS, () => this.#checkThread());
   }
 
   get state(): BackupState {
-    return this.#shown.state;
+    return this.#combinedState.state;
   }
 
   answerFor(clusterId: string): void {
@@ -111,116 +141,139 @@ export class ThreadBackup implements BackupService {
 
   async unfollow(): Promise<void> {
     const thread = this.#thread;
-    const isFollowed =
-      (this.#source ?? this.#waitingClusterId) !== undefined && this.#phase === "running";
+    const hasMember = this.#source !== undefined || this.#waitingClusterId !== undefined;
     this.#source = undefined;
     this.#waitingClusterId = undefined;
-    if (isFollowed) await this.#within(UNFOLLOW_MS_MAX, thread.unfollow());
-    thread.takeSourcesBack();
-    this.#shown.onRole("none", 0);
-  }
-
-  #forwarded<Name extends keyof Forwarded>(name: Name): Forwarded[Name] {
-    return (async (...args: unknown[]) =>
-      this.#running().link.call("forward", name, args)) as Forwarded[Name];
+    if (hasMember && this.#phase === "running") {
+      await this.#waitAtMost(UNFOLLOW_MS_MAX, thread.unfollow());
+    }
+    thread.withdrawSources();
+    this.#combinedState.onRole("none", 0);
   }
 
   async prepareRestore(order: RestoreOrder): ReturnType<BackupService["prepareRestore"]> {
-    this.#restoring = this.#running();
+    this.#restoringThread = this.#threadForCall();
     return this.#forwarded("prepareRestore")(order);
   }
 
-  /** Another thread does not know what was prepared, so the restore begins again. */
   async completeRestore(): Promise<boolean> {
-    return this.#running() === this.#restoring && this.#forwarded("completeRestore")();
+    // A new worker does not know what was prepared, so the caller must begin the restore again.
+    if (this.#threadForCall() !== this.#restoringThread) return false;
+    return this.#forwarded("completeRestore")();
   }
 
   async close(): Promise<void> {
     await this.unfollow();
     const thread = this.#thread;
     this.#phase = "closed";
-    this.#checks?.cancel();
-    await this.#within(CLOSE_MS_MAX, thread.link.call("close"));
+    this.#checkTimer.cancel();
+    await this.#waitAtMost(CLOSE_MS_MAX, thread.link.call("close"));
     thread.end(new BackupError("BACKUP_STOPPED", "the backup was closed"));
-    await this.#within(CLOSE_MS_MAX, thread.exited);
+    await this.#waitAtMost(CLOSE_MS_MAX, thread.exited);
   }
 
-  #running(): BackupThread {
+  /** Returns a function that calls the method of this name on the worker's `Backup`. */
+  #forwarded<Name extends keyof Forwarded>(name: Name): Forwarded[Name] {
+    const forward = async (...args: unknown[]): Promise<unknown> =>
+      this.#threadForCall().link.call("forward", name, args);
+    return forward as Forwarded[Name];
+  }
+
+  /** Returns the worker, unless it is still opening. A worker that has ended rejects calls itself. */
+  #threadForCall(): BackupThread {
     if (this.#phase !== "opening") return this.#thread;
     throw new BackupError("BACKUP_THREAD_ENDED", "the backup's thread is being started again");
   }
 
   #startThread(): BackupThread {
-    const { clock, log, threadCode = THREAD_CODE } = this.#d;
-    this.#startedAt = clock.now();
+    const { clock, log, threadCode = THREAD_CODE } = this.#dependencies;
+    this.#threadStartedAt = clock.now();
     this.#silentChecks = 0;
     return new BackupThread(threadCode, {
       clock,
       log,
-      onReport: (state, keyIds) => {
-        this.keyIds = keyIds ?? this.keyIds;
-        this.#silentChecks = 0;
-        if (state !== undefined) this.#shown.onReport(state);
-      },
+      onReport: (state, keyIds) => this.#onReport(state, keyIds),
       onFailure: (error) => this.#onFailure(error),
     });
   }
 
-  #check(): void {
-    const { clock, log } = this.#d;
+  #onReport(state: BackupState | undefined, keyIds: readonly string[] | undefined): void {
+    this.#silentChecks = 0;
+    if (keyIds !== undefined) this.keyIds = keyIds;
+    if (state !== undefined) this.#combinedState.onReport(state);
+  }
+
+  /** Reports a worker that is silent, and ends a worker that hangs. */
+  #checkThread(): void {
+    if (this.#phase !== "failed") {
+      this.#silentChecks++;
+      if (this.#silentChecks === SILENT_CHECKS && this.#phase === "running") this.#reportSilence();
+      if (this.#silentChecks === HUNG_CHECKS) {
+        this.#thread.fail(`has not responded for ${formatDuration(HUNG_CHECKS * CHECK_MS)}`);
+      }
+    }
+
+    const isReporting = this.#phase === "running" && this.#silentChecks <= 1;
+    if (!isReporting || this.#combinedState.isBehind) this.#pollRole();
+  }
+
+  #reportSilence(): void {
+    const reason = "the backup's thread does not respond";
+    this.#dependencies.log.warn(reason);
+    this.#combinedState.onProblem({ task: "log", code: "BACKUP_THREAD_ENDED", reason });
+  }
+
+  /** Reads the member's role in the worker's place. The member may begin or cease to lead meanwhile. */
+  #pollRole(): void {
     const source = this.#source;
-    const silent = this.#phase === "failed" ? 0 : ++this.#silentChecks;
-    if (silent === SILENT_CHECKS && this.#phase === "running") {
-      log.warn("the backup's thread does not respond");
-      this.#shown.onProblem({
-        task: "log",
-        code: "BACKUP_THREAD_ENDED",
-        reason: "the backup's thread does not respond",
-      });
-    }
-    if (silent === HUNG_CHECKS) {
-      this.#thread.fail(`has not responded for ${formatDuration(HUNG_CHECKS * CHECK_MS)}`);
-    }
-    if (this.#phase === "running" && silent <= 1 && !this.#shown.isBehind) return;
-    // The member may begin or cease to lead meanwhile.
-    void source?.status().then(
-      ({ role }) => source === this.#source && this.#shown.onRole(role, clock.wallNow()),
-      () => undefined, // the next thread reports that
+    if (source === undefined) return;
+    void source.status().then(
+      ({ role }) => {
+        if (source !== this.#source) return;
+        this.#combinedState.onRole(role, this.#dependencies.clock.wallNow());
+      },
+      // The next worker reports a source that fails.
+      () => undefined,
     );
   }
 
   #onFailure(error: BackupError): void {
-    const { clock, log } = this.#d;
+    const { clock, log } = this.#dependencies;
     if (this.#phase === "closed") return;
     this.#phase = "failed";
-    if (clock.now() - this.#startedAt >= STEADY_MS) this.#pauses.succeeded();
-    const pause = this.#pauses.failed(clock.now());
-    this.#shown.onThreadEnded();
-    this.#shown.onProblem({ task: "log", code: error.code, reason: error.detail });
+
+    if (clock.now() - this.#threadStartedAt >= STEADY_MS) this.#restartRetry.succeeded();
+    const pauseMs = this.#restartRetry.failed(clock.now());
+
+    this.#combinedState.onThreadEnded();
+    this.#combinedState.onProblem({ task: "log", code: error.code, reason: error.detail });
     log.error("the backup's thread is started again", {
       error: error.message,
-      after: formatDuration(pause),
+      after: formatDuration(pauseMs),
     });
-    if (isOutOfMemory(error.cause) && this.#source !== undefined) this.#giveUpRehearsals(error);
-    void this.#restart(pause);
+
+    if (isOutOfMemory(error.cause) && this.#source !== undefined) this.#turnOffRehearsals(error);
+    void this.#restart(pauseMs);
   }
 
   /**
-   * Stops rehearsals after a thread has run out of heap: nothing else needs much, and the next
-   * thread would repeat the rehearsal.
+   * Turns rehearsals off after a worker has run out of heap. While a member is backed up, nothing
+   * else needs much heap, and the next worker would repeat the rehearsal.
    */
-  #giveUpRehearsals({ code, detail }: BackupError): void {
+  #turnOffRehearsals({ code, detail }: BackupError): void {
     if (this.#setup.rehearsalIntervalMs === 0) return;
     this.#setup = { ...this.#setup, rehearsalIntervalMs: 0 };
     const reason = `${detail}, so there are no rehearsals until the member is restarted: run \`walnut archive verify\` instead`;
-    this.#shown.onProblem({ task: "rehearsal", code, reason });
-    this.#d.log.error("the backup is no longer rehearsed", { reason });
+    this.#combinedState.onProblem({ task: "rehearsal", code, reason });
+    this.#dependencies.log.error("the backup is no longer rehearsed", { reason });
   }
 
+  /** Replaces the failed worker. After each wait, it checks that the backup was not closed. */
   async #restart(pauseMs: number): Promise<void> {
     await this.#thread.exited;
-    await new Promise<void>((resolve) => void this.#d.clock.after(pauseMs, resolve));
+    await new Promise<void>((resolve) => void this.#dependencies.clock.after(pauseMs, resolve));
     if (this.#phase !== "failed") return;
+
     let thread: BackupThread | undefined;
     try {
       thread = this.#startThread();
@@ -229,27 +282,31 @@ export class ThreadBackup implements BackupService {
       this.#phase = "opening";
       await thread.link.call("open", this.#setup);
     } catch (cause) {
-      const what = `cannot start: ${describeError(cause)}`;
+      // Both branches lead to `#onFailure`, which schedules the next attempt.
+      const clause = `cannot start: ${describeError(cause)}`;
       if (thread === undefined) {
-        this.#onFailure(new BackupError("BACKUP_THREAD_ENDED", `the backup's thread ${what}`));
+        this.#onFailure(new BackupError("BACKUP_THREAD_ENDED", `the backup's thread ${clause}`));
+      } else {
+        thread.fail(clause);
       }
-      return thread?.fail(what);
+      return;
     }
     if (this.#phase !== "opening") return;
+
     this.#phase = "running";
     if (this.#waitingClusterId !== undefined) this.answerFor(this.#waitingClusterId);
     if (this.#source !== undefined) thread.follow(this.#source);
   }
 
-  /** Waits until `work` has settled, but for at most `ms`. */
-  #within(ms: number, work: Promise<unknown>): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = this.#d.clock.after(ms, resolve, "process");
-      const end = (): void => {
-        timer.cancel();
-        resolve();
-      };
-      work.then(end, end);
-    });
+  /** Waits until `work` has settled, but for at most `ms`. A failure of `work` is ignored. */
+  #waitAtMost(ms: number, work: Promise<unknown>): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = this.#dependencies.clock.after(ms, resolve, "process");
+    const onSettled = (): void => {
+      timer.cancel();
+      resolve();
+    };
+    work.then(onSettled, onSettled);
+    return promise;
   }
 }

@@ -1,64 +1,69 @@
 /**
- * Keeps a cluster from `snapshot restore --copy` from writing to the backup of any other cluster,
- * whatever URL leads there.
+ * Keeps a cluster that `snapshot restore --copy` has made from writing to the backup of any other
+ * cluster, whatever URL leads there. Such a copy is meant for drills beside production, and is
+ * known by its cluster ID. It may write only if the bucket is empty, or if the backup is its own.
  *
- * Invariant: all writes of a `Backup` pass through here, also probes and questions.
+ * All writes of a `Backup` must pass through this guard, also probes and questions to the owner.
  */
 import { isCopyId } from "../../../storage/data-directory/copy-origin.ts";
 import { BackupRejection } from "../../service/errors.ts";
 import type { BackupDependencies } from "../dependencies.ts";
 import type { ObjectStore } from "../object-store.ts";
-import { maybeNewest } from "./attach/attach-facts.ts";
+import { maybeNewestTimeline } from "./attach/newest-timeline.ts";
 
 export class CopyGuard {
-  /** The store of the dependencies, with its writes guarded. */
+  /** The given bucket. Its writes and removals throw if a copy would change a foreign backup. */
   readonly store: ObjectStore;
-  readonly #d: BackupDependencies;
-  /** The cluster ID of a copy, until the store was found to be empty or to belong to that copy. */
-  #unchecked: string | undefined;
-  #clusterId: string | undefined;
+  readonly #dependencies: BackupDependencies;
 
-  constructor(d: BackupDependencies) {
-    const { store } = d;
-    this.#d = d;
+  /** The cluster for which the backup works. Undefined until the first call of `onCluster`. */
+  #clusterId: string | undefined;
+  /** The cluster's ID if it is a copy, until the bucket is found to be empty or to be that copy's. */
+  #uncheckedCopyId: string | undefined;
+
+  constructor(dependencies: BackupDependencies) {
+    const { store } = dependencies;
+    this.#dependencies = dependencies;
     this.store = {
       url: store.url,
-      list: (...all) => store.list(...all),
+      list: (...args) => store.list(...args),
       read: (key) => store.read(key),
       close: () => store.close(),
-      create: (...all) => this.#guarded(() => store.create(...all)),
-      write: (...all) => this.#guarded(() => store.write(...all)),
-      remove: (keys) => this.#guarded(() => store.remove(keys)),
-      removeUnfinished: (before) => this.#guarded(() => store.removeUnfinished(before)),
+      create: (...args) => this.#guard(() => store.create(...args)),
+      write: (...args) => this.#guard(() => store.write(...args)),
+      remove: (keys) => this.#guard(() => store.remove(keys)),
+      removeUnfinished: (before) => this.#guard(() => store.removeUnfinished(before)),
     };
   }
 
-  /** Sets the cluster for which the backup works. @param clusterId in hexadecimal */
+  /** Sets the cluster for which the backup works. The ID is hexadecimal. */
   onCluster(clusterId: string): void {
-    if (clusterId !== this.#clusterId) {
-      this.#unchecked = isCopyId(clusterId) ? clusterId : undefined;
-    }
+    if (clusterId === this.#clusterId) return;
     this.#clusterId = clusterId;
+    this.#uncheckedCopyId = isCopyId(clusterId) ? clusterId : undefined;
   }
 
-  async #guarded<Result>(write: () => Promise<Result>): Promise<Result> {
+  async #guard<Result>(write: () => Promise<Result>): Promise<Result> {
     // A `Backup` begins its probe in its constructor, and learns its cluster later in the same
-    // turn.
+    // event loop iteration.
     if (this.#clusterId === undefined) await Promise.resolve();
-    if (this.#unchecked !== undefined) await this.#check(this.#unchecked);
+    if (this.#uncheckedCopyId !== undefined) await this.#checkOwner(this.#uncheckedCopyId);
     return write();
   }
 
-  async #check(clusterId: string): Promise<void> {
-    const newest = await maybeNewest(this.#d);
-    const owner = newest?.head?.successor ?? newest?.timeline.record.clusterId ?? clusterId;
-    if (owner !== clusterId) throw copyRejection(this.store.url, owner, clusterId);
-    this.#unchecked = undefined;
+  /** Throws if the backup belongs to, or was handed over to, another cluster than the copy. */
+  async #checkOwner(copyId: string): Promise<void> {
+    const newest = await maybeNewestTimeline(this.#dependencies);
+    const ownerId = newest?.head?.successor ?? newest?.timeline.record.clusterId;
+    if (ownerId !== undefined && ownerId !== copyId) {
+      throw copyRejection(this.store.url, ownerId, copyId);
+    }
+    this.#uncheckedCopyId = undefined;
   }
 }
 
-function copyRejection(url: string, owner: string, copy: string): BackupRejection {
-  const finding = `the backup at ${url} belongs to cluster ${owner}, and this cluster (${copy}) is a copy, so it is not backed up`;
+function copyRejection(url: string, ownerId: string, copyId: string): BackupRejection {
+  const finding = `the backup at ${url} belongs to cluster ${ownerId}, and this cluster (${copyId}) is a copy, so it is not backed up`;
   return new BackupRejection(
     { cause: "copy", finding },
     "Give it a --backup-url of its own, or none",

@@ -1,37 +1,40 @@
 /** The settings of a backup's writer. */
 import { mebibytes, seconds, DAY_MS, MINUTE_MS } from "../../../base/units.ts";
 
+/** The intervals and sizes by which a writer works. Tests and the simulation make them small. */
 export interface BackupTiming {
-  /** Least time between two frames. The member is asked for its status eight times as often. */
+  /** The interval between two uploads of the log. The member is polled eight times as often. */
   readonly uploadMs: number;
   /** A frame ends with the entry that brings it to this size. */
   readonly frameBytesMax: number;
   /**
-   * How long a writer assumes, without checking, that its head is the newest frame. At most a third
-   * of `upkeepMs`.
+   * For how long a writer assumes, without a listing, that its head is still the newest frame. It
+   * must be at most a third of `upkeepMs`, for the reason that `log/frame-appender.ts` gives.
    */
   readonly confirmedMsMax: number;
-  /** Time between two passes that check, merge and remove objects. */
+  /** The interval between two passes of upkeep, which audit, merge and remove objects. */
   readonly upkeepMs: number;
   /** The least number of consecutive frames that are merged. */
   readonly mergedFramesMin: number;
+  /** The size limit of a merged object. Only a single larger frame exceeds it. */
   readonly mergedBytesMax: number;
   /**
-   * A snapshot is taken when the log since the last one reaches both this size and that of `db`,
-   * but not before `snapshotMsMin`.
+   * A snapshot is taken when the log since the last snapshot reaches both this size and the size of
+   * `db`.
    */
   readonly snapshotLogBytesMin: number;
+  /** The least time between two snapshots that the size of the log causes. */
   readonly snapshotMsMin: number;
   /** A snapshot is also taken after this time, if anything has changed. */
   readonly snapshotMsMax: number;
   /**
-   * Time between two rehearsals; undefined for none. The first one, and one after a failure, waits
-   * for at most `snapshotMsMin`.
+   * The interval between two rehearsals, or undefined for no rehearsals. The first rehearsal of a
+   * timeline, and the first after a failure, wait for at most `snapshotMsMin`.
    */
   readonly rehearsalMs: number | undefined;
-  /** How far back each moment can be restored; undefined for ever. */
+  /** The retention time: how far back any point in time can be restored. Undefined means for ever. */
   readonly keepMs: number | undefined;
-  /** Limits snapshots and rehearsals, which share the disk with the member. */
+  /** The rate limit of snapshots, rehearsals and merges. The first two share the member's disk. */
   readonly bytesPerSecondMax: number;
 }
 
@@ -52,13 +55,13 @@ export const DEFAULT_TIMING: BackupTiming = {
 
 export interface BackupOptions extends BackupTiming {
   /**
-   * A folder that nothing else uses, for one copy of `db`. It is emptied, and created when it is
-   * needed. Absolute.
+   * The absolute path of a directory that nothing else uses, for one copy of `db`. It is removed at
+   * the start, and created when it is needed.
    */
   readonly scratch: string;
   /**
-   * For a member: the file that keeps the lag across its restarts. With it, a follower also reads
-   * the backup's end (`log/lag.ts`).
+   * The path of the file that keeps the lag across restarts. Only a member has one. If it is set, a
+   * follower also reads the backup's end now and then (`log/lag-tracker.ts`).
    */
   readonly lagFile?: string | undefined;
 }

@@ -1,15 +1,22 @@
-/** Limits the rate of a long task, and lets it be canceled. */
+/**
+ * Limits the rate of long tasks, and lets them be canceled. Cancellation is cooperative: a task
+ * ends at its next call of `pace` or `check`.
+ */
 import type { Clock } from "../../../base/platform/clock.ts";
 import { BackupError } from "../../service/errors.ts";
 import { Throttle } from "./throttle.ts";
 
-/** Called with the bytes that were just handled. It may wait. If it throws, the task ends. */
+/**
+ * A task calls this with the number of bytes that it has just handled. The call waits if the task
+ * is too fast, and throws if the task is canceled.
+ */
 export type Pace = (bytes: number) => Promise<void>;
 
 export class Pacer {
   readonly #clock: Clock;
   readonly #throttle: Throttle;
-  readonly #wakes = new Set<() => void>();
+  /** Each of these functions ends one running `pause`. */
+  readonly #pauseEnders = new Set<() => void>();
   #isCanceled = false;
 
   constructor(clock: Clock, bytesPerSecondMax: number) {
@@ -26,27 +33,27 @@ export class Pacer {
     this.check();
   };
 
-  /** @throws BackupError `BACKUP_STOPPED` after `cancel` */
+  /** Throws the BackupError `BACKUP_STOPPED` if `cancel` was called. */
   check(): void {
     if (this.#isCanceled) throw new BackupError("BACKUP_STOPPED", "the work was canceled");
   }
 
-  /** Ends early after `cancel`. */
+  /** Resolves after `ms`, or as soon as the pacer is canceled. It never rejects. */
   pause(ms: number): Promise<void> {
     if (this.#isCanceled) return Promise.resolve();
     return new Promise((resolve) => {
-      const wake = (): void => {
+      const endPause = (): void => {
         timer.cancel();
-        this.#wakes.delete(wake);
+        this.#pauseEnders.delete(endPause);
         resolve();
       };
-      const timer = this.#clock.after(ms, wake, "process");
-      this.#wakes.add(wake);
+      const timer = this.#clock.after(ms, endPause, "process");
+      this.#pauseEnders.add(endPause);
     });
   }
 
   cancel(): void {
     this.#isCanceled = true;
-    for (const wake of this.#wakes) wake();
+    for (const endPause of this.#pauseEnders) endPause();
   }
 }

@@ -198,7 +198,7 @@ test("a rehearsal whose outcome cannot be saved has not failed", async () => {
   await f.stop();
 });
 
-test("small objects are merged, and what no kept moment needs is removed", async () => {
+test("small objects are merged, and what no kept point in time needs is removed", async () => {
   const f = await BackupFixture.start({
     timing: { ...QUICK_UPKEEP, snapshotMsMax: 10_000, keepMs: 25_000 },
   });
@@ -449,7 +449,7 @@ test("a member that went on alone while the store was down does not take newer e
   await second.stop();
 });
 
-test("the folder above a backup is not taken for an empty one", async () => {
+test("the directory above a backup is not taken for an empty one", async () => {
   const f = await BackupFixture.start();
   await f.write(1);
   await f.until(f.backup.unfollow());

@@ -1,13 +1,21 @@
 /**
- * Backs up one run of one member: watches its status, and uploads its log while it has an upload
- * role.
+ * Backs up one run of one member. It polls the member's status, and acts by the member's role:
  *
- * `attach/` finds or begins the timeline, `log/` appends the committed entries to it, and
- * `maintenance/` is what only the leader does besides.
+ * - The `leader` uploads the committed entries, and also maintains the timeline.
+ * - A `stand-in` is a member that has lost touch with its leader. It uploads the entries that the
+ *   leader may have missed, but only if the bucket has conditional writes.
+ * - A follower has the role `none`. It uploads nothing until it stops.
+ *
+ * Before it uploads, a writer must attach: it finds or begins the timeline that it may write, and
+ * gets a `FrameAppender` for it. That is where a second cluster is rejected. The writer attaches
+ * again whenever another writer may have been at work: after a change of its role, after it has
+ * lost the race for a frame, and when the bucket differs from what it expects.
+ *
+ * `attach/` finds or begins the timeline, `log/` appends the entries to it, and `maintenance/` has
+ * the leader's other work. The member never waits for its writer, which reads the entries from the
+ * files of the WAL.
  */
 import { describeError } from "../../../base/errors.ts";
-import { BackupError } from "../../service/errors.ts";
-import { answersAs } from "../../service/ownership.ts";
 import type {
   BackupSource,
   BackupState,
@@ -15,39 +23,45 @@ import type {
   SourceStatus,
   UploadRole,
 } from "../../service/contract.ts";
-import { Retry } from "../retry.ts";
+import { BackupError } from "../../service/errors.ts";
+import { answersAs } from "../../service/ownership.ts";
 import type { BackupDependencies } from "../dependencies.ts";
 import type { Owner, OwnerProbe } from "../owner-check.ts";
-import { Arrivals } from "./log/arrivals.ts";
+import { Retry } from "../retry.ts";
 import { Attacher, type Attached } from "./attach/attacher.ts";
-import type { Chain } from "./log/chain.ts";
-import { Lag } from "./log/lag.ts";
+import { Arrivals } from "./log/arrivals.ts";
+import type { FrameAppender } from "./log/frame-appender.ts";
+import { LagTracker } from "./log/lag-tracker.ts";
 import {
   TimelineMaintainer,
-  type ChainHolder,
   type EndCause,
+  type LogWriter,
 } from "./maintenance/timeline-maintainer.ts";
 import { Upkeep } from "./maintenance/upkeep.ts";
 import type { BackupOptions } from "./options.ts";
-import type { Scratch } from "./scratch.ts";
-import type { Tasks } from "./tasks.ts";
 import { Pacer } from "./pacer.ts";
+import type { ScratchSpace } from "./scratch-space.ts";
+import type { Problem, Tasks } from "./tasks.ts";
 
-/** These times are in upload intervals. */
-const TICK = 1 / 8;
-const WAIT_MAX = 30;
-/** After this time, an entry that was applied must be in the files of the log. */
-const UNREADABLE_MAX = 10;
+// The following times are counted in upload intervals (`uploadMs`), which are seconds by default.
+
+/** The pause between two polls of the member's status. */
+const TICK_INTERVALS = 1 / 8;
+/** The longest pause between two attempts to attach. */
+const ATTACH_PAUSE_INTERVALS_MAX = 30;
+/** After this time, an entry that was applied must be in the files of the WAL. */
+const UNREADABLE_INTERVALS_MAX = 10;
 /** At a stop, entries that are this new may not have been uploaded by another member. */
-const RECENT = 5;
-const STOP_MAX = 3;
+const RECENT_INTERVALS = 5;
+/** The time that a stop gives the last upload. */
+const STOP_INTERVALS_MAX = 3;
 /**
- * The time that a new uploader has to find the backup's end, before it reports the lag by what it
- * knew as a follower.
+ * The time that a new uploader has to find the backup's end. After that, it reports the lag by what
+ * it knew as a follower.
  */
-const ATTACH_MAX = 3;
+const ATTACH_INTERVALS_MAX = 3;
 
-/** Counters that outlive a writer. */
+/** Counters that outlive a writer. `BackupState` describes them. */
 export interface Totals {
   readonly uploadedBytes: Record<"log" | "snapshot", number>;
   gaps: number;
@@ -58,79 +72,107 @@ export interface WriterDependencies extends BackupDependencies {
   readonly options: BackupOptions;
   readonly source: BackupSource;
   readonly probe: OwnerProbe;
-  /** The ID of the timeline with which this process has restored the member. */
+  /** The ID of the timeline that this process has begun by restoring the member, if it has. */
   readonly restoredId: string | undefined;
   readonly tasks: Tasks;
-  readonly scratch: Scratch;
+  readonly scratch: ScratchSpace;
   readonly totals: Totals;
   /** Called with the member's cluster ID before anything is written for that cluster. */
   readonly onCluster: (clusterId: string) => void;
-  /** Whether the store has conditional writes, which keep two writers apart. */
+  /** Whether the bucket is known to have conditional writes, which keep two writers apart. */
   readonly isConditional: () => boolean;
 }
 
-export class Writer implements ChainHolder {
-  chain: Chain | undefined;
-  readonly #d: WriterDependencies;
+/** The part of the backup's state that a writer knows. */
+type WriterState = Omit<BackupState, "isConditional" | "problems" | "failures" | keyof Totals>;
+
+/** Returns the status of the member by which an upload goes. */
+type StatusReader = () => Promise<SourceStatus>;
+
+/** The last entry that the bucket was seen to have. */
+interface DurableEnd {
+  readonly timeline: number;
+  readonly index: number;
+  /**
+   * When this writer uploaded the entry or, after an attach, when the entry had been applied. In
+   * milliseconds since 1970.
+   */
+  readonly at: number;
+}
+
+const UNKNOWN_END: DurableEnd = { timeline: 0, index: 0, at: 0 };
+
+export class Writer implements LogWriter {
+  /** Appends to the timeline. Undefined while the writer is not attached. */
+  appender: FrameAppender | undefined;
+
+  readonly #dependencies: WriterDependencies;
   readonly #pacer: Pacer;
   readonly #attacher: Attacher;
   readonly #arrivals = new Arrivals();
-  readonly #lag: Lag;
-  /** Paces attempts that end with waiting for another member. */
-  readonly #waits: Retry;
-  readonly #running: Promise<void>;
-  /** It counts how long objects have existed, so it outlives this member's terms as the leader. */
+  readonly #lag: LagTracker;
+  /** Spaces the attempts to attach that end in a rejection, or in waiting for another member. */
+  readonly #attachRetry: Retry;
+  /** Upkeep counts how long objects have existed, so it outlives this member's terms as leader. */
   readonly #upkeep: Upkeep;
+  /** Resolves when the loop that polls the status has ended. */
+  readonly #pollLoop: Promise<void>;
+
+  /** Exists while this member leads and has a timeline. */
   #maintainer: TimelineMaintainer | undefined;
-  /** Resolves when the last maintainer has made its last write to the store. */
+  /** Resolves when the last maintainer has made its last write to the bucket. */
   #maintainerEnded: Promise<void> = Promise.resolve();
+
+  /** The member's status at the last poll. */
   #status: SourceStatus | undefined;
-  #restore: BackupState["restore"];
+  /** Whether `appender` may be out of date, so that the next upload must attach first. */
   #mustAttach = false;
-  #isStopping = false;
-  /**
-   * The problem that `stop` reports if its time runs out now; undefined once nothing is left to
-   * upload.
-   */
-  #stopProblem: string | undefined = "the store has not answered in time";
-  /**
-   * On the monotonic clock: the last new entry, the beginning of the last upload, the next look for
-   * the owner's answer, and since when the log has not shown an applied entry.
-   */
-  #appliedAt = -Infinity;
-  #sentAt = -Infinity;
-  #askAgainAt = -Infinity;
-  #unreadableSince: number | undefined;
-  /**
-   * What the store was last seen to have, and since when this member has had an upload role, in
-   * milliseconds since 1970.
-   */
-  #durable = { timeline: 0, index: 0, at: 0 };
+  #durableEnd = UNKNOWN_END;
+  /** The restore by autopilot that the timeline's record names, if there was one. */
+  #restore: BackupState["restore"];
+  /** Since when the member has had an upload role, in milliseconds since 1970; 0 without one. */
   #uploaderSince = 0;
 
-  constructor(d: WriterDependencies) {
-    const { uploadMs, bytesPerSecondMax } = d.options;
-    this.#d = d;
-    this.#pacer = new Pacer(d.clock, bytesPerSecondMax);
-    this.#attacher = new Attacher({ ...d, pacer: this.#pacer });
-    this.#upkeep = new Upkeep(d, d.options);
-    this.#lag = new Lag(d, this.#arrivals);
-    this.#waits = new Retry(TICK * uploadMs, WAIT_MAX * uploadMs);
-    this.#running = this.#run();
+  // The next four times are on the monotonic clock.
+
+  /** When a poll last showed a new applied index. */
+  #lastAppliedAt = -Infinity;
+  /** When the upload of the last frame began. */
+  #lastUploadAt = -Infinity;
+  /** When to check again whether the backup's owner has answered. */
+  #nextOwnerCheckAt = -Infinity;
+  /** Since when the files of the WAL have not shown an entry that is applied. */
+  #unreadableSince: number | undefined;
+
+  #isStopping = false;
+  /** What `stop` reports if its time runs out now. Undefined once nothing is left to upload. */
+  #stopProblem: string | undefined = "the store has not answered in time";
+
+  /** Begins to poll the member at once. */
+  constructor(dependencies: WriterDependencies) {
+    const { clock, options } = dependencies;
+    this.#dependencies = dependencies;
+    this.#pacer = new Pacer(clock, options.bytesPerSecondMax);
+    this.#attacher = new Attacher({ ...dependencies, pacer: this.#pacer });
+    this.#upkeep = new Upkeep(dependencies, options);
+    this.#lag = new LagTracker(dependencies, this.#arrivals);
+    this.#attachRetry = new Retry(
+      this.#msOf(TICK_INTERVALS),
+      this.#msOf(ATTACH_PAUSE_INTERVALS_MAX),
+    );
+    this.#pollLoop = this.#pollUntilStopped();
   }
 
-  get state(): Omit<BackupState, "isConditional" | "problems" | "failures" | keyof Totals> {
+  get state(): WriterState {
     const role = this.#status?.role ?? "none";
-    const { timeline, index, at } = this.#durable;
-    const { snapshot, rehearsal } = this.#maintainer ?? {};
     return {
       role,
-      timeline,
-      durableIndex: index,
-      uploadedAt: at,
+      timeline: this.#durableEnd.timeline,
+      durableIndex: this.#durableEnd.index,
+      uploadedAt: this.#durableEnd.at,
       completeAt: role === "none" ? 0 : this.#completeAt(),
-      snapshotAt: snapshot?.at ?? 0,
-      rehearsal,
+      snapshotAt: this.#maintainer?.snapshot?.at ?? 0,
+      rehearsal: this.#maintainer?.rehearsal,
       rehearsalDueAt: this.#maintainer?.rehearsalDueAt ?? 0,
       restore: this.#restore,
       seen: this.#lag.seen,
@@ -139,26 +181,36 @@ export class Writer implements ChainHolder {
   }
 
   /**
-   * What the leader's last audit has found, until a new snapshot has healed it, or why a follower
-   * cannot read the store.
+   * The problems that are no failures of a task: why a follower cannot read the bucket, or what the
+   * leader's last audit has found, until a new snapshot has repaired it.
    */
-  get flaws(): BackupState["problems"] {
+  get problems(): Problem[] {
     if (this.#lag.problem !== undefined) return [this.#lag.problem];
     const flaw = this.#maintainer?.flaw;
-    return flaw === undefined
-      ? []
-      : [
-          {
-            task: "snapshot",
-            code: flaw.code,
-            reason: `${flaw.detail}. A new snapshot is being uploaded`,
-          },
-        ];
+    if (flaw === undefined) return [];
+    const reason = `${flaw.detail}. A new snapshot is being uploaded`;
+    return [{ task: "snapshot", code: flaw.code, reason }];
   }
 
-  /** See `BackupService.isStillStored`. */
+  /**
+   * Reads whether the bucket still has the newest state that this member has uploaded. Returns
+   * undefined unless the member writes as the leader.
+   */
   async isStillStored(): Promise<boolean | undefined> {
-    return this.chain && this.#maintainer?.isStillStored(this.chain.head);
+    if (this.appender === undefined) return undefined;
+    return this.#maintainer?.isStillStored(this.appender.head);
+  }
+
+  /**
+   * Returns the cluster for which this member answers questions to the backup's owner. A follower
+   * leaves the answer to its leader, and a rejected member does not answer.
+   */
+  maybeOwner(): Owner | undefined {
+    const status = this.#status;
+    if (status === undefined || status.role === "none") return undefined;
+    const answerRole = answersAs(this.#attacher.ownership, status.role === "leader");
+    if (answerRole === undefined) return undefined;
+    return { clusterId: status.clusterId, isLeader: answerRole === "leader" };
   }
 
   attachAgain(): void {
@@ -166,260 +218,268 @@ export class Writer implements ChainHolder {
   }
 
   onSnapshotUploaded(bytes: number): void {
-    this.#d.totals.uploadedBytes.snapshot += bytes;
+    this.#dependencies.totals.uploadedBytes.snapshot += bytes;
   }
 
   onGap(): void {
-    this.#d.totals.gaps++;
-    this.#d.totals.gapAt = this.#d.clock.wallNow();
+    const { totals, clock } = this.#dependencies;
+    totals.gaps++;
+    totals.gapAt = clock.wallNow();
   }
 
-  /** Uploads the last entries, unless that takes long. */
+  /** Ends the writer. It uploads the last entries, and logs a warning if that fails or is too slow. */
   async stop(): Promise<void> {
-    const { clock, options, log } = this.#d;
+    const { clock, log } = this.#dependencies;
     this.#isStopping = true;
     this.#pacer.cancel();
     this.#endMaintainer("interrupted");
+
     const deadline = new Pacer(clock, Infinity);
-    const lastWrites = Promise.all([this.#finish(deadline), this.#maintainerEnded]);
-    await Promise.race([lastWrites, deadline.pause(STOP_MAX * options.uploadMs)]);
+    const lastWrites = Promise.all([this.#finishUploads(deadline), this.#maintainerEnded]);
+    await Promise.race([lastWrites, deadline.pause(this.#msOf(STOP_INTERVALS_MAX))]);
     deadline.cancel();
+
     await this.#lag.stop();
     if (this.#stopProblem !== undefined) {
       log.warn("the last entries were not uploaded before the stop", { error: this.#stopProblem });
     }
   }
 
-  /**
-   * The cluster for which this member answers questions to the backup's owner. Followers leave that
-   * to their leader.
-   */
-  maybeOwner(): Owner | undefined {
-    const status = this.#status;
-    if (status === undefined || status.role === "none") return undefined;
-    const by = answersAs(this.#attacher.ownership, status.role === "leader");
-    return by && { clusterId: status.clusterId, isLeader: by === "leader" };
-  }
-
-  #completeAt(): number {
-    const { clock, options, tasks } = this.#d;
-    const isAttaching =
-      this.#durable.timeline === 0 &&
-      clock.wallNow() - this.#uploaderSince < ATTACH_MAX * options.uploadMs &&
-      tasks.problems.length === 0;
-    return isAttaching ? this.#uploaderSince : this.#lag.completeAt;
-  }
-
-  async #finish(deadline: Pacer): Promise<void> {
-    const { tasks, clock, options } = this.#d;
-    await this.#running;
-    await tasks.ended("log");
-    try {
-      const { role } = await this.#look();
-      // All members may be stopping at once, and each may take another one for the leader.
-      const isNeeded = role !== "none" || clock.now() - this.#appliedAt < RECENT * options.uploadMs;
-      if (isNeeded && (role === "leader" || this.#d.isConditional())) {
-        await this.#uploadLast(role, deadline);
-      } else this.#stopProblem = undefined;
-    } catch (error) {
-      this.#stopProblem = describeError(error);
-    }
-    await this.#release();
-  }
-
-  /**
-   * No member may upload after this one, so it repeats an upload that has failed, or has lost its
-   * number to a member that is behind.
-   */
-  async #uploadLast(role: UploadRole, deadline: Pacer): Promise<void> {
-    const statusNow = async (): Promise<SourceStatus> => ({
-      ...(await this.#look()),
-      role: "stand-in",
-    });
-    for (; !deadline.isCanceled; await deadline.pause(TICK * this.#d.options.uploadMs)) {
+  async #pollUntilStopped(): Promise<void> {
+    while (!this.#isStopping) {
       try {
-        if (this.#mustAttach) await this.#detach();
-        const chain = this.chain ?? (await this.#attach(statusNow));
-        if (chain !== undefined && (await this.#upload(statusNow)) === "unfinished") continue;
-        // Without a chain, a follower is behind the backup. A leader would need a snapshot, which a
-        // stopped member cannot give.
-        const needsSnapshot = chain === undefined && role === "leader";
-        const problem =
-          this.#attacher.ownership.phase === "asking"
-            ? "the member has not yet found out whether the backup's owner still runs"
-            : "the backup needs a new snapshot before it can take more log entries";
-        this.#stopProblem = needsSnapshot ? problem : undefined;
-        return;
-      } catch (error) {
-        if (!(error instanceof BackupError && error.code === "BACKUP_UNREACHABLE")) throw error;
-        this.#stopProblem = describeError(error);
-      }
-    }
-  }
-
-  async #run(): Promise<void> {
-    const { options, tasks } = this.#d;
-    for (; !this.#isStopping; await this.#pacer.pause(TICK * options.uploadMs)) {
-      try {
-        const status = await this.#look(this.#maybeHandled());
+        const status = await this.#poll(this.#maybeHandled());
         this.#onTick(status);
         await this.#attacher.addressNote.onStatus(status);
       } catch (error) {
-        // So that the next attempt ends the problem, even without a new entry.
+        // Attaching is an attempt of the task `log`, so it clears the problem even if the member
+        // gets no new entry.
         this.#mustAttach = true;
-        tasks.fail("log", error);
+        this.#dependencies.tasks.fail("log", error);
       }
+      await this.#pacer.pause(this.#msOf(TICK_INTERVALS));
     }
   }
 
-  /** Undefined while there is something to do. A follower's entries are its leader's task. */
+  /**
+   * Returns what the writer has dealt with, if it is idle. The source may then hold the next poll
+   * back until it has news. Returns undefined while there is work to do.
+   */
   #maybeHandled(): Handled | undefined {
-    const { role, appliedIndex = 0 } = this.#status ?? {};
+    if (this.#status === undefined) return undefined;
+    const { role, appliedIndex } = this.#status;
+    // No entry is news for a follower, because its leader uploads the entries.
     if (role === "none") return { role, appliedIndex: Infinity };
-    const isStored = !this.#mustAttach && this.chain?.head.position.index === appliedIndex;
-    return role === "leader" && isStored ? { role, appliedIndex } : undefined;
+    const isAllUploaded = !this.#mustAttach && this.appender?.head.position.index === appliedIndex;
+    return role === "leader" && isAllUploaded ? { role, appliedIndex } : undefined;
   }
 
-  async #look(handled?: Handled): Promise<SourceStatus> {
-    const { clock, source } = this.#d;
+  /** Reads the member's status, dates its new entries, and reacts to a change of its role. */
+  async #poll(handled?: Handled): Promise<SourceStatus> {
+    const { clock, source } = this.#dependencies;
     const calledAt = Math.floor(clock.wallNow());
     const status = await source.status(handled);
+
+    // A source that has held the poll back says until when it had no new entry.
     const askedAt = status.quietAt ?? calledAt;
     if (handled?.role === "leader" && status.quietAt !== undefined) {
-      this.#arrivals.note(handled.appliedIndex, askedAt, askedAt);
+      this.#arrivals.record(handled.appliedIndex, askedAt, askedAt);
     }
-    const before = this.#status;
+
+    const previous = this.#status;
     this.#status = status;
-    this.#d.onCluster(status.clusterId);
-    this.#arrivals.note(status.appliedIndex, askedAt, Math.ceil(clock.wallNow()));
+    this.#dependencies.onCluster(status.clusterId);
+    this.#arrivals.record(status.appliedIndex, askedAt, Math.ceil(clock.wallNow()));
     this.#lag.onStatus(status);
-    if (status.appliedIndex !== before?.appliedIndex) this.#appliedAt = clock.now();
-    if (status.role !== before?.role) this.#onRole(status, askedAt);
+    if (status.appliedIndex !== previous?.appliedIndex) this.#lastAppliedAt = clock.now();
+    if (status.role !== previous?.role) this.#onRoleChanged(status, askedAt);
     return status;
   }
 
-  #onRole(status: SourceStatus, at: number): void {
-    const { role } = status;
-    this.#waits.succeeded();
-    this.#d.tasks.forget("log");
+  #onRoleChanged(status: SourceStatus, changedAt: number): void {
+    this.#attachRetry.succeeded();
+    this.#dependencies.tasks.forget("log");
     this.#attacher.onRole(status);
-    this.#mustAttach = true; // another member may have written meanwhile
-    if (role !== "leader") this.#endMaintainer("interrupted");
-    if (role === "none") {
-      [this.#durable, this.#uploaderSince] = [{ timeline: 0, index: 0, at: 0 }, 0];
-    } else this.#uploaderSince ||= at;
+    // Another member may have written meanwhile.
+    this.#mustAttach = true;
+    if (status.role !== "leader") this.#endMaintainer("interrupted");
+
+    if (status.role === "none") {
+      this.#durableEnd = UNKNOWN_END;
+      this.#uploaderSince = 0;
+    } else if (this.#uploaderSince === 0) {
+      this.#uploaderSince = changedAt;
+    }
   }
 
+  /** Starts the tasks that are due after a poll. */
   #onTick(status: SourceStatus): void {
-    const { clock, options, tasks } = this.#d;
-    const { chain } = this;
     if (this.#isStopping) return;
-    if (status.role === "none" || (status.role === "stand-in" && !this.#d.isConditional())) {
-      if (chain !== undefined || this.#attacher.firstSnapshot.hasCopy) {
-        tasks.begin("log", () => this.#release());
-      }
+    const { clock, tasks, isConditional } = this.#dependencies;
+    const { appender } = this;
+
+    // A member that must not upload only releases what it still holds.
+    const mayUpload = status.role === "leader" || (status.role === "stand-in" && isConditional());
+    if (!mayUpload) {
+      const holdsFiles = appender !== undefined || this.#attacher.firstSnapshot.hasCopy;
+      if (holdsFiles) tasks.begin("log", () => this.#release());
       return;
     }
-    if (chain === undefined || this.#mustAttach) {
-      if (this.#waits.isDue(clock.now()) && clock.now() >= this.#askAgainAt) {
-        tasks.begin("log", () => this.#upload(() => this.#look()));
-      }
+
+    if (appender === undefined || this.#mustAttach) {
+      const now = clock.now();
+      const isAttachDue = this.#attachRetry.isDue(now) && now >= this.#nextOwnerCheckAt;
+      if (isAttachDue) tasks.begin("log", () => this.#upload(() => this.#poll()));
       return;
     }
-    const isDue =
-      clock.now() - this.#sentAt >= (1 - TICK / 2) * options.uploadMs || status.role === "stand-in";
-    if (isDue && status.appliedIndex > chain.head.position.index) {
+
+    // The leader uploads at the tick that is closest to the end of the interval. A stand-in does
+    // not wait for the interval.
+    const isIntervalOver = clock.now() - this.#lastUploadAt >= this.#msOf(1 - TICK_INTERVALS / 2);
+    const isDue = isIntervalOver || status.role === "stand-in";
+    if (isDue && status.appliedIndex > appender.head.position.index) {
       tasks.begin("log", () => this.#upload(() => Promise.resolve(status)));
     }
+
     if (status.role !== "leader") return;
     this.#maintainer ??= new TimelineMaintainer(
-      { ...this.#d, holder: this, upkeep: this.#upkeep },
-      chain.timeline,
+      { ...this.#dependencies, writer: this, upkeep: this.#upkeep },
+      appender.timeline,
     );
-    this.#maintainer.onTick(status, chain);
+    this.#maintainer.onTick(status, appender);
   }
 
-  /** Uploads all that was applied, and attaches first if that is needed. */
-  async #upload(statusNow: () => Promise<SourceStatus>): Promise<"unfinished" | void> {
+  /**
+   * Uploads all applied entries, and attaches first if that is needed. Returns `unfinished` if a
+   * later attempt must go on.
+   */
+  async #upload(readStatus: StatusReader): Promise<"unfinished" | void> {
     if (this.#mustAttach) await this.#detach();
-    const chain = this.chain ?? (await this.#attach(statusNow));
-    if (chain === undefined) return "unfinished";
-    const status = await statusNow();
-    while (chain.head.position.index < status.appliedIndex) {
-      this.#sentAt = this.#d.clock.now();
-      const appended = await chain.append(status, this.#arrivals);
-      if (appended.kind === "uploaded") this.#onUploaded(chain, appended.bytes);
-      else if (appended.kind === "none") return this.#onUnreadable(chain);
-      else return this.#detach().then(() => "unfinished");
+    const appender = this.appender ?? (await this.#attach(readStatus));
+    if (appender === undefined) return "unfinished";
+
+    const status = await readStatus();
+    while (appender.head.position.index < status.appliedIndex) {
+      this.#lastUploadAt = this.#dependencies.clock.now();
+      const result = await appender.append(status, this.#arrivals);
+      switch (result.kind) {
+        case "uploaded":
+          this.#onUploaded(appender, result.bytes);
+          break;
+        case "no-entry":
+          return this.#onUnreadableEntry(appender);
+        case "must-attach":
+          return this.#detach().then(() => "unfinished");
+      }
     }
     return undefined;
   }
 
-  async #attach(statusNow: () => Promise<SourceStatus>): Promise<Chain | undefined> {
-    const { clock } = this.#d;
-    const attached = await this.#attacher.attach(statusNow).catch((error: unknown) => {
-      if (error instanceof BackupError && error.code === "BACKUP_OTHER_CLUSTER") {
+  /**
+   * Makes one attempt to attach. Returns undefined if the writer must wait and try again.
+   *
+   * @throws BackupError `BACKUP_OTHER_CLUSTER` if this cluster is rejected
+   */
+  async #attach(readStatus: StatusReader): Promise<FrameAppender | undefined> {
+    const { clock, options } = this.#dependencies;
+    const attached = await this.#attacher.attach(readStatus).catch((error: unknown) => {
+      const isRejected = error instanceof BackupError && error.code === "BACKUP_OTHER_CLUSTER";
+      if (isRejected) {
         this.#endMaintainer("timeline-lost");
-        this.#waits.failed(clock.now());
+        this.#attachRetry.failed(clock.now());
       }
       throw error;
     });
-    if (attached !== undefined) this.#onAttached(attached);
-    else if (this.#attacher.ownership.question !== undefined) {
-      this.#askAgainAt = clock.now() + this.#d.options.uploadMs;
-    } else this.#waits.failed(clock.now());
-    return attached?.chain;
+
+    if (attached !== undefined) {
+      this.#onAttached(attached);
+      return attached.appender;
+    }
+    const isAskingOwner = this.#attacher.ownership.question !== undefined;
+    if (isAskingOwner) {
+      this.#nextOwnerCheckAt = clock.now() + options.uploadMs;
+    } else {
+      this.#attachRetry.failed(clock.now());
+    }
+    return undefined;
   }
 
-  #onAttached({ chain, began }: Attached): void {
-    const { log, store, totals } = this.#d;
-    const { number: timeline, id, cause } = chain.timeline.record;
-    const { index, at } = chain.head.position;
-    // Lost frames are written again with other entries, so an unfinished snapshot would name the
-    // wrong frame as its next one.
-    const hasLostFrames = index < this.#durable.index;
-    if (this.#maintainer?.timeline.record.id !== id) this.#endMaintainer("timeline-lost");
-    else if (hasLostFrames) this.#endMaintainer("interrupted");
-    const fields = { url: store.url, timeline, index };
-    const wasDeleted = began !== undefined && cause === "first" && this.#lag.hasSeenBackup;
-    if (began?.isGap || wasDeleted) {
-      this.onGap();
-      const moments = wasDeleted
-        ? "the store has lost the backup, so earlier moments"
-        : "the moments since the end of the last one";
-      log.warn(`began a new timeline of the backup: ${moments} cannot be restored`, {
-        ...fields,
-        cause,
-      });
-    } else if (began !== undefined) {
-      log.info("began a timeline of the backup", { ...fields, cause });
-    } else if (this.#durable.timeline !== timeline) log.info("continuing the backup", fields);
-    totals.uploadedBytes.snapshot += began?.snapshotBytes ?? 0;
-    this.chain = chain;
-    this.#restore = chain.timeline.record.restore;
-    this.#durable = { timeline, index, at };
+  #onAttached(attached: Attached): void {
+    const { clock, totals } = this.#dependencies;
+    const { appender, newTimeline } = attached;
+    const { number: timeline, id: timelineId, restore } = appender.timeline.record;
+    const { index, at } = appender.head.position;
+
+    // A maintainer goes on only with the same timeline, and only if no frame was lost. Lost frames
+    // are written again with other entries, so an unfinished snapshot would name the wrong frame as
+    // the frame that follows it.
+    const hasLostFrames = index < this.#durableEnd.index;
+    if (this.#maintainer?.timeline.record.id !== timelineId) {
+      this.#endMaintainer("timeline-lost");
+    } else if (hasLostFrames) {
+      this.#endMaintainer("interrupted");
+    }
+
+    this.#reportAttached(attached);
+    totals.uploadedBytes.snapshot += newTimeline?.snapshotBytes ?? 0;
+
+    this.appender = appender;
+    this.#restore = restore;
+    this.#durableEnd = { timeline, index, at };
     this.#lag.onStored({ index, at });
-    this.#lag.seen = { timeline, timelineId: id, index, at: this.#d.clock.wallNow() };
-    this.#waits.succeeded();
+    this.#lag.seen = { timeline, timelineId, index, at: clock.wallNow() };
+    this.#attachRetry.succeeded();
   }
 
-  #onUploaded({ timeline, head }: Chain, bytes: number): void {
+  /** Logs which timeline the writer has continued or begun, and counts a gap before it. */
+  #reportAttached({ appender, newTimeline }: Attached): void {
+    const { log, store } = this.#dependencies;
+    const { number: timeline, cause } = appender.timeline.record;
+    const fields = { url: store.url, timeline, index: appender.head.position.index };
+    if (newTimeline === undefined) {
+      if (this.#durableEnd.timeline !== timeline) log.info("continuing the backup", fields);
+      return;
+    }
+
+    const wasBackupDeleted = cause === "first" && this.#lag.hasSeenBackup;
+    if (!newTimeline.followsGap && !wasBackupDeleted) {
+      log.info("began a timeline of the backup", { ...fields, cause });
+      return;
+    }
+
+    this.onGap();
+    const lostTimes = wasBackupDeleted
+      ? "the store has lost the backup, so earlier moments"
+      : "the moments since the end of the last one";
+    log.warn(`began a new timeline of the backup: ${lostTimes} cannot be restored`, {
+      ...fields,
+      cause,
+    });
+  }
+
+  #onUploaded({ timeline, head }: FrameAppender, bytes: number): void {
+    const { clock, totals } = this.#dependencies;
     const { index } = head.position;
-    this.#d.totals.uploadedBytes.log += bytes;
-    this.#durable = { timeline: timeline.number, index, at: Math.floor(this.#d.clock.wallNow()) };
+    totals.uploadedBytes.log += bytes;
+    this.#durableEnd = { timeline: timeline.number, index, at: Math.floor(clock.wallNow()) };
     this.#lag.onStored(head.position);
     this.#unreadableSince = undefined;
     this.#arrivals.forgetUpTo(index);
   }
 
-  /** A follower of etcd applies entries before it has written them. */
-  async #onUnreadable({ head }: Chain): Promise<"unfinished"> {
-    const { clock, options, source } = this.#d;
-    this.#sentAt = -Infinity;
+  /**
+   * Handles an applied entry that the files of the WAL do not show. That is normal for a short
+   * time, because a follower of etcd applies entries before it has written them. If it lasts, it is
+   * an error.
+   */
+  async #onUnreadableEntry({ head }: FrameAppender): Promise<"unfinished"> {
+    const { clock, source } = this.#dependencies;
+    // Nothing was uploaded, so the next tick may try again.
+    this.#lastUploadAt = -Infinity;
     this.#unreadableSince ??= clock.now();
-    if (clock.now() - this.#unreadableSince < UNREADABLE_MAX * options.uploadMs) {
-      return "unfinished";
-    }
+    const unreadableMs = clock.now() - this.#unreadableSince;
+    if (unreadableMs < this.#msOf(UNREADABLE_INTERVALS_MAX)) return "unfinished";
+
     await this.#detach();
     throw new BackupError(
       "BACKUP_SOURCE_FAILED",
@@ -428,16 +488,79 @@ export class Writer implements ChainHolder {
     );
   }
 
+  /** The work of `stop`: waits for the running upload, and uploads what is left. */
+  async #finishUploads(deadline: Pacer): Promise<void> {
+    const { tasks, clock, isConditional } = this.#dependencies;
+    await this.#pollLoop;
+    await tasks.ended("log");
+    try {
+      const { role } = await this.#poll();
+      // A follower uploads its recent entries, too. All members may be stopping at once, and each
+      // may take another member for the leader.
+      const hasRecentEntries = clock.now() - this.#lastAppliedAt < this.#msOf(RECENT_INTERVALS);
+      const isNeeded = role !== "none" || hasRecentEntries;
+      const isSafe = role === "leader" || isConditional();
+      if (isNeeded && isSafe) {
+        await this.#uploadLastEntries(role, deadline);
+      } else {
+        this.#stopProblem = undefined;
+      }
+    } catch (error) {
+      this.#stopProblem = describeError(error);
+    }
+    await this.#release();
+  }
+
+  /**
+   * Uploads the entries of the stopped member. There may be no member left to upload them later. So
+   * until the deadline, it repeats an upload that could not reach the bucket, or that has lost its
+   * frame number to a member with fewer entries.
+   */
+  async #uploadLastEntries(role: UploadRole, deadline: Pacer): Promise<void> {
+    // A stopped member cannot give a snapshot, so it attaches as a stand-in, which begins no
+    // timeline.
+    const readStatus: StatusReader = async () => ({ ...(await this.#poll()), role: "stand-in" });
+
+    while (!deadline.isCanceled) {
+      try {
+        if (this.#mustAttach) await this.#detach();
+        const appender = this.appender ?? (await this.#attach(readStatus));
+        if (appender === undefined) {
+          // A follower that cannot attach is behind the backup, so nothing is missing.
+          this.#stopProblem = role === "leader" ? this.#whyLeaderCannotAttach() : undefined;
+          return;
+        }
+        const result = await this.#upload(readStatus);
+        if (result !== "unfinished") {
+          this.#stopProblem = undefined;
+          return;
+        }
+      } catch (error) {
+        const isTransient = error instanceof BackupError && error.code === "BACKUP_UNREACHABLE";
+        if (!isTransient) throw error;
+        this.#stopProblem = describeError(error);
+      }
+      await deadline.pause(this.#msOf(TICK_INTERVALS));
+    }
+  }
+
+  #whyLeaderCannotAttach(): string {
+    return this.#attacher.ownership.phase === "asking"
+      ? "the member has not yet found out whether the backup's owner still runs"
+      : "the backup needs a new snapshot before it can take more log entries";
+  }
+
+  /** Detaches, and deletes the local copy of `db` that was made for a new timeline. */
   async #release(): Promise<void> {
     await this.#detach();
     await this.#attacher.firstSnapshot.drop();
   }
 
   async #detach(): Promise<void> {
-    const { chain } = this;
-    this.chain = undefined;
+    const { appender } = this;
+    this.appender = undefined;
     this.#mustAttach = false;
-    await chain?.close();
+    await appender?.close();
   }
 
   #endMaintainer(cause: EndCause): void {
@@ -445,5 +568,20 @@ export class Writer implements ChainHolder {
     this.#maintainerEnded = this.#maintainer.end(cause);
     this.#upkeep.onTermEnded();
     this.#maintainer = undefined;
+  }
+
+  /** Returns the time from which the lag is counted, in milliseconds since 1970. */
+  #completeAt(): number {
+    const { clock, tasks } = this.#dependencies;
+    const isStillAttaching =
+      this.#durableEnd.timeline === 0 &&
+      clock.wallNow() - this.#uploaderSince < this.#msOf(ATTACH_INTERVALS_MAX) &&
+      tasks.problems.length === 0;
+    return isStillAttaching ? this.#uploaderSince : this.#lag.completeAt;
+  }
+
+  /** Converts a number of upload intervals to milliseconds. */
+  #msOf(intervals: number): number {
+    return intervals * this.#dependencies.options.uploadMs;
   }
 }

@@ -1,50 +1,69 @@
 /**
- * Tells from the members and their addresses whether a cluster is the one that has written a
- * position of the backup.
+ * Compares where a cluster runs with where the cluster ran that has written a position of the
+ * backup.
+ *
+ * A clone has its original's cluster ID and log, and the original is often switched off while it is
+ * cloned, so that it cannot answer. Then only the peer addresses tell the two clusters apart.
  */
 import { majorityOf } from "../../../../base/majority.ts";
 import type { SourceStatus } from "../../../service/contract.ts";
 import { advertisedBy, sharesNoAddress } from "../../../service/places.ts";
 
+/** The members of a cluster and their URLs. Both a status and a `Position` have these fields. */
 export type Addresses = Pick<SourceStatus, "voters" | "memberIds" | "movedTo" | "peerUrls">;
 
-/** Whether a majority of the voters of `before` is at the same URLs `now`. */
-export function isAtSameUrls(now: Addresses, before: Addresses): boolean {
-  return before.voters.length === 0 || votersKept(now, before) >= majorityOf(before.voters.length);
-}
-
 /**
- * True after a forced start, and for a member or a copy at another address. Elections and single
- * changes of the members do not make it true.
- */
-export function hasMoved(now: Addresses, before: Addresses): boolean {
-  if (before.voters.length === 0) return false;
-  const ids = now.memberIds && before.memberIds?.filter((id) => now.memberIds!.includes(id));
-  if (!isAtSameUrls(now, before) || (ids?.length ?? Infinity) < majorityOf(before.voters.length)) {
-    return true;
-  }
-  if (now.movedTo !== undefined) return now.movedTo.join() !== before.movedTo?.join();
-  const isKnown = now.peerUrls?.some((url) => before.voters.flat().includes(url)) ?? true;
-  return !isKnown && votersKept(now, before) < before.voters.length;
-}
-
-/** The peer URLs of the cluster that has written a position. */
-export const urlsOf = (then: Addresses): string[] => [
-  ...new Set([...advertisedBy(then).flat(), ...(then.movedTo ?? [])]),
-];
-
-/**
- * Whether a cluster shares no address with the one that has written a position. An archiver knows
- * only its server's member list.
+ * Whether a running cluster shares no peer address with the cluster that has written a position.
+ *
+ * It goes by the URLs at which the members really run, because a clone's member list is still that
+ * of its original. `walnut archive` knows only its server's member list, and has to use that.
  */
 export function isElsewhere(
   now: Pick<SourceStatus, "voters" | "presentUrls">,
-  then: Addresses,
+  position: Addresses,
 ): boolean {
-  return sharesNoAddress(now.presentUrls ?? now.voters.flat(), urlsOf(then));
+  return sharesNoAddress(now.presentUrls ?? now.voters.flat(), urlsOf(position));
 }
 
-function votersKept(now: Addresses, before: Addresses): number {
-  const present = now.voters.flat();
-  return before.voters.filter((urls) => urls.some((url) => present.includes(url))).length;
+/** Returns the peer URLs of the cluster that has written a position. */
+export function urlsOf(position: Addresses): string[] {
+  return [...new Set([...advertisedBy(position).flat(), ...(position.movedTo ?? [])])];
+}
+
+/** Whether a majority of the earlier voters is still at its URLs. It is true if none is known. */
+export function isAtSameUrls(now: Addresses, before: Addresses): boolean {
+  if (before.voters.length === 0) return true;
+  return countKeptVoters(now, before) >= majorityOf(before.voters.length);
+}
+
+/**
+ * Whether a cluster has left its earlier members or addresses. That is true after a forced start,
+ * and for a member or a clone at another address. Elections and single membership changes are no
+ * move.
+ */
+export function hasMoved(now: Addresses, before: Addresses): boolean {
+  const voterCount = before.voters.length;
+  if (voterCount === 0) return false;
+
+  // A majority must have kept its URLs and, as far as they are known, its member IDs.
+  if (!isAtSameUrls(now, before)) return true;
+  const { memberIds } = now;
+  if (memberIds !== undefined && before.memberIds !== undefined) {
+    const keptIds = before.memberIds.filter((id) => memberIds.includes(id));
+    if (keptIds.length < majorityOf(voterCount)) return true;
+  }
+
+  // The member list is much the same, but the member itself may advertise new URLs.
+  if (now.movedTo !== undefined) return now.movedTo.join() !== before.movedTo?.join();
+
+  // A member at a URL that no earlier voter had has moved, unless all those voters are still there.
+  const earlierUrls = before.voters.flat();
+  const isAtEarlierUrl = now.peerUrls?.some((url) => earlierUrls.includes(url)) ?? true;
+  return !isAtEarlierUrl && countKeptVoters(now, before) < voterCount;
+}
+
+/** Counts the earlier voters of which some URL is still that of a voter. */
+function countKeptVoters(now: Addresses, before: Addresses): number {
+  const presentUrls = now.voters.flat();
+  return before.voters.filter((urls) => urls.some((url) => presentUrls.includes(url))).length;
 }

@@ -14,7 +14,7 @@ import { sourceOfMember } from "../../../service/member-source.ts";
 import { Backup } from "../../backup.ts";
 import type { Codec } from "../../codec.ts";
 import { ANSWER_KEY, QUESTION_KEY, timelineKey } from "../../format/keys.ts";
-import { REFUSAL_FILE } from "../../format/records.ts";
+import { REJECTION_NOTE_FILE } from "../../format/records.ts";
 import { handOver } from "../../hand-over.ts";
 import { Catalog } from "../../reading/catalog.ts";
 import { restoreBackup } from "../../restore.ts";
@@ -259,7 +259,9 @@ test("a clone at the same address uploads nothing beside an idle owner, although
 test("a member of a rejected clone that has not asked itself uploads nothing when it leads", async () => {
   const [owner, copy] = await withCloneInPlace();
   // Without that file, the next writer knows as little as another member of the clone.
-  await copy.until(copy.d.disk.removeFile(`${layoutOf(DATA_DIR).memberDir}/${REFUSAL_FILE}`));
+  await copy.until(
+    copy.d.disk.removeFile(`${layoutOf(DATA_DIR).memberDir}/${REJECTION_NOTE_FILE}`),
+  );
   const { index } = await owner.restore();
   await copy.followAgain();
   await pass(10, owner, copy);

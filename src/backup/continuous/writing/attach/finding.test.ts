@@ -4,7 +4,8 @@ import type { BackupRejection } from "../../../service/errors.ts";
 import type { TimelineRecord } from "../../format/records.ts";
 import type { Head } from "../../reading/timeline.ts";
 import { AT_START, step } from "../../../service/ownership.ts";
-import { causeOf, explainRejection, viewOf, type AttachFacts, type Evidence } from "./finding.ts";
+import { explainRejection, type Evidence } from "./explain-rejection.ts";
+import { causeOf, viewOf, type AttachFacts } from "./finding.ts";
 
 const start = { index: 5, at: 0, voters: [], logBytes: 0 };
 const END = { timelineId: "t", sequence: 7 };
@@ -40,7 +41,7 @@ const sealedForGap = timeline("a", { successor: "a", cause: "gap" });
 const standIn = {
   status: { clusterId: "a", role: "stand-in", appliedIndex: 5, voters: [] },
 } as const;
-const heir = { succession: { ...END, clusterId: "a" } };
+const heir = { restoreNote: { ...END, clusterId: "a" } };
 const ordered = {
   ...other,
   status: { ...standIn.status, role: "leader", takesOver: ["t 1"] },
@@ -79,24 +80,24 @@ const CASES: [title: string, facts: Partial<AttachFacts>, outcome: string | RegE
   ["it has an order", ordered, "ask hand-over"],
   [
     "the owner has answered since",
-    { ...ordered, refusal: heir.succession },
+    { ...ordered, rejectionNote: heir.restoreNote },
     /belongs to cluster b/,
   ],
   ["another cluster's head is damaged", timeline("b", "damaged"), /belongs to cluster b/],
   ["it was restored from this end", { ...other, ...heir }, "ask restore"],
   [
     "from an earlier end",
-    { ...other, succession: { ...heir.succession, sequence: 6 } },
+    { ...other, restoreNote: { ...heir.restoreNote, sequence: 6 } },
     /has written to it since/,
   ],
   [
     "from another timeline",
-    { ...other, succession: { ...heir.succession, timelineId: "u" } },
+    { ...other, restoreNote: { ...heir.restoreNote, timelineId: "u" } },
     /cluster b, so/,
   ],
   [
     "the note is another cluster's",
-    { ...other, succession: { ...END, clusterId: "c" } },
+    { ...other, restoreNote: { ...END, clusterId: "c" } },
     /cluster b, so/,
   ],
   ["handed over to it", timeline("b", { successor: "a", cause: "hand-over" }), "begin hand-over"],

@@ -1,285 +1,244 @@
 /**
- * Says what the newest timeline means for a member. `step` then decides whether the member may
- * write.
- */
-import { counted } from "../../../../base/display/counted.ts";
-import { shellWord } from "../../../../base/display/shell-word.ts";
-import { BackupRejection } from "../../../service/errors.ts";
-import { relate, type Relation, type WriteCounts } from "../../../service/histories.ts";
-import { type Finding, isConflict, type View } from "../../../service/ownership.ts";
-import { restoreCommand } from "../../../service/restore-command.ts";
-import type { BackupEnd, OwnerReply, SourceStatus } from "../../../service/contract.ts";
-import { UNKNOWN_CLUSTER } from "../../format/records.ts";
-import type { Position, Succession, TimelineRecord } from "../../format/records.ts";
-import type { Match } from "../../format/proof.ts";
-import type { Head } from "../../reading/timeline.ts";
-import { isElsewhere, urlsOf } from "./addresses.ts";
-
-/**
- * What the member's log says of the backup's head.
+ * Says what the newest timeline means for a member, without I/O. It condenses the facts that the
+ * `Attacher` has gathered into a `View`, by which the rules in `backup/service/ownership.ts` decide
+ * whether the member may write. The heart of the view is one of these findings:
  *
- * - `missing` it no longer has the last request or the next entry;
- * - `disputed` the same, and there is a sign that the cluster has two histories.
+ * | finding    | meaning                                                                  |
+ * | ---------- | ------------------------------------------------------------------------ |
+ * | `empty`    | There is no backup.                                                      |
+ * | `granted`  | The timeline was sealed for this cluster, by a hand-over or a restore.   |
+ * | `restored` | The cluster was restored from the backup's present end.                  |
+ * | `proven`   | The log has the backup's very last entry, and can continue the timeline. |
+ * | `unproven` | Nothing shows another history, but the log cannot continue the timeline. |
+ * | `behind`   | The member has not applied the backup's last entry yet.                  |
+ * | `parted`   | The log has the backup's last request, and has diverged after it.        |
+ * | `conflict` | The backup has another history.                                          |
  */
-export type Comparison = Match | "missing" | "disputed";
+import type { BackupEnd, SourceStatus } from "../../../service/contract.ts";
+import { relate, type Relation } from "../../../service/histories.ts";
+import { type Finding, isConflict, type View } from "../../../service/ownership.ts";
+import type { LogMatch } from "../../format/proof.ts";
+import {
+  UNKNOWN_CLUSTER,
+  type BackupNote,
+  type Position,
+  type TimelineRecord,
+} from "../../format/records.ts";
+import type { Head } from "../../reading/timeline.ts";
+import { isElsewhere } from "./addresses.ts";
 
-/** Whether the log has the last request, and shows no difference after it. */
-export const continues = (found: Comparison | undefined): boolean =>
-  found === "proven" || found === "unproven";
+/** What a member's log says about the backup's last entry. */
+export type LogComparison =
+  | LogMatch
+  /** The log cannot tell, because it no longer has the backup's last request or the next entry. */
+  | "missing"
+  /** Nothing proves the same history, and the cluster ID is known or suspected to have two. */
+  | "disputed";
 
-/** A timeline and its last frame. `head` is undefined if that frame cannot be read. */
-export interface Tip {
+/** A timeline and its last frame. */
+export interface TimelineTip {
   readonly timeline: { readonly record: TimelineRecord };
+  /** Undefined if the last frame cannot be read. */
   readonly head: Head | undefined;
 }
 
-export const positionOf = ({ timeline, head }: Tip): Position =>
-  head?.position ?? timeline.record.start;
+/** What a running member has found in the bucket, in its log and in its notes. */
+export interface AttachFacts {
+  readonly status: Omit<SourceStatus, "term" | "databaseBytes">;
+  /** The newest timeline, or undefined if there is no backup. */
+  readonly newest: (TimelineTip & { readonly end: BackupEnd }) | undefined;
+  /** How the log compares with that timeline. Undefined for the timeline of another cluster ID. */
+  readonly comparison: LogComparison | undefined;
+  /** The content of `RESTORE_NOTE_FILE`, if the member has that file. */
+  readonly restoreNote?: BackupNote | undefined;
+  /** The content of `REJECTION_NOTE_FILE`, if the member has that file. */
+  readonly rejectionNote?: BackupNote | undefined;
+  /** The entry that the member had applied when it began to serve. */
+  readonly startIndex: number;
+  /**
+   * Whether the member has been behind for so long that it would have applied the backup's last
+   * entry, if that were an entry of its own cluster.
+   */
+  readonly isLongBehind: boolean;
+  /** For an only voter, an advertised address that its machine has had, and now lacks. */
+  readonly lostAddress?: string | undefined;
+}
 
-/** See `TimelineRecord.tenure`. A hand-over begins the next tenure with its seal. */
-export function tenureOf({ timeline: { record }, head }: Tip): string {
-  if (head?.successor === undefined || head.cause === "gap" || head.cause === "damage") {
-    return record.tenure ?? record.id;
+/** The facts that are also known for a member that does not run yet. */
+type HistoryFacts = Pick<AttachFacts, "newest" | "comparison" | "restoreNote"> & {
+  readonly status: Pick<SourceStatus, "clusterId" | "appliedIndex">;
+};
+
+/** Condenses the facts for the rules of ownership. */
+export function viewOf(facts: AttachFacts): View {
+  const { status, newest, rejectionNote, startIndex } = facts;
+  const ownerId = newest?.timeline.record.clusterId ?? status.clusterId;
+  const view = {
+    finding: findingOf(facts),
+    owner: { clusterId: ownerId, needsLeader: ownerId === status.clusterId },
+    isLeader: status.role === "leader",
+  };
+  if (newest === undefined) return { ...view, tenure: "" };
+
+  const tenure = tenureOf(newest);
+  const position = positionOf(newest);
+  return {
+    ...view,
+    tenure,
+    reachesStart: position.index >= startIndex,
+    isElsewhere: facts.lostAddress !== undefined || isElsewhere(status, position),
+    isUnchecked: status.uncheckedAfter !== undefined,
+    isOrdered: status.takesOver?.includes(stateOf(newest)) === true,
+    answered: whenAnswered(rejectionNote, tenure, newest.end),
+  };
+}
+
+/** Returns the finding, as the table in this file's header describes it. */
+export function findingOf(facts: AttachFacts): Finding {
+  const { status, newest, comparison } = facts;
+  if (newest === undefined) return "empty";
+  if (maybeGrant(facts) !== undefined) {
+    return newest.head?.successor === status.clusterId ? "granted" : "restored";
   }
+
+  const isOpen = isOpenTimeline(newest);
+  const relation = relationToBackup(facts);
+  if (relation === "same" || relation === "ahead") {
+    return comparison === "proven" && isOpen ? "proven" : "unproven";
+  }
+
+  // The timeline has lost its record. Only frames are left, and they are this cluster's own.
+  if (relation === "unknown" && isOpen && continuesBackup(comparison)) return "unproven";
+
+  const willNeverCatchUp = facts.isLongBehind && status.role === "leader";
+  if (relation === "behind" && !willNeverCatchUp) return "behind";
+  return comparison === "parted" && isOpen ? "parted" : "conflict";
+}
+
+/** Returns how the member's history relates to the history in the backup. */
+export function relationToBackup(facts: HistoryFacts): Relation {
+  const { status, newest, comparison } = facts;
+  if (newest === undefined || maybeGrant(facts) !== undefined) return "ahead";
+
+  // A sealed timeline belongs to its successor.
+  const { record } = newest.timeline;
+  const ownerId = newest.head?.successor ?? record.clusterId;
+  const { index } = positionOf(newest);
+  const replaced = [...(record.ancestors ?? []), record.clusterId];
+  const backup = ownerId === UNKNOWN_CLUSTER ? undefined : { clusterId: ownerId, index, replaced };
+
+  // The comparison decides whether the member is behind, and not the applied index, because the log
+  // can be behind what the member has applied.
+  const ownIndex = comparison === "behind" ? index - 1 : Math.max(index, status.appliedIndex);
+  const logDiffers =
+    comparison === "parted" || comparison === "differs" || comparison === "disputed";
+  const entriesDiffer = logDiffers || isRestoredFromNewest(facts) || isHandedToTwin(facts);
+  return relate({ clusterId: status.clusterId, index: ownIndex }, backup, entriesDiffer);
+}
+
+/** Returns the cause of the timeline that the member would begin on these facts. */
+export function causeOf(facts: AttachFacts): TimelineRecord["cause"] {
+  if (facts.newest === undefined) return "first";
+  if (isConflict(findingOf(facts))) return "hand-over";
+  const grant = maybeGrant(facts);
+  if (grant !== undefined) return grant;
+
+  const { head } = facts.newest;
+  if (head === undefined) return "damage";
+  // If an earlier attempt has sealed the timeline, its seal has the cause.
+  return head.cause ?? "gap";
+}
+
+/** Whether the log has the backup's last request, and shows no difference after it. */
+export function continuesBackup(comparison: LogComparison | undefined): boolean {
+  return comparison === "proven" || comparison === "unproven";
+}
+
+/**
+ * Whether the log continues the newest timeline, or lacks only entries without a request, which
+ * elections may still add. A seal for a twin would then lock this member out.
+ */
+export function mayContinue({ status, newest, comparison }: HistoryFacts): boolean {
+  const markIndex = positionOf(newest!).mark?.index ?? Infinity;
+  const hasLastRequest = markIndex <= status.appliedIndex;
+  return continuesBackup(comparison) || (comparison === "behind" && hasLastRequest);
+}
+
+/** Whether a frame can be appended: the timeline's last frame can be read, and is no seal. */
+export function isOpenTimeline({ head }: TimelineTip): boolean {
+  return head !== undefined && head.successor === undefined;
+}
+
+/** Returns the position of the last frame, or the timeline's start if that frame cannot be read. */
+export function positionOf({ timeline, head }: TimelineTip): Position {
+  return head?.position ?? timeline.record.start;
+}
+
+/**
+ * Returns the ID of the present tenure, which consists of the timelines that one owner writes in a
+ * row.
+ *
+ * A seal for a new owner already begins the next tenure, although no timeline of it exists yet. So
+ * that tenure's ID is made of the sealed timeline's ID and the seal's number, with 32 digits in
+ * all.
+ */
+export function tenureOf({ timeline: { record }, head }: TimelineTip): string {
+  const keepsOwner =
+    head?.successor === undefined || head.cause === "gap" || head.cause === "damage";
+  if (keepsOwner) return record.tenure ?? record.id;
   return record.id.slice(0, 20) + String(head.sequence).padStart(12, "0");
 }
 
 /**
- * Identifies the state of the backup for which a person's order is valid. It changes with each
- * request that the owner uploads.
+ * Returns a text that identifies the state of the backup. It changes with each request that the
+ * owner uploads. A person's order to take over the backup is valid only for the state that the
+ * person saw.
  */
-export const stateOf = (tip: Tip): string => `${tenureOf(tip)} ${positionOf(tip).mark?.request}`;
-
-export interface AttachFacts {
-  readonly status: Omit<SourceStatus, "term" | "databaseBytes">;
-  readonly newest: (Tip & { readonly end: BackupEnd }) | undefined;
-  /** Set for a timeline with the member's cluster ID. */
-  readonly comparison: Comparison | undefined;
-  /** The contents of `SUCCESSION_FILE` and `REFUSAL_FILE`. */
-  readonly succession?: Succession | undefined;
-  readonly refusal?: Succession | undefined;
-  /** The entry that the member had applied when it began to serve. */
-  readonly startIndex: number;
-  /**
-   * Whether the member has been behind for so long that it would have applied the head, if that
-   * were an entry of its cluster.
-   */
-  readonly isLongBehind: boolean;
-  /** Set for an only voter whose machine has had this advertised address, and now lacks it. */
-  readonly lostAddress?: string | undefined;
+export function stateOf(tip: TimelineTip): string {
+  return `${tenureOf(tip)} ${positionOf(tip).mark?.request}`;
 }
 
-export function viewOf(facts: AttachFacts): View {
-  const { status, newest, refusal, startIndex } = facts;
-  const { clusterId } = newest?.timeline.record ?? status;
-  const owner = { clusterId, needsLeader: clusterId === status.clusterId };
-  const view = { finding: findingOf(facts), owner, isLeader: status.role === "leader" };
-  if (newest === undefined) return { ...view, tenure: "" };
-  const tenure = tenureOf(newest);
-  return {
-    ...view,
-    tenure,
-    reachesStart: positionOf(newest).index >= startIndex,
-    isElsewhere: facts.lostAddress !== undefined || isElsewhere(status, positionOf(newest)),
-    isUnchecked: status.uncheckedAfter !== undefined,
-    isOrdered: status.takesOver?.includes(stateOf(newest)) === true,
-    answered: whenAnswered(refusal, tenure, newest.end),
-  };
+/** Whether the member's cluster was restored from the newest timeline, at any of its ends. */
+export function isRestoredFromNewest({ status, newest, restoreNote }: HistoryFacts): boolean {
+  return (
+    restoreNote?.clusterId === status.clusterId && restoreNote.timelineId === newest?.end.timelineId
+  );
 }
 
-/** Returns when the owner of this tenure has answered, or undefined if it has not. */
+/**
+ * Whether the timeline is this member's, and was handed over to a twin, which is another history
+ * with the same cluster ID.
+ */
+export function isHandedToTwin({ newest, comparison }: HistoryFacts): boolean {
+  return newest?.head?.isForTwin === true && continuesBackup(comparison);
+}
+
+/**
+ * Returns why the cluster may begin the next timeline whatever its log contains, or undefined if it
+ * has no such right. There must be a backup.
+ */
+function maybeGrant(facts: HistoryFacts): "hand-over" | "restore" | undefined {
+  const { end, head } = facts.newest!;
+  if (isHandedToTwin(facts)) return undefined;
+
+  // After a gap or damage, a cluster seals its timeline for itself. That seal grants nothing,
+  // because it must not admit another cluster with the same ID.
+  if (head?.successor === facts.status.clusterId) {
+    const cause = head.cause ?? "hand-over";
+    if (cause === "hand-over" || cause === "restore") return cause;
+  }
+
+  const isRestoredFromEnd =
+    isRestoredFromNewest(facts) && facts.restoreNote!.sequence === end.sequence;
+  return isRestoredFromEnd ? "restore" : undefined;
+}
+
+/** Returns when the owner of this tenure has answered the member, or undefined if it has not. */
 function whenAnswered(
-  refusal: Succession | undefined,
+  rejectionNote: BackupNote | undefined,
   tenure: string,
   end: BackupEnd,
 ): View["answered"] {
-  if (refusal?.timelineId !== tenure) return undefined;
-  return refusal.sequence === end.sequence ? "at-this-end" : "earlier";
-}
-
-/** The facts that are also known for a member that does not run yet. */
-type HistoryFacts = Pick<AttachFacts, "newest" | "comparison" | "succession"> & {
-  readonly status: Pick<SourceStatus, "clusterId" | "appliedIndex">;
-};
-
-/** How the member's history relates to that of the backup. */
-export function relationToBackup(facts: HistoryFacts): Relation {
-  const { status, newest, comparison } = facts;
-  if (newest === undefined || maybeGrant(facts) !== undefined) return "ahead";
-  const [{ record }, { head }] = [newest.timeline, newest];
-  const clusterId = head?.successor ?? record.clusterId;
-  const { index } = positionOf(newest);
-  const backup = { clusterId, index, replaced: [...(record.ancestors ?? []), record.clusterId] };
-  // The log can be behind what the member has applied.
-  const own = {
-    clusterId: status.clusterId,
-    index: comparison === "behind" ? index - 1 : Math.max(index, status.appliedIndex),
-  };
-  const entriesDiffer =
-    comparison === "parted" ||
-    comparison === "differs" ||
-    comparison === "disputed" ||
-    isHeir(facts) ||
-    isPassedOver(facts);
-  return relate(own, clusterId === UNKNOWN_CLUSTER ? undefined : backup, entriesDiffer);
-}
-
-/**
- * Whether the log continues the timeline, or may after some elections. A seal for another history
- * would then lock this member out.
- */
-export function mayContinue({ status, newest, comparison }: HistoryFacts): boolean {
-  const markIndex = positionOf(newest!).mark?.index ?? Infinity;
-  return continues(comparison) || (comparison === "behind" && markIndex <= status.appliedIndex);
-}
-
-/** Whether the cluster was restored from the newest timeline. */
-function isHeir({ status, newest, succession }: HistoryFacts): boolean {
-  return (
-    succession?.clusterId === status.clusterId && succession.timelineId === newest?.end.timelineId
-  );
-}
-
-/**
- * Whether the timeline is this member's, and was handed over to another history with the same
- * cluster ID.
- */
-function isPassedOver({ newest, comparison }: HistoryFacts): boolean {
-  return newest?.head?.isForTwin === true && continues(comparison);
-}
-
-/** Why the cluster may begin the next timeline whatever its log contains; undefined if it may not. */
-function maybeGrant(facts: HistoryFacts): "hand-over" | "restore" | undefined {
-  const { end, head } = facts.newest!;
-  if (isPassedOver(facts)) return undefined;
-  // After a gap the cluster seals its timeline for itself. That seal must not admit another cluster
-  // with the same ID.
-  const sealedFor =
-    head?.successor === facts.status.clusterId ? (head.cause ?? "hand-over") : undefined;
-  if (sealedFor === "hand-over" || sealedFor === "restore") return sealedFor;
-  return isHeir(facts) && facts.succession!.sequence === end.sequence ? "restore" : undefined;
-}
-
-function findingOf(facts: AttachFacts): Finding {
-  const { status, newest, comparison } = facts;
-  if (newest === undefined) return "empty";
-  const isOpen = newest.head !== undefined && newest.head.successor === undefined;
-  if (maybeGrant(facts) !== undefined) {
-    return newest.head?.successor === status.clusterId ? "granted" : "restored";
-  }
-  const relation = relationToBackup(facts);
-  // Only frames are left, and they are its own.
-  if (relation === "unknown" && isOpen && continues(comparison)) return "unproven";
-  if (relation === "behind" && !(facts.isLongBehind && status.role === "leader")) return "behind";
-  if (relation !== "same" && relation !== "ahead") {
-    return comparison === "parted" && isOpen ? "parted" : "conflict";
-  }
-  return comparison === "proven" && isOpen ? "proven" : "unproven";
-}
-
-/** The cause of a timeline that the member begins. */
-export function causeOf(facts: AttachFacts): TimelineRecord["cause"] {
-  if (facts.newest === undefined) return "first";
-  const { head } = facts.newest;
-  if (isConflict(findingOf(facts))) return "hand-over";
-  return maybeGrant(facts) ?? (head === undefined ? "damage" : (head.cause ?? "gap"));
-}
-
-/** What the member has learned about the backup's owner. */
-export interface Evidence {
-  readonly answeredBy?: OwnerReply["answeredBy"];
-  readonly counts?: WriteCounts | undefined;
-}
-
-/** The cause, and then the ways out, beginning with the one that loses least. */
-export function explainRejection(
-  url: string,
-  facts: AttachFacts,
-  { answeredBy, counts }: Evidence = {},
-): BackupRejection {
-  const { clusterId, revision } = facts.status;
-  const fault = (clause: string): string =>
-    `the backup at ${url} ${clause}, so this cluster (${clusterId}) is not backed up`;
-  if (answeredBy === "member" && findingOf(facts) === "restored") {
-    const finding = fault(
-      "was held by a leaderless member of the former cluster when this one last asked",
-    );
-    return new BackupRejection(
-      { cause: "left-over", finding },
-      "Stop that member: the backup then goes on within a minute",
-    );
-  }
-  const handOver = `walnut archive hand-over ${shellWord(url)} --cluster-id ${clusterId}`;
-  const successor = facts.newest!.head?.successor;
-  if (successor !== undefined && facts.status.memberIds?.includes(successor) === true) {
-    const finding = fault(
-      `was handed over to ${successor}, which is the ID of a member, and not that of its cluster`,
-    );
-    return new BackupRejection({ cause: "other-owner", finding }, `Run \`${handOver}\``);
-  }
-  const position = positionOf(facts.newest!);
-  if (
-    answeredBy === undefined &&
-    findingOf(facts) !== "conflict" &&
-    viewOf(facts).isElsewhere === true
-  ) {
-    const { lostAddress } = facts;
-    const lost =
-      lostAddress === undefined
-        ? ""
-        : `: this machine lacks ${lostAddress}, which the member has had before`;
-    const late =
-      lostAddress === undefined
-        ? ""
-        : "If the address is only late, the backup goes on by itself. ";
-    const finding = fault(
-      `was written from other peer addresses (${urlsOf(position).join(", ")})${lost}`,
-    );
-    return new BackupRejection(
-      { cause: "other-addresses", finding },
-      `${late}If this cluster is a copy, give it a URL of its own. ` +
-        `If it replaces that cluster, or is that cluster at a new address, stop each clone that has its ID and this URL, and run \`${handOver}\``,
-    );
-  }
-  const others =
-    `If it should have that backup's data, stop it, move its data directories aside, and for each member run ${restoreCommand(url)}. ` +
-    `If it should keep its own data and replace that cluster, run \`${handOver}\``;
-  // At the same addresses and without a write of its own, this is an old disk of the backup's
-  // cluster.
-  const isHere = counts?.holder === "copied-here" || counts?.holder === "restored-here";
-  if (!isHere || counts.own !== 0 || !counts.backup || revision === undefined) {
-    return new BackupRejection(
-      { cause: "other-owner", finding: fault(describeOwner(facts)) },
-      `Give it a URL of its own. ${others}`,
-    );
-  }
-  const writes = counted(counts.backup, "client write");
-  const finding = fault(
-    `${describeOwner(facts)}. It has ${writes} that this cluster lacks (it has none of its own up to revision ${revision})`,
-  );
-  return new BackupRejection({ cause: "old-disk", finding, revision }, others);
-}
-
-function describeOwner(facts: AttachFacts): string {
-  const { status, comparison, newest } = facts;
-  const [{ record }, { head }] = [newest!.timeline, newest!];
-  if (findingOf(facts) !== "conflict") {
-    return "belongs to another cluster, which was running when this one asked";
-  }
-  if (head?.successor !== undefined && head.successor !== status.clusterId) {
-    return `was handed over to cluster ${head.successor}`;
-  }
-  if (record.clusterId === UNKNOWN_CLUSTER) {
-    return `has lost the record of timeline ${record.number}`;
-  }
-  if (record.clusterId !== status.clusterId) {
-    return `belongs to cluster ${record.clusterId}${isHeir(facts) ? ", which has written to it since this one was restored" : ""}`;
-  }
-  const other = "a cluster with the same ID and another history";
-  if (isPassedOver(facts)) return `was handed over to ${other}`;
-  if (comparison === "disputed") {
-    return `may belong to ${other}: the log no longer reaches back far enough to tell`;
-  }
-  const where = head?.position.mark === undefined ? "" : ` at entry ${head.position.mark.index}`;
-  return `belongs to ${other}: ${comparison === "behind" ? "it has later entries than this one" : `their logs differ${where}`}`;
+  if (rejectionNote?.timelineId !== tenure) return undefined;
+  return rejectionNote.sequence === end.sequence ? "at-this-end" : "earlier";
 }

@@ -1,6 +1,9 @@
 /**
- * The snapshot with which a running member begins a timeline. After a failure, the next attempt
- * continues from the step that has failed.
+ * The snapshot with which a running member begins a timeline.
+ *
+ * Copying and uploading a large `db` takes long, and the attempt to attach may fail at any step. So
+ * the local copy and the upload are kept, and the next attempt goes on from the step that has
+ * failed.
  */
 import { readRevisionBumps } from "../../../../storage/data-directory/revision-bumps.ts";
 import type { BackupSource, SourceStatus } from "../../../service/contract.ts";
@@ -9,116 +12,160 @@ import type { TimelineRecord } from "../../format/records.ts";
 import { Timeline } from "../../reading/timeline.ts";
 import type { BackupOptions } from "../options.ts";
 import type { Pacer } from "../pacer.ts";
-import type { Scratch } from "../scratch.ts";
-import { commitSnapshot, copySource, FIRST_POSITION, uploadSnapshot } from "../snapshots.ts";
-import type { DatabaseCopy, UploadedSnapshot } from "../snapshots.ts";
-import { hasEntryAfter, proofAt, type Newest } from "./attach-facts.ts";
-import { countOwn, type OwnLog } from "./count-writes.ts";
+import type { ScratchSpace } from "../scratch-space.ts";
+import {
+  commitSnapshot,
+  copySource,
+  FIRST_POSITION,
+  uploadSnapshot,
+  type DatabaseCopy,
+  type UploadedSnapshot,
+} from "../snapshots.ts";
+import { commitTimeline, nextTimelineRecord } from "./begin-timeline.ts";
+import { hasEntryAfter, proofAt } from "./compare-log.ts";
+import { countOwnWrites, type OwnLog } from "./count-writes.ts";
 import { positionOf } from "./finding.ts";
-import { commitTimeline, nextRecord } from "./succession.ts";
+import type { NewestTimeline } from "./newest-timeline.ts";
 
 export interface FirstSnapshotDependencies extends BackupDependencies {
   readonly source: BackupSource;
   readonly options: BackupOptions;
-  readonly scratch: Scratch;
+  readonly scratch: ScratchSpace;
   readonly pacer: Pacer;
 }
 
-export class FirstSnapshot {
-  readonly #d: FirstSnapshotDependencies;
-  #copy: DatabaseCopy | undefined;
-  #upload:
-    | (UploadedSnapshot & { readonly previousId: string | undefined; hasManifest?: true })
-    | undefined;
+/** An uploaded snapshot whose timeline has not begun yet. Its manifest has that timeline's record. */
+interface PendingUpload extends UploadedSnapshot {
+  /** The ID of the timeline that the new timeline is to follow. Undefined for an empty bucket. */
+  readonly previousTimelineId: string | undefined;
+  hasManifest: boolean;
+}
 
-  constructor(d: FirstSnapshotDependencies) {
-    this.#d = d;
+export class FirstSnapshot {
+  readonly #dependencies: FirstSnapshotDependencies;
+  #copy: DatabaseCopy | undefined;
+  /** The upload of `#copy`. */
+  #upload: PendingUpload | undefined;
+
+  constructor(dependencies: FirstSnapshotDependencies) {
+    this.#dependencies = dependencies;
   }
 
+  /** Whether a copy of `db` takes up scratch space, which `drop` frees. */
   get hasCopy(): boolean {
     return this.#copy !== undefined;
   }
 
-  /** @returns the size of the object @throws BackupError, DiskError */
+  /**
+   * Copies `db` and uploads it for the timeline after `previous`, as far as an earlier call has not
+   * done so.
+   *
+   * @returns the size of the uploaded object
+   * @throws BackupError, DiskError
+   */
   async upload(
     status: SourceStatus,
-    previous: Newest | undefined,
+    previous: NewestTimeline | undefined,
     cause: TimelineRecord["cause"],
   ): Promise<number> {
-    const d = this.#d;
-    const copy = await this.#freshCopy(status, cause === "gap" ? positionOf(previous!).index : 0);
-    const [kept, previousId] = [this.#upload, previous?.end.timelineId];
-    if (kept?.manifest.timeline.cause === cause && kept.previousId === previousId) {
-      return kept.manifest.bytes;
-    }
-    const [{ index, at }, { walDir, memberDir }, now] = [copy, d.source, await d.source.status()];
-    const { clusterId, voters, memberIds, revision, movedTo } = now;
-    const proof = await proofAt(d.disk, walDir, now, index);
+    const dependencies = this.#dependencies;
+    const { disk, pacer, source } = dependencies;
+    const { walDir, memberDir } = source;
+
+    // After a gap, the history goes on, so the new timeline must not begin before the last one
+    // ends.
+    const indexMin = cause === "gap" ? positionOf(previous!).index : 0;
+    const copy = await this.#usableCopy(status, indexMin);
+
+    const previousTimelineId = previous?.end.timelineId;
+    const earlierUpload = this.#upload;
+    const isUploaded =
+      earlierUpload?.manifest.timeline.cause === cause &&
+      earlierUpload.previousTimelineId === previousTimelineId;
+    if (isUploaded) return earlierUpload.manifest.bytes;
+
+    // Describe the timeline's start. That needs a status from after the copy.
+    const { index, at } = copy;
+    const newStatus = await source.status();
+    const { clusterId, voters, memberIds, revision, movedTo } = newStatus;
+    const proof = await proofAt(disk, walDir, newStatus, index);
     const start = { index, at, ...proof, voters, memberIds, revision, movedTo, logBytes: 0 };
-    const earlyWrites = await this.#earlyWrites(
-      { ...now, walDir, memberDir, appliedIndex: index },
-      previous,
-      cause,
-    );
-    const record = nextRecord(d, previous, { clusterId, cause, start, earlyWrites });
-    this.#upload = {
-      ...(await uploadSnapshot(d, record, copy, FIRST_POSITION, d.pacer.pace)),
-      previousId,
-    };
-    return this.#upload.manifest.bytes;
+    const logUpToCopy = { ...newStatus, walDir, memberDir, appliedIndex: index };
+    const earlyWrites = await this.#countEarlyWrites(logUpToCopy, previous, cause);
+    const content = { clusterId, cause, start, earlyWrites };
+    const record = nextTimelineRecord(dependencies, previous, content);
+
+    const snapshot = await uploadSnapshot(dependencies, record, copy, FIRST_POSITION, pacer.pace);
+    this.#upload = { ...snapshot, previousTimelineId, hasManifest: false };
+    return snapshot.manifest.bytes;
   }
 
-  /** Call it after `upload`. See `commitTimeline`. @returns undefined if another writer was first */
+  /**
+   * Completes the snapshot of `upload`, seals the previous timeline, and begins the new timeline.
+   *
+   * @param isForOtherHistory as for `seal`
+   * @returns undefined if another writer was first
+   */
   async commit(
-    previous: Newest | undefined,
+    previous: NewestTimeline | undefined,
     isForOtherHistory?: boolean,
   ): Promise<Timeline | undefined> {
-    const uploaded = this.#upload!;
-    if (!uploaded.hasManifest) await commitSnapshot(this.#d, uploaded);
-    uploaded.hasManifest = true;
-    const isCommitted = await commitTimeline(
-      this.#d,
-      previous,
-      uploaded.manifest.timeline,
-      isForOtherHistory,
-    );
+    const dependencies = this.#dependencies;
+    const upload = this.#upload!;
+    if (!upload.hasManifest) {
+      await commitSnapshot(dependencies, upload);
+      upload.hasManifest = true;
+    }
+
+    const record = upload.manifest.timeline;
+    const isCommitted = await commitTimeline(dependencies, previous, record, isForOtherHistory);
     await this.drop();
-    return isCommitted ? new Timeline(this.#d, uploaded.manifest.timeline) : undefined;
+    return isCommitted ? new Timeline(dependencies, record) : undefined;
   }
 
+  /** Removes the local copy, and forgets the upload. Its objects stay in the bucket. */
   async drop(): Promise<void> {
     const copy = this.#copy;
-    [this.#copy, this.#upload] = [undefined, undefined];
-    if (copy !== undefined) await this.#d.scratch.remove(copy.path);
+    this.#copy = undefined;
+    this.#upload = undefined;
+    if (copy !== undefined) await this.#dependencies.scratch.remove(copy.path);
   }
 
-  /** See `TimelineRecord.earlyWrites`. */
-  async #earlyWrites(
-    own: OwnLog,
-    previous: Newest | undefined,
+  /** Returns the value for `TimelineRecord.earlyWrites`. */
+  async #countEarlyWrites(
+    ownLog: OwnLog,
+    previous: NewestTimeline | undefined,
     cause: TimelineRecord["cause"],
   ): Promise<number | undefined> {
-    if (cause === "restore") return countOwn(this.#d, own, 0);
+    if (cause === "restore") return countOwnWrites(this.#dependencies, ownLog, 0);
     if (cause !== "gap") return undefined;
-    const end = positionOf(previous!).index;
-    const raises = await readRevisionBumps(this.#d.disk, own);
-    return raises.some(({ index }) => index > end) ? countOwn(this.#d, own, end) : undefined;
+
+    const previousEndIndex = positionOf(previous!).index;
+    const bumps = await readRevisionBumps(this.#dependencies.disk, ownLog);
+    const hasBumpSince = bumps.some(({ index }) => index > previousEndIndex);
+    if (!hasBumpSince) return undefined;
+    return countOwnWrites(this.#dependencies, ownLog, previousEndIndex);
   }
 
-  /** An earlier copy is used again if it has the entry `indexMin`, and the log still continues it. */
-  async #freshCopy(status: SourceStatus, indexMin: number): Promise<DatabaseCopy> {
-    const { scratch, source, pacer, clock, options, disk } = this.#d;
-    const kept = this.#copy;
-    const ageMsMax = this.#upload === undefined ? options.snapshotMsMin : options.snapshotMsMax;
-    const isRecent =
-      kept !== undefined &&
-      kept.index >= indexMin &&
-      Math.abs(clock.wallNow() - kept.at) < ageMsMax;
-    if (isRecent && (await hasEntryAfter(disk, source.walDir, status, kept.index))) return kept;
+  /**
+   * Returns a copy of `db`. The copy of an earlier attempt is used again if it is recent, if it has
+   * the entry `indexMin`, and if the log still continues it. A copy that is uploaded may be older.
+   */
+  async #usableCopy(status: SourceStatus, indexMin: number): Promise<DatabaseCopy> {
+    const { scratch, source, pacer, clock, options, disk } = this.#dependencies;
+    const earlierCopy = this.#copy;
+    if (earlierCopy !== undefined && earlierCopy.index >= indexMin) {
+      const ageMsMax = this.#upload === undefined ? options.snapshotMsMin : options.snapshotMsMax;
+      const isRecent = Math.abs(clock.wallNow() - earlierCopy.at) < ageMsMax;
+      if (isRecent && (await hasEntryAfter(disk, source.walDir, status, earlierCopy.index))) {
+        return earlierCopy;
+      }
+    }
+
     await this.drop();
     const path = await scratch.pathFor(status.databaseBytes);
     try {
-      this.#copy = await copySource(this.#d, source, path, pacer.pace);
+      this.#copy = await copySource(this.#dependencies, source, path, pacer.pace);
       return this.#copy;
     } catch (error) {
       await scratch.remove(path);

@@ -7,7 +7,7 @@ import { Arrivals } from "./arrivals.ts";
 function seen(): Arrivals {
   const arrivals = new Arrivals();
   for (const [look, index] of [10, 10, 15, 20, 20].entries()) {
-    arrivals.note(index, 1000 + 100 * look, 1001 + 100 * look);
+    arrivals.record(index, 1000 + 100 * look, 1001 + 100 * look);
   }
   return arrivals;
 }
@@ -20,10 +20,10 @@ const RANGES: [title: string, first: number, last: number, ranges: ArrivalRange[
 ];
 
 for (const [title, first, last, ranges] of RANGES) {
-  test(title, () => assert.deepEqual(seen().of(first, last), ranges));
+  test(title, () => assert.deepEqual(seen().rangesOf(first, last), ranges));
 }
 
-test("a backup is complete up to the last look that saw no later entry", () => {
+test("a backup is complete up to the last poll that saw no later entry", () => {
   assert.deepEqual(
     [9, 10, 14, 15, 20].map((index) => seen().completeAt(index)),
     [0, 1100, 1100, 1200, 1400],
@@ -33,19 +33,19 @@ test("a backup is complete up to the last look that saw no later entry", () => {
 test("entries that are uploaded again, after their times were forgotten, get a later time", () => {
   const arrivals = seen();
   arrivals.forgetUpTo(20);
-  assert.deepEqual(arrivals.of(11, 20), [[20, 1401, 1401]]);
+  assert.deepEqual(arrivals.rangesOf(11, 20), [[20, 1401, 1401]]);
 });
 
 test("a clock that goes back gives no negative duration", () => {
   const arrivals = seen();
-  arrivals.note(21, 500, 501);
-  assert.deepEqual(arrivals.of(21, 21), [[21, 501, 0]]);
+  arrivals.record(21, 500, 501);
+  assert.deepEqual(arrivals.rangesOf(21, 21), [[21, 501, 0]]);
 });
 
 test("a long outage takes bounded memory, and each range still covers the times of its entries", () => {
   const arrivals = new Arrivals();
-  for (let index = 1; index <= 20_000; index++) arrivals.note(index, 10 * index, 10 * index);
-  const ranges = arrivals.of(1, 20_000);
+  for (let index = 1; index <= 20_000; index++) arrivals.record(index, 10 * index, 10 * index);
+  const ranges = arrivals.rangesOf(1, 20_000);
   assert.ok(ranges.length <= 4096);
   let first = 1;
   for (const [last, at, withinMs] of ranges) {

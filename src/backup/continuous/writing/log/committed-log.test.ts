@@ -7,7 +7,7 @@ import { encodeConfChange, EntryType, type Entry } from "../../../../base/proto/
 import { createWal } from "../../../../storage/wal/create.ts";
 import { listSegments } from "../../../../storage/wal/segment-files.ts";
 import type { WalWriter } from "../../../../storage/wal/writer.ts";
-import { compareLog } from "../attach/attach-facts.ts";
+import { compareLog } from "../attach/compare-log.ts";
 import { CommittedLog } from "./committed-log.ts";
 
 const FOLDER = "/data/wal";
@@ -141,7 +141,7 @@ for (const [title, before, returned] of [
   });
 }
 
-test("a folder without a log is an error", async () => {
+test("a directory without a log is an error", async () => {
   const log = new CommittedLog(new SimDisk(), "/data", 1);
   await assert.rejects(read(log, "1@1"), { code: "BACKUP_SOURCE_FAILED" });
 });

@@ -1,6 +1,6 @@
 /**
  * Checks that the newest state of a timeline can be restored with the configured key, as far as
- * listings and headers show.
+ * listings and headers show. An audit is cheap and decrypts nothing, unlike a rehearsal.
  */
 import { BackupError } from "../../../service/errors.ts";
 import type { Codec } from "../../codec.ts";
@@ -15,85 +15,97 @@ import type { LastSnapshot } from "./decide-due.ts";
 import { manifestsOf, maybeMissingFrame, type Listing } from "./listing.ts";
 
 /**
- * Returns the newest snapshot, if it is whole and the frames from it to `lastSequence` are there.
+ * Returns the newest snapshot, after checking that it has the right size and recipients, and that
+ * all frames from there to `lastSequence` are listed.
  *
- * @throws BackupError: `BACKUP_DAMAGED` and `BACKUP_WRONG_KEY` are its findings, which a new
- *   snapshot ends
+ * @throws BackupError. The codes `BACKUP_DAMAGED` and `BACKUP_WRONG_KEY` are the audit's findings,
+ *   which a new snapshot repairs.
  */
 export async function audit(
-  d: BackupDependencies,
+  dependencies: BackupDependencies,
   timeline: Timeline,
   listing: Listing,
   lastSequence: number,
 ): Promise<LastSnapshot> {
-  const { store, codec } = d;
+  const { store, codec } = dependencies;
   const name = manifestsOf(listing).at(-1)?.name;
-  if (name === undefined) throw await noSnapshot(d, timeline);
-  const { isEncrypted, recipientsId, bytes, logBytes } = await timeline.manifest(name);
-  const key = snapshotKey(timeline.number, name, isEncrypted);
-  const file = listing.snapshots.find((object) => object.key === key);
-  if (file === undefined) throw missing(store, key);
-  if (file.bytes !== bytes) {
-    throw withUrl(store, key, damaged(`it has ${file.bytes} bytes instead of ${bytes}`));
+  if (name === undefined) throw await noSnapshot(dependencies, timeline);
+  const manifest = await timeline.manifest(name);
+
+  const key = snapshotKey(timeline.number, name, manifest.isEncrypted);
+  const object = listing.snapshots.find((each) => each.key === key);
+  if (object === undefined) throw missing(store, key);
+  if (object.bytes !== manifest.bytes) {
+    throw withUrl(store, key, damaged(`it has ${object.bytes} bytes instead of ${manifest.bytes}`));
   }
-  const lost = maybeMissingFrame(listing, name.sequence, lastSequence);
-  if (lost !== undefined) throw missing(store, logKey(timeline.number, lost));
-  if (isEncrypted !== codec.encrypts || recipientsId !== codec.recipientsId) {
-    throw otherRecipients("the newest snapshot");
-  }
-  return { ...name, logBytes };
+
+  const missingFrame = maybeMissingFrame(listing, name.sequence, lastSequence);
+  if (missingFrame !== undefined) throw missing(store, logKey(timeline.number, missingFrame));
+
+  const hasSameRecipients =
+    manifest.isEncrypted === codec.encrypts && manifest.recipientsId === codec.recipientsId;
+  if (!hasSameRecipients) throw otherRecipients("the newest snapshot");
+  return { ...name, logBytes: manifest.logBytes };
 }
 
 /**
- * Reads the frames after a snapshot that are not merged yet, and returns the entry that they reach.
- * Without conditional writes, a late upload of the previous leader can replace one of them, which
- * no listing shows.
+ * Reads the frames after a snapshot that are not merged yet, up to `lastSequence`, and returns the
+ * last entry that they reach. This is needed without conditional writes, where a late upload of the
+ * previous leader can replace a frame, which no listing shows.
  *
- * @throws BackupError, `BACKUP_DAMAGED` for a gap
+ * @throws BackupError, `BACKUP_DAMAGED` if a frame does not follow the frame before it
  */
 export async function readUnmerged(
   timeline: Timeline,
   { merged }: Listing,
   snapshot: Cursor,
-  sequence: number,
+  lastSequence: number,
 ): Promise<number> {
-  const { last = 0, index = 0 } =
-    merged.toSorted((a, b) => a.name.last - b.name.last).at(-1)?.name ?? {};
-  const from = {
-    sequence: Math.max(snapshot.sequence, last + 1),
-    index: Math.max(snapshot.index, index),
-  };
-  // The upload may have arrived just before the merge. `frames` would allow an overlap at its
-  // beginning, but a restore does not.
-  const next =
-    index > snapshot.index && last < sequence ? await timeline.frame(last + 1) : undefined;
-  if (next !== undefined && next.header.first !== index + 1) throw timeline.gapBefore(next, index);
-  let reached = from.index;
-  for await (const { header } of timeline.frames(from, {
-    timelineId: timeline.record.id,
-    sequence,
-  })) {
-    reached = header.position.index;
+  const lastMerged = merged.toSorted((a, b) => a.name.last - b.name.last).at(-1)?.name;
+  const mergedSequence = lastMerged?.last ?? 0;
+  const mergedIndex = lastMerged?.index ?? 0;
+
+  // The late upload may have arrived just before the merge. `Timeline.frames` lets its first frame
+  // overlap the entries before it, but a restore would not. So that frame is checked here.
+  if (mergedIndex > snapshot.index && mergedSequence < lastSequence) {
+    const nextFrame = await timeline.frame(mergedSequence + 1);
+    if (nextFrame.header.first !== mergedIndex + 1) {
+      throw timeline.gapBefore(nextFrame, mergedIndex);
+    }
   }
-  return reached;
+
+  const start = {
+    sequence: Math.max(snapshot.sequence, mergedSequence + 1),
+    index: Math.max(snapshot.index, mergedIndex),
+  };
+  const end = { timelineId: timeline.record.id, sequence: lastSequence };
+  let reachedIndex = start.index;
+  for await (const { header } of timeline.frames(start, end)) {
+    reachedIndex = header.position.index;
+  }
+  return reachedIndex;
 }
 
 /**
- * While a key is being replaced, a member that still has the old one may upload frames after a
- * snapshot for the new one.
+ * Returns an error if some entry between the snapshot and the position was packed for other
+ * recipients than the codec has. That happens while a key is being replaced: a member that still
+ * has the old key may upload frames after a snapshot for the new key.
  */
 export function maybeOtherRecipients(
   codec: Codec,
   snapshot: LastSnapshot,
   { index, recipients }: Position,
 ): BackupError | undefined {
-  const sinceIndex = recipients?.id === codec.recipientsId ? (recipients?.sinceIndex ?? 0) : index;
-  return sinceIndex > snapshot.index ? otherRecipients(`entry ${sinceIndex}`) : undefined;
+  const endsWithOwnRecipients = recipients?.id === codec.recipientsId;
+  const lastForeignIndex = endsWithOwnRecipients ? (recipients?.sinceIndex ?? 0) : index;
+  if (lastForeignIndex <= snapshot.index) return undefined;
+  return otherRecipients(`entry ${lastForeignIndex}`);
 }
 
-export function otherRecipients(what: string): BackupError {
+/** Returns the error for a part of the backup, named by `subject`, that has other recipients. */
+export function otherRecipients(subject: string): BackupError {
   return new BackupError(
     "BACKUP_WRONG_KEY",
-    `${what} was uploaded with other recipients than this member has, or by a release that did not record them`,
+    `${subject} was uploaded with other recipients than this member has, or by a release that did not record them`,
   );
 }

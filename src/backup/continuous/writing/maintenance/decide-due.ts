@@ -1,30 +1,38 @@
 /**
- * Decides when a snapshot and a rehearsal are due. Times are in milliseconds since 1970; one that
- * lies in the future counts as long ago.
+ * Decides when a snapshot and a rehearsal are due, without I/O.
+ *
+ * Times are in milliseconds since 1970, and may come from the clock of an earlier leader. A time
+ * that lies far in the future is wrong. It counts as long ago, so that it cannot postpone the
+ * work.
  */
 import type { Rehearsal } from "../../../service/contract.ts";
 import type { SnapshotName } from "../../format/keys.ts";
 import type { Position, UnfinishedRehearsals } from "../../format/records.ts";
 import type { BackupTiming } from "../options.ts";
 
+/** The newest snapshot of a timeline. */
 export interface LastSnapshot extends SnapshotName {
+  /** The size of the timeline's log at that snapshot, as its manifest says. */
   readonly logBytes: number;
 }
 
 /** The clocks of members are assumed to differ by less than this. */
 const SKEW_MS_MAX = 3600 * 1000;
-/**
- * By default, the pauses after unfinished rehearsals are 1 hour, 6 hours, 36 hours, and then 9
- * days.
- */
-const UNFINISHED_FACTOR = 6;
-const UNFINISHED_STEPS_MAX = 4;
 
 /**
- * Decides by the size of the log, so that snapshots cost no more than the log does, and a restore
- * reads at most twice the size of `db`.
+ * The pause grows by this factor with each unfinished rehearsal, up to this many times. By default,
+ * the pauses are 1 hour, 6 hours, 36 hours, and then 9 days.
+ */
+const UNFINISHED_FACTOR = 6;
+const UNFINISHED_COUNT_MAX = 4;
+
+/**
+ * Whether a snapshot is due. It is due when the log since the last snapshot is as large as `db`. So
+ * snapshots cost no more than the log does, and a restore reads at most twice the size of `db`. A
+ * snapshot is also due after `snapshotMsMax`, if there are new entries.
  *
- * @param last null if there is none that can be relied on
+ * @param last null if no snapshot can be relied on
+ * @param head the position of the newest frame
  */
 export function isSnapshotDue(
   last: LastSnapshot | null,
@@ -35,65 +43,72 @@ export function isSnapshotDue(
 ): boolean {
   if (last === null) return true;
   if (head.index <= last.index) return false;
-  const age = ageOf(last.at, now);
-  const isLong =
-    head.logBytes - last.logBytes >= Math.max(databaseBytes, timing.snapshotLogBytesMin);
-  return age >= timing.snapshotMsMax || (isLong && age >= timing.snapshotMsMin);
+
+  const ageMs = ageOf(last.at, now);
+  if (ageMs >= timing.snapshotMsMax) return true;
+  const newLogBytes = head.logBytes - last.logBytes;
+  const isLogLarge = newLogBytes >= Math.max(databaseBytes, timing.snapshotLogBytesMin);
+  return isLogLarge && ageMs >= timing.snapshotMsMin;
 }
 
-/** @param failures in a row @param beganAt the start of the timeline */
+/**
+ * Whether the pause of `rehearsalPause` is over.
+ *
+ * @param failureCount the number of rehearsals in a row that have failed
+ */
 export function isRehearsalDue(
   last: Rehearsal | undefined,
-  failures: number,
-  beganAt: number,
+  failureCount: number,
+  timelineBeganAt: number,
   now: number,
   timing: BackupTiming,
 ): boolean {
-  const pause = rehearsalPause(last, failures, timing);
-  return pause !== undefined && ageOf(last?.at ?? beganAt, now) >= pause;
+  const pauseMs = rehearsalPause(last, failureCount, timing);
+  if (pauseMs === undefined) return false;
+  return ageOf(last?.at ?? timelineBeganAt, now) >= pauseMs;
 }
 
 /**
- * The time from the last rehearsal, or from the start of the timeline, to the next; undefined
- * without rehearsals.
+ * Returns the time from the last rehearsal, or from the start of the timeline, to the next
+ * rehearsal. It is undefined if rehearsals are turned off. While the backup is not known to work,
+ * the pause is short, and doubles with each further failure.
  */
 export function rehearsalPause(
   last: Rehearsal | undefined,
-  failures: number,
-  timing: BackupTiming,
+  failureCount: number,
+  { rehearsalMs, snapshotMsMin }: BackupTiming,
 ): number | undefined {
-  const { rehearsalMs, snapshotMsMin } = timing;
   if (rehearsalMs === undefined) return undefined;
-  const isProven = last !== undefined && last.outcome !== "failed";
-  return isProven
-    ? rehearsalMs
-    : Math.min(rehearsalMs, snapshotMsMin * 2 ** Math.max(0, failures - 1));
+  const isKnownToWork = last !== undefined && last.outcome !== "failed";
+  if (isKnownToWork) return rehearsalMs;
+  return Math.min(rehearsalMs, snapshotMsMin * 2 ** Math.max(0, failureCount - 1));
 }
 
 /**
- * The time from the beginning of a rehearsal that never ended to the next one. It may have got its
- * member killed for lack of memory, and would do the same to the next leader. A crash looks the
- * same, so the first pause is short.
+ * Returns the time from the beginning of a rehearsal that never ended to the next rehearsal.
+ *
+ * That rehearsal may have got its member killed for lack of memory, and would do the same to the
+ * next leader. But an unrelated crash looks the same, so the first pause is short.
  */
 export function pauseAfterUnfinished(
   { count }: UnfinishedRehearsals,
   timing: BackupTiming,
 ): number {
-  const base = Math.min(timing.rehearsalMs ?? Infinity, timing.snapshotMsMin);
-  return base * UNFINISHED_FACTOR ** Math.min(count, UNFINISHED_STEPS_MAX);
+  const baseMs = Math.min(timing.rehearsalMs ?? Infinity, timing.snapshotMsMin);
+  return baseMs * UNFINISHED_FACTOR ** Math.min(count, UNFINISHED_COUNT_MAX);
 }
 
-/** Whether that pause still lasts. */
+/** Whether the pause of `pauseAfterUnfinished` still lasts. */
 export function isRehearsalPostponed(
   unfinished: UnfinishedRehearsals | undefined,
   now: number,
   timing: BackupTiming,
 ): boolean {
-  return (
-    unfinished !== undefined && ageOf(unfinished.at, now) < pauseAfterUnfinished(unfinished, timing)
-  );
+  if (unfinished === undefined) return false;
+  return ageOf(unfinished.at, now) < pauseAfterUnfinished(unfinished, timing);
 }
 
 function ageOf(time: number, now: number): number {
-  return time - now > SKEW_MS_MAX ? Infinity : now - time;
+  const isFarInFuture = time - now > SKEW_MS_MAX;
+  return isFarInFuture ? Infinity : now - time;
 }

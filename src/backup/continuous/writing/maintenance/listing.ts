@@ -1,6 +1,6 @@
 /**
- * The objects of a timeline, and what their names and sizes say about whether its newest state can
- * be restored.
+ * Lists the objects of a timeline, and tells from their keys alone which snapshots are complete and
+ * which frames are missing.
  */
 import {
   folderOf,
@@ -15,39 +15,50 @@ import { listNamed } from "../../reading/objects.ts";
 import type { Timeline } from "../../reading/timeline.ts";
 import { compareSnapshots } from "../../reading/timeline-record.ts";
 
+/** A listed object, with what its key says. */
 export type Named<Name> = StoredObject & { readonly name: Name };
 
-/** Each list has the oldest object first. */
+/** The objects of one timeline. Each list has the oldest object first. */
 export interface Listing {
   readonly timelineId: string;
+  /** The data and the manifests of snapshots, also those that another timeline of this number left. */
   readonly snapshots: readonly Named<SnapshotName & { readonly isManifest: boolean }>[];
   readonly merged: readonly Named<MergedName>[];
+  /** The objects that have one frame each. Their `name` is the frame's sequence number. */
   readonly unmerged: readonly Named<number>[];
 }
 
 type Frames = Pick<Listing, "merged" | "unmerged">;
 
-/** @throws BackupError */
+/**
+ * Lists the frames and the snapshots of a timeline.
+ *
+ * @throws BackupError
+ */
 export async function listTimeline(store: ObjectStore, timeline: Timeline): Promise<Listing> {
-  // In this order, a frame that another writer merges or lets expire meanwhile does not look lost.
-  const [unmerged, merged] = [await timeline.allUnmerged(), await timeline.merged()];
-  return {
-    timelineId: timeline.record.id,
-    snapshots: await listSnapshots(store, timeline),
-    merged,
-    unmerged,
-  };
+  // In this order, a frame that another writer merges or lets expire meanwhile does not seem lost.
+  const unmerged = await timeline.allUnmerged();
+  const merged = await timeline.merged();
+  const snapshots = await listSnapshots(store, timeline);
+  return { timelineId: timeline.record.id, snapshots, merged, unmerged };
 }
 
-/** Whether the store has both a snapshot and its manifest. It takes one request. @throws BackupError */
+/**
+ * Whether the bucket has both the data and the manifest of a snapshot. It takes one listing.
+ *
+ * @throws BackupError
+ */
 export async function hasSnapshot(
   store: ObjectStore,
   timeline: Timeline,
   wanted: SnapshotName,
 ): Promise<boolean> {
   const stem = stemOf(snapshotKey(timeline.number, wanted, false));
-  const found = (await listSnapshots(store, timeline)).filter(({ key }) => stemOf(key) === stem);
-  return found.some(({ name }) => name.isManifest) && found.some(({ name }) => !name.isManifest);
+  const snapshots = await listSnapshots(store, timeline);
+  const objects = snapshots.filter(({ key }) => stemOf(key) === stem);
+  const hasManifest = objects.some(({ name }) => name.isManifest);
+  const hasData = objects.some(({ name }) => !name.isManifest);
+  return hasManifest && hasData;
 }
 
 async function listSnapshots(
@@ -62,37 +73,36 @@ async function listSnapshots(
   return snapshots.sort((a, b) => compareSnapshots(a.name, b.name));
 }
 
-/** What the keys of a snapshot and of its manifest have in common. */
+/** Returns what the keys of a snapshot and of its manifest have in common. */
 export function stemOf(key: string): string {
   return key.slice(0, key.indexOf("."));
 }
 
-/** The manifests of the timeline's own snapshots. */
+/** Returns the manifests of the timeline's own snapshots. */
 export function manifestsOf({ timelineId, snapshots }: Listing): Named<SnapshotName>[] {
   return snapshots.filter(({ name }) => name.isManifest && name.owner === ownerOf(timelineId));
 }
 
-/** The manifests whose snapshot exists, too. */
+/** Returns the manifests of the timeline's own snapshots whose data is listed, too. */
 export function completeSnapshots(listing: Listing): Named<SnapshotName>[] {
-  const stems = new Set(
-    listing.snapshots.flatMap(({ key, name }) => (name.isManifest ? [] : [stemOf(key)])),
-  );
-  return manifestsOf(listing).filter(({ key }) => stems.has(stemOf(key)));
+  const dataObjects = listing.snapshots.filter(({ name }) => !name.isManifest);
+  const stemsWithData = new Set(dataObjects.map(({ key }) => stemOf(key)));
+  return manifestsOf(listing).filter(({ key }) => stemsWithData.has(stemOf(key)));
 }
 
-/** The first of the frames `first` to `last` that is in no object. */
+/** Returns the first of the frames `first` to `last` that is in no object. */
 export function maybeMissingFrame(
   { merged, unmerged }: Frames,
   first: number,
   last: number,
 ): number | undefined {
-  const spans = [
+  const ranges = [
     ...merged.map(({ name }) => name),
     ...unmerged.map(({ name }) => ({ first: name, last: name })),
   ];
-  let next = first;
-  for (const span of spans.sort((a, b) => a.first - b.first)) {
-    if (span.first <= next) next = Math.max(next, span.last + 1);
+  let nextSequence = first;
+  for (const range of ranges.sort((a, b) => a.first - b.first)) {
+    if (range.first <= nextSequence) nextSequence = Math.max(nextSequence, range.last + 1);
   }
-  return next <= last ? next : undefined;
+  return nextSequence <= last ? nextSequence : undefined;
 }

@@ -1,5 +1,5 @@
 /**
- * Keeps the record of a timeline's rehearsals in the store, where the next leader finds it.
+ * Keeps the record of a timeline's rehearsals in the bucket, where the next leader finds it.
  *
  * A rehearsal that gets its member killed would do the same to each next leader, and a killed
  * member can record nothing. So a rehearsal is marked as unfinished before it begins, and the mark
@@ -24,14 +24,15 @@ import { pauseAfterUnfinished } from "./decide-due.ts";
 /** The previous leader has this many upload intervals to take its mark back. */
 const WITHDRAWAL_INTERVALS = 10;
 
-/** What this leader knows of the mark that it found in the store. */
+/** What this leader knows of the mark that it found in the bucket. */
 type FoundMark =
+  /** The record has not been read yet. */
   | { readonly kind: "unread" }
-  /** Its writer may still take it back. The time is on the monotonic clock. */
+  /** The member that wrote the mark may still take it back. The time is on the monotonic clock. */
   | { readonly kind: "fresh"; readonly firstSeenAt: number }
-  /** It has stayed, and was reported. */
+  /** The mark has stayed, and was reported. */
   | { readonly kind: "reported" }
-  /** There was none, or this leader has written the record since. */
+  /** There was no mark, or this leader has written the record since. */
   | { readonly kind: "none" };
 
 export class RehearsalLedger {
@@ -44,7 +45,7 @@ export class RehearsalLedger {
   #foundMark: FoundMark = { kind: "unread" };
   /** The write of this leader's own mark. It is defined while the rehearsal runs. */
   #markWrite: Promise<void> | undefined;
-  /** What the store must still be told of a rehearsal that has ended. */
+  /** The record for a rehearsal that has ended, until it is written. */
   #unsavedRecord: RehearsalRecord | undefined;
 
   constructor(timelineNumber: number, timing: BackupTiming, dependencies: BackupDependencies) {
@@ -58,12 +59,16 @@ export class RehearsalLedger {
     return this.#lastRehearsal;
   }
 
-  /** The unfinished rehearsals of earlier leaders, or of earlier processes of this one. */
+  /** The unfinished rehearsals of earlier leaders, or of earlier processes of this member. */
   get unfinished(): UnfinishedRehearsals | undefined {
     return this.#unfinished;
   }
 
-  /** Reads the record, unless this leader already knows all that it can say. @throws BackupError */
+  /**
+   * Reads the record, unless no other leader can change it any more.
+   *
+   * @throws BackupError
+   */
   async refresh(): Promise<void> {
     const before = this.#foundMark;
     if (before.kind === "none") return;
@@ -79,11 +84,18 @@ export class RehearsalLedger {
       this.#lastRehearsal = { at, outcome, index };
     }
     this.#unfinished = unfinished;
-    if (unfinished === undefined) this.#foundMark = { kind: "none" };
-    else this.#onMarkFound(unfinished);
+    if (unfinished === undefined) {
+      this.#foundMark = { kind: "none" };
+    } else {
+      this.#onMarkFound(unfinished);
+    }
   }
 
-  /** Marks a rehearsal as unfinished. It may begin when this resolves. @throws BackupError */
+  /**
+   * Marks a rehearsal as unfinished. The rehearsal may begin when this resolves.
+   *
+   * @throws BackupError
+   */
   onBeginning(): Promise<void> {
     const { clock, store } = this.#dependencies;
     this.#foundMark = { kind: "none" };
@@ -124,7 +136,11 @@ export class RehearsalLedger {
     this.#unsavedRecord = undefined;
   }
 
-  /** Writes what the store has not been told yet. @throws BackupError */
+  /**
+   * Writes the record, if an earlier write of it has failed or is still due.
+   *
+   * @throws BackupError
+   */
   async save(): Promise<void> {
     const record = this.#unsavedRecord;
     if (record === undefined) return;
@@ -142,6 +158,7 @@ export class RehearsalLedger {
     }
   }
 
+  /** Warns once about a mark that its writer has had time to take back. */
   #onMarkFound(unfinished: UnfinishedRehearsals): void {
     const { clock, log } = this.#dependencies;
     const mark = this.#foundMark;

@@ -1,18 +1,19 @@
 /**
- * Takes the later snapshots of a timeline. After a failure it goes on from the last step that has
- * succeeded.
+ * Takes the snapshots of a timeline after its first, in the three steps of `snapshots.ts`. After a
+ * failure, the next attempt goes on from the step that has failed, unless the copy has grown old.
  *
- * No name is written twice: an upload that has failed may still arrive, and encrypting the same
- * file again gives other bytes.
+ * No key is written twice. An upload that has failed may still arrive later, and encrypting the
+ * same file again gives other bytes, which would not match the manifest.
  */
 import { formatDuration } from "../../../../base/go/go-values.ts";
 import type { BackupSource } from "../../../service/contract.ts";
 import type { BackupDependencies } from "../../dependencies.ts";
 import type { SnapshotName } from "../../format/keys.ts";
 import type { TimelineRecord } from "../../format/records.ts";
-import type { Chain } from "../log/chain.ts";
+import type { FrameAppender } from "../log/frame-appender.ts";
 import type { BackupOptions } from "../options.ts";
-import type { Scratch } from "../scratch.ts";
+import type { Pacer } from "../pacer.ts";
+import type { ScratchSpace } from "../scratch-space.ts";
 import {
   commitSnapshot,
   copySource,
@@ -21,106 +22,126 @@ import {
   type FramePosition,
   type UploadedSnapshot,
 } from "../snapshots.ts";
-import type { Pacer } from "../pacer.ts";
 
 export interface SnapshotTakerDependencies extends BackupDependencies {
   readonly options: BackupOptions;
   readonly source: BackupSource;
-  readonly scratch: Scratch;
+  readonly scratch: ScratchSpace;
   readonly pacer: Pacer;
-  /** Resolves when the backup has this entry. */
-  readonly untilDurable: (index: number) => Promise<Chain>;
+  /** Resolves when the writer is attached, and the backup has the entry `index`. */
+  readonly untilDurable: (index: number) => Promise<FrameAppender>;
+}
+
+/** A local copy of `db`, with the frame at which the log continues after it. */
+interface PositionedCopy extends DatabaseCopy {
+  readonly position: FramePosition;
 }
 
 export class SnapshotTaker {
-  readonly #d: SnapshotTakerDependencies;
+  readonly #dependencies: SnapshotTakerDependencies;
   readonly #record: TimelineRecord;
-  /** A copy whose upload has failed, and an upload whose manifest could not be written. */
-  #copy: (DatabaseCopy & { readonly position: FramePosition }) | undefined;
-  #uploaded: UploadedSnapshot | undefined;
-  #newest: SnapshotName | undefined;
+
+  /** A copy whose upload has not succeeded yet. */
+  #pendingCopy: PositionedCopy | undefined;
+  /** An upload whose manifest is not written yet. */
+  #pendingUpload: UploadedSnapshot | undefined;
   /** When the last copy was made, on the monotonic clock. */
   #copiedAt = -Infinity;
+  #newestListed: SnapshotName | undefined;
 
-  constructor(d: SnapshotTakerDependencies, record: TimelineRecord) {
-    this.#d = d;
+  constructor(dependencies: SnapshotTakerDependencies, record: TimelineRecord) {
+    this.#dependencies = dependencies;
     this.#record = record;
   }
 
   /** Whether `take` must be called again, even if no snapshot is due any more. */
   get isUnfinished(): boolean {
-    return this.#copy !== undefined || this.#uploaded !== undefined;
+    return this.#pendingCopy !== undefined || this.#pendingUpload !== undefined;
   }
 
-  /** Records the newest snapshot in the store. */
+  /** Records the newest snapshot that a listing of the bucket has shown. */
   onListed(newest: SnapshotName | undefined): void {
-    this.#newest = newest;
+    this.#newestListed = newest;
   }
 
-  /** Calls must not overlap. @throws BackupError, DiskError; errors of the source */
+  /**
+   * Takes a snapshot, or finishes the snapshot of a failed call. Calls must not overlap.
+   *
+   * @throws BackupError, DiskError, or an error of the source
+   */
   async take(databaseBytes: number): Promise<UploadedSnapshot> {
-    const { clock, log, untilDurable } = this.#d;
-    const began = clock.now();
-    if (this.#uploaded === undefined || !this.#isFresh()) {
-      this.#uploaded = await this.#upload(databaseBytes);
+    const { clock, log, untilDurable } = this.#dependencies;
+    const startedAt = clock.now();
+    if (this.#pendingUpload === undefined || !this.#isCopyRecent()) {
+      this.#pendingUpload = await this.#upload(databaseBytes);
     }
-    const uploaded = this.#uploaded;
-    const { index, revision } = uploaded.name;
-    // Once the log up to the snapshot is uploaded, the snapshot cannot come from another cluster
-    // with this ID.
+    const snapshot = this.#pendingUpload;
+    const { index, revision } = snapshot.name;
+
+    // The manifest waits until the log up to the snapshot is uploaded. Frames are what two writers
+    // race for, so the snapshot then cannot come from another cluster with this ID.
     await untilDurable(index);
-    await commitSnapshot(this.#d, uploaded);
-    this.#uploaded = undefined;
-    const took = formatDuration(clock.now() - began);
-    log.info("uploaded a snapshot", { index, revision, bytes: uploaded.manifest.bytes, took });
-    return uploaded;
+    await commitSnapshot(this.#dependencies, snapshot);
+    this.#pendingUpload = undefined;
+
+    const took = formatDuration(clock.now() - startedAt);
+    log.info("uploaded a snapshot", { index, revision, bytes: snapshot.manifest.bytes, took });
+    return snapshot;
   }
 
+  /** Removes the local copy of `db`, if there is one. */
   async dropCopy(): Promise<void> {
-    const copy = this.#copy;
-    this.#copy = undefined;
-    if (copy !== undefined) await this.#d.scratch.remove(copy.path);
+    const copy = this.#pendingCopy;
+    this.#pendingCopy = undefined;
+    if (copy !== undefined) await this.#dependencies.scratch.remove(copy.path);
   }
 
-  #isFresh(): boolean {
-    return this.#d.clock.now() - this.#copiedAt < this.#d.options.snapshotMsMin;
+  #isCopyRecent(): boolean {
+    const { clock, options } = this.#dependencies;
+    return clock.now() - this.#copiedAt < options.snapshotMsMin;
   }
 
   async #upload(databaseBytes: number): Promise<UploadedSnapshot> {
-    if (this.#copy !== undefined && !this.#isFresh()) await this.dropCopy();
-    // A repeated upload is dated a millisecond later, so that it gets a new name.
-    const copy = this.#copy
-      ? { ...this.#copy, at: this.#copy.at + 1 }
-      : await this.#makeCopy(databaseBytes);
-    this.#copy = copy;
+    const dependencies = this.#dependencies;
+    const { pacer } = dependencies;
+    if (this.#pendingCopy !== undefined && !this.#isCopyRecent()) await this.dropCopy();
+
+    let copy: PositionedCopy;
+    if (this.#pendingCopy === undefined) {
+      copy = await this.#makeCopy(databaseBytes);
+    } else {
+      // A repeated upload is dated a millisecond later, so that it gets a new key.
+      copy = { ...this.#pendingCopy, at: this.#pendingCopy.at + 1 };
+    }
+    this.#pendingCopy = copy;
+
     try {
-      this.#d.pacer.check();
-      const uploaded = await uploadSnapshot(
-        this.#d,
-        this.#record,
-        copy,
-        copy.position,
-        this.#d.pacer.pace,
-      );
+      pacer.check();
+      const { position } = copy;
+      const snapshot = await uploadSnapshot(dependencies, this.#record, copy, position, pacer.pace);
       await this.dropCopy();
-      return uploaded;
+      return snapshot;
     } finally {
-      if (this.#d.pacer.isCanceled) await this.dropCopy();
+      // After a cancellation, no later attempt would use or remove the copy.
+      if (pacer.isCanceled) await this.dropCopy();
     }
   }
 
-  async #makeCopy(
-    databaseBytes: number,
-  ): Promise<DatabaseCopy & { readonly position: FramePosition }> {
-    const { scratch, source, pacer, untilDurable } = this.#d;
+  async #makeCopy(databaseBytes: number): Promise<PositionedCopy> {
+    const { clock, scratch, source, pacer, untilDurable } = this.#dependencies;
     const path = await scratch.pathFor(databaseBytes);
     try {
-      const copy = await copySource(this.#d, source, path, pacer.pace);
-      this.#copiedAt = this.#d.clock.now();
-      // A snapshot that replaces one of the same state must sort after it, whatever the clock says.
-      const at =
-        this.#newest?.index === copy.index ? Math.max(copy.at, this.#newest.at + 1) : copy.at;
-      return { ...copy, at, position: await (await untilDurable(0)).positionAfter(copy.index) };
+      const copy = await copySource(this.#dependencies, source, path, pacer.pace);
+      this.#copiedAt = clock.now();
+
+      // A snapshot that replaces a snapshot of the same entry must sort after it, whatever the
+      // clock says.
+      const listed = this.#newestListed;
+      const at = listed?.index === copy.index ? Math.max(copy.at, listed.at + 1) : copy.at;
+
+      const appender = await untilDurable(0);
+      const position = await appender.positionAfter(copy.index);
+      return { ...copy, at, position };
     } catch (error) {
       await scratch.remove(path);
       throw error;

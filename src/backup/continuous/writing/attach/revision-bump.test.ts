@@ -1,4 +1,4 @@
-/** The gap that a raise of the revision leaves in the log. */
+/** The gap that a revision bump leaves in the log. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { raiseIfNoted } from "../../../../recovery/verdict/raise.ts";
@@ -58,7 +58,7 @@ async function backedUp(): Promise<BackupFixture> {
   return f;
 }
 
-test("the backup goes on in a new timeline after a raise, reports no loss, and still counts the writes of both histories", async () => {
+test("the backup goes on in a new timeline after a revision bump, reports no loss, and still counts the writes of both histories", async () => {
   const first = await backedUp();
   await first.stop();
   const { disk } = first.running;
@@ -84,7 +84,7 @@ test("the backup goes on in a new timeline after a raise, reports no loss, and s
   await f.stop();
 });
 
-test("a write of the backup at the index of a raise shows another history", async () => {
+test("a write of the backup at the index of a revision bump shows another history", async () => {
   const f = await backedUp();
   const old = f.running.disk.copy();
   await f.write(1);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { SimClock } from "../../../../sim/clock.ts";
 import type { BackupSource, SourceStatus } from "../../service/contract.ts";
-import { LentSource } from "./lent-source.ts";
+import { SharedSource } from "./shared-source.ts";
 
 test("a status waits for news for less than a second, tells the last time without any, and never delays a stop", async () => {
   const waitOf = async (newsAt: number, stopAt = Infinity) => {
@@ -13,12 +13,12 @@ test("a status waits for news for less than a second, tells the last time withou
       status: () => Promise.resolve({} as SourceStatus),
       hasNews: () => now() >= newsAt,
     };
-    const lent = new LentSource(source as BackupSource, clock);
-    const times = lent
+    const shared = new SharedSource(source as BackupSource, clock);
+    const times = shared
       .status({ role: "leader", appliedIndex: 5 })
       .then(({ quietAt }) => [now(), quietAt && quietAt - began]);
     for (; now() < 2_000; clock.advance(50)) {
-      if (now() === stopAt) lent.onEnding();
+      if (now() === stopAt) shared.onEnding();
       await new Promise(setImmediate);
     }
     return times;

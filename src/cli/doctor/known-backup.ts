@@ -3,7 +3,11 @@
  * directories it belongs. It only reads.
  */
 import { maybeMarkOf } from "../../backup/continuous/format/entries.ts";
-import type { Mark, Position, TimelineRecord } from "../../backup/continuous/format/records.ts";
+import type {
+  RequestMark,
+  Position,
+  TimelineRecord,
+} from "../../backup/continuous/format/records.ts";
 import { Catalog } from "../../backup/continuous/reading/catalog.ts";
 import { CodedError, describeError } from "../../base/errors.ts";
 import { whilePending } from "../../base/platform/node/pending-lookups.ts";
@@ -98,7 +102,7 @@ async function isOfSameHistory(
 async function hasOtherRequest(
   platform: NodePlatform,
   facts: DirectoryFacts,
-  { index, request }: Mark,
+  { index, request }: RequestMark,
 ): Promise<boolean> {
   if (!historyOf(facts)?.ranges.some(({ low, high }) => low <= index && index <= high)) {
     return false;

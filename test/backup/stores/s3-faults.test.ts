@@ -286,7 +286,7 @@ test("old uploads of this prefix are aborted, on all pages", async (t) => {
   const merged = mergedKey(1, { first: 1, last: 2, index: 3 });
   const snapshot = snapshotKey(
     1,
-    { index: 1, revision: 1, sequence: 1, at: 1, owner: "0123abcd" },
+    { index: 1, revision: 1, sequence: 1, at: 1, shortTimelineId: "0123abcd" },
     true,
   );
   const foreign = [

@@ -26,7 +26,7 @@ import { bytesFromLatin1, hexText, latin1FromBytes } from "../../../base/binary/
 import { decodeRaftRequest } from "../../../base/proto/raft-request.ts";
 import { decodeConfChange, EntryType, type Entry } from "../../../base/proto/raft.ts";
 import { damaged } from "./frame.ts";
-import type { FrameHeader, Mark } from "./records.ts";
+import type { FrameHeader, RequestMark } from "./records.ts";
 
 const TIMELINE_ID_BYTES = 32;
 const PAYLOAD_HEADER_BYTES = TIMELINE_ID_BYTES + 8;
@@ -95,7 +95,7 @@ export function decodeEntries(
 }
 
 /** Returns the mark of the last entry that has a request ID, or undefined if no entry has one. */
-export function maybeMarkOf(entries: readonly Entry[]): Mark | undefined {
+export function maybeMarkOf(entries: readonly Entry[]): RequestMark | undefined {
   const lastRequest = entries.findLast((entry) => requestIdOf(entry) !== 0n);
   if (lastRequest === undefined) return undefined;
   return { index: lastRequest.index, request: hexText(requestIdOf(lastRequest)) };

@@ -10,11 +10,11 @@
  * The top-level directories that have a subdirectory for each timeline. An expired timeline is
  * removed from them in this order.
  */
-export const DATA_FOLDERS = ["merged", "log", "rehearsals", "snapshots"] as const;
-export type DataFolder = (typeof DATA_FOLDERS)[number];
+export const OBJECT_DIRECTORIES = ["merged", "log", "rehearsals", "snapshots"] as const;
+export type ObjectDirectory = (typeof OBJECT_DIRECTORIES)[number];
 
 /** The prefix of the timelines' records. */
-export const TIMELINES_FOLDER = "timelines/";
+export const TIMELINES_PREFIX = "timelines/";
 /** The object that a start writes twice, to test whether the bucket has conditional writes. */
 export const PROBE_KEY = "conditional-write-check";
 /** The object with the ages that retention has counted (`age-marks.ts`). */
@@ -30,18 +30,18 @@ const paddedTimeline = (timeline: number): string => String(timeline).padStart(6
 const padded = (value: number): string => String(value).padStart(15, "0");
 
 /** Returns the prefix of one kind of objects of a timeline, such as `log/000001/`. */
-export function folderOf(directory: DataFolder, timeline: number): string {
+export function prefixOf(directory: ObjectDirectory, timeline: number): string {
   return `${directory}/${paddedTimeline(timeline)}/`;
 }
 
 /** Returns the key of a `TimelineRecord`. */
 export function timelineKey(timeline: number): string {
-  return `${TIMELINES_FOLDER}${paddedTimeline(timeline)}.json`;
+  return `${TIMELINES_PREFIX}${paddedTimeline(timeline)}.json`;
 }
 
 /** Returns the key of a timeline's `RehearsalRecord`. */
 export function rehearsalKey(timeline: number): string {
-  return `${folderOf("rehearsals", timeline)}last.json`;
+  return `${prefixOf("rehearsals", timeline)}last.json`;
 }
 
 /**
@@ -49,16 +49,16 @@ export function rehearsalKey(timeline: number): string {
  * has the timeline's cluster ID, but another history.
  */
 export function disputeKey(timeline: number): string {
-  return `${folderOf("rehearsals", timeline)}disputed.json`;
+  return `${prefixOf("rehearsals", timeline)}disputed.json`;
 }
 
 /** Returns the key of a single frame. */
 export function logKey(timeline: number, sequence: number): string {
-  return folderOf("log", timeline) + padded(sequence);
+  return prefixOf("log", timeline) + padded(sequence);
 }
 
 /** Returns the beginning of a timeline's ID, as the keys of its snapshots have it. */
-export function ownerOf(timelineId: string): string {
+export function shortIdOf(timelineId: string): string {
   return timelineId.slice(0, SHORT_ID_LENGTH);
 }
 
@@ -92,7 +92,7 @@ export interface MergedName {
 }
 
 export function mergedKey(timeline: number, { first, last, index }: MergedName): string {
-  return `${folderOf("merged", timeline)}${padded(first)}-${padded(last)}-${index}`;
+  return `${prefixOf("merged", timeline)}${padded(first)}-${padded(last)}-${index}`;
 }
 
 export function maybeMergedName(key: string): MergedName | undefined {
@@ -115,15 +115,15 @@ export interface SnapshotName {
    * The beginning of the ID of the snapshot's timeline. The number is not enough, because two
    * clusters can each prepare a timeline with the same number.
    */
-  readonly owner: string;
+  readonly shortTimelineId: string;
 }
 
 /** Returns what the keys of a snapshot and of its manifest have in common. */
 function snapshotStem(
   timeline: number,
-  { index, revision, sequence, at, owner }: SnapshotName,
+  { index, revision, sequence, at, shortTimelineId }: SnapshotName,
 ): string {
-  return `${folderOf("snapshots", timeline)}${padded(index)}-${revision}-${sequence}-${at}-${owner}`;
+  return `${prefixOf("snapshots", timeline)}${padded(index)}-${revision}-${sequence}-${at}-${shortTimelineId}`;
 }
 
 /** Returns the key of a snapshot's `Manifest`. A snapshot counts only once its manifest exists. */
@@ -152,7 +152,7 @@ export function maybeSnapshotName(
     revision: Number(match[2]),
     sequence: Number(match[3]),
     at: Number(match[4]),
-    owner: match[5]!,
+    shortTimelineId: match[5]!,
     isManifest: match[6] === "json",
   };
 }

@@ -37,7 +37,7 @@ export const UNKNOWN_CLUSTER = "unknown";
  * An entry that has a request, with the ID of that request. It identifies a history: two clusters
  * with the same flags have the same cluster ID, but not the same request IDs.
  */
-export interface Mark {
+export interface RequestMark {
   readonly index: number;
   readonly request: string;
 }
@@ -49,7 +49,7 @@ export interface Position {
   /** The time by which that entry had been applied. */
   readonly at: number;
   /** The last entry that has a request, if it is known. See `proof.ts`. */
-  readonly mark?: Mark | undefined;
+  readonly mark?: RequestMark | undefined;
   /**
    * A checksum of the entries from the last request on. See `proof.ts`. Releases before 0.4.0 omit
    * it, and their timelines may lack entries.

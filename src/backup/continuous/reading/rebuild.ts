@@ -14,10 +14,10 @@ import { StateMachine } from "../../../recovery/replay/state-machine.ts";
 import type { BackupDependencies } from "../dependencies.ts";
 import { damaged, DIGEST_BYTES } from "../format/frame.ts";
 import {
-  folderOf,
+  prefixOf,
   manifestKey,
   maybeSnapshotName,
-  ownerOf,
+  shortIdOf,
   type SnapshotName,
 } from "../format/keys.ts";
 import type { FrameHeader } from "../format/records.ts";
@@ -292,9 +292,9 @@ export async function noSnapshot(
   { store }: BackupDependencies,
   timeline: Timeline,
 ): Promise<BackupError> {
-  const folder = folderOf("snapshots", timeline.number);
+  const folder = prefixOf("snapshots", timeline.number);
   const all = await listNamed(store, folder, maybeSnapshotName);
-  const orphan = all.findLast(({ name }) => name.owner === ownerOf(timeline.record.id));
+  const orphan = all.findLast(({ name }) => name.shortTimelineId === shortIdOf(timeline.record.id));
   const { detail } =
     orphan === undefined
       ? damaged(`${store.url}/${folder} has no snapshot`)

@@ -6,11 +6,11 @@ import { BackupError, isUnreadable } from "../../service/errors.ts";
 import type { BackupDependencies } from "../dependencies.ts";
 import { damaged, splitFrames } from "../format/frame.ts";
 import {
-  folderOf,
+  prefixOf,
   manifestKey,
   maybeSequenceOf,
   maybeSnapshotName,
-  ownerOf,
+  shortIdOf,
   timelineKey,
   type SnapshotName,
 } from "../format/keys.ts";
@@ -41,7 +41,7 @@ export interface FoundRecord {
 export async function findRecord(d: Dependencies, number: number): Promise<FoundRecord> {
   const [stored, names] = await Promise.all([readStored(d, number), listManifests(d, number)]);
   if (!(stored instanceof BackupError)) {
-    const own = names.filter(({ owner }) => owner === ownerOf(stored.id));
+    const own = names.filter(({ shortTimelineId }) => shortTimelineId === shortIdOf(stored.id));
     for await (const { id } of readCopies(d, number, own)) {
       if (id === stored.id) return { record: stored };
     }
@@ -80,7 +80,7 @@ export async function listManifests(
   { store }: Dependencies,
   number: number,
 ): Promise<SnapshotName[]> {
-  return (await listNamed(store, folderOf("snapshots", number), maybeSnapshotName))
+  return (await listNamed(store, prefixOf("snapshots", number), maybeSnapshotName))
     .map(({ name }) => name)
     .filter(({ isManifest }) => isManifest)
     .sort(compareSnapshots);
@@ -101,7 +101,7 @@ export async function* readCopies(
     const copy = (
       await maybeRecord(store, manifestKey(number, name), decodeManifest).catch(ignoreDamage)
     )?.timeline;
-    if (copy?.number === number && ownerOf(copy.id) === name.owner) yield copy;
+    if (copy?.number === number && shortIdOf(copy.id) === name.shortTimelineId) yield copy;
   }
 }
 
@@ -129,7 +129,7 @@ async function maybeLastHeader(
   { store, sha256 }: Dependencies,
   number: number,
 ): Promise<FrameHeader | undefined> {
-  const frames = await listNamed(store, folderOf("log", number), maybeSequenceOf);
+  const frames = await listNamed(store, prefixOf("log", number), maybeSequenceOf);
   for (const { key } of frames.slice(-FRAMES_MAX).reverse()) {
     try {
       const parts = await store.read(key);

@@ -10,14 +10,14 @@ import type { BackupDependencies } from "../dependencies.ts";
 import { decodeEntries } from "../format/entries.ts";
 import { damaged, splitFrames, splitFramesFrom, type Frame } from "../format/frame.ts";
 import {
-  folderOf,
+  prefixOf,
   logKey,
   manifestKey,
   maybeMergedName,
   maybeSequenceOf,
   maybeTimelineOf,
-  ownerOf,
-  TIMELINES_FOLDER,
+  shortIdOf,
+  TIMELINES_PREFIX,
   type MergedName,
   type SnapshotName,
 } from "../format/keys.ts";
@@ -99,7 +99,7 @@ export class Timeline {
 
   /** The numbers of all timelines, ascending. */
   static async numbers({ store }: TimelineDependencies): Promise<number[]> {
-    return (await listNamed(store, TIMELINES_FOLDER, maybeTimelineOf)).map(({ name }) => name);
+    return (await listNamed(store, TIMELINES_PREFIX, maybeTimelineOf)).map(({ name }) => name);
   }
 
   /** For a timeline that is known to exist. @throws BackupError, but not for damage */
@@ -125,7 +125,7 @@ export class Timeline {
   /** The complete snapshots, oldest first. */
   async snapshots(): Promise<SnapshotName[]> {
     return (await listManifests(this.#d, this.number)).filter(
-      ({ owner }) => owner === ownerOf(this.record.id),
+      ({ shortTimelineId }) => shortTimelineId === shortIdOf(this.record.id),
     );
   }
 
@@ -140,7 +140,7 @@ export class Timeline {
   }
 
   merged(): Promise<(StoredObject & { readonly name: MergedName })[]> {
-    return listNamed(this.#d.store, folderOf("merged", this.number), maybeMergedName);
+    return listNamed(this.#d.store, prefixOf("merged", this.number), maybeMergedName);
   }
 
   /**
@@ -149,7 +149,7 @@ export class Timeline {
    */
   unmerged(from: number): Promise<(StoredObject & { readonly name: number })[]> {
     const after = from > 1 ? logKey(this.number, from - 1) : undefined;
-    return listNamed(this.#d.store, folderOf("log", this.number), maybeSequenceOf, after);
+    return listNamed(this.#d.store, prefixOf("log", this.number), maybeSequenceOf, after);
   }
 
   /** The objects with one frame, from where upkeep has stopped removing them. */
@@ -411,7 +411,7 @@ export class Timeline {
  * after its last key.
  */
 async function lastWithFrames(d: TimelineDependencies, newest: number): Promise<number> {
-  const merging = listNamed(d.store, folderOf("merged", newest), maybeMergedName);
+  const merging = listNamed(d.store, prefixOf("merged", newest), maybeMergedName);
   const [merged, snapshots] = await Promise.all([merging, listManifests(d, newest)]);
   const lastMerged = merged.at(-1)?.name.last ?? 0;
   // The listing should still include the last frame before the snapshot.

@@ -18,7 +18,7 @@ import type { BackupSource } from "../../service/contract.ts";
 import { BackupError } from "../../service/errors.ts";
 import type { BackupDependencies } from "../dependencies.ts";
 import { DIGEST_BYTES } from "../format/frame.ts";
-import { manifestKey, ownerOf, snapshotKey, type SnapshotName } from "../format/keys.ts";
+import { manifestKey, shortIdOf, snapshotKey, type SnapshotName } from "../format/keys.ts";
 import type { Manifest, TimelineRecord } from "../format/records.ts";
 import { writeRecord } from "../reading/objects.ts";
 import type { Pace } from "./pacer.ts";
@@ -112,7 +112,7 @@ export async function uploadSnapshot(
   pace: Pace,
 ): Promise<UploadedSnapshot> {
   const { index, revision, at } = copy;
-  const name = { index, revision, sequence, at, owner: ownerOf(record.id) };
+  const name = { index, revision, sequence, at, shortTimelineId: shortIdOf(record.id) };
   const file = await disk.open(copy.path, "read");
   try {
     // The manifest describes the stored bytes, so they are counted and hashed as they pass.

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
 import { ListObjectsV2Command } from "@aws-sdk/client-s3";
-import { folderOf, logKey } from "../../../../src/backup/continuous/format/keys.ts";
+import { prefixOf, logKey } from "../../../../src/backup/continuous/format/keys.ts";
 import { ageBackup } from "./aged-backup.ts";
 import { backupMetric, type Scenario } from "./scenario.ts";
 import { StoreProcess } from "./stores/store-process.ts";
@@ -79,7 +79,7 @@ export const markers: Scenario = async (site, options) => {
 /** Lists the single frames, of which only `live` must be left. */
 async function listLog({ client }: StoreProcess, live: number, after?: number): Promise<void> {
   const keyOf = (sequence: number): string => `${PREFIX}/${logKey(1, sequence)}`;
-  const Prefix = `${PREFIX}/${folderOf("log", 1)}`;
+  const Prefix = `${PREFIX}/${prefixOf("log", 1)}`;
   const StartAfter = after === undefined ? undefined : keyOf(after);
   const { Contents = [] } = await client.send(
     new ListObjectsV2Command({ Bucket: BUCKET, Prefix, StartAfter }),

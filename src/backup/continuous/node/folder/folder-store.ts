@@ -11,7 +11,7 @@ import { dirname, join, resolve } from "node:path";
 import { wallNow } from "../../../../base/platform/node/real-time.ts";
 import { mebibytes } from "../../../../base/units.ts";
 import { BackupError } from "../../../service/errors.ts";
-import { TIMELINES_FOLDER } from "../../format/keys.ts";
+import { TIMELINES_PREFIX } from "../../format/keys.ts";
 import type { ObjectStore, StoredObject } from "../../object-store.ts";
 import { blocksOf, compareKeys, printable, STALL_MS, stoppedError, type Parts } from "../stores.ts";
 import { HungCallError } from "./call-queue.ts";
@@ -182,7 +182,7 @@ export class FolderStore implements ObjectStore {
   async #otherOwner(ofFolder: Owner): Promise<Owner | undefined> {
     if (process.geteuid?.() !== 0) return undefined;
     const owner =
-      (await this.#files.stat(resolve(this.#root, TIMELINES_FOLDER))) ??
+      (await this.#files.stat(resolve(this.#root, TIMELINES_PREFIX))) ??
       (await this.#files.stat(join(this.#root, UNFINISHED))) ??
       ofFolder;
     return owner.uid === 0 ? undefined : owner;
@@ -277,7 +277,7 @@ export class FolderStore implements ObjectStore {
    */
   async #checkNoOlderArchive(): Promise<void> {
     if ((await this.#files.stat(join(this.#root, OLDER_ARCHIVE_FILE))) === undefined) return;
-    if ((await this.#files.stat(resolve(this.#root, TIMELINES_FOLDER))) !== undefined) return;
+    if ((await this.#files.stat(resolve(this.#root, TIMELINES_PREFIX))) !== undefined) return;
     throw new BackupError(
       "BACKUP_SETTING_INVALID",
       `${this.url} has an archive in the older format: give the URL of a new, empty folder, and keep this one for recoveries`,

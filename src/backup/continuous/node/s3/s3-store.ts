@@ -12,7 +12,7 @@ import {
   type ListObjectsV2CommandOutput,
 } from "./sdk.ts";
 import { EMPTY_BYTES } from "../../../../base/binary/bytes.ts";
-import { TIMELINES_FOLDER } from "../../format/keys.ts";
+import { TIMELINES_PREFIX } from "../../format/keys.ts";
 import type { ObjectStore, StoredObject } from "../../object-store.ts";
 import { blocksOf, compareKeys, printable, STALL_MS, type Parts } from "../stores.ts";
 import { Connection } from "./connection.ts";
@@ -176,7 +176,7 @@ export class S3Store implements ObjectStore {
   /** Lists a timeline's record from names just before and just after it. Undefined without a record. */
   async #testOrder(): Promise<boolean | undefined> {
     const keysAfter = async (after?: string): Promise<string[]> =>
-      (await this.#pages(TIMELINES_FOLDER, after).next()).value!.map(({ key }) => key);
+      (await this.#pages(TIMELINES_PREFIX, after).next()).value!.map(({ key }) => key);
     const key = (await keysAfter()).at(-1);
     if (key === undefined) return undefined;
     const starts = Array.from({ length: ORDER_TESTS }, (_, at) => [

@@ -34,7 +34,7 @@ for (const [title, age, logMib, databaseMib, isDue] of SNAPSHOTS) {
       revision: 1,
       sequence: 1,
       at: NOW - age,
-      owner: "",
+      shortTimelineId: "",
       logBytes: 7 * MIB,
     };
     const head = { index: logMib > 0 ? 11 : 10, at: NOW, voters: [], logBytes: (7 + logMib) * MIB };

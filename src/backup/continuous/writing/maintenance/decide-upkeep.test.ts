@@ -4,7 +4,7 @@ import { ABANDONED_MS, decideUpkeep, type UpkeepFacts } from "./decide-upkeep.ts
 
 const NOW = 10 * ABANDONED_MS;
 const KEEP = 1000;
-const OWNER = "0123abcd";
+const SHORT_ID = "0123abcd";
 
 /**
  * The file `sN.db` and, unless it is left out, the manifest `sN.json`. Reading continues at frame
@@ -13,9 +13,9 @@ const OWNER = "0123abcd";
 function snapshot(
   sequence: number,
   age: number,
-  { owner = OWNER, hasManifest = true } = {},
+  { shortTimelineId = SHORT_ID, hasManifest = true } = {},
 ): UpkeepFacts["snapshots"] {
-  const name = { index: 10 * sequence, revision: 1, sequence, at: NOW - age, owner };
+  const name = { index: 10 * sequence, revision: 1, sequence, at: NOW - age, shortTimelineId };
   return (hasManifest ? [false, true] : [false]).map((isManifest) => ({
     key: `s${sequence}.${isManifest ? "json" : "db"}`,
     bytes: 1,
@@ -127,7 +127,7 @@ const CASES: [title: string, facts: Partial<UpkeepFacts>, outcome: Outcome][] = 
     "another timeline's snapshot is no base",
     snapshots(
       snapshot(1, 3 * KEEP),
-      snapshot(4, 2 * KEEP, { owner: "other" }),
+      snapshot(4, 2 * KEEP, { shortTimelineId: "other" }),
       snapshot(8, 2),
       snapshot(9, 1),
     ),
@@ -138,7 +138,7 @@ const CASES: [title: string, facts: Partial<UpkeepFacts>, outcome: Outcome][] = 
     snapshots(
       snapshot(1, 2 * ABANDONED_MS),
       snapshot(2, ABANDONED_MS + 1, { hasManifest: false }),
-      snapshot(3, ABANDONED_MS + 1, { owner: "other" }),
+      snapshot(3, ABANDONED_MS + 1, { shortTimelineId: "other" }),
     ),
     { removes: "s3.json|s2.db s3.db" },
   ],
@@ -153,7 +153,13 @@ for (const [title, facts, outcome] of CASES) {
       expiredIndex: Infinity,
       settled: new Set(facts.snapshots?.map(({ key }) => key)),
     };
-    const plan = decideUpkeep({ timelineId: `${OWNER}ffff`, now: NOW, timing, ...none, ...facts });
+    const plan = decideUpkeep({
+      timelineId: `${SHORT_ID}ffff`,
+      now: NOW,
+      timing,
+      ...none,
+      ...facts,
+    });
     const found = {
       removes: plan.removals.map((keys) => keys.join(" ")).join("|"),
       merges: plan.merges.map((group) => group.map(({ key }) => key).join(" ")).join("|"),

@@ -3,9 +3,9 @@
  * which frames are missing.
  */
 import {
-  folderOf,
+  prefixOf,
   maybeSnapshotName,
-  ownerOf,
+  shortIdOf,
   snapshotKey,
   type MergedName,
   type SnapshotName,
@@ -67,7 +67,7 @@ async function listSnapshots(
 ): Promise<Listing["snapshots"]> {
   const snapshots = await listNamed(
     store,
-    folderOf("snapshots", timeline.number),
+    prefixOf("snapshots", timeline.number),
     maybeSnapshotName,
   );
   return snapshots.sort((a, b) => compareSnapshots(a.name, b.name));
@@ -80,7 +80,9 @@ export function stemOf(key: string): string {
 
 /** Returns the manifests of the timeline's own snapshots. */
 export function manifestsOf({ timelineId, snapshots }: Listing): Named<SnapshotName>[] {
-  return snapshots.filter(({ name }) => name.isManifest && name.owner === ownerOf(timelineId));
+  return snapshots.filter(
+    ({ name }) => name.isManifest && name.shortTimelineId === shortIdOf(timelineId),
+  );
 }
 
 /** Returns the manifests of the timeline's own snapshots whose data is listed, too. */

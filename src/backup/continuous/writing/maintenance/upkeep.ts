@@ -6,8 +6,8 @@
  */
 import type { BackupDependencies } from "../../dependencies.ts";
 import {
-  DATA_FOLDERS,
-  folderOf,
+  OBJECT_DIRECTORIES,
+  prefixOf,
   maybeTimelineOf,
   mergedKey,
   timelineKey,
@@ -151,8 +151,8 @@ export class Upkeep {
 
     // 3. Remove their objects.
     for (const number of expiredNumbers) {
-      for (const directory of DATA_FOLDERS) {
-        const objects = await listNamed(store, folderOf(directory, number), maybeTimelineOf);
+      for (const directory of OBJECT_DIRECTORIES) {
+        const objects = await listNamed(store, prefixOf(directory, number), maybeTimelineOf);
         if (objects.length > 0) await store.remove(objects.map(({ key }) => key));
       }
     }

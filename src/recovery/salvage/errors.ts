@@ -1,15 +1,14 @@
-/** Why a salvage is not possible. */
+/** The errors that make a salvage impossible. Damaged pages are not errors: the report lists them. */
 import { CodedError } from "../../base/errors.ts";
 
-/**
- * `SALVAGE_NOTHING` the file has no page of a database, `SALVAGE_SOURCE` a further source cannot be
- * used, `SALVAGE_OUTPUT_EXISTS` the file to write exists, `SALVAGE_IN_USE` a server has the damaged
- * file open.
- */
 export type SalvageErrorCode =
+  /** The file has neither a readable root page nor a readable page with keys. */
   | "SALVAGE_NOTHING"
+  /** A further source cannot be used. */
   | "SALVAGE_SOURCE"
+  /** The file to write already exists. */
   | "SALVAGE_OUTPUT_EXISTS"
+  /** A server has the damaged file, or a source, open. */
   | "SALVAGE_IN_USE";
 
 export class SalvageError extends CodedError<SalvageErrorCode> {

@@ -1,4 +1,4 @@
-/** A salvage's report for people and for programs. */
+/** Formats the report of a salvage: as text for people, and as JSON for programs. */
 import { counted } from "../../base/display/counted.ts";
 import { quoteBytes } from "../../base/go/go-quote.ts";
 import { equalBytes } from "../../base/binary/bytes.ts";
@@ -13,9 +13,12 @@ import {
   type SalvageReport,
 } from "./report.ts";
 
-/** Items of each list in the text. */
+/** The most pages, and the most keys of each fate, that the text shows. */
 const SHOWN_MAX = 10;
+/** The most ranges of revisions that one sentence shows. */
+const SHOWN_RANGES_MAX = 3;
 
+/** Phrases that follow a number of keys, as in "3 keys missing, and may have existed". */
 const FATE_TEXTS: Readonly<Record<Fate, string>> = {
   lost: "missing, and may have existed",
   stale: "possibly stale: changed or deleted in a lost revision",
@@ -32,26 +35,26 @@ export const BASIS_FLAGS: Readonly<Record<Basis, string>> = {
   pages: "--all-pages",
 };
 
-/** Phrases that follow a number of keys. */
+/** Phrases that follow a number of keys, as in "keeps 90 keys from all pages". */
 export const BASIS_TEXTS: Readonly<Record<Basis, string>> = {
   tree: "from the tree of db, with its gaps filled",
   pages: "from all pages, which can bring deleted keys back",
 };
 
-const OPEN_ACCESS =
+const OPEN_ACCESS_WARNING =
   "AUTHENTICATION IS OFF in the salvaged database, so Walnut starts on it only with --initial-root-password-file, which " +
   "enables it again, or with --accept-lost-auth. With that flag, and under etcd, whoever reaches the client port can read and change every key";
 
 /**
- * Names the three newest ranges. The oldest are often only the gaps that a compaction has left, and
- * would push a real loss out of the text.
+ * Describes the newest ranges of revisions. The oldest ranges are often only the gaps that a
+ * compaction has left, and would push a real loss out of the text.
  */
 function revisionsText(revisions: readonly LostRevisions[]): string {
-  const shown = revisions.slice(-3).map(rangeText);
-  const hidden = revisions.length - shown.length;
-  const more = hidden > 0 ? ` and ${counted(hidden, "older range")}` : "";
-  const isOne = revisions.length === 1 && revisions[0]!.low === revisions[0]!.high;
-  return `revision${isOne ? "" : "s"} ${shown.join(", ")}${more}`;
+  const shown = revisions.slice(-SHOWN_RANGES_MAX).map(rangeText);
+  const hiddenCount = revisions.length - shown.length;
+  const more = hiddenCount > 0 ? ` and ${counted(hiddenCount, "older range")}` : "";
+  const isSingleRevision = revisions.length === 1 && revisions[0]!.low === revisions[0]!.high;
+  return `revision${isSingleRevision ? "" : "s"} ${shown.join(", ")}${more}`;
 }
 
 function rangeText({ low, high, isOpenEnded }: LostRevisions): string {
@@ -59,87 +62,84 @@ function rangeText({ low, high, isOpenEnded }: LostRevisions): string {
   return low === high ? `${low}` : `${low} to ${high}`;
 }
 
-/** The loss as one phrase that follows "loses". */
-export function lossSummary({
-  revisions,
-  counts,
-  tables,
-  opensAccess,
-  compactedAt,
-  isUnbounded,
-}: SalvageLoss): string {
-  const unnamed = revisions.filter(({ areKeysNamed }) => !areKeysNamed);
-  const doubtful = counts.stale + counts.revived + counts.unverified;
-  const parts = [
-    opensAccess ? "the users and roles, which turns authentication OFF" : "",
-    unnamed.length > 0 ? `possibly the keys last written in ${revisionsText(unnamed)}` : "",
-    counts.lost > 0 ? `up to ${counted(counts.lost, "key")} known by name` : "",
-    doubtful > 0 ? `possibly the newest state of ${counted(doubtful, "key")}` : "",
-    counts.renumbered > 0 ? `the version numbers of ${counted(counts.renumbered, "key")}` : "",
-    isUnbounded ? "possibly changes of any key, lease, user or role" : "",
-    tables.length > 0 && !isUnbounded
-      ? `possibly rows of the bucket${tables.length === 1 ? "" : "s"} ${tables.map(({ bucket }) => bucket).join(", ")}`
-      : "",
-    compactedAt === null ? "" : `the history up to revision ${compactedAt}`,
-  ].filter((part) => part !== "");
+/** Returns the loss as one phrase that completes "the salvage loses". */
+export function lossSummary(loss: SalvageLoss): string {
+  const { revisions, counts, tables, compactedAt } = loss;
+  const unnamedRanges = revisions.filter(({ areKeysNamed }) => !areKeysNamed);
+  const doubtfulCount = counts.stale + counts.revived + counts.unverified;
+
+  const parts: string[] = [];
+  if (loss.opensAccess) parts.push("the users and roles, which turns authentication OFF");
+  if (unnamedRanges.length > 0) {
+    parts.push(`possibly the keys last written in ${revisionsText(unnamedRanges)}`);
+  }
+  if (counts.lost > 0) parts.push(`up to ${counted(counts.lost, "key")} known by name`);
+  if (doubtfulCount > 0)
+    parts.push(`possibly the newest state of ${counted(doubtfulCount, "key")}`);
+  if (counts.renumbered > 0) {
+    parts.push(`the version numbers of ${counted(counts.renumbered, "key")}`);
+  }
+  if (loss.isUnbounded) {
+    parts.push("possibly changes of any key, lease, user or role");
+  } else if (tables.length > 0) {
+    const names = tables.map(({ bucket }) => bucket).join(", ");
+    parts.push(`possibly rows of the bucket${tables.length === 1 ? "" : "s"} ${names}`);
+  }
+  if (compactedAt !== null) parts.push(`the history up to revision ${compactedAt}`);
+
   return parts.length === 0 ? "changes that later ones have replaced" : parts.join("; ");
 }
 
-/** The damaged pages, a line each. */
+/** Returns a line for each of the first damaged pages, and one that counts the rest. */
 export function damageLines({ damage }: Pick<SalvageReport, "damage">): string[] {
   const lines = damage
     .slice(0, SHOWN_MAX)
     .map(({ detail, bucket }) => (bucket === null ? detail : `${detail} (bucket ${bucket})`));
-  return damage.length > SHOWN_MAX
-    ? [...lines, `and ${counted(damage.length - SHOWN_MAX, "more damaged page")}`]
-    : lines;
+  const hiddenCount = damage.length - SHOWN_MAX;
+  if (hiddenCount > 0) lines.push(`and ${counted(hiddenCount, "more damaged page")}`);
+  return lines;
 }
 
-/** What is kept, and what is lost if anything is. */
-export function salvageLines({ basis, keyCount, found, base, loss }: SalvageReport): string[] {
-  const lost = loss === null ? [] : lossLines(loss);
-  if (base !== null) return [`A salvage takes ${base} and applies the log to it.`, ...lost];
-  const finds = [
-    found.inPages > 0 ? `${counted(found.inPages, "change")} in other pages or sources` : "",
-    found.inLog > 0 ? `${counted(found.inLog, "change")} in the log` : "",
-  ].filter((part) => part !== "");
-  const from = basis === undefined ? "" : ` ${BASIS_TEXTS[basis]}`;
-  const kept = `A salvage keeps ${counted(keyCount ?? 0, "key")}${from}${finds.length === 0 ? "" : `; it finds ${finds.join(" and ")}`}.`;
-  return [kept, ...lost];
+/** Returns a line that says what the salvage keeps, followed by its `lossLines`. */
+export function salvageLines(report: SalvageReport): string[] {
+  return [keptLine(report), ...(report.loss === null ? [] : lossLines(report.loss))];
 }
 
-/** The loss alone. */
-export function lossLines({
-  revisions,
-  counts,
-  keys,
-  tables,
-  opensAccess,
-  compactedAt,
-}: SalvageLoss): string[] {
-  const lines = opensAccess ? [`${OPEN_ACCESS}.`] : [];
-  const unnamed = revisions.filter(({ areKeysNamed }) => !areKeysNamed);
-  const named = revisions.filter(({ areKeysNamed }) => areKeysNamed);
-  if (unnamed.length > 0) {
+function keptLine({ basis, keyCount, found, base }: SalvageReport): string {
+  if (base !== null) return `A salvage takes ${base} and applies the log to it.`;
+
+  const finds: string[] = [];
+  if (found.inPages > 0)
+    finds.push(`${counted(found.inPages, "change")} in other pages or sources`);
+  if (found.inLog > 0) finds.push(`${counted(found.inLog, "change")} in the log`);
+
+  const basisText = basis === undefined ? "" : ` ${BASIS_TEXTS[basis]}`;
+  const findsText = finds.length === 0 ? "" : `; it finds ${finds.join(" and ")}`;
+  return `A salvage keeps ${counted(keyCount ?? 0, "key")}${basisText}${findsText}.`;
+}
+
+/** Describes a loss in detail. If authentication is lost, the first line says so. */
+export function lossLines(loss: SalvageLoss): string[] {
+  const { revisions, counts, keys, tables, opensAccess, compactedAt } = loss;
+  const lines = opensAccess ? [`${OPEN_ACCESS_WARNING}.`] : [];
+
+  const unnamedRanges = revisions.filter(({ areKeysNamed }) => !areKeysNamed);
+  const namedRanges = revisions.filter(({ areKeysNamed }) => areKeysNamed);
+  if (unnamedRanges.length > 0) {
     lines.push(
-      `Keys that were last written in ${revisionsText(unnamed)} may be lost, and their names with them.`,
+      `Keys that were last written in ${revisionsText(unnamedRanges)} may be lost, and their names with them.`,
     );
   }
-  if (named.length > 0) {
+  if (namedRanges.length > 0) {
     lines.push(
-      `Changes in ${revisionsText(named)} may be lost; the log shows which keys that can affect.`,
+      `Changes in ${revisionsText(namedRanges)} may be lost; the log shows which keys that can affect.`,
     );
   }
-  for (const fate of FATES.filter((each) => counts[each] > 0)) {
-    const shown = keys.filter((each) => each.fate === fate).slice(0, SHOWN_MAX);
-    lines.push(
-      `${counted(counts[fate], "key")} ${FATE_TEXTS[fate]}${shown.length === 0 ? "." : ":"}`,
-    );
-    lines.push(...shown.map(({ key }) => `  ${quoteBytes(key)}`));
-    if (shown.length > 0 && counts[fate] > shown.length) {
-      lines.push(`  and ${counts[fate] - shown.length} more`);
-    }
+
+  for (const fate of FATES) {
+    if (counts[fate] > 0) lines.push(...fateLines(fate, counts[fate], keys));
   }
+
   lines.push(...tables.map(({ text }) => text));
   if (compactedAt !== null) {
     lines.push(`The history counts as compacted up to revision ${compactedAt}.`);
@@ -147,21 +147,41 @@ export function lossLines({
   return lines;
 }
 
-/** `key` is text. A key that is not UTF-8 also has its bytes in `keyHex`. */
-export function keyLossJson({ key, fate, revision }: KeyLoss): object {
-  const text = textFromUtf8(key);
-  const exact = equalBytes(utf8FromText(text), key)
-    ? {}
-    : { keyHex: Array.from(key, (byte) => hexText(byte, 2)).join("") };
-  return { key: text, ...exact, fate, revision };
+/** Returns a heading for the keys with one fate, and a line for each of the first of them. */
+function fateLines(fate: Fate, keyCount: number, listedKeys: readonly KeyLoss[]): string[] {
+  const heading = `${counted(keyCount, "key")} ${FATE_TEXTS[fate]}`;
+  const shown = listedKeys.filter((loss) => loss.fate === fate).slice(0, SHOWN_MAX);
+  // Keys with worse fates may have filled the report's list.
+  if (shown.length === 0) return [`${heading}.`];
+
+  const lines = [`${heading}:`, ...shown.map(({ key }) => `  ${quoteBytes(key)}`)];
+  if (keyCount > shown.length) lines.push(`  and ${keyCount - shown.length} more`);
+  return lines;
 }
 
-/** The report as a value for `JSON.stringify`. @param other that of the other basis */
-export function salvageJson(report: SalvageReport, other?: SalvageReport): object {
+/**
+ * Returns the loss of a key as a value for `JSON.stringify`. The key becomes text. A key that is
+ * not UTF-8 also has its exact bytes in `keyHex`.
+ */
+export function keyLossJson({ key, fate, revision }: KeyLoss): object {
+  const text = textFromUtf8(key);
+  const isUtf8 = equalBytes(utf8FromText(text), key);
+  if (isUtf8) return { key: text, fate, revision };
+
+  const keyHex = Array.from(key, (byte) => hexText(byte, 2)).join("");
+  return { key: text, keyHex, fate, revision };
+}
+
+/**
+ * Returns the report as a value for `JSON.stringify`.
+ *
+ * @param otherReport the report of the basis that was not chosen, if both were planned
+ */
+export function salvageJson(report: SalvageReport, otherReport?: SalvageReport): object {
   const { loss } = report;
   return {
     ...report,
-    otherKeyCount: other?.keyCount,
+    otherKeyCount: otherReport?.keyCount,
     loss: loss && { ...loss, keys: loss.keys.map(keyLossJson) },
   };
 }

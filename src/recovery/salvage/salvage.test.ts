@@ -578,7 +578,7 @@ test("another member's db fills a gap exactly, although it is damaged elsewhere"
   assert.deepEqual(await serve(disk), served);
 });
 
-test("a source with another history, and a file that is no database, are refused", async () => {
+test("a source with another history, and a file that is no database, are rejected", async () => {
   const { disk } = await aged();
   const other = await startMember(machineOf(new SimDisk()), OPTIONS);
   await fill(other, "foreign", 10);

@@ -1,63 +1,77 @@
-/** Whose a damaged `db` is, and how far it had applied the log. */
-import type { Disk } from "../../base/platform/disk.ts";
+/**
+ * Reads which members a damaged `db` knows, and how far it had applied the log. With these facts,
+ * `walnut doctor` can tell whose directory it is, although the file does not open.
+ */
 import { latin1FromBytes } from "../../base/binary/text.ts";
+import type { Disk } from "../../base/platform/disk.ts";
 import { DamagedFile } from "../../storage/bolt/salvage/damaged-file.ts";
 import type { DatabaseFacts } from "../../storage/data-directory/database-facts.ts";
-import { META_KEYS } from "../../storage/mvcc/backend/meta-keys.ts";
 import { decodeConfStateJson } from "../../storage/membership/conf-state-json.ts";
 import { BUCKETS } from "../../storage/mvcc/backend/backend.ts";
-import { readRoot, type Root } from "./file/state.ts";
+import { META_KEYS } from "../../storage/mvcc/backend/meta-keys.ts";
+import { isRoot, readRoot, type Root } from "./file/root.ts";
 
-/** The IDs of the members in hexadecimal, after an entry. */
+/** The hexadecimal IDs of the current and the removed members, as of the entry `consistentIndex`. */
 export type StoredMembership = Pick<
   DatabaseFacts,
   "members" | "removedMembers" | "consistentIndex"
 >;
 
-/** `records` has the stored form of each member; none if a part of them is lost. */
-export type Remains = StoredMembership &
-  Pick<DatabaseFacts, "voters"> & { readonly records: readonly Uint8Array[] };
+/**
+ * What is left of the membership in a damaged `db`. If the bucket of the members or that of the
+ * removed members is incomplete, all lists are empty, and only `consistentIndex` is known.
+ */
+export interface Remains extends StoredMembership, Pick<DatabaseFacts, "voters"> {
+  /** The stored form of each member. */
+  readonly records: readonly Uint8Array[];
+}
 
-/** Undefined if a part of it is lost. */
+/** Returns the membership of a transaction, or undefined if a part of it is lost. */
 export function membershipOf({
-  tables,
-  index,
-}: Pick<Root, "tables" | "index">): StoredMembership | undefined {
-  const [members, removed] = [tables.get(BUCKETS.members), tables.get(BUCKETS.membersRemoved)];
-  if (members?.isWhole !== true || removed?.isWhole !== true) return undefined;
+  smallBuckets,
+  appliedIndex,
+}: Pick<Root, "smallBuckets" | "appliedIndex">): StoredMembership | undefined {
+  const members = smallBuckets.get(BUCKETS.members);
+  const removedMembers = smallBuckets.get(BUCKETS.membersRemoved);
+  if (members?.isComplete !== true || removedMembers?.isComplete !== true) return undefined;
   return {
     members: [...members.rows.keys()],
-    removedMembers: [...removed.rows.keys()],
-    consistentIndex: index,
+    removedMembers: [...removedMembers.rows.keys()],
+    consistentIndex: appliedIndex,
   };
 }
 
-/** The voters in raft's configuration; undefined if that is not stored. */
-export function votersOf({ tables }: Pick<Root, "tables">): DatabaseFacts["voters"] {
-  const stored = tables.get(BUCKETS.meta)?.rows.get(latin1FromBytes(META_KEYS.confState));
-  return stored && decodeConfStateJson(stored).voters;
+/** Returns the voters in raft's configuration, or undefined if the configuration is not stored. */
+export function votersOf({ smallBuckets }: Pick<Root, "smallBuckets">): DatabaseFacts["voters"] {
+  const confState = smallBuckets.get(BUCKETS.meta)?.rows.get(latin1FromBytes(META_KEYS.confState));
+  return confState && decodeConfStateJson(confState).voters;
 }
 
-/** Reads the newest transaction whose root is readable. No page with keys is read. @throws DiskError */
+/**
+ * Reads the membership of the newest transaction to whose root a meta page leads. Returns undefined
+ * if neither meta page leads to a readable root. No page of the bucket `key` is read.
+ *
+ * @throws DiskError
+ */
 export async function readRemains(disk: Disk, path: string): Promise<Remains | undefined> {
-  const opened = await disk.open(path, "read");
+  const diskFile = await disk.open(path, "read");
   try {
-    const file = new DamagedFile(opened, path, await opened.size());
+    const file = new DamagedFile(diskFile, path, await diskFile.size());
     for (const meta of file.metas) {
       const root = readRoot(file, meta.root);
-      if (!("tables" in root)) continue;
-      const membership = membershipOf(root);
-      if (membership === undefined) {
-        return { members: [], removedMembers: [], consistentIndex: root.index, records: [] };
-      }
-      return {
-        ...membership,
-        voters: votersOf(root),
-        records: [...root.tables.get(BUCKETS.members)!.rows.values()],
-      };
+      if (isRoot(root)) return remainsOf(root);
     }
     return undefined;
   } finally {
-    await opened.close();
+    await diskFile.close();
   }
+}
+
+function remainsOf(root: Root): Remains {
+  const membership = membershipOf(root);
+  if (membership === undefined) {
+    return { members: [], removedMembers: [], consistentIndex: root.appliedIndex, records: [] };
+  }
+  const records = [...root.smallBuckets.get(BUCKETS.members)!.rows.values()];
+  return { ...membership, voters: votersOf(root), records };
 }

@@ -1,118 +1,162 @@
 /**
- * All rows that pages still have, in order, with the holes between them. They can be read several
- * times, and are never all in memory.
+ * All rows that intact pages still have, as one sequence in the order of their revisions: the rows
+ * of the tree, and in its gaps the rows of substitutes and the holes between them.
+ *
+ * A salvage reads this sequence several times. Each time it comes from the files, so the rows are
+ * never all in memory.
  */
 import type { Revision } from "../../../storage/mvcc/revisions/revision.ts";
 import { isValidRow } from "../../../storage/mvcc/revisions/stored-revision.ts";
 import {
   compareRevisions,
   contains,
-  END,
   isBefore,
   laterOf,
+  OPEN_END,
+  overlaps,
   rowOf,
   rowsOf,
+  transactionAfter,
+  type RevisionRange,
   type Row,
-  type Stretch,
 } from "../row.ts";
-import { leavesUpTo, pageOf, type Gap, type State } from "./state.ts";
+import { INLINE_PAGE_ID } from "./root.ts";
+import { borrowLeaf, countLeavesUpTo, hasLostEnd, type Gap, type State } from "./state.ts";
+import {
+  findSubstitutes,
+  hasAllLeaves,
+  isHole,
+  mergeSubstitutes,
+  type Hole,
+  type Substitute,
+} from "./substitutes.ts";
 import type { Survey } from "./survey.ts";
-import { hasAllLeaves, mergeWitnesses, witnessesOf, type Hole, type Witness } from "./witnesses.ts";
 
-interface Filling {
+/** A gap of the tree, and the leaves that fill it. */
+interface FilledGap {
   readonly gap: Gap;
-  readonly witnesses: readonly Witness[];
-  readonly hasAllLeaves: boolean;
+  readonly substitutes: readonly Substitute[];
+  /** Whether the substitutes are known to have all rows of the gap, so that it has no holes. */
+  readonly isComplete: boolean;
 }
 
 export class KnownRows {
   readonly #survey: Survey;
-  readonly #fillings: readonly Filling[];
+  readonly #filledGaps: readonly FilledGap[];
 
   /**
    * @param donors other states of the same history
-   * @param limit rows from here on may be of a transaction that was never committed
+   * @param firstUncommitted from this revision on, the rows in a lost end of the tree may be from a
+   *   transaction that was never committed, and are left out
    */
-  constructor(found: Survey, donors: readonly State[], limit: Revision = END) {
-    this.#survey = found;
-    const { state } = found;
-    this.#fillings = state.gaps.map((gap) => {
-      if (gap.to !== END) {
-        return {
-          gap,
-          witnesses: witnessesOf(gap, found, donors),
-          hasAllLeaves: hasAllLeaves(gap, found),
-        };
-      }
-      // A donor that has applied the same entries shows where the rows end, and one that is ahead
-      // must not add to them.
-      const twin = donors.find(
-        ({ index, gaps }) => index > 0 && index === state.index && gaps.at(-1)?.to !== END,
-      );
-      const to =
-        twin === undefined ? laterOf(gap.from, limit) : { main: twin.revision + 1, sub: 0 };
-      const usable =
-        twin === undefined
-          ? donors.filter(({ index }) => index <= state.index || state.index === 0)
-          : donors;
-      return {
-        gap: twin === undefined ? gap : { ...gap, to },
-        witnesses: witnessesOf({ ...gap, to }, found, usable),
-        hasAllLeaves: (twin !== undefined || limit === END) && hasAllLeaves(gap, found),
-      };
+  constructor(survey: Survey, donors: readonly State[], firstUncommitted: Revision = OPEN_END) {
+    this.#survey = survey;
+    this.#filledGaps = survey.state.gaps.map((gap) => {
+      if (gap.to === OPEN_END) return fillLostEnd(gap, survey, donors, firstUncommitted);
+      const substitutes = findSubstitutes(gap, survey, donors);
+      return { gap, substitutes, isComplete: hasAllLeaves(gap, survey) };
     });
   }
 
   /**
-   * Rows of the tree are lent: each is valid until the next one is requested. @param from rows
-   * before it may be left out
+   * Yields the rows and holes in order. The bytes of a row of the tree are a borrowed view, which
+   * is valid only until the next item is requested.
+   *
+   * @param from rows before this revision may be left out
    */
   *read(from: Revision = { main: 0, sub: 0 }): Generator<Row | Hole> {
     const { state } = this.#survey;
-    const fillings = new Map(this.#fillings.map((filling) => [filling.gap.position, filling]));
-    for (let at = Math.max(0, leavesUpTo(state, from) - 1); at <= state.leaves.length; at++) {
-      const filling = fillings.get(at);
-      if (filling !== undefined) yield* this.#fill(filling, from);
-      if (at < state.leaves.length) yield* rowsOf(pageOf(state.file, state.leaves[at]!), "stored");
+    const { file, leaves } = state;
+    const gapsByPosition = new Map(this.#filledGaps.map((filled) => [filled.gap.position, filled]));
+
+    // The last position has no leaf, but it may have a gap.
+    const firstPosition = Math.max(0, countLeavesUpTo(state, from) - 1);
+    for (let position = firstPosition; position <= leaves.length; position++) {
+      const gapBeforeLeaf = gapsByPosition.get(position);
+      if (gapBeforeLeaf !== undefined) yield* this.#readGap(gapBeforeLeaf, from);
+      if (position < leaves.length) yield* rowsOf(borrowLeaf(file, leaves[position]!), "stored");
     }
   }
 
-  /** The rows and holes of the gaps alone. */
-  *readGaps(): Generator<Row | Hole> {
-    for (const filling of this.#fillings) yield* this.#fill(filling, filling.gap.from);
+  /** Returns all holes in order, without reading the leaves of the tree. */
+  holes(): Hole[] {
+    const holes: Hole[] = [];
+    for (const filledGap of this.#filledGaps) {
+      for (const item of this.#readGap(filledGap, filledGap.gap.from)) {
+        if (isHole(item)) holes.push(item);
+      }
+    }
+    return holes;
   }
 
-  /** Rows in a hole of which something is left in a damaged page. */
-  remnantsIn(hole: Stretch): Row[] {
-    const { state, blanked } = this.#survey;
-    const damaged = state.gaps
-      .filter((gap) => contains(gap, hole.from))
-      .flatMap(({ pages }) => pages);
-    const rows = [
-      ...damaged
-        .flatMap(({ id }) => (id === 0 ? [] : [...state.file.remnants(id)]))
-        .filter(({ key, value }) => value.length > 0 && isValidRow(key, value))
-        .map(({ key, value }) => rowOf(key, value.slice(), "remnant")),
-      ...blanked
-        .filter(({ from, to }) => isBefore(from, hole.to) && isBefore(hole.from, to))
-        .flatMap((orphan) => rowsOf(pageOf(state.file, orphan).copy(), "remnant")),
-    ];
-    const sorted = rows.filter((row) => contains(hole, row)).sort(compareRevisions);
-    return sorted.filter((row, at) => at === 0 || isBefore(sorted[at - 1]!, row));
+  /** Returns the rows of a hole that can still be decoded from damaged pages, in order. */
+  remnantsIn(hole: RevisionRange): Row[] {
+    const { state, partlyZeroedLeaves } = this.#survey;
+    const { file, gaps } = state;
+    const remnants: Row[] = [];
+
+    const damagedPages = gaps.filter((gap) => contains(gap, hole.from)).flatMap((gap) => gap.pages);
+    for (const { id } of damagedPages) {
+      if (id === INLINE_PAGE_ID) continue;
+      for (const { key, value } of file.remnants(id)) {
+        if (value.length === 0 || !isValidRow(key, value)) continue;
+        remnants.push(rowOf(key, value.slice(), "remnant"));
+      }
+    }
+    for (const leaf of partlyZeroedLeaves) {
+      if (overlaps(leaf, hole)) remnants.push(...rowsOf(borrowLeaf(file, leaf).copy(), "remnant"));
+    }
+
+    // Of several rows with the same revision, keep the first.
+    const sorted = remnants.filter((row) => contains(hole, row)).sort(compareRevisions);
+    return sorted.filter((row, i) => i === 0 || isBefore(sorted[i - 1]!, row));
   }
 
-  *#fill(
-    { gap, witnesses, hasAllLeaves: isWhole }: Filling,
-    from: Revision,
-  ): Generator<Row | Hole> {
+  *#readGap({ gap, substitutes, isComplete }: FilledGap, from: Revision): Generator<Row | Hole> {
     if (!isBefore(from, gap.to)) return;
-    const later = witnesses.filter(({ to }) => isBefore(from, to));
-    for (const each of mergeWitnesses(
-      { from: laterOf(gap.from, from), to: gap.to },
-      later,
-      this.#survey.state.scheduled,
+    const remainingRange = { from: laterOf(gap.from, from), to: gap.to };
+    const remainingSubstitutes = substitutes.filter(({ to }) => isBefore(from, to));
+    const { scheduledCompaction } = this.#survey.state;
+    for (const item of mergeSubstitutes(
+      remainingRange,
+      remainingSubstitutes,
+      scheduledCompaction,
     )) {
-      if (!isWhole || !("isHole" in each)) yield each;
+      if (!isComplete || !isHole(item)) yield item;
     }
   }
+}
+
+/**
+ * Chooses the substitutes for a gap without an end. They must add no row of an entry that the state
+ * has not applied, because a start would apply that entry a second time.
+ */
+function fillLostEnd(
+  gap: Gap,
+  survey: Survey,
+  donors: readonly State[],
+  firstUncommitted: Revision,
+): FilledGap {
+  const { appliedIndex } = survey.state;
+
+  // A donor that has applied the same entries shows where the rows end.
+  const twin = donors.find(
+    (donor) => appliedIndex > 0 && donor.appliedIndex === appliedIndex && !hasLostEnd(donor),
+  );
+  if (twin !== undefined) {
+    const boundedGap = { ...gap, to: transactionAfter(twin.revision) };
+    const substitutes = findSubstitutes(boundedGap, survey, donors);
+    return { gap: boundedGap, substitutes, isComplete: hasAllLeaves(gap, survey) };
+  }
+
+  // The end stays unknown, so a donor that is ahead of the state cannot be used.
+  const usableDonors = donors.filter(
+    (donor) => donor.appliedIndex <= appliedIndex || appliedIndex === 0,
+  );
+  const committedPart = { ...gap, to: laterOf(gap.from, firstUncommitted) };
+  return {
+    gap,
+    substitutes: findSubstitutes(committedPart, survey, usableDonors),
+    isComplete: firstUncommitted === OPEN_END && hasAllLeaves(gap, survey),
+  };
 }

@@ -1,45 +1,65 @@
 /**
- * Free pages often still have the root pages of the last transactions. Between two compactions only
- * the last leaf of the bucket `key` changes. So a leaf below a root from after the last compaction
- * has no compacted row, and reaches up to the next key of its branch.
+ * Uses the root pages of earlier transactions to learn more about the leaves that a scan has found.
+ *
+ * Free pages often still hold the root pages of the last few transactions. Between two compactions,
+ * only the last leaf of the bucket `key` changes. So if a root is from after the last compaction, a
+ * leaf below it has no compacted row, and covers all revisions up to the next key of its branch.
  */
 import { readBucketHeader } from "../../../storage/bolt/format/format.ts";
 import { isRevisionKey, type Revision } from "../../../storage/mvcc/revisions/revision.ts";
 import type { Pace } from "../pace.ts";
 import { revisionOf } from "../row.ts";
-import { readRoot, type State } from "./state.ts";
+import { isRoot, readRoot, type Root } from "./root.ts";
+import type { State } from "./state.ts";
 
 /**
- * The leaves outside the tree of `state` that such roots lead to, each with the revision at which
- * the next one begins, if that is known.
+ * Finds the leaves outside the tree of `state` that belong to a root from after its last
+ * compaction. Maps the ID of each such leaf to the revision at which the next page of that old tree
+ * begins, or to undefined if that is unknown.
  *
- * @param pages root pages that a scan has found
+ * @param rootIds the pages that look like root pages
  */
-export async function leavesOfOldRoots(
+export async function findLeavesOfOldRoots(
   state: State,
-  pages: readonly number[],
+  rootIds: readonly number[],
   pace: Pace,
 ): Promise<Map<number, Revision | undefined>> {
-  const { file, scheduled, index } = state;
-  const roots = pages
-    .map((page) => readRoot(file, page))
-    .filter((root) => "tables" in root)
-    .filter(
-      (root) => root.finished === scheduled && root.scheduled === scheduled && root.index <= index,
-    )
-    .sort((a, b) => b.index - a.index);
-  const leaves = new Map<number, Revision | undefined>();
-  const used = state.used.copy();
+  const { file } = state;
+  const roots = rootIds
+    .map((id) => readRoot(file, id))
+    .filter(isRoot)
+    .filter((root) => isBetweenCompactionAnd(state, root))
+    .sort((a, b) => b.appliedIndex - a.appliedIndex);
+
+  const leafEnds = new Map<number, Revision | undefined>();
+  // The walks share this set, so a page that several trees have is visited only in the newest.
+  const usedPages = state.usedPages.copy();
   for (const { keyBucket } of roots) {
-    let last: number | undefined;
-    for (const { id, low, leaf } of file.walk(readBucketHeader(keyBucket).root, used, (key) =>
+    const parts = file.walk(readBucketHeader(keyBucket).root, usedPages, (key) =>
       isRevisionKey(key),
-    )) {
-      if (last !== undefined && low !== undefined) leaves.set(last, revisionOf(low));
-      last = leaf === undefined ? undefined : id;
-      if (last !== undefined) leaves.set(last, undefined);
-      if (pace.isDue()) await pace.pause("scan", used.count, file.pages);
+    );
+    let previousLeafId: number | undefined;
+    for (const { id, low, leaf } of parts) {
+      if (previousLeafId !== undefined && low !== undefined) {
+        leafEnds.set(previousLeafId, revisionOf(low));
+      }
+      if (leaf === undefined) {
+        previousLeafId = undefined;
+      } else {
+        previousLeafId = id;
+        leafEnds.set(id, undefined);
+      }
+      if (pace.isDue()) await pace.pause("scan", usedPages.count, file.pages);
     }
   }
-  return leaves;
+  return leafEnds;
+}
+
+/** Whether a root was written after the state's last compaction had finished, and is not newer. */
+function isBetweenCompactionAnd(state: State, root: Root): boolean {
+  return (
+    root.finishedCompaction === state.scheduledCompaction &&
+    root.scheduledCompaction === state.scheduledCompaction &&
+    root.appliedIndex <= state.appliedIndex
+  );
 }

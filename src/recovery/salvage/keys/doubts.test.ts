@@ -4,11 +4,11 @@ import { test } from "node:test";
 import { encodeKeyValue } from "../../../base/proto/fast/key-value.ts";
 import { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { bytesOf } from "../../../server/member/test-support/fixture.ts";
-import { Doubts } from "./doubts.ts";
+import { DoubtResolver } from "./doubts.ts";
 import { Ledger } from "./ledger.ts";
 
 test("a revoked lease proves that a key is deleted only if its put is known to have succeeded", () => {
-  const pair = {
+  const keyValue = {
     key: bytesOf("a"),
     value: bytesOf("1"),
     lease: 7n,
@@ -21,19 +21,24 @@ test("a revoked lease proves that a key is deleted only if its put is known to h
     ["logged", undefined],
     ["guessed", "lost"],
   ] as const) {
-    const ledger = new Ledger({ index: 9, term: 1, scheduled: 5, finished: 5 });
+    const ledger = new Ledger({
+      appliedIndex: 9,
+      term: 1,
+      scheduledCompaction: 5,
+      finishedCompaction: 5,
+    });
     ledger.add({
       main: 2,
       sub: 0,
       isDeletion: false,
-      stored: encodeKeyValue(pair),
+      stored: encodeKeyValue(keyValue),
       trust,
-      entry: 3,
+      entryIndex: 3,
     });
     ledger.addLost({ low: 2, high: 3, areKeysNamed: true });
-    const doubts = new Doubts(ledger, 5);
-    doubts.seeEntry({ index: 4, bytes: 0, request, puts: [], deletions: [] }, false);
-    doubts.settle(() => false);
+    const resolver = new DoubtResolver(ledger, 5);
+    resolver.considerEntry({ index: 4, bytes: 0, request, puts: [], deletions: [] }, false);
+    resolver.settle(() => false);
     assert.deepEqual([ledger.keyCount, ledger.fateOf("a")], [0, fate]);
   }
 });

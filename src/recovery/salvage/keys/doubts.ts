@@ -1,36 +1,53 @@
 /**
- * Decides on the keys whose newest row is from a free page, a backup or the log. If the key was
- * deleted before the last compaction, no row says so any more. Other copies, the leases and the log
- * may. A key that is shown to be gone is dropped; one that remains in doubt is kept and listed.
+ * Decides about the keys whose newest row is in doubt, because it is from a free page, a donor, the
+ * log or a damaged page.
+ *
+ * The main danger is to bring a deleted key back. If a key was deleted before the last compaction,
+ * the tree has neither its put nor its deletion, so an old copy of the put looks like a current
+ * row. Other copies, the log and the leases may still show the deletion. A key that is shown to be
+ * gone is dropped. A key that remains in doubt is kept, and is listed in the report.
  */
-import { hasKey } from "../../../base/key-ranges.ts";
 import { crc32c } from "../../../base/binary/crc32c.ts";
-import { latin1FromBytes } from "../../../base/binary/text.ts";
+import { hasKey } from "../../../base/key-ranges.ts";
 import { StoredPair } from "../../../base/proto/fast/stored-pair.ts";
+import type { PutRequest, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import { effectsOn } from "../../inference/writes.ts";
-import type { Logged } from "../log/requests.ts";
+import type { RequestEntry } from "../log/requests.ts";
 import { isBefore, type Row } from "../row.ts";
 import type { Doubt, Ledger } from "./ledger.ts";
 
-/**
- * - `open`: nothing is known
- * - `current`: no later entry has changed the key
- * - `unsure`: one may have
- * - `replaced`, `deleted`: one has
- * - `expired`: its lease does not exist
- */
-type Finding = "open" | "current" | "unsure" | "replaced" | "deleted" | "expired";
+/** What the log and the leases show about a key since its doubtful row. */
+type Finding =
+  /** Nothing is known, because no entry has been recognized as the origin of the row. */
+  | "open"
+  /** An entry has made the row, and no later entry has changed the key. */
+  | "current"
+  /** A later entry may have changed the key. */
+  | "unsure"
+  /** A later entry has put the key. */
+  | "replaced"
+  /** A later entry has deleted the key. */
+  | "deleted"
+  /** The key's lease does not exist any more. */
+  | "expired";
 
-/**
- * - `keep`: the key stays
- * - `revived`, `renumbered`, `unverified`: it stays, and is listed with this fate
- * - `drop`: it is left out
- * - `lose`: it is left out, and listed as lost if its newer row may be in a lost revision;
- *   otherwise it was deleted after that row
- */
-type Decision = "keep" | "revived" | "renumbered" | "unverified" | "drop" | "lose";
+/** What becomes of a key. */
+type Decision =
+  /** The key stays. */
+  | "keep"
+  /** With each of the next three decisions, the key stays, and is listed with that fate. */
+  | "revived"
+  | "renumbered"
+  | "unverified"
+  /** The key is left out. */
+  | "drop"
+  /**
+   * The key is left out, although it may have had a newer row. It is listed as lost if that row may
+   * be in a lost revision. Otherwise the key must have been deleted after that row.
+   */
+  | "lose";
 
-/** What becomes of a key, by the trust in its row and by the finding. */
+/** The decision for a key, by the trust in its row and by the finding. */
 // prettier-ignore
 const DECISIONS: Record<Doubt["trust"], Record<Finding, Decision>> = {
   vouched:    { open: "keep",       current: "keep",       unsure: "keep",       replaced: "keep",       deleted: "keep",       expired: "lose" },
@@ -41,147 +58,183 @@ const DECISIONS: Record<Doubt["trust"], Record<Finding, Decision>> = {
   remnant:    { open: "unverified", current: "unverified", unsure: "unverified", replaced: "unverified", deleted: "unverified", expired: "unverified" },
 };
 
-export class Doubts {
+/**
+ * Settles the doubts of a ledger that has all its rows. Pass it the evidence with `considerRow` and
+ * `considerEntry`, and then call `settle`.
+ */
+export class DoubtResolver {
   readonly #ledger: Ledger;
-  readonly #compacted: number;
+  readonly #compactRevision: number;
+  /** The findings from the entries so far, by slot. */
   readonly #findings = new Map<number, Finding>();
-  readonly #pair = new StoredPair();
-  /**
-   * The keys in doubt, in the order of the entries that made their rows. The entry is 0 where it is
-   * not known.
-   */
-  readonly #byEntry: readonly { readonly slot: number; readonly entry: number }[];
+  /** A reused decoder for `considerRow`. */
+  readonly #keyValue = new StoredPair();
+  /** The keys in doubt, sorted by the entry that has made their row. An unknown entry counts as 0. */
+  readonly #slotsByEntry: readonly { readonly slot: number; readonly entryIndex: number }[];
 
-  /** @param compacted the revision of the last compaction */
-  constructor(ledger: Ledger, compacted: number) {
+  /** @param compactRevision the last compaction of the damaged state */
+  constructor(ledger: Ledger, compactRevision: number) {
     this.#ledger = ledger;
-    this.#compacted = compacted;
-    this.#byEntry = [...ledger.doubts]
-      .map(([slot, { entry = 0 }]) => ({ slot, entry }))
-      .sort((a, b) => a.entry - b.entry);
+    this.#compactRevision = compactRevision;
+    this.#slotsByEntry = [...ledger.doubts]
+      .map(([slot, { entryIndex = 0 }]) => ({ slot, entryIndex }))
+      .sort((a, b) => a.entryIndex - b.entryIndex);
   }
 
   /**
-   * Considers a row of another state or a free page, which a compaction may have removed from this
-   * one.
+   * Considers a row of an orphan or a donor, which a compaction may have removed from the damaged
+   * state. If that row is newer than the doubtful row of its key, the key is dropped at once.
    */
-  seeRow(row: Row): void {
-    if (row.main > this.#compacted || row.stored.length === 0) return;
-    const pair = this.#pair;
-    pair.read(row.stored);
-    const slot = this.#ledger.index.find(pair.bytes, pair.keyStart, pair.keyEnd);
+  considerRow(row: Row): void {
+    if (row.main > this.#compactRevision || row.stored.length === 0) return;
+    const keyValue = this.#keyValue;
+    keyValue.read(row.stored);
+    const slot = this.#ledger.keyIndex.find(keyValue.bytes, keyValue.keyStart, keyValue.keyEnd);
+
+    // The revision of a guessed row is made up, so it cannot be compared.
     const doubt = this.#ledger.doubts.get(slot);
     if (doubt === undefined || doubt.trust === "guessed" || !isBefore(doubt, row)) return;
     this.#ledger.doubts.delete(slot);
     this.#carryOut(row.isDeletion ? "drop" : "lose", slot, doubt);
   }
 
-  /** Considers the next applied entry of the log. */
-  seeEntry(logged: Logged, mayBeRejected: boolean): void {
-    const { index, doubts, leases } = this.#ledger;
-    const slots = new Set(logged.puts.map(({ key }) => index.find(key)));
-    for (const range of logged.deletions) {
-      if (range.rangeEnd.length === 0) slots.add(index.find(range.key));
-      else {
-        for (const slot of this.#madeBefore(logged.index)) {
-          if (hasKey(range, index.keyOf(slot))) slots.add(slot);
-        }
-      }
-    }
-    const revoked = logged.request.leaseRevoke?.ID;
-    if (revoked !== undefined) {
-      for (const slot of this.#madeBefore(logged.index)) {
-        if (leases.get(slot) === revoked) slots.add(slot);
-      }
-    }
-    for (const slot of slots) {
-      const doubt = doubts.get(slot);
-      if (doubt === undefined || logged.index <= (doubt.entry ?? 0)) continue;
-      this.#findings.set(slot, this.#findingAfter(logged, slot, doubt, mayBeRejected));
-    }
-  }
-
   /**
-   * The keys in doubt whose rows may be older than an entry; it cannot have changed the others. A
-   * lost end of the file puts many keys into doubt, and looking at all of them for each earlier
-   * deletion would be slow.
+   * Considers an entry that the damaged state has applied. Call it in the order of the log.
+   *
+   * @param mayBeRejected whether a missing permission or an alarm may have made the entry fail
    */
-  *#madeBefore(index: number): Generator<number> {
-    for (const { slot, entry } of this.#byEntry) {
-      if (entry >= index) return;
-      yield slot;
+  considerEntry(entry: RequestEntry, mayBeRejected: boolean): void {
+    for (const slot of this.#slotsTouchedBy(entry)) {
+      const doubt = this.#ledger.doubts.get(slot);
+      if (doubt === undefined || entry.index <= (doubt.entryIndex ?? 0)) continue;
+      this.#findings.set(slot, this.#findingAfter(entry, slot, doubt, mayBeRejected));
     }
-  }
-
-  #findingAfter(
-    { request, puts }: Logged,
-    slot: number,
-    doubt: Doubt,
-    mayBeRejected: boolean,
-  ): Finding {
-    const before = this.#findingOf(slot, doubt);
-    if (request.leaseRevoke !== undefined) {
-      // The key may have another lease than its row: a later put may have changed it, and a guessed
-      // put may have failed.
-      if (before !== "open" && before !== "current") return before;
-      return mayBeRejected || doubt.trust === "guessed" ? "unsure" : "deleted";
-    }
-    const { index, leases } = this.#ledger;
-    const putsOfKey = puts.filter(({ key }) => index.find(key) === slot);
-    const same = putsOfKey.find(
-      ({ ignoreValue, value }) => ignoreValue || crc32c(0, value) === doubt.checksum,
-    );
-    // Where the row's own entry is not known, it may be this one, and what came before says
-    // nothing.
-    if (doubt.entry === undefined && same !== undefined) {
-      const { txn } = request;
-      const isPlain =
-        !txn ||
-        (txn.compare.length === 0 &&
-          txn.success.length === 1 &&
-          txn.success[0]!.request?.value === same);
-      const isExact = !same.ignoreValue && same.lease === (leases.get(slot) ?? 0n);
-      return isPlain && isExact && !mayBeRejected ? "current" : "unsure";
-    }
-    if (before === "replaced" || before === "deleted") {
-      return putsOfKey.length > 0 ? "replaced" : before;
-    }
-    const [effect, ...others] = effectsOn(index.keyOf(slot), request, this.#ledger.factsOf(slot));
-    if (mayBeRejected || others.length > 0) return "unsure";
-    if (effect === "nothing") return before;
-    return effect === "delete" ? "deleted" : "replaced";
-  }
-
-  #findingOf(slot: number, { entry }: Doubt): Finding {
-    return this.#findings.get(slot) ?? (entry === undefined ? "open" : "current");
   }
 
   /**
-   * Drops or names every key that is in doubt. @param isLeaseGone whether it is certain that the
-   * lease does not exist
+   * Decides about every key that is still in doubt, and clears the ledger's doubts.
+   *
+   * @param isLeaseGone whether it is certain that a lease does not exist
    */
   settle(isLeaseGone: (id: bigint) => boolean): void {
     const ledger = this.#ledger;
     for (const [slot, doubt] of ledger.doubts) {
       const lease = ledger.leases.get(slot);
-      // A row after the last compaction is in doubt only for its numbers: a deletion would still
-      // have its row.
-      const isRecent = doubt.trust === "unnumbered" && doubt.main > this.#compacted;
-      const isExpired = lease !== undefined && isLeaseGone(lease);
       let finding: Finding;
-      if (isExpired) finding = "expired";
-      else if (isRecent) finding = "current";
+      if (lease !== undefined && isLeaseGone(lease)) finding = "expired";
+      else if (ledger.isOnlyUnnumbered(doubt)) finding = "current";
       else finding = this.#findingOf(slot, doubt);
       this.#carryOut(DECISIONS[doubt.trust][finding], slot, doubt);
     }
     ledger.doubts.clear();
   }
 
-  #carryOut(decision: Decision, slot: number, { main }: Doubt): void {
-    const ledger = this.#ledger;
-    const key = latin1FromBytes(ledger.index.keyOf(slot));
-    if (decision === "drop" || decision === "lose") ledger.drop(slot);
-    else if (decision !== "keep") ledger.name(key, decision);
-    if (decision === "lose" && ledger.hasLostSince(main)) ledger.name(key, "lost");
+  /** Returns the keys in doubt that an entry may have changed. It may return other keys, too. */
+  #slotsTouchedBy({ index, puts, deletions, request }: RequestEntry): Set<number> {
+    const { keyIndex, leases } = this.#ledger;
+    const slots = new Set(puts.map(({ key }) => keyIndex.find(key)));
+
+    for (const range of deletions) {
+      if (range.rangeEnd.length === 0) {
+        slots.add(keyIndex.find(range.key));
+        continue;
+      }
+      for (const slot of this.#slotsOlderThan(index)) {
+        if (hasKey(range, keyIndex.keyOf(slot))) slots.add(slot);
+      }
+    }
+
+    const revokedLease = request.leaseRevoke?.ID;
+    if (revokedLease !== undefined) {
+      for (const slot of this.#slotsOlderThan(index)) {
+        if (leases.get(slot) === revokedLease) slots.add(slot);
+      }
+    }
+    return slots;
   }
+
+  /**
+   * Yields the keys in doubt whose rows may be older than the entry `index`. The entry cannot have
+   * changed the other keys. A lost end of the tree puts many keys in doubt, and visiting all of
+   * them for each earlier deletion would be slow.
+   */
+  *#slotsOlderThan(index: number): Generator<number> {
+    for (const { slot, entryIndex } of this.#slotsByEntry) {
+      if (entryIndex >= index) return;
+      yield slot;
+    }
+  }
+
+  /** Returns the finding for a key after an entry that may have changed it. */
+  #findingAfter(
+    { request, puts }: RequestEntry,
+    slot: number,
+    doubt: Doubt,
+    mayBeRejected: boolean,
+  ): Finding {
+    const ledger = this.#ledger;
+    const previousFinding = this.#findingOf(slot, doubt);
+
+    // The entry revokes the lease of the row. But the key may have had another lease by then: a
+    // later put may have changed it, and a guessed put may have failed.
+    if (request.leaseRevoke !== undefined) {
+      if (previousFinding !== "open" && previousFinding !== "current") return previousFinding;
+      return mayBeRejected || doubt.trust === "guessed" ? "unsure" : "deleted";
+    }
+
+    // If the origin of the row is unknown, an entry that puts the same value may be that origin.
+    // The entries before it then say nothing about the row.
+    const putsOfKey = puts.filter(({ key }) => ledger.keyIndex.find(key) === slot);
+    const matchingPut = putsOfKey.find(
+      ({ ignoreValue, value }) => ignoreValue || crc32c(0, value) === doubt.valueCrc,
+    );
+    if (doubt.entryIndex === undefined && matchingPut !== undefined) {
+      const lease = ledger.leases.get(slot) ?? 0n;
+      const isExactMatch = !matchingPut.ignoreValue && matchingPut.lease === lease;
+      const hasRun = isUnconditional(matchingPut, request.txn) && !mayBeRejected;
+      return isExactMatch && hasRun ? "current" : "unsure";
+    }
+
+    // The row is known to be outdated. All that can change is whether the key may exist.
+    if (previousFinding === "replaced" || previousFinding === "deleted") {
+      return putsOfKey.length > 0 ? "replaced" : previousFinding;
+    }
+
+    const effects = effectsOn(ledger.keyIndex.keyOf(slot), request, ledger.factsOfNewestRow(slot));
+    if (mayBeRejected || effects.length > 1) return "unsure";
+    if (effects[0] === "nothing") return previousFinding;
+    return effects[0] === "delete" ? "deleted" : "replaced";
+  }
+
+  /** Returns the finding for a key after the entries so far. */
+  #findingOf(slot: number, { entryIndex }: Doubt): Finding {
+    const initialFinding = entryIndex === undefined ? "open" : "current";
+    return this.#findings.get(slot) ?? initialFinding;
+  }
+
+  #carryOut(decision: Decision, slot: number, doubt: Doubt): void {
+    const ledger = this.#ledger;
+    switch (decision) {
+      case "keep":
+        break;
+      case "revived":
+      case "renumbered":
+      case "unverified":
+        ledger.assignFate(ledger.keyAt(slot), decision);
+        break;
+      case "drop":
+        ledger.dropKey(slot);
+        break;
+      case "lose":
+        ledger.dropKey(slot);
+        if (ledger.hasLostSince(doubt.main)) ledger.assignFate(ledger.keyAt(slot), "lost");
+    }
+  }
+}
+
+/** Whether a put is a request of its own, or the only operation of a transaction without compares. */
+function isUnconditional(put: PutRequest, txn: TxnRequest | undefined): boolean {
+  if (txn === undefined) return true;
+  const { compare, success } = txn;
+  return compare.length === 0 && success.length === 1 && success[0]!.request?.value === put;
 }

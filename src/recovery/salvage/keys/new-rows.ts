@@ -1,57 +1,104 @@
-/** The rows of the new database. */
+/**
+ * Produces the bucket `key` of the new database. It reads the known rows once more, inserts the
+ * rows that were found for the holes, and leaves out what the ledger has decided against.
+ */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 import { StoredPair } from "../../../base/proto/fast/stored-pair.ts";
 import { revisionBytes, tombstoneBytes } from "../../../storage/mvcc/revisions/revision.ts";
 import type { KnownRows } from "../file/known-rows.ts";
-import type { Marks } from "../file/state.ts";
+import type { StoredProgress } from "../file/root.ts";
+import { isHole } from "../file/substitutes.ts";
 import type { Row } from "../row.ts";
-import { placeOf, type HoleFiller } from "./fill-holes.ts";
+import type { HoleFiller } from "./fill-holes.ts";
+import type { Ledger } from "./ledger.ts";
 
 /**
- * The keys and values of the bucket `key`, in order.
+ * Yields the keys and values of the new bucket `key`, in order. A value may be a borrowed view,
+ * which is valid only until the next row is requested.
  *
- * @param compactAt carries out a compaction at this revision. Without it the rows are those that
- *   the damaged state had
+ * @param filler must have run
+ * @param newCompaction if given, the rows are compacted at this revision. Otherwise they are the
+ *   rows that the damaged state had
  */
 export function* newRows(
-  rows: KnownRows,
-  { ledger, fillings }: HoleFiller,
-  { scheduled, finished }: Marks,
-  compactAt: number | undefined,
+  knownRows: KnownRows,
+  filler: HoleFiller,
+  progress: StoredProgress,
+  newCompaction: number | undefined,
 ): Generator<readonly [Uint8Array, Uint8Array]> {
-  const pair = new StoredPair();
-  const isVisibleAt = ({ stored, main, sub }: Row, revision: number): boolean => {
-    pair.read(stored);
-    const key = latin1FromBytes(pair.bytes, pair.keyStart, pair.keyEnd);
+  const filter = new RowFilter(filler.ledger, progress, newCompaction);
+  for (const item of knownRows.read()) {
+    const rows = isHole(item) ? filler.rowsInHole(item) : [item];
+    for (const row of rows) {
+      if (!filter.keeps(row)) continue;
+      const { main, sub } = row;
+      yield [row.isDeletion ? tombstoneBytes(main, sub) : revisionBytes(main, sub), row.stored];
+    }
+  }
+}
+
+/** Decides which rows are written. */
+class RowFilter {
+  readonly #ledger: Ledger;
+  readonly #progress: StoredProgress;
+  readonly #newCompaction: number | undefined;
+  /** A reused decoder. */
+  readonly #keyValue = new StoredPair();
+
+  constructor(ledger: Ledger, progress: StoredProgress, newCompaction: number | undefined) {
+    this.#ledger = ledger;
+    this.#progress = progress;
+    this.#newCompaction = newCompaction;
+  }
+
+  keeps(row: Row): boolean {
+    const isRevisionBump = row.stored.length === 0;
+    if (isRevisionBump) return true;
+    if (this.#ledger.droppedRows.has(row.main, row.sub)) return false;
+    if (this.#newCompaction === undefined) return this.#wasInDamagedState(row);
+    return this.#survivesCompaction(row, this.#newCompaction);
+  }
+
+  #survivesCompaction(row: Row, compactRevision: number): boolean {
+    if (row.main > compactRevision) return true;
+    if (this.#ledger.rowsBeforeLostVersions.has(row.main, row.sub)) return false;
+    return this.#isVisibleAt(row, compactRevision);
+  }
+
+  #wasInDamagedState(row: Row): boolean {
+    // Without its newest row, a dropped key would get an older value. So all its rows must go.
+    if (this.#ledger.droppedRows.size > 0 && this.#belongsToDroppedKey(row)) return false;
+
+    const { scheduledCompaction, finishedCompaction } = this.#progress;
+    const { main, trust } = row;
+    if (trust === "stored" || trust === "certain" || main > scheduledCompaction) return true;
+
+    // The row is a copy from before the last compaction, so keep only what that has left. A
+    // compaction keeps the deletions at its own revision. Later deletions than the finished
+    // compaction are needed, too, because their puts may still be in the file.
+    if (row.isDeletion) return main > finishedCompaction || main === scheduledCompaction;
+    return this.#isVisibleAt(row, scheduledCompaction);
+  }
+
+  /** Whether a read of the row's key at `revision` returns this row. */
+  #isVisibleAt(row: Row, revision: number): boolean {
+    const keyValue = this.#keyValue;
+    keyValue.read(row.stored);
+    const key = latin1FromBytes(keyValue.bytes, keyValue.keyStart, keyValue.keyEnd);
+
     let isVisible = false;
-    ledger.index.visitAt({ key, end: undefined }, revision, (_, atMain, atSub) => {
-      isVisible = atMain === main && atSub === sub;
+    this.#ledger.keyIndex.visitAt({ key, end: undefined }, revision, (_, main, sub) => {
+      isVisible = main === row.main && sub === row.sub;
       return isVisible;
     });
     return isVisible;
-  };
-  /** Without its newest row a key would get an older value. */
-  const isOfDroppedKey = ({ stored }: Row): boolean => {
-    pair.read(stored);
-    const slot = ledger.index.find(pair.bytes, pair.keyStart, pair.keyEnd);
-    return ledger.index.isLive(slot) && !ledger.exists(slot);
-  };
-  const isKept = (row: Row): boolean => {
-    const { main, sub, isDeletion, trust } = row;
-    if (row.stored.length === 0) return true;
-    if (ledger.dropped.has(main, sub)) return false;
-    if (compactAt !== undefined) {
-      return main > compactAt || (!ledger.outdated.has(main, sub) && isVisibleAt(row, compactAt));
-    }
-    if (ledger.dropped.size > 0 && isOfDroppedKey(row)) return false;
-    if (trust === "stored" || trust === "certain" || main > scheduled) return true;
-    return isDeletion ? main > finished || main === scheduled : isVisibleAt(row, scheduled);
-  };
-  for (const item of rows.read()) {
-    for (const row of "isHole" in item ? (fillings.get(placeOf(item)) ?? []) : [item]) {
-      if (isKept(row)) {
-        yield [(row.isDeletion ? tombstoneBytes : revisionBytes)(row.main, row.sub), row.stored];
-      }
-    }
+  }
+
+  #belongsToDroppedKey({ stored }: Row): boolean {
+    const ledger = this.#ledger;
+    const keyValue = this.#keyValue;
+    keyValue.read(stored);
+    const slot = ledger.keyIndex.find(keyValue.bytes, keyValue.keyStart, keyValue.keyEnd);
+    return ledger.keyIndex.isLive(slot) && !ledger.exists(slot);
   }
 }

@@ -1,77 +1,110 @@
 /**
- * The entries that the damaged `db` had not applied yet. A start applies them to the salvaged one,
- * where a condition on a lost key has another outcome than the client was told. So the keys that
- * they write are listed, too.
+ * Lists the keys that a loss will affect later.
+ *
+ * The log may have pending entries, which the damaged `db` had not applied yet. A start applies
+ * them to the salvaged database. If such an entry depends on a lost or doubtful key, it may have
+ * another outcome there than its client was told. So the keys that it writes get a fate, too.
  */
-import { hasKey, type KeyRange } from "../../../base/key-ranges.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.ts";
-import type { Logged } from "../log/requests.ts";
+import { hasKey, type KeyRange } from "../../../base/key-ranges.ts";
+import type { RequestEntry } from "../log/requests.ts";
 import type { Ledger } from "./ledger.ts";
 
 export class PendingEntries {
   readonly #ledger: Ledger;
-  readonly #areTablesWhole: boolean;
+  readonly #areSmallBucketsExact: boolean;
   /**
-   * Keys that these entries may have put, with their leases. Their revisions shift if an earlier
-   * one has another outcome.
+   * The keys that the entries so far may have put, as latin1 text, with their leases. Their
+   * revisions shift if any earlier entry has another outcome.
    */
-  readonly #written = new Map<string, bigint>();
+  readonly #writtenKeys = new Map<string, bigint>();
 
-  /** @param areTablesWhole if not, a request may fail for a lost lease or permission */
-  constructor(ledger: Ledger, areTablesWhole: boolean) {
+  /**
+   * @param ledger must already have the fates that the loss itself causes
+   * @param areSmallBucketsExact if false, any entry may fail for a lost lease or permission
+   */
+  constructor(ledger: Ledger, areSmallBucketsExact: boolean) {
     this.#ledger = ledger;
-    this.#areTablesWhole = areTablesWhole;
+    this.#areSmallBucketsExact = areSmallBucketsExact;
   }
 
-  /** Call it in the order of the log, after the fates of all keys are known. */
-  see({ puts, deletions, request }: Logged): void {
+  /** Assigns fates to the keys that the next pending entry may get wrong. */
+  add(entry: RequestEntry): void {
     const ledger = this.#ledger;
-    const revoked = request.leaseRevoke?.ID;
-    if (revoked !== undefined && !this.#areTablesWhole) {
-      const later = [...this.#written].filter(([, lease]) => lease === revoked).map(([key]) => key);
-      for (const key of [...ledger.keysOf(revoked), ...later]) ledger.name(key, "stale");
+    const revokedLease = entry.request.leaseRevoke?.ID;
+    if (revokedLease !== undefined && !this.#areSmallBucketsExact) {
+      for (const key of this.#keysOfLease(revokedLease)) ledger.assignFate(key, "stale");
     }
-    const { compare = [], success = [], failure = [] } = request.txn ?? {};
-    const isNested = [...success, ...failure].some(
-      ({ request: each }) => each?.$case === "requestTxn",
-    );
-    const isSure =
-      this.#areTablesWhole &&
-      !isNested &&
-      compare.every((each) => this.#isSure(each)) &&
-      puts.every(
-        ({ key, ignoreValue, ignoreLease }) =>
-          !(ignoreValue || ignoreLease) || this.#isKeySure(latin1FromBytes(key)),
-      );
-    for (const { key, lease } of puts) {
-      const name = latin1FromBytes(key);
-      if (!isSure) ledger.name(name, "stale");
-      else if (!this.#written.has(name) && !this.#isKeySure(name)) ledger.name(name, "renumbered");
-      this.#written.set(name, lease);
-    }
-    if (!isSure) {
-      for (const key of deletions.flatMap((range) => this.#keysIn(range))) {
-        ledger.name(key, "stale");
+
+    const hasSameOutcome = this.#hasSameOutcome(entry);
+    for (const put of entry.puts) {
+      const key = latin1FromBytes(put.key);
+      if (!hasSameOutcome) {
+        ledger.assignFate(key, "stale");
+      } else if (!this.#writtenKeys.has(key) && !this.#isKeyExact(key)) {
+        // The put stores the right value, but continues the versions of a doubtful row.
+        ledger.assignFate(key, "renumbered");
       }
+      this.#writtenKeys.set(key, put.lease);
+    }
+
+    if (hasSameOutcome) return;
+    for (const range of entry.deletions) {
+      for (const key of this.#keysIn(range)) ledger.assignFate(key, "stale");
     }
   }
 
-  #isSure({ key, rangeEnd }: KeyRange): boolean {
-    return rangeEnd.length === 0 && this.#isKeySure(latin1FromBytes(key));
+  /**
+   * Whether an entry is known to make the same writes in the salvaged database as in the intact
+   * one. Nested transactions, and compares of ranges, are not analysed.
+   */
+  #hasSameOutcome({ puts, request }: RequestEntry): boolean {
+    if (!this.#areSmallBucketsExact) return false;
+
+    const { compare = [], success = [], failure = [] } = request.txn ?? {};
+    const operations = [...success, ...failure];
+    if (operations.some((operation) => operation.request?.$case === "requestTxn")) return false;
+
+    const comparesOnlyExactKeys = compare.every(
+      ({ key, rangeEnd }) => rangeEnd.length === 0 && this.#isKeyExact(latin1FromBytes(key)),
+    );
+    if (!comparesOnlyExactKeys) return false;
+
+    // A put that keeps the old value or lease depends on its key, too.
+    return puts
+      .filter(({ ignoreValue, ignoreLease }) => ignoreValue || ignoreLease)
+      .every(({ key }) => this.#isKeyExact(latin1FromBytes(key)));
   }
 
-  #isKeySure(key: string): boolean {
+  /** Whether a key, or its absence, is known to be the same as it would be without the loss. */
+  #isKeyExact(key: string): boolean {
+    if (this.#writtenKeys.has(key)) return false;
+
     const ledger = this.#ledger;
-    const slot = ledger.index.findText(key);
-    if (this.#written.has(key) || (ledger.fateOf(key, slot) ?? "history") !== "history") {
-      return false;
-    }
-    return ledger.exists(slot) || ledger.lost.every(({ areKeysNamed }) => areKeysNamed);
+    const slot = ledger.keyIndex.findText(key);
+    const fate = ledger.fateOf(key, slot);
+    if (fate !== undefined && fate !== "history") return false;
+
+    // A missing key may have been written in lost revisions whose keys are unknown.
+    return ledger.exists(slot) || ledger.lostRevisions.every(({ areKeysNamed }) => areKeysNamed);
   }
 
+  /** Returns the keys that may be attached to a lease after the entries so far. */
+  #keysOfLease(lease: bigint): string[] {
+    const keys = this.#ledger.keysOfLease(lease);
+    for (const [key, writtenLease] of this.#writtenKeys) {
+      if (writtenLease === lease) keys.push(key);
+    }
+    return keys;
+  }
+
+  /** Returns the keys that may exist in a range after the entries so far. */
   #keysIn(range: KeyRange): string[] {
     if (range.rangeEnd.length === 0) return [latin1FromBytes(range.key)];
-    const later = [...this.#written.keys()].filter((key) => hasKey(range, bytesFromLatin1(key)));
-    return [...this.#ledger.select((key) => hasKey(range, key)), ...later];
+    const keys = this.#ledger.keysMatching((key) => hasKey(range, key));
+    for (const key of this.#writtenKeys.keys()) {
+      if (hasKey(range, bytesFromLatin1(key))) keys.push(key);
+    }
+    return keys;
   }
 }

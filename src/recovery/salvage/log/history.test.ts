@@ -80,7 +80,7 @@ test("requests that changed nothing hide no write that the log has lost, and the
   );
 });
 
-test("a backup with a wrong sum is a base for the log, and counts as a possible loss", async () => {
+test("a backup with a wrong page checksum is a base for the log, and counts as a possible loss", async () => {
   const disk = new SimDisk();
   await run(disk, putting("old", 30));
   const backup = disk.readAll(DB).slice();
@@ -116,11 +116,11 @@ test("a backup right after a salvage that gave many keys one revision is a base 
   await run(disk, putting("old", 30));
   const index = await onDb(disk, (db) => {
     for (const sub of [0, 1]) {
-      const pair = KeyValue.decode(db.get(BUCKETS.key, revisionBytes(30 + sub, 0))!);
+      const keyValue = KeyValue.decode(db.get(BUCKETS.key, revisionBytes(30 + sub, 0))!);
       db.put(
         BUCKETS.key,
         revisionBytes(40, sub),
-        KeyValue.encode({ ...pair, modRevision: 40 }).finish(),
+        KeyValue.encode({ ...keyValue, modRevision: 40 }).finish(),
       );
     }
     for (const mark of [META_KEYS.scheduledCompaction, META_KEYS.finishedCompaction]) {

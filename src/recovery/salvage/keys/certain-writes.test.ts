@@ -15,10 +15,10 @@ import {
   putRequest,
   txnRequest,
 } from "../../../storage/mvcc/test-support/requests.ts";
-import type { Logged } from "../log/requests.ts";
+import type { RequestEntry } from "../log/requests.ts";
 import type { Trust } from "../row.ts";
 import { Ledger } from "./ledger.ts";
-import { SureWrites } from "./sure-writes.ts";
+import { CertainWrites } from "./certain-writes.ts";
 
 const PUT_REVISION = 10;
 
@@ -36,7 +36,7 @@ interface Situation {
  * The file has a put of `guard`. Returns whether a lost transaction certainly put `data`, on the
  * condition that `guard` has that revision.
  */
-function isSure({
+function isCertain({
   trust = "stored",
   compacted = 0,
   lostAfter = 20,
@@ -44,8 +44,13 @@ function isSure({
   ...more
 }: Situation): boolean {
   const key = bytesOf("guard");
-  const ledger = new Ledger({ index: 9, term: 1, scheduled: compacted, finished: compacted });
-  const pair = {
+  const ledger = new Ledger({
+    appliedIndex: 9,
+    term: 1,
+    scheduledCompaction: compacted,
+    finishedCompaction: compacted,
+  });
+  const keyValue = {
     key,
     value: bytesOf("1"),
     lease: 0n,
@@ -57,7 +62,7 @@ function isSure({
     main: PUT_REVISION,
     sub: 0,
     isDeletion: false,
-    stored: encodeKeyValue(pair),
+    stored: encodeKeyValue(keyValue),
     trust,
   });
   if (more.isLaterRevisionLost === true) ledger.addLost({ low: 15, high: 15, areKeysNamed: false });
@@ -70,32 +75,32 @@ function isSure({
     "guard",
   );
   const txn = txnRequest({ compare: [condition], success: [op.put("data")], failure });
-  const earlier: Logged = {
+  const earlier: RequestEntry = {
     index: 1,
     bytes: 0,
     request: InternalRaftRequest.create(),
     puts: [],
     deletions: [],
   };
-  const last: Logged = {
+  const last: RequestEntry = {
     ...earlier,
     index: 2,
     request: { ...earlier.request, txn },
     puts: [putRequest("data")],
   };
-  const sure = new SureWrites(
+  const writes = new CertainWrites(
     [earlier, last],
     () => true,
-    (name) => ledger.provenAfter(lostAfter, name),
+    (name) => ledger.provenFactsAfter(lostAfter, name),
   );
-  sure.see(earlier, more.isDeletedFirst === true ? ["guard"] : []);
-  sure.see(last, []);
-  return sure.last.get("data") === "put";
+  writes.add(earlier, more.isDeletedFirst === true ? ["guard"] : []);
+  writes.add(last, []);
+  return writes.lastWrites.get("data") === "put";
 }
 
 test("a stored put proves a condition on its revision, and so does one that the log has rebuilt", () => {
   for (const trust of ["stored", "unnumbered"] as const) {
-    assert.equal(isSure({ trust }), true, trust);
+    assert.equal(isCertain({ trust }), true, trust);
   }
 });
 
@@ -110,6 +115,6 @@ const UNPROVEN: Readonly<Record<string, Situation>> = {
 };
 
 for (const [reason, situation] of Object.entries(UNPROVEN)) {
-  test(`a write with a condition is not sure if ${reason}`, () =>
-    assert.equal(isSure(situation), false));
+  test(`a write with a condition is not certain if ${reason}`, () =>
+    assert.equal(isCertain(situation), false));
 }

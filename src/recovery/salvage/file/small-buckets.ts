@@ -1,4 +1,8 @@
-/** The small buckets of a `db`, in memory. */
+/**
+ * The small buckets of a `db` are all buckets except `key`: leases, users, members and so on. A
+ * salvage holds them in memory. This file knows the format of their rows, because etcd's pages have
+ * no checksum: a row that does not decode may be the only trace of damage.
+ */
 import { readUint64BE } from "../../../base/binary/bytes.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { latin1FromBytes, utf8FromText } from "../../../base/binary/text.ts";
@@ -11,33 +15,37 @@ import { decodeMember, memberIdText } from "../../../storage/membership/member.t
 import { BUCKETS } from "../../../storage/mvcc/backend/backend.ts";
 import { isRevisionKey } from "../../../storage/mvcc/revisions/revision.ts";
 
-/** A bucket. `rows` has its keys in latin1. */
-export interface Table {
+/** What is left of a small bucket. */
+export interface SmallBucket {
+  /** The values by their keys, which are latin1 text. */
   readonly rows: ReadonlyMap<string, Uint8Array>;
-  readonly isWhole: boolean;
+  /** Whether every page and row of the bucket was readable. */
+  readonly isComplete: boolean;
 }
 
 /** The keys of the bucket `auth`. */
 export const AUTH_KEYS = { enabled: "authEnabled", revision: "authRevision" } as const;
 
-/** The key of a lease in its bucket, in latin1. */
+/** Returns the key of a lease in the bucket `lease`, as latin1 text. */
 export function leaseKeyOf(id: bigint): string {
   const bytes = new Uint8Array(8);
   new DataView(bytes.buffer).setBigInt64(0, id);
   return latin1FromBytes(bytes);
 }
 
-/** Whether a row has the form of those in its bucket. */
-export function isTableRow(bucket: string, key: Uint8Array, value: Uint8Array): boolean {
+/** Whether a key and a value have the format of the rows of this small bucket. */
+export function isRowOfBucket(bucket: string, key: Uint8Array, value: Uint8Array): boolean {
   try {
-    return hasForm(bucket, key, value);
+    return hasFormat(bucket, key, value);
   } catch (error) {
+    // The decoders throw for malformed bytes.
     if (error instanceof CodedError) return false;
     throw error;
   }
 }
 
-function hasForm(bucket: string, key: Uint8Array, value: Uint8Array): boolean {
+/** Decodes the row. Where the value repeats its key, as an ID or a name, the two must agree. */
+function hasFormat(bucket: string, key: Uint8Array, value: Uint8Array): boolean {
   const name = latin1FromBytes(key);
   switch (bucket) {
     case BUCKETS.meta:
@@ -49,28 +57,34 @@ function hasForm(bucket: string, key: Uint8Array, value: Uint8Array): boolean {
     case BUCKETS.members:
       return memberIdText(decodeMember(value).id) === name;
     case BUCKETS.auth:
-      return name === AUTH_KEYS.enabled
-        ? value.length === 1 && value[0]! <= 1
-        : name === AUTH_KEYS.revision && value.length === 8;
+      return isAuthRow(name, value);
     case BUCKETS.authUsers:
-      return nameOf(User.decode(value).name) === name;
+      return latin1NameOf(User.decode(value).name) === name;
     case BUCKETS.authRoles:
-      return nameOf(Role.decode(value).name) === name;
+      return latin1NameOf(Role.decode(value).name) === name;
     default:
+      // The format is not checked, except that the row must not be from the bucket `key`.
       return !isRevisionKey(key);
   }
 }
 
-function nameOf(name: string | Uint8Array): string {
+function latin1NameOf(name: string | Uint8Array): string {
   return latin1FromBytes(typeof name === "string" ? utf8FromText(name) : name);
 }
 
+function isAuthRow(name: string, value: Uint8Array): boolean {
+  if (name === AUTH_KEYS.enabled) return value.length === 1 && value[0]! <= 1;
+  return name === AUTH_KEYS.revision && value.length === 8;
+}
+
 function isMetaRow(name: string, value: Uint8Array): boolean {
-  const is = (...keys: Uint8Array[]): boolean => keys.some((key) => latin1FromBytes(key) === name);
-  if (is(META_KEYS.consistentIndex, META_KEYS.term)) {
+  const isOneOf = (...keys: Uint8Array[]): boolean =>
+    keys.some((key) => latin1FromBytes(key) === name);
+  if (isOneOf(META_KEYS.consistentIndex, META_KEYS.term)) {
     return value.length === 8 && readUint64BE(value, 0) >= 0;
   }
-  if (is(META_KEYS.scheduledCompaction, META_KEYS.finishedCompaction)) return isRevisionKey(value);
-  if (is(META_KEYS.confState)) return Array.isArray(decodeConfStateJson(value).voters);
-  return is(META_KEYS.storageVersion);
+  if (isOneOf(META_KEYS.scheduledCompaction, META_KEYS.finishedCompaction))
+    return isRevisionKey(value);
+  if (isOneOf(META_KEYS.confState)) return Array.isArray(decodeConfStateJson(value).voters);
+  return isOneOf(META_KEYS.storageVersion);
 }

@@ -626,8 +626,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/server/lease/lease-expiry.ts",
-        "now + secondsLeft(this.#rows, row) * 1000 + this.#extendMs",
-        "now + secondsLeft(this.#rows, row) * 500",
+        "now + startingSecondsOf(this.#rows, row) * 1000 + this.#extendMs",
+        "now + startingSecondsOf(this.#rows, row) * 500",
       ),
     ],
   },
@@ -637,8 +637,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/server/lease/leases.ts",
-        "for (const [i, number] of order.entries()) { const key =",
-        "for (const [i, number] of [].entries()) { const key =",
+        "for (const [i, position] of positions.entries()) { const key =",
+        "for (const [i, position] of [].entries()) { const key =",
       ),
     ],
   },
@@ -675,8 +675,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/server/lease/leases.ts",
-        "this.#store(row); this.#expiry.granted",
-        "this.#expiry.granted",
+        "this.#persist(row); this.#expiry.onGranted",
+        "this.#expiry.onGranted",
       ),
     ],
   },
@@ -763,11 +763,15 @@ export const CANARIES: readonly Canary[] = [
     name: "rights-kept-after-a-change",
     what: "cached permissions are not updated when users or roles change",
     changes: [
-      change("src/server/auth/auth-tables.ts", "if (equalBytes(user.name, name))", "if (false)"),
       change(
-        "src/server/auth/auth-tables.ts",
-        "if (user.roles.includes(name)) this.#rights",
-        "if (false) this.#rights",
+        "src/server/auth/permission-cache.ts",
+        "if (equalBytes(user.name, name))",
+        "if (false)",
+      ),
+      change(
+        "src/server/auth/permission-cache.ts",
+        "if (user.roles.includes(name)) this.#byUsername",
+        "if (false) this.#byUsername",
       ),
     ],
   },
@@ -803,7 +807,9 @@ export const CANARIES: readonly Canary[] = [
   {
     name: "nested-transactions-not-checked",
     what: "permissions are not checked in nested transactions",
-    changes: [change("src/server/auth/request-checks.ts", "this.#txn(caller, request.value);", "")],
+    changes: [
+      change("src/server/auth/request-checks.ts", "this.#checkTxn(caller, request.value);", ""),
+    ],
     hasAuth: true,
   },
   {

@@ -1,20 +1,22 @@
 /**
- * Users, roles and the authentication switch, as set by entries of the log, and the resulting
- * permissions.
+ * The users, the roles and the setting whether authentication is enabled, and the permission checks
+ * that follow from them. This is the counterpart of etcd's `authStore`, without passwords and
+ * tokens, which are behind the interfaces of `credentials.ts`.
  *
- * They are stored in `db` in etcd's format: bucket `auth` has `authEnabled` (one byte, 0 or 1) and
- * `authRevision` (8 bytes, big-endian), `authUsers` and `authRoles` have etcd's `authpb.User` and
- * `authpb.Role` by name. Every member accepts or rejects a request alike: nothing here depends on
- * the clock or on randomness.
+ * The tables change only when a log entry is applied. Nothing here depends on the clock or on
+ * randomness, so every member accepts or rejects a request alike.
+ *
+ * They are stored in `db` in etcd's format. The bucket `auth` has `authEnabled` (one byte, 0 or 1)
+ * and `authRevision` (8 bytes, big-endian). The buckets `authUsers` and `authRoles` have an
+ * `authpb.User` or an `authpb.Role` under each name.
  *
  * Invariants:
  *
- * - a change increments the auth revision by one; enabling does not. A caller that was
- *   authenticated at an older revision is rejected;
- * - the permissions of a user are collected when they are first needed, and cached until that user
- *   or one of its roles changes. For the tables of a leader's snapshot a new object is created, so
- *   no cached permissions survive (etcd #14571);
- * - every user with the role `root` is an administrator, whatever the user's name is.
+ * - Each change increments the auth revision by one, except for enabling authentication. The checks
+ *   of keys reject a caller that was identified at an older revision.
+ * - A snapshot from the leader gets a new `AuthTables`, so no cached permission survives it (etcd
+ *   #14571).
+ * - Every user with the role `root` is an administrator, whatever the user's name is.
  */
 import type { BucketTable } from "../../base/collections/bucket-table.ts";
 import { compareBytes, equalBytes, readUint64BE, writeUint64BE } from "../../base/binary/bytes.ts";
@@ -22,12 +24,7 @@ import { goSort } from "../../base/go/go-sort.ts";
 import { latin1FromBytes, textFromUtf8, utf8FromText } from "../../base/binary/text.ts";
 import type { Log } from "../../base/platform/log.ts";
 import { bytesFromBase64 } from "../../base/proto/base64.ts";
-import {
-  Permission_Type as PermissionType,
-  Role,
-  User,
-  type Permission,
-} from "../../base/proto/generated/authpb/auth.ts";
+import { Role, User, type Permission } from "../../base/proto/generated/authpb/auth.ts";
 import type {
   AuthRoleGrantPermissionRequest,
   AuthRoleRevokePermissionRequest,
@@ -38,7 +35,8 @@ import type {
 } from "../../base/proto/generated/etcdserverpb/auth.ts";
 import { type Caller, ROOT } from "./caller.ts";
 import type { Tokens } from "./credentials.ts";
-import { AuthError, DeniedError, type Need } from "./errors.ts";
+import { AuthError, DeniedError, type Access, type RequiredPermission } from "./errors.ts";
+import { PermissionCache, type UserPermissions } from "./permission-cache.ts";
 import { isValidPermissionRange, PermittedRanges } from "./permitted-ranges.ts";
 
 export const AUTH_BUCKET = "auth";
@@ -49,18 +47,10 @@ const ENABLED_KEY = utf8FromText("authEnabled");
 const REVISION_KEY = utf8FromText("authRevision");
 
 /**
- * bbolt's maximum key length, because names are keys in `db`. etcd does not check it, and panics
- * for a longer name.
+ * The longest name of a user or role. Names are keys in `db`, so this is bbolt's limit for a key.
+ * etcd does not check it, and panics for a longer name.
  */
 const NAME_BYTES_MAX = 32_768;
-
-/** The permissions of a user. */
-interface Rights {
-  readonly user: User;
-  readonly isRoot: boolean;
-  readonly read: PermittedRanges;
-  readonly write: PermittedRanges;
-}
 
 export class AuthTables {
   readonly #table: BucketTable;
@@ -68,12 +58,11 @@ export class AuthTables {
   readonly #log: Log;
   #isEnabled: boolean;
   #revision: number;
-  /** Cache by user name. */
-  readonly #rights = new Map<string, Rights>();
-  /** The number of users that have each role, for the current revision. */
-  readonly #holders = new Map<string, number>();
+  readonly #permissions = new PermissionCache(this);
+  /** The number of users that have each role. It is filled on demand, and cleared by each change. */
+  readonly #userCountsByRole = new Map<string, number>();
 
-  /** Reads the state from `db`; its buckets must exist. An empty table gets its first revision. */
+  /** Reads the tables from `db`, whose three buckets must exist. A new `db` gets the auth revision 1. */
   constructor(
     table: BucketTable,
     tokens: Pick<Tokens, "enable" | "disable" | "invalidate">,
@@ -83,32 +72,43 @@ export class AuthTables {
     this.#tokens = tokens;
     this.#log = log;
     this.#isEnabled = isAuthEnabledIn(table);
-    this.#revision = this.#storedRevision();
-    // The tables of a leader's snapshot may have other users or passwords for the names whose
-    // tokens are known here.
+    this.#revision = this.#readRevision();
+
+    // Forget all tokens. These tables may be from a leader's snapshot, in which a name belongs to
+    // another user, or has another password, than when its token was issued.
     tokens.disable();
     if (this.#isEnabled) tokens.enable();
-    if (this.#revision === 0) this.#changed();
+
+    if (this.#revision === 0) this.#incrementRevision();
   }
 
   get isEnabled(): boolean {
     return this.#isEnabled;
   }
 
+  /** The auth revision, which counts the changes of these tables. */
   get revision(): number {
     return this.#revision;
   }
 
-  /** For a recovery: voids the tokens from before a revision that these tables have not reached. */
+  /**
+   * Raises the auth revision to `revision`, if it is lower. A recovery to an earlier state calls
+   * this, so that tokens from before that revision are not accepted again.
+   */
   rejectCallersBefore(revision: number): void {
     if (this.#revision >= revision) return;
     this.#revision = revision - 1;
-    this.#changed();
+    this.#incrementRevision();
   }
 
-  // ---- enabling and disabling ---------------------------------------------------------------------------------------
+  // ---- enabling and disabling ----
 
-  /** @throws AuthError when no root user exists that could disable it again */
+  /**
+   * Enables authentication.
+   *
+   * @throws AuthError unless the user `root` exists and has the role `root`, because nobody could
+   *   disable it again
+   */
   enable(): void {
     if (this.#isEnabled) {
       this.#log.info("authentication is already enabled; ignored auth enable request");
@@ -130,16 +130,17 @@ export class AuthTables {
   disable(): void {
     if (!this.#isEnabled) return;
     this.#table.put(AUTH_BUCKET, ENABLED_KEY, Uint8Array.of(0));
-    this.#changed();
+    this.#incrementRevision();
     this.#isEnabled = false;
     this.#tokens.disable();
     this.#log.info("disabled authentication");
   }
 
-  // ---- users --------------------------------------------------------------------------------------------------------
+  // ---- users ----
 
   user(name: string): User | undefined {
-    const bytes = name === "" ? undefined : this.#table.get(AUTH_USERS_BUCKET, utf8FromText(name));
+    if (name === "") return undefined;
+    const bytes = this.#table.get(AUTH_USERS_BUCKET, utf8FromText(name));
     return bytes === undefined ? undefined : User.decode(bytes);
   }
 
@@ -156,39 +157,47 @@ export class AuthTables {
     return this.#table.keys(AUTH_USERS_BUCKET).map(textFromUtf8);
   }
 
+  /** Adds a user without roles. The member that proposed the request has hashed the password. */
   addUser({ name, options, hashedPassword }: AuthUserAddRequest): void {
     if (name === "") throw new AuthError("AUTH_USER_EMPTY", "the user name is empty");
-    checkName(name);
+    assertNameFits(name);
     if (this.user(name) !== undefined) {
       throw new AuthError("AUTH_USER_EXISTS", `user ${JSON.stringify(name)} already exists`);
     }
     const noPassword = options?.noPassword ?? false;
     const password = noPassword ? new Uint8Array(0) : decodeHash(hashedPassword);
     this.#putUser({ name: utf8FromText(name), password, roles: [], options: { noPassword } });
-    this.#changed();
+    this.#incrementRevision();
     this.#log.info("added a user", { "user-name": name });
   }
 
+  /** Deletes a user, and ends the user's tokens. */
   deleteUser(name: string): void {
-    if (this.#isEnabled && name === ROOT) throw mustKeepRoot("the user root cannot be deleted");
+    if (this.#isEnabled && name === ROOT)
+      throw rootProtectedError("the user root cannot be deleted");
     const user = this.mustUser(name);
     this.#table.delete(AUTH_USERS_BUCKET, user.name);
-    this.#forgetRights(user);
-    this.#changed();
+    this.#permissions.forgetUser(user);
+    this.#incrementRevision();
     this.#tokens.invalidate(name);
     this.#log.info("deleted a user", { "user-name": name, "user-roles": user.roles });
   }
 
+  /**
+   * Sets a password, and ends the user's tokens. A user with the option `noPassword` still has
+   * none.
+   */
   changePassword({ name, hashedPassword }: AuthUserChangePasswordRequest): void {
     const user = this.mustUser(name);
     const password =
       user.options?.noPassword === true ? new Uint8Array(0) : decodeHash(hashedPassword);
     this.#putUser({ ...user, password });
-    this.#changed();
+    this.#incrementRevision();
     this.#tokens.invalidate(name);
     this.#log.info("changed a password of a user", { "user-name": name, "user-roles": user.roles });
   }
 
+  /** Grants a role to a user. If the user already has it, nothing changes. */
   grantRole({ user: name, role }: AuthUserGrantRoleRequest): void {
     const user = this.mustUser(name);
     // The role root does not need to exist in the table.
@@ -204,7 +213,7 @@ export class AuthTables {
       compareBytes(utf8FromText(a), utf8FromText(b)),
     );
     this.#putUser({ ...user, roles });
-    this.#changed();
+    this.#incrementRevision();
     this.#log.info("granted a role to a user", {
       "user-name": name,
       "user-roles": roles,
@@ -214,7 +223,7 @@ export class AuthTables {
 
   revokeRole({ name, role }: AuthUserRevokeRoleRequest): void {
     if (this.#isEnabled && name === ROOT && role === ROOT) {
-      throw mustKeepRoot("root's role root cannot be revoked");
+      throw rootProtectedError("root's role root cannot be revoked");
     }
     const user = this.mustUser(name);
     const roles = user.roles.filter((granted) => granted !== role);
@@ -225,14 +234,15 @@ export class AuthTables {
       );
     }
     this.#putUser({ ...user, roles });
-    this.#changed();
+    this.#incrementRevision();
     this.#log.info("revoked a role from a user", { "user-name": name, "revoked-role-name": role });
   }
 
-  // ---- roles --------------------------------------------------------------------------------------------------------
+  // ---- roles ----
 
   role(name: string): Role | undefined {
-    const bytes = name === "" ? undefined : this.#table.get(AUTH_ROLES_BUCKET, utf8FromText(name));
+    if (name === "") return undefined;
+    const bytes = this.#table.get(AUTH_ROLES_BUCKET, utf8FromText(name));
     return bytes === undefined ? undefined : Role.decode(bytes);
   }
 
@@ -251,27 +261,30 @@ export class AuthTables {
 
   addRole(name: string): void {
     if (name === "") throw new AuthError("AUTH_ROLE_EMPTY", "the role name is empty");
-    checkName(name);
+    assertNameFits(name);
     if (this.role(name) !== undefined) {
       throw new AuthError("AUTH_ROLE_EXISTS", `role ${JSON.stringify(name)} already exists`);
     }
     this.#putRole({ name: utf8FromText(name), keyPermission: [] });
-    this.#changed();
+    this.#incrementRevision();
     this.#log.info("created a role", { "role-name": name });
   }
 
   /** Deletes a role, and revokes it from all users. */
   deleteRole(name: string): void {
-    if (this.#isEnabled && name === ROOT) throw mustKeepRoot("the role root cannot be deleted");
+    if (this.#isEnabled && name === ROOT)
+      throw rootProtectedError("the role root cannot be deleted");
     const { name: key } = this.mustRole(name);
     this.#table.delete(AUTH_ROLES_BUCKET, key);
-    this.#rights.clear(); // otherwise each holder below would search the cache
+
+    // Empty the cache first, or `#putUser` would search it for each user with this role.
+    this.#permissions.clear();
     for (const userKey of this.#table.keys(AUTH_USERS_BUCKET)) {
       const user = User.decode(this.#table.get(AUTH_USERS_BUCKET, userKey)!);
       if (!user.roles.includes(name)) continue;
       this.#putUser({ ...user, roles: user.roles.filter((granted) => granted !== name) });
     }
-    this.#changed();
+    this.#incrementRevision();
     this.#log.info("deleted a role", { "role-name": name });
   }
 
@@ -280,10 +293,11 @@ export class AuthTables {
     const role = this.mustRole(name);
     const keyPermission = withPermission(role.keyPermission, perm);
     this.#putRole({ ...role, keyPermission });
-    this.#changed();
+    this.#incrementRevision();
     this.#log.info("granted/updated a permission to a user", { "user-name": name });
   }
 
+  /** Removes each permission of a role that has exactly this key and range end. */
   revokePermission({ role: name, key, rangeEnd }: AuthRoleRevokePermissionRequest): void {
     const role = this.mustRole(name);
     const keyPermission = role.keyPermission.filter(
@@ -296,176 +310,156 @@ export class AuthTables {
       );
     }
     this.#putRole({ ...role, keyPermission });
-    this.#changed();
+    this.#incrementRevision();
     this.#log.info("revoked a permission on range", { "role-name": name });
   }
 
-  // ---- permissions --------------------------------------------------------------------------------------------------
+  // ---- permission checks ----
 
-  /** @throws AuthError unless authentication is disabled or the caller is root */
+  /**
+   * Checks that the caller has the role `root`, like etcd's `IsAdminPermitted`. It does not look at
+   * the caller's revision. Like all checks here, it passes while authentication is disabled.
+   *
+   * @throws AuthError
+   */
   assertAdmin({ username }: Caller): void {
     if (!this.#isEnabled) return;
-    if (username === "") throw userMissing();
-    const rights = this.#rightsOf(username);
-    if (rights === undefined) {
+    if (username === "") throw missingUserError();
+    const permissions = this.#permissions.get(username);
+    if (permissions === undefined) {
       throw new AuthError("AUTH_USER_NOT_FOUND", `no user ${JSON.stringify(username)}`);
     }
-    if (!rights.isRoot) throw new DeniedError(username, []);
+    if (!permissions.isRoot) throw new DeniedError(username, []);
   }
 
+  /** Whether `assertAdmin` would pass. */
   isAdmin({ username }: Caller): boolean {
-    return !this.#isEnabled || this.#rightsOf(username)?.isRoot === true;
+    return !this.#isEnabled || this.#permissions.get(username)?.isRoot === true;
   }
 
-  /** @throws AuthError unless the caller may read, or write, the whole span */
-  assertPermission(
-    access: Need["access"],
-    caller: Caller,
-    key: Uint8Array,
-    rangeEnd: Uint8Array,
-  ): void {
+  /**
+   * Checks that the caller may read, or write, every key of a range, like etcd's `isOpPermitted`.
+   *
+   * @throws AuthError
+   */
+  assertPermission(access: Access, caller: Caller, key: Uint8Array, rangeEnd: Uint8Array): void {
     if (!this.#isEnabled) return;
     this.#assertRange(access, caller, latin1FromBytes(key), latin1FromBytes(rangeEnd));
   }
 
-  /** The same for reads of the single key `bytes[start, end)`. */
+  /** Like `assertPermission`, for a read of the single key `bytes[start, end)`. It copies no key. */
   assertKeyReadPermission(caller: Caller, bytes: Uint8Array, start: number, end: number): void {
     if (!this.#isEnabled) return;
-    const rights = this.#currentRights(caller);
-    if (rights?.isRoot === true || rights?.read.hasKeyIn(bytes, start, end) === true) return;
+    const permissions = this.#permissionsOfCaller(caller);
+    if (permissions?.isRoot === true) return;
+    if (permissions?.read.hasKeyIn(bytes, start, end) === true) return;
     throw new DeniedError(caller.username, [
       { access: "read", key: latin1FromBytes(bytes, start, end), rangeEnd: "" },
     ]);
   }
 
-  /** The same for reads of a span given as latin1 text. */
+  /** Like `assertPermission`, for a read of a range that is given as latin1 text. */
   assertRangeReadPermission(caller: Caller, key: string, rangeEnd: string): void {
     if (this.#isEnabled) this.#assertRange("read", caller, key, rangeEnd);
   }
 
-  #assertRange(access: Need["access"], caller: Caller, key: string, rangeEnd: string): void {
-    const rights = this.#currentRights(caller);
-    if (rights?.isRoot === true || rights?.[access].covers(key, rangeEnd) === true) return;
+  /**
+   * Returns the keys for which `assertPermission` accepts a caller that is not an administrator.
+   * For a valid caller, the result is the same object until those keys may have changed, so it can
+   * be the key of a cache.
+   */
+  permittedKeys(access: Access, { username, revision }: Caller): PermittedRanges {
+    const permissions = revision < this.#revision ? undefined : this.#permissions.get(username);
+    return permissions?.[access] ?? new PermittedRanges([]);
+  }
+
+  #assertRange(access: Access, caller: Caller, key: string, rangeEnd: string): void {
+    const permissions = this.#permissionsOfCaller(caller);
+    if (permissions?.isRoot === true) return;
+    if (permissions?.[access].covers(key, rangeEnd) === true) return;
     throw new DeniedError(caller.username, [{ access, key, rangeEnd }]);
   }
 
   /**
-   * The keys for which `assertPermission` accepts a caller that is no administrator. The same
-   * object until they may have changed.
+   * Returns the permissions of a caller, or undefined if its user does not exist.
+   *
+   * @throws AuthError if the request has no user, or the tables have changed since the user was
+   *   identified
    */
-  permittedKeys(access: Need["access"], { username, revision }: Caller): PermittedRanges {
-    const rights = revision < this.#revision ? undefined : this.#rightsOf(username);
-    return rights?.[access] ?? new PermittedRanges([]);
-  }
-
-  /**
-   * Whether the roles of a user have a permission now. For reports: it does not check the caller's
-   * revision.
-   */
-  permits(username: string, { access, key, rangeEnd }: Need): boolean {
-    const rights = this.#rightsOf(username);
-    return rights !== undefined && (rights.isRoot || rights[access].covers(key, rangeEnd));
-  }
-
-  /** Another user, without the role root, that may write some key of a range. */
-  maybeOtherWriter(username: string, { key, rangeEnd }: Need): string | undefined {
-    return this.userNames().find((other) => {
-      const rights = this.#rightsOf(other);
-      return other !== username && rights?.isRoot === false && rights.write.overlaps(key, rangeEnd);
-    });
-  }
-
-  /**
-   * A role that no other user has, preferably that of the user's name. If the user has none, a name
-   * for a new one.
-   */
-  roleOnlyOf(username: string): string {
-    if (this.#holders.size === 0) {
-      for (const role of this.userNames().flatMap((name) => this.user(name)?.roles ?? [])) {
-        this.#holders.set(role, (this.#holders.get(role) ?? 0) + 1);
-      }
-    }
-    const own = this.mustUser(username).roles.filter((role) => this.#holders.get(role) === 1);
-    if (own.length > 0) return own.includes(username) ? username : own[0]!;
-    let name = username;
-    for (let number = 2; this.role(name) !== undefined; number++) name = `${username}-${number}`;
-    return name;
-  }
-
-  /**
-   * Undefined for an unknown user. @throws AuthError when there is no user, or authentication or
-   * permissions have changed since the caller's revision
-   */
-  #currentRights({ username, revision }: Caller): Rights | undefined {
-    if (revision === 0) throw userMissing();
+  #permissionsOfCaller({ username, revision }: Caller): UserPermissions | undefined {
+    if (revision === 0) throw missingUserError();
     if (revision < this.#revision) {
       throw new AuthError(
         "AUTH_OLD_REVISION",
         `the caller was authenticated at revision ${revision}, the current one is ${this.#revision}`,
       );
     }
-    return this.#rightsOf(username);
+    return this.#permissions.get(username);
   }
 
-  #rightsOf(username: string): Rights | undefined {
-    const known = this.#rights.get(username);
-    if (known !== undefined) return known;
-    const rights = this.#findRights(username);
-    if (rights !== undefined) this.#rights.set(username, rights);
-    return rights;
+  // ---- for reports about denied calls ----
+
+  /** Whether a user has a permission now. This is no check of a call, since it takes no revision. */
+  permits(username: string, { access, key, rangeEnd }: RequiredPermission): boolean {
+    const permissions = this.#permissions.get(username);
+    if (permissions === undefined) return false;
+    return permissions.isRoot || permissions[access].covers(key, rangeEnd);
   }
 
-  #findRights(username: string): Rights | undefined {
-    const user = this.user(username);
-    if (user === undefined) return undefined;
-    const permissions = user.roles.flatMap((name) => this.role(name)?.keyPermission ?? []);
-    const rangesOf = (type: PermissionType): PermittedRanges =>
-      new PermittedRanges(
-        permissions.filter(
-          ({ permType }) => permType === type || permType === PermissionType.READWRITE,
-        ),
-      );
-    return {
-      user,
-      isRoot: user.roles.includes(ROOT),
-      read: rangesOf(PermissionType.READ),
-      write: rangesOf(PermissionType.WRITE),
-    };
+  /** Returns another user, without the role `root`, that may write some key of a range. */
+  maybeOtherWriter(username: string, { key, rangeEnd }: RequiredPermission): string | undefined {
+    return this.userNames().find((otherName) => {
+      const permissions = this.#permissions.get(otherName);
+      if (otherName === username || permissions === undefined || permissions.isRoot) return false;
+      return permissions.write.overlaps(key, rangeEnd);
+    });
   }
 
-  // ---- the table ----------------------------------------------------------------------------------------------------
+  /**
+   * Returns a role to which a permission can be added for this user alone. It is a role of the user
+   * that no other user has, preferably the role with the user's name. Without such a role, it
+   * returns an unused name for a new role.
+   */
+  exclusiveRoleOf(username: string): string {
+    const userCounts = this.#countUsersByRole();
+    const ownRoles = this.mustUser(username).roles.filter((role) => userCounts.get(role) === 1);
+    if (ownRoles.includes(username)) return username;
+    if (ownRoles.length > 0) return ownRoles[0]!;
+
+    let name = username;
+    for (let number = 2; this.role(name) !== undefined; number++) name = `${username}-${number}`;
+    return name;
+  }
+
+  #countUsersByRole(): ReadonlyMap<string, number> {
+    const counts = this.#userCountsByRole;
+    if (counts.size > 0) return counts;
+    for (const role of this.userNames().flatMap((name) => this.user(name)?.roles ?? [])) {
+      counts.set(role, (counts.get(role) ?? 0) + 1);
+    }
+    return counts;
+  }
+
+  // ---- storage ----
 
   #putUser(user: User): void {
     this.#table.put(AUTH_USERS_BUCKET, user.name, User.encode(user).finish());
-    this.#forgetRights(user);
+    this.#permissions.forgetUser(user);
   }
 
   #putRole(role: Role): void {
     this.#table.put(AUTH_ROLES_BUCKET, role.name, Role.encode(role).finish());
-    this.#forgetRightsFrom(role);
+    this.#permissions.forgetUsersWith(role);
   }
 
-  #forgetRights({ name }: User): void {
-    for (const [username, { user }] of this.#rights) {
-      if (equalBytes(user.name, name)) this.#rights.delete(username);
-    }
-  }
-
-  #forgetRightsFrom(role: Role): void {
-    const name = textFromUtf8(role.name);
-    for (const [username, { user }] of this.#rights) {
-      if (user.roles.includes(name)) this.#rights.delete(username);
-    }
-  }
-
-  #storedRevision(): number {
+  #readRevision(): number {
     const bytes = this.#table.get(AUTH_BUCKET, REVISION_KEY);
     return bytes === undefined ? 0 : readUint64BE(bytes, 0);
   }
 
-  #changed(): void {
+  #incrementRevision(): void {
     this.#revision++;
-    this.#holders.clear();
+    this.#userCountsByRole.clear();
     const bytes = new Uint8Array(8);
     writeUint64BE(bytes, 0, this.#revision);
     this.#table.put(AUTH_BUCKET, REVISION_KEY, bytes);
@@ -473,28 +467,30 @@ export class AuthTables {
 }
 
 /**
- * Replaces the permission for the same range if it is the first one of its key; otherwise adds one,
- * so that a range may occur twice. As in etcd: the stored bytes must be the same on all members, so
- * the order is also that of Go's sort.
+ * Returns the permissions of a role after a grant. If the first permission with the same key also
+ * has the same range end, it gets the new type. Otherwise a permission is added, so a range may
+ * occur twice.
+ *
+ * This is what etcd's `RoleGrantPermission` does. The stored bytes must be the same on all members,
+ * so permissions with equal keys must also end up in the order that Go's unstable sort gives them.
  */
 function withPermission(
   permissions: readonly Permission[],
   { key, rangeEnd, permType }: Permission,
 ): Permission[] {
-  const at = permissions.findIndex((permission) => compareBytes(permission.key, key) >= 0);
-  const first = permissions[at];
-  if (first !== undefined && equalBytes(first.key, key) && equalBytes(first.rangeEnd, rangeEnd)) {
-    return permissions.map((permission, index) =>
-      index === at ? { ...permission, permType } : permission,
-    );
-  }
+  const position = permissions.findIndex((permission) => compareBytes(permission.key, key) >= 0);
+  const first = permissions[position];
+  const hasSameRange =
+    first !== undefined && equalBytes(first.key, key) && equalBytes(first.rangeEnd, rangeEnd);
+  if (hasSameRange) return permissions.with(position, { ...first, permType });
+
   return goSort(
     [...permissions, { permType, key, rangeEnd }],
     (a, b) => compareBytes(a.key, b.key) < 0,
   );
 }
 
-function checkName(name: string): void {
+function assertNameFits(name: string): void {
   const { length } = utf8FromText(name);
   if (length <= NAME_BYTES_MAX) return;
   throw new AuthError(
@@ -503,21 +499,27 @@ function checkName(name: string): void {
   );
 }
 
-/** Base64 as accepted by Go: with padding, line ends ignored. */
-const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
+/** The characters of padded base64. */
+const BASE64_PATTERN = /^[A-Za-z0-9+/]*={0,2}$/;
 
-/** @throws AuthError `AUTH_NO_PASSWORD_USER`, the error that etcd returns for invalid base64 */
+/**
+ * Decodes the password hash of a request. Like Go's decoder, it requires padding, and ignores line
+ * breaks.
+ *
+ * @throws AuthError `AUTH_NO_PASSWORD_USER`, which is the error that etcd returns for invalid
+ *   base64
+ */
 function decodeHash(text: string): Uint8Array {
   const digits = text.replaceAll(/[\r\n]/g, "");
-  if (digits.length % 4 === 0 && BASE64.test(digits)) return bytesFromBase64(digits);
+  if (digits.length % 4 === 0 && BASE64_PATTERN.test(digits)) return bytesFromBase64(digits);
   throw new AuthError("AUTH_NO_PASSWORD_USER", "the hash of the password is not base64");
 }
 
-function userMissing(): AuthError {
+function missingUserError(): AuthError {
   return new AuthError("AUTH_USER_EMPTY", "authentication is enabled, but the request has no user");
 }
 
-function mustKeepRoot(detail: string): AuthError {
+function rootProtectedError(detail: string): AuthError {
   return new AuthError("AUTH_MANAGEMENT_INVALID", `${detail} while authentication is enabled`);
 }
 
@@ -526,7 +528,11 @@ export function isAuthEnabledIn(table: Pick<BucketTable, "get">): boolean {
   return table.get(AUTH_BUCKET, ENABLED_KEY)?.[0] === 1;
 }
 
-/** @throws AuthError if the permission is missing, or covers no key */
+/**
+ * Checks the permission of a grant request.
+ *
+ * @throws AuthError if the permission is missing, or covers no key
+ */
 export function assertGrantable(
   perm: AuthRoleGrantPermissionRequest["perm"],
 ): asserts perm is NonNullable<typeof perm> {

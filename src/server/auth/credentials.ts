@@ -1,17 +1,19 @@
 /**
- * The interfaces to password hashes, which take long to calculate, and to tokens, which need time
- * and randomness. They are implemented in `credentials/` and, for simple tokens, in this folder;
- * the simulation uses a hasher without cost.
+ * The interfaces to password hashing and to tokens. The rest of this directory is deterministic and
+ * does no I/O, whereas hashes take long to calculate, and tokens need a clock and randomness.
+ *
+ * `server/credentials/` implements them, except for `SimpleTokens` in this directory. The
+ * simulation uses a hasher that costs nothing.
  */
 
 export interface PasswordHasher {
   /**
-   * The hash in its stored form.
+   * Returns the hash of a password, in the form in which it is stored.
    *
-   * @throws AuthError `AUTH_PASSWORD_TOO_LONG`; as a rejection
+   * @throws AuthError `AUTH_PASSWORD_TOO_LONG`, as a rejection
    */
   hash(password: string): Promise<Uint8Array>;
-  /** Whether the hash is that of the password; false for an invalid hash. */
+  /** Whether `hash` is the hash of this password. A malformed hash matches no password. */
   matches(password: string, hash: Uint8Array): Promise<boolean>;
 }
 
@@ -19,11 +21,14 @@ export interface PasswordHasher {
 export interface Bearer {
   readonly username: string;
   /**
-   * The auth revision at which the token was issued, if the token has it; undefined means the
-   * current one.
+   * The auth revision at which the token was issued. Undefined for a kind of token that does not
+   * record it, and so counts as issued at the current revision.
    */
   readonly revision: number | undefined;
-  /** Whether the token is known to have been issued for this password. It is set if `revision` is. */
+  /**
+   * Whether the token is known to have been issued while the user had this password. It is defined
+   * whenever `revision` is.
+   */
   readonly isForPassword?: (passwordHash: Uint8Array) => boolean;
 }
 
@@ -31,77 +36,114 @@ export interface Bearer {
 export interface SharedToken {
   readonly digest: string;
   readonly username: string;
+  /** The time until the token expires, unless it is used again. */
   readonly remainingMs: number;
 }
 
 /**
- * What members exchange about tokens that exist only in their memory. A digest names a token, and
- * does not reveal it.
+ * The operations with which members exchange tokens that exist only in their memory
+ * (`member/access/token-sharing.ts`). They send digests, which identify a token without revealing
+ * it.
  */
 export interface SharedTokens {
   digestOf(token: string): string;
-  /** The digests of the tokens whose use here is due to be reported. Each is returned once. */
+
+  /** Returns the digests of tokens whose use here is due to be reported, and clears that mark. */
   takeUsed(countMax: number): string[];
+
   /**
-   * Counts a use on another member. @returns false if the token is not valid here, or if no member
-   * has confirmed it yet
+   * Prolongs a token because another member has reported its use.
+   *
+   * @returns false if the token is not valid here, or if no member has confirmed its expiry time
    */
   prolong(digest: string): boolean;
-  /** The valid tokens among these. @param addsAll adds all others, up to a limit */
-  describe(digests: readonly string[], addsAll: boolean): SharedToken[];
+
   /**
-   * Takes tokens that are valid at the current auth revision. @param askedAt when their remaining
-   * times began (`Clock.now`)
+   * Describes the tokens with these digests that are valid here, and whose expiry time is
+   * confirmed.
+   *
+   * @param includesAll also describes all other such tokens, up to a limit
+   */
+  describe(digests: readonly string[], includesAll: boolean): SharedToken[];
+
+  /**
+   * Adds the tokens that another member has described. The caller must have checked that they are
+   * valid at the current auth revision.
+   *
+   * @param askedAt the `Clock.now` from which their remaining times count
    */
   adopt(tokens: readonly SharedToken[], askedAt: number): void;
 }
 
 /**
- * Tokens of one kind. Calls that result from the log (`assign`, `invalidate`, `enable`, `disable`)
- * are the same on every member; the expiry of a token is decided by each member's own clock.
+ * Issues and verifies one kind of token, like etcd's `TokenProvider`.
+ *
+ * A login has three steps. The member that receives it calls `newPrefix`, and proposes an entry.
+ * Every member calls `assign` when it applies that entry. The receiving member then calls `issue`.
+ *
+ * `assign`, `invalidate`, `enable` and `disable` follow the log, so every member makes the same
+ * calls. But each member decides by its own clock when a token expires.
  */
 export interface Tokens {
-  /** Undefined for kinds that each member can verify by itself. */
+  /** Undefined if these tokens are not shared, as for kinds that each member can verify alone. */
   readonly shared?: SharedTokens | undefined;
+
   /**
-   * The random part of a token. It is sent through the log, so that all members know the same
-   * token; "" for kinds that need none.
+   * Returns the random part of a new token, or "" for kinds that need none. It is sent through the
+   * log, so that all members know the same token.
    */
   newPrefix(): string;
+
   /**
-   * Call it when an authentication is applied, with its log index. @returns the input from which
-   * `issue` makes the token
+   * Records a login whose entry is being applied.
+   *
+   * @param index the applied index before that entry
+   * @returns the input from which `issue` makes the token
    */
   assign(username: string, prefix: string, index: number, passwordHash: Uint8Array): string;
+
   /**
-   * The token to return to the client, made by the member that received the request. @throws
-   * AuthError `AUTH_VERIFY_ONLY`; as a rejection
+   * Returns the token for the client.
+   *
+   * @param assigned the result of `assign`
+   * @throws AuthError as a rejection, if this member cannot issue tokens
    */
   issue(assigned: string, username: string, revision: number): Promise<string>;
+
   /**
-   * Undefined for an unknown or expired token. @param checksIssueTime false accepts a token whose
-   * time of issue is in the future
+   * Returns the user of a token, or undefined if the token is unknown or has expired. For a simple
+   * token, this counts as a use, and prolongs it.
+   *
+   * @param checksIssueTime if false, a token is accepted even if its time of issue is in the future
    */
   find(token: string, checksIssueTime?: boolean): Bearer | undefined | Promise<Bearer | undefined>;
+
   /**
-   * The user of a token that was issued or verified here before. It does not check the expiry, and
-   * changes nothing.
+   * Returns the user of a token that this member already knows. Unlike `find`, it neither checks
+   * the expiry nor counts as a use.
    */
   peek(token: string): string | undefined;
+
   /**
-   * The log index that must be applied here before `find` can decide about the token; 0 when it can
-   * decide immediately.
+   * Returns the log index that this member must have applied before `find` can decide about a
+   * token. It is 0 if `find` can decide at once.
    */
   indexOf(token: string): number;
-  /** Ends all tokens of a user, who was deleted or has a new password. */
+
+  /** Called when a user is deleted or gets a new password, to end the tokens of that user. */
   invalidate(username: string): void;
+
+  /** Called when authentication is enabled. */
   enable(): void;
-  /** Ends all tokens, because authentication is disabled. */
+
+  /** Called when authentication is disabled or the tables are replaced, to forget all tokens. */
   disable(): void;
-  /** Called regularly: removes expired tokens. */
+
+  /** Called at each tick, to remove expired tokens. */
   onTick(): void;
 }
 
+/** What a member needs to log users in. */
 export interface Credentials {
   readonly hasher: PasswordHasher;
   readonly tokens: Tokens;

@@ -5,7 +5,7 @@ import { Permission_Type as PermissionType } from "../../base/proto/generated/au
 import { bytesFromLatin1 as bytes } from "../../base/binary/text.ts";
 import { AuthTables } from "./auth-tables.ts";
 import { DeniedCalls } from "./denied-calls.ts";
-import { DeniedError, type Need } from "./errors.ts";
+import { DeniedError, type Access } from "./errors.ts";
 import { MemoryTable } from "../../base/collections/memory-table.ts";
 
 /** `app` has a role of its own, which may read `a`. `one` and `two` share the role `one`. */
@@ -34,7 +34,7 @@ function setUp() {
     log: { warn: (_, fields) => void lines.push(fields!) },
   });
   /** @returns the commands of the last line */
-  const deny = (user: string, access: Need["access"], key: string, rangeEnd = ""): unknown => {
+  const deny = (user: string, access: Access, key: string, rangeEnd = ""): unknown => {
     calls.onError(new DeniedError(user, [{ access, key, rangeEnd }]));
     return lines.at(-1)!["allow-with"];
   };

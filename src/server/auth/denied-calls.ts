@@ -1,41 +1,31 @@
 /**
- * Logs denied calls with the commands that would allow them, and remembers the recent ones for
- * `walnut doctor`.
+ * Tells the operator about denied calls. A client learns only "permission denied", so this file
+ * logs each denial with the commands that would allow the call (`describe-denial.ts`), and
+ * remembers the recent denials for `walnut doctor`.
  *
- * Invariants:
- *
- * - memory and log lines are bounded, and one user cannot use up the share of the others;
- * - a suggested permission covers only the denied range, takes none away, and goes to a role that
- *   no other user has;
- * - it allows no write to a key that another user may write.
+ * Any user can cause any number of denials. So both the memory and the log lines are bounded, and
+ * one user cannot use up the share of the other users.
  */
-import { latin1PrefixEnd } from "../../base/key-ranges.ts";
-import { type DeniedCall, grantCommands } from "../../base/reports/denied-call.ts";
-import { quoteBytes } from "../../base/go/go-quote.ts";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.ts";
 import type { Clock } from "../../base/platform/clock.ts";
 import type { Log } from "../../base/platform/log.ts";
-import { Permission_Type as PermissionType } from "../../base/proto/generated/authpb/auth.ts";
-import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.ts";
+import { type DeniedCall, grantCommands } from "../../base/reports/denied-call.ts";
 import type { AuthTables } from "./auth-tables.ts";
-import { DeniedError, type Need } from "./errors.ts";
+import { describeDenial, KEY_BYTES_MAX, type Denial } from "./describe-denial.ts";
+import { DeniedError, type RequiredPermission } from "./errors.ts";
 
+/** The most users whose denials are remembered. */
 const USERS_MAX = 20;
-/** For each user: the ranges that are remembered, and the lines that are logged in an interval. */
-const RANGES_MAX = 10;
-const LINES_MAX = USERS_MAX * RANGES_MAX;
-const INTERVAL_MS = 60_000;
+/** For each user, the most ranges that are remembered, and the most log lines in an interval. */
+const RANGES_PER_USER_MAX = 10;
+/** The most log lines in an interval, for all users together. */
+const LINES_MAX = USERS_MAX * RANGES_PER_USER_MAX;
+const LOG_INTERVAL_MS = 60_000;
+/** The age up to which `recent` returns a denial. */
 const RECENT_MS = 3_600_000;
-/** Longer keys are cut, and get no command. */
-const KEY_BYTES_MAX = 512;
 
-/** The denied calls of a user for one range. */
-interface Denial {
-  readonly user: string;
-  /** Empty for calls that only root may make. */
-  readonly needs: readonly Need[];
-  /** Milliseconds since 1970. */
-  readonly at: number;
-}
+/** The ID that stands for calls that need the role `root`, in place of that of a range. */
+const ADMIN_CALLS_ID = "";
 
 export interface DeniedCallsDependencies {
   readonly currentTables: { readonly tables: { readonly auth: AuthTables } };
@@ -44,177 +34,165 @@ export interface DeniedCallsDependencies {
 }
 
 export class DeniedCalls {
-  readonly #d: DeniedCallsDependencies;
-  /** By user, then by range; the oldest first. */
-  readonly #recent = new Map<string, Map<string, Denial>>();
-  /** The lines of the current interval, by user. */
-  readonly #logged = new Map<string, Set<string>>();
-  /** The gateway maps an error twice: as a gRPC status, and as an HTTP response. */
-  readonly #seen = new WeakSet<DeniedError>();
-  #intervalBegan = -Infinity;
-  #lines = 0;
-  #omitted = 0;
+  readonly #dependencies: DeniedCallsDependencies;
+  /** The denials by user, and then by `rangeIdOf`. Both levels are ordered from oldest to newest. */
+  readonly #denials = new Map<string, Map<string, Denial>>();
+  /** The errors that have been counted. The gateway reports each twice: for gRPC, and for HTTP. */
+  readonly #countedErrors = new WeakSet<DeniedError>();
+  readonly #lineLimiter = new LineLimiter();
+  /** The number of denials that were not logged since the last line. The next line reports it. */
+  #omittedCount = 0;
 
   constructor(dependencies: DeniedCallsDependencies) {
-    this.#d = dependencies;
+    this.#dependencies = dependencies;
   }
 
   /**
-   * Call it with each error that a client gets. It ignores those that no denial has caused, and
-   * counts each denial once.
+   * Call this with each error that a client gets. It ignores an error unless that is a denial, or
+   * was caused by one. It counts each denial once.
    */
   onError(error: unknown): void {
     if (!(error instanceof DeniedError)) {
-      return error instanceof Error ? this.onError(error.cause) : undefined;
+      if (error instanceof Error) this.onError(error.cause);
+      return;
     }
-    if (this.#seen.has(error)) return;
-    this.#seen.add(error);
+    if (this.#countedErrors.has(error)) return;
+    this.#countedErrors.add(error);
+
     const { user, needs } = error;
-    const missing = needs
-      .filter((need) => !this.#d.currentTables.tables.auth.permits(user, need))
-      .map(simplified);
+    if (needs.length === 0) {
+      this.#record(user, ADMIN_CALLS_ID, []);
+      return;
+    }
+
+    // The error lists all that the request needs, including what the user already has.
+    const { auth } = this.#dependencies.currentTables.tables;
+    const missing = needs.filter((need) => !auth.permits(user, need)).map(withSingleKeyForm);
     if (missing.length === 1 && isHealthProbe(missing[0]!)) return;
-    if (needs.length === 0) this.#add(user, []);
-    const ids = missing.map(rangeIdOf);
-    for (const range of [...new Set(ids)].slice(0, RANGES_MAX)) {
-      this.#add(user, missing.filter((_, at) => ids[at] === range).map(shortened));
+
+    const missingByRange = Map.groupBy(missing, rangeIdOf);
+    for (const [rangeId, rangeNeeds] of missingByRange.entries().take(RANGES_PER_USER_MAX)) {
+      this.#record(user, rangeId, rangeNeeds.map(withTruncatedKeys));
     }
   }
 
-  /** The denials of the last hour, without those that a permission has ended since. */
+  /** Returns the denials of the last hour, except where the user has been given the permission. */
   recent(): DeniedCall[] {
-    const { auth } = this.#d.currentTables.tables;
-    const isOpen = ({ user, needs, at }: Denial): boolean =>
-      this.#d.clock.wallNow() - at < RECENT_MS &&
-      !auth.isAdmin({ username: user, revision: 0 }) &&
-      (needs.length === 0 || needs.some((need) => !auth.permits(user, need)));
-    const all = [...this.#recent.values()].flatMap((ranges) => [...ranges.values()]);
-    return all.filter(isOpen).map((denial) => describe(denial, auth));
+    const { currentTables, clock } = this.#dependencies;
+    const { auth } = currentTables.tables;
+    return [...this.#denials.values()]
+      .flatMap((denialsOfUser) => [...denialsOfUser.values()])
+      .filter((denial) => clock.wallNow() - denial.at < RECENT_MS && isStillDenied(denial, auth))
+      .map((denial) => describeDenial(denial, auth));
   }
 
-  #add(user: string, added: readonly Need[]): void {
-    const range = added.length === 0 ? "" : rangeIdOf(added[0]!);
-    const ranges = this.#recent.get(user) ?? new Map<string, Denial>();
-    // One command must allow both reading and writing, because a second one for the same range
-    // would replace it.
-    const all = [...(ranges.get(range)?.needs ?? []), ...added];
+  /** Remembers that a user was denied one range, and logs that if the limits allow it. */
+  #record(user: string, rangeId: string, newNeeds: readonly RequiredPermission[]): void {
+    const { clock } = this.#dependencies;
+    const denialsOfUser = this.#denials.get(user) ?? new Map<string, Denial>();
+
+    // Merge the needs with those of earlier calls. One command must allow both reading and writing,
+    // because a second grant for the same range would replace the first.
+    const allNeeds = [...(denialsOfUser.get(rangeId)?.needs ?? []), ...newNeeds];
     const needs = ["read", "write"].flatMap(
-      (access) => all.find((need) => need.access === access) ?? [],
+      (access) => allNeeds.find((need) => need.access === access) ?? [],
     );
-    const denial = { user, needs, at: this.#d.clock.wallNow() };
-    setNewest(this.#recent, user, setNewest(ranges, range, denial, RANGES_MAX), USERS_MAX);
-    if (!this.#admitsLine(user, `${needs.length} ${range}`)) return;
-    const { action, grant, holder } = describe(denial, this.#d.currentTables.tables.auth);
-    const commands = grant && grantCommands(user, grant, (name) => `walnut ${name.join(" ")}`);
-    this.#d.log.warn("permission denied", {
-      "user-name": user,
-      action,
-      ...(holder !== undefined && { "other-writer": holder }),
-      ...(commands && { "allow-with": commands.join("; ") }),
-      ...(this.#omitted > 0 && { "omitted-denials": this.#omitted }),
-    });
-    this.#omitted = 0;
+
+    const denial = { user, needs, at: clock.wallNow() };
+    setAsNewest(denialsOfUser, rangeId, denial, RANGES_PER_USER_MAX);
+    setAsNewest(this.#denials, user, denialsOfUser, USERS_MAX);
+
+    // A range that now needs both kinds of access gets another command, and so another line.
+    const lineId = `${needs.length} ${rangeId}`;
+    const isAdmitted = this.#lineLimiter.admit(user, lineId, clock.now());
+    if (isAdmitted) this.#logDenial(denial);
+    else this.#omittedCount++;
   }
 
-  #admitsLine(user: string, line: string): boolean {
-    const now = this.#d.clock.now();
-    if (now - this.#intervalBegan >= INTERVAL_MS) {
-      this.#intervalBegan = now;
-      this.#lines = 0;
-      this.#logged.clear();
+  #logDenial(denial: Denial): void {
+    const { currentTables, log } = this.#dependencies;
+    const { user, action, grant, holder } = describeDenial(denial, currentTables.tables.auth);
+
+    const fields: Record<string, string | number> = { "user-name": user, action };
+    if (holder !== undefined) fields["other-writer"] = holder;
+    if (grant !== undefined) {
+      const commands = grantCommands(user, grant, (name) => `walnut ${name.join(" ")}`);
+      fields["allow-with"] = commands.join("; ");
     }
-    const lines = this.#logged.get(user) ?? new Set();
-    if (lines.has(line) || lines.size >= RANGES_MAX || this.#lines >= LINES_MAX) {
-      this.#omitted++;
-      return false;
+    if (this.#omittedCount > 0) fields["omitted-denials"] = this.#omittedCount;
+
+    log.warn("permission denied", fields);
+    this.#omittedCount = 0;
+  }
+}
+
+/** Limits the log lines of each interval: no line twice, and only so many per user and in all. */
+class LineLimiter {
+  #intervalStart = -Infinity;
+  /** The IDs of the lines of the current interval, by user. */
+  readonly #linesByUser = new Map<string, Set<string>>();
+  #lineCount = 0;
+
+  /** Returns whether a line may be logged, and if so, counts it. */
+  admit(user: string, lineId: string, now: number): boolean {
+    if (now - this.#intervalStart >= LOG_INTERVAL_MS) {
+      this.#intervalStart = now;
+      this.#linesByUser.clear();
+      this.#lineCount = 0;
     }
-    this.#logged.set(user, lines.add(line));
-    this.#lines++;
+    if (this.#lineCount >= LINES_MAX) return false;
+
+    const lines = this.#linesByUser.getOrInsertComputed(user, () => new Set());
+    if (lines.has(lineId) || lines.size >= RANGES_PER_USER_MAX) return false;
+    lines.add(lineId);
+    this.#lineCount++;
     return true;
   }
 }
 
-function setNewest<Value>(
+function isStillDenied({ user, needs }: Denial, auth: AuthTables): boolean {
+  if (auth.isAdmin({ username: user, revision: 0 })) return false;
+  return needs.length === 0 || needs.some((need) => !auth.permits(user, need));
+}
+
+/** Sets a key as the last of a map, and evicts the first key if the map would grow beyond `sizeMax`. */
+function setAsNewest<Value>(
   map: Map<string, Value>,
   key: string,
   value: Value,
   sizeMax: number,
-): Map<string, Value> {
+): void {
   map.delete(key);
   if (map.size >= sizeMax) map.delete(map.keys().next().value!);
-  return map.set(key, value);
+  map.set(key, value);
 }
 
-const simplified = (need: Need): Need =>
-  need.rangeEnd === `${need.key}\0` ? { ...need, rangeEnd: "" } : need;
-/**
- * `endpoint health` and clients that look for a working member read this key, and take a denial for
- * a success.
- */
-const isHealthProbe = ({ access, key, rangeEnd }: Need): boolean =>
-  access === "read" && key === "health" && rangeEnd === "";
-/**
- * Copies the text, because a slice of a string keeps the whole in memory. One byte more than the
- * limit marks a key as cut.
- */
-const cut = (key: string): string =>
-  latin1FromBytes(bytesFromLatin1(key.slice(0, KEY_BYTES_MAX + 1)));
-const shortened = ({ access, key, rangeEnd }: Need): Need => ({
-  access,
-  key: cut(key),
-  rangeEnd: cut(rangeEnd),
-});
-const rangeIdOf = ({ key, rangeEnd }: Need): string =>
-  JSON.stringify([key.slice(0, KEY_BYTES_MAX), rangeEnd.slice(0, KEY_BYTES_MAX)]);
-
-function describe({ user, needs, at }: Denial, auth: AuthTables): DeniedCall {
-  const [need] = needs;
-  const call = { user, at, holder: need && auth.maybeOtherWriter(user, need) };
-  if (need === undefined) return { ...call, action: "make a call that needs the role root" };
-  const { text, flags, keys } = formOf(need);
-  const action = `${needs.map(({ access }) => access).join(" and ")} ${text}`;
-  // Adding a deleted user again would revive its certificates.
-  if (auth.user(user) === undefined) {
-    return { ...call, action: `${action}, because there is no such user` };
-  }
-  const role = auth.roleOnlyOf(user);
-  if (keys === undefined || ![user, role, ...keys].every(isArgument)) return { ...call, action };
-  const present = auth
-    .role(role)
-    ?.keyPermission.filter(
-      ({ key, rangeEnd }) =>
-        latin1FromBytes(key) === need.key && latin1FromBytes(rangeEnd) === need.rangeEnd,
-    );
-  const own = need.access === "read" ? PermissionType.READ : PermissionType.WRITE;
-  const type =
-    needs.length > 1 || present?.some(({ permType }) => permType !== own)
-      ? "readwrite"
-      : need.access;
-  if (call.holder !== undefined && type !== "read") return { ...call, action };
-  return { ...call, action, grant: { role, isNewRole: present === undefined, type, flags, keys } };
+/** Turns a range that contains exactly one key into the usual form of a single key. */
+function withSingleKeyForm(need: RequiredPermission): RequiredPermission {
+  return need.rangeEnd === `${need.key}\0` ? { ...need, rangeEnd: "" } : need;
 }
 
-/** No argument of a command can contain a zero byte. */
-const isArgument = (word: string): boolean => !word.includes("\0") && word.length <= KEY_BYTES_MAX;
+/**
+ * Whether a call has read the key `health`. `endpoint health` does that, and so do clients that
+ * look for a working member. They take a denial for a success, so nothing needs to be granted.
+ */
+function isHealthProbe({ access, key, rangeEnd }: RequiredPermission): boolean {
+  return access === "read" && key === "health" && rangeEnd === "";
+}
+
+function withTruncatedKeys({ access, key, rangeEnd }: RequiredPermission): RequiredPermission {
+  return { access, key: truncateKey(key), rangeEnd: truncateKey(rangeEnd) };
+}
 
 /**
- * A range in words, and as the arguments of `role grant-permission`. It has no `keys` if it is
- * empty.
+ * Keeps one byte more than `KEY_BYTES_MAX`, which shows later that the key was too long. The result
+ * is a copy, because a slice of a string would keep the whole string in memory.
  */
-function formOf({ key, rangeEnd }: Need): { text: string; flags: string[]; keys?: string[] } {
-  const quoted = (text: string): string =>
-    quoteBytes(bytesFromLatin1(text.slice(0, KEY_BYTES_MAX))) +
-    (text.length > KEY_BYTES_MAX ? "…" : "");
-  if (key === "\0" && rangeEnd === "\0") {
-    return { text: "all keys", flags: ["--prefix"], keys: [""] };
-  }
-  if (rangeEnd === "") return { text: `the key ${quoted(key)}`, flags: [], keys: [key] };
-  if (rangeEnd === "\0") {
-    return { text: `all keys from ${quoted(key)} on`, flags: ["--from-key"], keys: [key] };
-  }
-  if (rangeEnd === latin1PrefixEnd(key)) {
-    return { text: `the prefix ${quoted(key)}`, flags: ["--prefix"], keys: [key] };
-  }
-  const text = `the range [${quoted(key)}, ${quoted(rangeEnd)})`;
-  return key < rangeEnd ? { text, flags: [], keys: [key, rangeEnd] } : { text, flags: [] };
+function truncateKey(key: string): string {
+  return latin1FromBytes(bytesFromLatin1(key.slice(0, KEY_BYTES_MAX + 1)));
+}
+
+/** Returns a text that identifies a range, as far as its keys are shown. */
+function rangeIdOf({ key, rangeEnd }: RequiredPermission): string {
+  return JSON.stringify([key.slice(0, KEY_BYTES_MAX), rangeEnd.slice(0, KEY_BYTES_MAX)]);
 }

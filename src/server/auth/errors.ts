@@ -27,35 +27,41 @@ export type AuthErrorCode =
 export class AuthError extends CodedError<AuthErrorCode> {
   override readonly name = "AuthError";
 
-  /** The error has no stack trace, which would be the largest cost of a denied call. */
+  /** Creates the error without a stack trace, which would be the largest cost of a denied call. */
   constructor(...args: ConstructorParameters<typeof CodedError<AuthErrorCode>>) {
-    const usual: unknown = Reflect.get(Error, "stackTraceLimit");
+    const usualLimit: unknown = Reflect.get(Error, "stackTraceLimit");
     Reflect.set(Error, "stackTraceLimit", 0);
     super(...args);
-    Reflect.set(Error, "stackTraceLimit", usual);
+    Reflect.set(Error, "stackTraceLimit", usualLimit);
   }
 }
 
+/** What a call does with a key. */
+export type Access = "read" | "write";
+
 /**
- * A permission that a call needs. The keys are latin1 text, with the meaning that they have in a
- * request.
+ * A permission that a call needs. `key` and `rangeEnd` are latin1 text, and have the same meaning
+ * as in a request.
  */
-export interface Need {
-  readonly access: "read" | "write";
+export interface RequiredPermission {
+  readonly access: Access;
   readonly key: string;
   readonly rangeEnd: string;
 }
 
 /**
- * A user lacks a permission. Only the operator learns which: a key of a lease may belong to another
- * user.
+ * A user lacks a permission. The message does not say which, because the key may be another user's
+ * key on the same lease. Only the operator learns it, through `DeniedCalls`.
  */
 export class DeniedError extends AuthError {
   readonly user: string;
-  /** The user lacks at least one of these permissions. Empty if the call needs the role root. */
-  readonly needs: readonly Need[];
+  /**
+   * The call needs these permissions, and the user lacks at least one. Empty if it needs the role
+   * root.
+   */
+  readonly needs: readonly RequiredPermission[];
 
-  constructor(user: string, needs: readonly Need[]) {
+  constructor(user: string, needs: readonly RequiredPermission[]) {
     super("AUTH_PERMISSION_DENIED", `${JSON.stringify(user)} may not do this`);
     this.user = user;
     this.needs = needs;

@@ -1,26 +1,32 @@
 /**
- * Decides about spans that end before they begin. They contain no keys, so it should not matter
- * whether they are allowed; but the members of a cluster must agree, and etcd's result is a side
- * effect of how it searches its tree of permissions: such a span is allowed if the search reaches a
- * matching range before one that begins at or after the span's end. So this is the same tree: a
- * red-black tree (Cormen et al., chapters 13 and 14.3), sorted by where ranges begin, equal ones to
- * the right, filled in the order of roles and permissions.
+ * Decides whether a reversed range is permitted: a requested range whose end is not after its
+ * beginning.
  *
- * Such spans are only sent by mistake, or to make the members of a mixed cluster disagree. The tree
- * is built for the first one.
+ * Such a range contains no keys, so the result might seem not to matter. But all members of a
+ * cluster must agree on whether a write is rejected, also if some of them run etcd. And etcd's
+ * result is a side effect of how it searches its interval tree of permissions: the range is allowed
+ * if the search reaches a matching permission before one that begins at or after the range's end.
+ *
+ * The result thus depends on the shape of the tree, so this file builds the same tree. It is a
+ * red-black tree (Cormen et al., chapters 13 and 14.3), sorted by the beginnings of the
+ * permissions, with equal beginnings to the right. It is filled in the order of the roles and their
+ * permissions.
+ *
+ * Reversed ranges are only sent by mistake, or to make the members of a mixed cluster disagree. So
+ * the tree is not built until the first such request arrives.
  */
 
 /**
- * A range of latin1 text; an empty text is greater than all others, both as a beginning and as an
- * end.
+ * The keys `[begin, end)`, as latin1 text. The empty text is greater than every key, both as a
+ * beginning and as an end. So an empty `end` means that there is no upper bound.
  */
-export interface TreeRange {
+export interface TextRange {
   readonly begin: string;
   readonly end: string;
 }
 
 class Node {
-  readonly range: TreeRange;
+  readonly range: TextRange;
   left: Node | undefined;
   right: Node | undefined;
   parent: Node | undefined;
@@ -28,7 +34,7 @@ class Node {
   /** The greatest end in the subtree of this node. */
   endMax: string;
 
-  constructor(range: TreeRange, parent: Node | undefined) {
+  constructor(range: TextRange, parent: Node | undefined) {
     this.range = range;
     this.parent = parent;
     this.endMax = range.end;
@@ -38,38 +44,46 @@ class Node {
 export class PermissionTree {
   #root: Node | undefined;
 
-  constructor(ranges: readonly TreeRange[]) {
+  constructor(ranges: readonly TextRange[]) {
     for (const range of ranges) this.#insert(range);
+    // The tree does not change afterwards, so the rotations need not maintain `endMax`.
     if (this.#root !== undefined) setEndMax(this.#root);
   }
 
-  /** Whether etcd allows a span whose end is not after its beginning. */
-  allows({ begin, end }: TreeRange): boolean {
+  /** Whether etcd allows this reversed range. */
+  allows({ begin, end }: TextRange): boolean {
     return isAllowedIn(this.#root, { begin, end });
   }
 
-  #insert(range: TreeRange): void {
+  #insert(range: TextRange): void {
     let parent: Node | undefined;
-    let at = this.#root;
-    while (at !== undefined) {
-      parent = at;
-      at = isLess(range.begin, at.range.begin) ? at.left : at.right;
+    let current = this.#root;
+    while (current !== undefined) {
+      parent = current;
+      current = isLess(range.begin, current.range.begin) ? current.left : current.right;
     }
+
     const node = new Node(range, parent);
     if (parent === undefined) this.#root = node;
     else if (isLess(range.begin, parent.range.begin)) parent.left = node;
     else parent.right = node;
-    this.#repair(node);
+    this.#rebalance(node);
   }
 
-  /** Restores the invariants: no red node has a red parent, and the root is black. */
-  #repair(inserted: Node): void {
+  /**
+   * Restores the invariants after an insertion: no red node has a red parent, and the root is
+   * black.
+   */
+  #rebalance(inserted: Node): void {
     let node = inserted;
     while (node.parent?.isRed === true) {
       const parent = node.parent;
-      const grandparent = parent.parent!; // the root is black
-      const isLeft = parent === grandparent.left;
-      const uncle = isLeft ? grandparent.right : grandparent.left;
+      // A red node is not the root, so it has a parent.
+      const grandparent = parent.parent!;
+      const isParentLeft = parent === grandparent.left;
+      const uncle = isParentLeft ? grandparent.right : grandparent.left;
+
+      // With a red uncle, recolouring moves the conflict two levels up.
       if (uncle?.isRed === true) {
         parent.isRed = false;
         uncle.isRed = false;
@@ -77,22 +91,25 @@ export class PermissionTree {
         node = grandparent;
         continue;
       }
-      if (node === (isLeft ? parent.right : parent.left)) {
+
+      // Otherwise one rotation ends the conflict, after another one if the node is an inner child.
+      const isInnerChild = node === (isParentLeft ? parent.right : parent.left);
+      if (isInnerChild) {
         node = parent;
-        this.#rotate(node, isLeft ? "left" : "right");
+        this.#rotate(node, isParentLeft ? "left" : "right");
       }
       node.parent!.isRed = false;
       grandparent.isRed = true;
-      this.#rotate(grandparent, isLeft ? "right" : "left");
+      this.#rotate(grandparent, isParentLeft ? "right" : "left");
     }
     this.#root!.isRed = false;
   }
 
-  /** Rotates a node down to this side; its child on the other side takes its place. */
+  /** Rotates a node down to `side`. Its child on the opposite side takes its position. */
   #rotate(node: Node, side: "left" | "right"): void {
-    const other = side === "left" ? "right" : "left";
-    const child = node[other]!;
-    node[other] = child[side];
+    const oppositeSide = side === "left" ? "right" : "left";
+    const child = node[oppositeSide]!;
+    node[oppositeSide] = child[side];
     if (child[side] !== undefined) child[side].parent = node;
     child.parent = node.parent;
     if (node.parent === undefined) this.#root = child;
@@ -103,6 +120,7 @@ export class PermissionTree {
   }
 }
 
+/** Sets `endMax` in a whole subtree, and returns it for the subtree's root. */
 function setEndMax(node: Node): string {
   for (const child of [node.left, node.right]) {
     if (child === undefined) continue;
@@ -112,28 +130,32 @@ function setEndMax(node: Node): string {
   return node.endMax;
 }
 
-function isAllowedIn(node: Node | undefined, span: TreeRange): boolean {
+/** Searches a subtree for a permission that overlaps the request, by the same steps as etcd. */
+function isAllowedIn(node: Node | undefined, request: TextRange): boolean {
   if (node === undefined) return false;
-  switch (sideOf(span, node.range)) {
+  switch (sideOf(request, node.range)) {
     case "before":
-      return isAllowedIn(node.left, span);
+      return isAllowedIn(node.left, request);
     case "overlaps":
       return true;
-    case "after":
-      if (sideOf({ begin: node.range.begin, end: node.endMax }, span) !== "overlaps") return false;
-      return isAllowedIn(node.left, span) || isAllowedIn(node.right, span);
+    case "after": {
+      const subtreeRange = { begin: node.range.begin, end: node.endMax };
+      if (sideOf(subtreeRange, request) !== "overlaps") return false;
+      return isAllowedIn(node.left, request) || isAllowedIn(node.right, request);
+    }
   }
 }
 
 /**
- * The position of a range relative to another one. For spans that end before they begin the result
- * is not symmetric.
+ * Returns where `range` lies relative to `other`. If either is reversed, swapping the arguments
+ * need not give the opposite result.
  */
-function sideOf(range: TreeRange, other: TreeRange): "before" | "after" | "overlaps" {
+function sideOf(range: TextRange, other: TextRange): "before" | "after" | "overlaps" {
   if (isLess(range.begin, other.begin) && !isLess(other.begin, range.end)) return "before";
   return isLess(range.begin, other.end) ? "overlaps" : "after";
 }
 
+/** Compares two bounds of a `TextRange`. */
 function isLess(a: string, b: string): boolean {
   return a !== "" && (b === "" || a < b);
 }

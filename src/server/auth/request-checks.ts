@@ -1,14 +1,15 @@
 /**
- * The permissions that a request needs: to read the keys that it compares and reads, and to write
- * the keys that it changes.
+ * Checks that a caller has the permissions for a request: to read the keys that the request
+ * compares or reads, and to write the keys that it changes. Both branches of a transaction are
+ * checked, whichever will run.
  *
- * These rules were added in patch releases of etcd; each has a test:
+ * Patch releases of etcd have added three rules, and each has a test here:
  *
- * - a nested transaction is checked like the outer one, including its compares (3.5.28);
- * - a put or a deletion that returns the previous pair also needs permission to read it; in a
- *   transaction as well (3.5.30);
- * - a put that attaches a key to a lease needs permission to write ALL keys of that lease, because
- *   revoking it deletes them; in a transaction as well (3.5.30).
+ * - A nested transaction is checked like the outer transaction, including its compares (3.5.28).
+ * - A put or a deletion that returns the previous key-value also needs permission to read it, in a
+ *   transaction as well (3.5.30).
+ * - A put that attaches a key to a lease needs permission to write all keys of that lease, because
+ *   revoking the lease deletes them. This holds in a transaction as well (3.5.30).
  */
 import { EMPTY_BYTES } from "../../base/binary/bytes.ts";
 import type { KeySet } from "../../base/collections/byte-heap.ts";
@@ -24,20 +25,17 @@ import {
 } from "../../base/proto/generated/etcdserverpb/kv.ts";
 import type { AuthTables } from "./auth-tables.ts";
 import type { Caller } from "./caller.ts";
-import { DeniedError, type Need } from "./errors.ts";
+import { DeniedError, type Access, type RequiredPermission } from "./errors.ts";
 
-/** The keys attached to leases. */
+/** What the checks need to know about the keys that are attached to leases. */
 export interface LeaseKeys {
-  /** A key of the lease that the set lacks; none for a missing lease. */
+  /** Returns a key of the lease that is not in `set`. Undefined if there is none, or no such lease. */
   maybeKeyOutside(lease: bigint, set: KeySet): Uint8Array | undefined;
 }
 
 type Tables = Pick<AuthTables, "assertPermission" | "isAdmin" | "permittedKeys">;
 
-/**
- * Each method throws AuthError when the caller does not have the permissions that the request
- * needs.
- */
+/** Each public method checks one kind of request, and throws `AuthError` if it is not permitted. */
 export class RequestChecks {
   readonly #tables: Tables;
   readonly #leases: LeaseKeys;
@@ -52,123 +50,150 @@ export class RequestChecks {
   }
 
   put(caller: Caller, request: PutRequest): void {
-    this.#explained((checks) => checks.#put(caller, request));
+    this.#checkAndExplain((checks) => checks.#checkPut(caller, request));
   }
 
   deleteRange(caller: Caller, request: DeleteRangeRequest): void {
-    this.#explained((checks) => checks.#deleteRange(caller, request));
+    this.#checkAndExplain((checks) => checks.#checkDeleteRange(caller, request));
   }
 
   txn(caller: Caller, request: TxnRequest): void {
-    this.#explained((checks) => checks.#txn(caller, request), request);
+    this.#checkAndExplain((checks) => checks.#checkTxn(caller, request), request);
   }
 
   /**
-   * Runs a check. If it fails, the error names all that the request needs, so that the operator
-   * need not find it one permission at a time.
+   * Runs a check. If a permission is missing, the error lists all permissions that the request
+   * needs, so that the operator does not have to discover them one denial at a time.
+   *
+   * @param txn the request, if it is a transaction
    */
-  #explained(check: (checks: RequestChecks) => void, txn?: TxnRequest): void {
+  #checkAndExplain(check: (checks: RequestChecks) => void, txn?: TxnRequest): void {
     try {
       check(this);
     } catch (error) {
       if (!(error instanceof DeniedError)) throw error;
-      const needs = [...error.needs];
-      const assertPermission: Tables["assertPermission"] = (access, _, key, rangeEnd) =>
-        void needs.push({ access, key: latin1FromBytes(key), rangeEnd: latin1FromBytes(rangeEnd) });
-      const permittedKeys = this.#tables.permittedKeys.bind(this.#tables);
-      // As an administrator, it skips the keys of leases, which may be millions.
-      check(
-        new RequestChecks({ assertPermission, permittedKeys, isAdmin: () => true }, this.#leases),
-      );
+      const needs = [...error.needs, ...this.#listRequiredPermissions(check)];
       const prefix = txn && maybeLockPrefix(txn);
       throw new DeniedError(
         error.user,
-        prefix === undefined ? needs : needs.map((need) => forLock(need, prefix)),
+        prefix === undefined ? needs : needs.map((need) => widenToLockPrefix(need, prefix)),
       );
     }
   }
 
-  #put(caller: Caller, { key, lease, prevKv }: PutRequest): void {
+  /** Runs a check again, against tables that deny nothing, and record each permission instead. */
+  #listRequiredPermissions(check: (checks: RequestChecks) => void): RequiredPermission[] {
+    const needs: RequiredPermission[] = [];
+    const recordingTables: Tables = {
+      assertPermission: (access, _caller, key, rangeEnd) => {
+        needs.push({ access, key: latin1FromBytes(key), rangeEnd: latin1FromBytes(rangeEnd) });
+      },
+      permittedKeys: (access, caller) => this.#tables.permittedKeys(access, caller),
+      // The check of an administrator skips the keys of leases, of which there may be millions.
+      isAdmin: () => true,
+    };
+    check(new RequestChecks(recordingTables, this.#leases));
+    return needs;
+  }
+
+  #checkPut(caller: Caller, { key, lease, prevKv }: PutRequest): void {
     this.#tables.assertPermission("write", caller, key, EMPTY_BYTES);
     if (lease !== 0n) this.leaseWrite(caller, lease);
     if (prevKv) this.#tables.assertPermission("read", caller, key, EMPTY_BYTES);
   }
 
-  #deleteRange(caller: Caller, { key, rangeEnd, prevKv }: DeleteRangeRequest): void {
+  #checkDeleteRange(caller: Caller, { key, rangeEnd, prevKv }: DeleteRangeRequest): void {
     this.#tables.assertPermission("write", caller, key, rangeEnd);
     if (prevKv) this.#tables.assertPermission("read", caller, key, rangeEnd);
   }
 
-  #txn(caller: Caller, { compare, success, failure }: TxnRequest): void {
+  #checkTxn(caller: Caller, { compare, success, failure }: TxnRequest): void {
     for (const { key, rangeEnd } of compare) {
       this.#tables.assertPermission("read", caller, key, rangeEnd);
     }
-    for (const operation of success) this.#operation(caller, operation);
-    for (const operation of failure) this.#operation(caller, operation);
+    for (const operation of success) this.#checkOperation(caller, operation);
+    for (const operation of failure) this.#checkOperation(caller, operation);
   }
 
-  #operation(caller: Caller, { request }: RequestOp): void {
+  #checkOperation(caller: Caller, { request }: RequestOp): void {
     switch (request?.$case) {
       case "requestRange":
         this.range(caller, request.value);
         return;
       case "requestPut":
-        this.#put(caller, request.value);
+        this.#checkPut(caller, request.value);
         return;
       case "requestDeleteRange":
-        this.#deleteRange(caller, request.value);
+        this.#checkDeleteRange(caller, request.value);
         return;
       case "requestTxn":
-        this.#txn(caller, request.value);
+        this.#checkTxn(caller, request.value);
         return;
       case undefined:
     }
   }
 
-  /** For callers that revoke a lease, renew it, or attach a key to it. */
+  /**
+   * Checks a call that revokes or renews a lease, or attaches a key to it: the caller must be
+   * allowed to write all keys of the lease.
+   */
   leaseWrite(caller: Caller, lease: bigint): void {
-    this.#lease("write", caller, lease);
+    this.#checkKeysOfLease("write", caller, lease);
   }
 
-  /** For callers that request the keys of a lease, or whether it exists. */
+  /**
+   * Checks a call that asks for the keys of a lease, or whether it exists: the caller must be
+   * allowed to read all keys of the lease.
+   */
   leaseRead(caller: Caller, lease: bigint): void {
-    this.#lease("read", caller, lease);
+    this.#checkKeysOfLease("read", caller, lease);
   }
 
-  #lease(access: Need["access"], caller: Caller, lease: bigint): void {
+  #checkKeysOfLease(access: Access, caller: Caller, lease: bigint): void {
     if (this.#tables.isAdmin(caller)) return;
+    // If any key is not permitted, checking that key throws the right error.
     const key = this.#leases.maybeKeyOutside(lease, this.#tables.permittedKeys(access, caller));
     if (key !== undefined) this.#tables.assertPermission(access, caller, key, EMPTY_BYTES);
   }
 }
 
 /**
- * `NAME/` for the transaction that enters the queue of a lock or an election: it creates the key
- * `NAME/LEASE` if that is missing, and reads it otherwise. An empty name does not count, because
- * `/` is the prefix of most keys.
+ * Recognizes the transaction with which a client enters the queue of a lock or an election, and
+ * returns the queue's prefix `NAME/`. That transaction creates the key `NAME/LEASE` if it is
+ * missing, and reads it otherwise.
  */
 function maybeLockPrefix({ compare, success, failure }: TxnRequest): string | undefined {
-  const [condition, put, read] = [compare[0], success[0]?.request, failure[0]?.request];
+  const put = success[0]?.request;
+  const read = failure[0]?.request;
   if (compare.length !== 1 || put?.$case !== "requestPut" || read?.$case !== "requestRange") {
     return undefined;
   }
-  const { target, result, targetUnion } = condition!;
-  const isIfMissing =
-    target === Compare_CompareTarget.CREATE &&
-    result === Compare_CompareResult.EQUAL &&
-    targetUnion?.value === 0;
-  const [key, id] = [latin1FromBytes(put.value.key), put.value.lease.toString(16)];
-  const isOneKey = [condition!, read.value].every(
+
+  const condition = compare[0]!;
+  const requiresMissingKey =
+    condition.target === Compare_CompareTarget.CREATE &&
+    condition.result === Compare_CompareResult.EQUAL &&
+    condition.targetUnion?.value === 0;
+  const key = latin1FromBytes(put.value.key);
+  const usesOneKey = [condition, read.value].every(
     (range) => range.rangeEnd.length === 0 && latin1FromBytes(range.key) === key,
   );
-  if (!isIfMissing || !isOneKey || put.value.lease === 0n) return undefined;
-  return key.endsWith(`/${id}`) && key !== `/${id}` ? key.slice(0, -id.length) : undefined;
+  if (!requiresMissingKey || !usesOneKey || put.value.lease === 0n) return undefined;
+
+  const leaseText = put.value.lease.toString(16);
+  if (!key.endsWith(`/${leaseText}`)) return undefined;
+  // An empty name does not count, because `/` is the prefix of most keys.
+  const prefix = key.slice(0, -leaseText.length);
+  return prefix === "/" ? undefined : prefix;
 }
 
-/** A permission for the key of one lease would not help the next call. */
-function forLock(need: Need, prefix: string): Need {
-  const isInQueue = need.rangeEnd === "" && need.key.startsWith(prefix);
-  return isInQueue
-    ? { access: need.access, key: prefix, rangeEnd: `${prefix.slice(0, -1)}0` }
-    : need;
+/**
+ * Replaces the need for one key of a lock's queue by the need for the whole queue. A permission for
+ * the key alone would not help the next call, which has another lease.
+ */
+function widenToLockPrefix(need: RequiredPermission, prefix: string): RequiredPermission {
+  const isKeyOfQueue = need.rangeEnd === "" && need.key.startsWith(prefix);
+  if (!isKeyOfQueue) return need;
+  // "0" is the character after "/".
+  return { access: need.access, key: prefix, rangeEnd: `${prefix.slice(0, -1)}0` };
 }

@@ -1,10 +1,12 @@
 /**
- * etcd's simple tokens: sixteen random letters, a dot, and the index of the entry before the
- * authentication in decimal digits: `KQqTnaXyWLpVsNrd.17`. Every member has all of them in memory,
- * since each is sent through the log.
+ * etcd's simple tokens. A token such as `KQqTnaXyWLpVsNrd.17` has sixteen random letters, a dot,
+ * and the index of the entry before the login. The letters are sent through the log, so every
+ * member has every token. Tokens are kept only in memory.
  *
- * A token expires some time after its last use. Members tell each other of uses, and of the tokens
- * that one of them has lost, by digests.
+ * A token expires when it has not been used for its TTL. In etcd, each member counts only the uses
+ * that it sees itself. Walnut's members also report uses to each other, and supply tokens that a
+ * member has lost (`member/access/token-sharing.ts`). For that, tokens are stored by their
+ * digests.
  */
 import type { Clock } from "../../base/platform/clock.ts";
 import type { Random } from "../../base/platform/random.ts";
@@ -13,50 +15,61 @@ import type { Bearer, SharedToken, SharedTokens, Tokens } from "./credentials.ts
 const LETTERS = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 const PREFIX_LETTERS = 16;
 
-/** Time to live after the last use: the default of etcd's `--auth-token-ttl`. */
-const TOKEN_TTL_SECONDS = 300;
+/** The time to live after the last use. This is the default of etcd's `--auth-token-ttl`. */
+const DEFAULT_TTL_SECONDS = 300;
 
-/** Interval between searches for expired tokens (as in etcd). */
-const SWEEP_MS = 1_000;
+/** The interval between two sweeps, which remove the expired tokens. It is the same as in etcd. */
+const SWEEP_INTERVAL_MS = 1_000;
 
-/** A use is reported if this part of the time to live has passed since the last report. */
+/**
+ * A use is reported to the other members only if this part of the TTL has passed since the last
+ * report.
+ */
 const REPORT_FRACTION = 0.1;
 
 /**
- * Tokens in a description of all, the most recently used first: about 1 MB. A member asks for
- * another one when a client sends it.
+ * The most tokens that `describe` returns, which take about 1 MB. A member that lacks a further
+ * token asks for it when a client sends it.
  */
-const DESCRIBED_MAX = 10_000;
+const DESCRIBED_TOKENS_MAX = 10_000;
 
-const FORM = /^[^.]*\.([0-9]{1,20})$/;
+/** Matches a token, and captures its index. */
+const TOKEN_PATTERN = /^[^.]*\.([0-9]{1,20})$/;
 
+/** What this member knows of one token. */
 class Session implements Bearer {
   readonly digest: string;
   readonly username: string;
+  /** A simple token counts as issued at the current auth revision. */
   readonly revision = undefined;
-  endsAt: number;
-  /** Undefined until a client has sent it here. */
+  /** The `Clock.now` after which the token has expired. */
+  expiresAt: number;
+  /** The token itself. Undefined until it has been issued or looked up on this member. */
   token: string | undefined;
   /**
-   * Whether its lifetime goes back to the login, here or through other members. A member may apply
-   * the entry of a login after the token has expired, and receive a report as late. So only the
-   * issue here or the response of a member dates a session. Only dated sessions are described.
+   * Whether `expiresAt` can be traced back to the time of the login, here or through other members.
+   *
+   * A member may apply the entry of a login after the token has expired, and may receive a report
+   * of its use just as late. So neither confirms the expiry time. Only issuing the token here does,
+   * or another member's response. Unconfirmed sessions are not passed on to other members.
    */
-  isDated = false;
+  isExpiryConfirmed = false;
+  /** Whether a use has prolonged the token, be it here or on another member. */
   isUsed = false;
+  /** When a use was last queued to be reported. */
   reportedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(digest: string, username: string, endsAt: number) {
+  constructor(digest: string, username: string, expiresAt: number) {
     this.digest = digest;
     this.username = username;
-    this.endsAt = endsAt;
+    this.expiresAt = expiresAt;
   }
 }
 
 export interface SimpleTokensOptions {
-  /** 0 means the default. */
+  /** The time to live after the last use. The value 0 selects the default. */
   readonly ttlSeconds: number;
-  /** A cryptographic hash as text. Without it, tokens are not shared with other members. */
+  /** Returns a cryptographic hash of a token. Without this function, tokens are not shared. */
   readonly digestOf?: (token: string) => string;
 }
 
@@ -66,29 +79,29 @@ export class SimpleTokens implements Tokens, SharedTokens {
   readonly #clock: Pick<Clock, "now">;
   readonly #random: Pick<Random, "below">;
   readonly #ttlMs: number;
-  /** By digest. */
-  readonly #sessions = new Map<string, Session>();
-  /** Saves a hash for each call. */
-  readonly #byToken = new Map<string, Session>();
-  readonly #unreported = new Set<Session>();
+  readonly #sessionsByDigest = new Map<string, Session>();
+  /** The sessions whose token is known. This saves computing a digest for each call. */
+  readonly #sessionsByToken = new Map<string, Session>();
+  /** The sessions that `takeUsed` will return. */
+  readonly #sessionsToReport = new Set<Session>();
   #isEnabled = false;
-  #sweptAt = Number.NEGATIVE_INFINITY;
+  #lastSweepAt = Number.NEGATIVE_INFINITY;
 
   constructor(
     clock: Pick<Clock, "now">,
     random: Pick<Random, "below">,
-    { ttlSeconds, digestOf }: SimpleTokensOptions = { ttlSeconds: TOKEN_TTL_SECONDS },
+    { ttlSeconds, digestOf }: SimpleTokensOptions = { ttlSeconds: DEFAULT_TTL_SECONDS },
   ) {
     this.#clock = clock;
     this.#random = random;
-    this.#ttlMs = (ttlSeconds === 0 ? TOKEN_TTL_SECONDS : ttlSeconds) * 1000;
+    this.#ttlMs = (ttlSeconds === 0 ? DEFAULT_TTL_SECONDS : ttlSeconds) * 1000;
     this.digestOf = digestOf ?? ((token) => token);
     this.shared = digestOf === undefined ? undefined : this;
   }
 
-  /** Number of tokens, those included that have expired since the last search. */
+  /** The number of tokens, including those that have expired since the last sweep. */
   get size(): number {
-    return this.#sessions.size;
+    return this.#sessionsByDigest.size;
   }
 
   newPrefix(): string {
@@ -101,24 +114,30 @@ export class SimpleTokens implements Tokens, SharedTokens {
 
   assign(username: string, prefix: string, index: number): string {
     const token = `${prefix}.${index}`;
-    if (this.#isEnabled) this.#add(this.digestOf(token), username, this.#clock.now() + this.#ttlMs);
+    if (this.#isEnabled) {
+      this.#getOrAddSession(this.digestOf(token), username, this.#clock.now() + this.#ttlMs);
+    }
     return token;
   }
 
   issue(assigned: string): Promise<string> {
     const session = this.#sessionOf(assigned);
-    if (session !== undefined) session.isDated = true;
-    this.find(assigned); // the login is its first use
+    if (session !== undefined) session.isExpiryConfirmed = true;
+    // The login counts as the token's first use.
+    this.find(assigned);
     return Promise.resolve(assigned);
   }
 
   find(token: string): Bearer | undefined {
     const session = this.#sessionOf(token);
     const now = this.#clock.now();
-    if (session === undefined || !this.#use(session, now)) return undefined;
+    if (session === undefined) return undefined;
+    const isValid = this.#prolongUnlessExpired(session, now);
+    if (!isValid) return undefined;
+
     if (now - session.reportedAt >= this.#ttlMs * REPORT_FRACTION) {
       session.reportedAt = now;
-      this.#unreported.add(session);
+      this.#sessionsToReport.add(session);
     }
     return session;
   }
@@ -128,16 +147,17 @@ export class SimpleTokens implements Tokens, SharedTokens {
   }
 
   /**
-   * One more than the index in the token. etcd waits only for that index, and may then miss a token
-   * that the next entry creates.
+   * Returns the index of the login's own entry, which is one more than the index in the token. etcd
+   * waits only for the index in the token, and may therefore miss a token that the next entry
+   * creates.
    */
   indexOf(token: string): number {
-    const form = FORM.exec(token);
-    return form === null ? 0 : Number(form[1]) + 1;
+    const match = TOKEN_PATTERN.exec(token);
+    return match === null ? 0 : Number(match[1]) + 1;
   }
 
   invalidate(username: string): void {
-    this.#remove((session) => session.username === username);
+    this.#removeSessions((session) => session.username === username);
   }
 
   enable(): void {
@@ -146,88 +166,107 @@ export class SimpleTokens implements Tokens, SharedTokens {
 
   disable(): void {
     this.#isEnabled = false;
-    this.#remove(() => true);
+    this.#removeSessions(() => true);
   }
 
   onTick(): void {
     const now = this.#clock.now();
-    if (now < this.#sweptAt + SWEEP_MS) return;
-    this.#sweptAt = now;
-    this.#remove(({ endsAt }) => now > endsAt);
+    if (now < this.#lastSweepAt + SWEEP_INTERVAL_MS) return;
+    this.#lastSweepAt = now;
+    this.#removeSessions(({ expiresAt }) => now > expiresAt);
   }
 
-  // ---- between members ----------------------------------------------------------------------------------------------
+  // ---- sharing with other members ----
 
   takeUsed(countMax: number): string[] {
     const digests: string[] = [];
-    for (const session of this.#unreported) {
+    for (const session of this.#sessionsToReport) {
       if (digests.length === countMax) break;
       digests.push(session.digest);
-      this.#unreported.delete(session);
+      this.#sessionsToReport.delete(session);
     }
     return digests;
   }
 
   prolong(digest: string): boolean {
-    const session = this.#sessions.get(digest);
-    return session !== undefined && this.#use(session, this.#clock.now()) && session.isDated;
+    const session = this.#sessionsByDigest.get(digest);
+    if (session === undefined) return false;
+    const isValid = this.#prolongUnlessExpired(session, this.#clock.now());
+    return isValid && session.isExpiryConfirmed;
   }
 
-  describe(digests: readonly string[], addsAll: boolean): SharedToken[] {
+  describe(digests: readonly string[], includesAll: boolean): SharedToken[] {
     const now = this.#clock.now();
-    const all = addsAll ? [...this.#sessions.values()].sort((a, b) => b.endsAt - a.endsAt) : [];
-    return [...digests.flatMap((digest) => this.#sessions.get(digest) ?? []), ...all]
-      .filter(({ isDated, endsAt }) => isDated && endsAt >= now)
-      .slice(0, DESCRIBED_MAX)
-      .map(({ digest, username, endsAt }) => ({
+    const sessions = digests.flatMap((digest) => this.#sessionsByDigest.get(digest) ?? []);
+    // The most recently used tokens come first, since the list may be cut off.
+    const allSessions = includesAll ? [...this.#sessionsByDigest.values()] : [];
+    allSessions.sort((a, b) => b.expiresAt - a.expiresAt);
+
+    return [...sessions, ...allSessions]
+      .filter(({ isExpiryConfirmed, expiresAt }) => isExpiryConfirmed && expiresAt >= now)
+      .slice(0, DESCRIBED_TOKENS_MAX)
+      .map(({ digest, username, expiresAt }) => ({
         digest,
         username,
-        remainingMs: Math.floor(endsAt - now),
+        remainingMs: Math.floor(expiresAt - now),
       }));
   }
 
   adopt(tokens: readonly SharedToken[], askedAt: number): void {
     if (!this.#isEnabled) return;
     for (const { digest, username, remainingMs } of tokens) {
-      const endsAt = askedAt + Math.min(remainingMs, this.#ttlMs);
-      const session = this.#add(digest, username, endsAt);
-      session.endsAt =
-        session.isDated || session.isUsed ? Math.max(session.endsAt, endsAt) : endsAt;
-      session.isDated ||= endsAt >= this.#clock.now(); // the response may be late, too
+      const expiresAt = askedAt + Math.min(remainingMs, this.#ttlMs);
+      const session = this.#getOrAddSession(digest, username, expiresAt);
+
+      // An expiry time that stems only from applying the login's entry may be too late, so the
+      // other member's time replaces it.
+      const keepsOwnTime = session.isExpiryConfirmed || session.isUsed;
+      session.expiresAt = keepsOwnTime ? Math.max(session.expiresAt, expiresAt) : expiresAt;
+
+      // The response may be late, too. It confirms nothing if its time has already run out.
+      if (!session.isExpiryConfirmed) session.isExpiryConfirmed = expiresAt >= this.#clock.now();
     }
   }
 
-  // ---- sessions -----------------------------------------------------------------------------------------------------
+  // ---- sessions ----
 
-  /** A session that exists is kept, because `#byToken` may refer to it. */
-  #add(digest: string, username: string, endsAt: number): Session {
-    return this.#sessions.getOrInsertComputed(digest, () => new Session(digest, username, endsAt));
+  /**
+   * Returns the session of a digest. An existing session is kept, as `#sessionsByToken` may have
+   * it.
+   */
+  #getOrAddSession(digest: string, username: string, expiresAt: number): Session {
+    return this.#sessionsByDigest.getOrInsertComputed(
+      digest,
+      () => new Session(digest, username, expiresAt),
+    );
   }
 
+  /** Returns the session of a token, and remembers it in `#sessionsByToken`. */
   #sessionOf(token: string): Session | undefined {
-    let session = this.#byToken.get(token);
-    if (session !== undefined) return session;
-    session = this.#sessions.get(this.digestOf(token));
+    const cached = this.#sessionsByToken.get(token);
+    if (cached !== undefined) return cached;
+
+    const session = this.#sessionsByDigest.get(this.digestOf(token));
     if (session === undefined) return undefined;
     session.token = token;
-    this.#byToken.set(token, session);
+    this.#sessionsByToken.set(token, session);
     return session;
   }
 
-  /** @returns false if it has expired */
-  #use(session: Session, now: number): boolean {
-    if (now > session.endsAt) return false;
-    session.endsAt = now + this.#ttlMs;
+  /** Gives a token its full TTL again. Returns false instead if it has expired. */
+  #prolongUnlessExpired(session: Session, now: number): boolean {
+    if (now > session.expiresAt) return false;
+    session.expiresAt = now + this.#ttlMs;
     session.isUsed = true;
     return true;
   }
 
-  #remove(isEnded: (session: Session) => boolean): void {
-    for (const session of this.#sessions.values()) {
-      if (!isEnded(session)) continue;
-      this.#sessions.delete(session.digest);
-      this.#unreported.delete(session);
-      if (session.token !== undefined) this.#byToken.delete(session.token);
+  #removeSessions(hasEnded: (session: Session) => boolean): void {
+    for (const session of this.#sessionsByDigest.values()) {
+      if (!hasEnded(session)) continue;
+      this.#sessionsByDigest.delete(session.digest);
+      this.#sessionsToReport.delete(session);
+      if (session.token !== undefined) this.#sessionsByToken.delete(session.token);
     }
   }
 }

@@ -12,7 +12,7 @@ test("simple, and jwt with its options, are parsed as by etcd", () => {
     {
       kind: "jwt",
       jwt: { signMethod: "RS512", publicKey: "a.pub", privateKey: "a", ttlMs: 600_000 },
-      unknown: ["nuts"],
+      unknownOptions: ["nuts"],
     },
   );
   const parsed = parseAuthToken("jwt,priv-key=a,sign-method=HS256,pub-key=");

@@ -1,13 +1,16 @@
 /**
- * The two implementations of bcrypt: the native part of @node-rs/bcrypt, a package for each
- * platform that hashes in the thread pool, and bcryptjs, which is part of Walnut, takes more time,
- * and blocks the event loop for up to 100 ms at a time.
+ * Loads one of two implementations of bcrypt:
+ *
+ * - The native part of `@node-rs/bcrypt` hashes in the thread pool. It is a separate package for
+ *   each platform, and may be missing.
+ * - `bcryptjs` is bundled with Walnut, and works everywhere. It is slower, and blocks the event
+ *   loop for up to 100 ms at a time.
  */
 import { loadNativePackage } from "../../base/platform/node/own-files.ts";
 
-/** Both functions accept passwords of up to 72 bytes. */
+/** What both implementations provide. Passwords may have up to 72 bytes. */
 export interface Bcrypt {
-  /** Returns a hash of version 2a, like Go's. */
+  /** Returns a hash of version 2a, as Go's bcrypt does. */
   hash(password: string, cost: number): Promise<string>;
   verify(password: string, hash: string): Promise<boolean>;
 }
@@ -26,15 +29,18 @@ interface NativeBcrypt {
 }
 
 const NATIVE_API_VERSION = 2;
-/** The packages of one platform differ by its C library or compiler; npm installs the one that fits. */
-const VARIANTS = ["", "-gnu", "-musl", "-msvc"];
+/**
+ * A platform may have several packages, by C library or compiler. npm installs the package that
+ * fits.
+ */
+const PACKAGE_SUFFIXES = ["", "-gnu", "-musl", "-msvc"];
 
 /** Returns the native implementation, or undefined if it is not installed. */
 export function nativeBcrypt(): Bcrypt | undefined {
-  for (const variant of VARIANTS) {
+  for (const suffix of PACKAGE_SUFFIXES) {
     try {
       const native = loadNativePackage(
-        `@node-rs/bcrypt-${process.platform}-${process.arch}${variant}`,
+        `@node-rs/bcrypt-${process.platform}-${process.arch}${suffix}`,
       ) as NativeBcrypt;
       if (native.BCRYPT_API_VERSION !== NATIVE_API_VERSION) continue;
       return {
@@ -42,7 +48,7 @@ export function nativeBcrypt(): Bcrypt | undefined {
         verify: (password, hash) => native.verify(password, hash),
       };
     } catch {
-      // Not installed, or for another C library.
+      // This package is not installed, or is for another C library. Try the next.
     }
   }
   return undefined;
@@ -52,10 +58,12 @@ export function nativeBcrypt(): Bcrypt | undefined {
 export async function portableBcrypt(): Promise<Bcrypt> {
   const { default: bcrypt } = await import("bcryptjs");
   return {
-    // Versions 2a and 2b are the same algorithm for such passwords.
+    // bcryptjs makes salts of version 2b. For passwords of up to 72 bytes, 2a is the same
+    // algorithm.
     hash: async (password, cost) =>
       bcrypt.hash(password, (await bcrypt.genSalt(cost)).replace("$2b$", "$2a$")),
-    // It rejects the prefix of crypt_blowfish's old hashes, which the native one accepts.
+    // bcryptjs rejects `$2x$`, the prefix of crypt_blowfish's old hashes. The native bcrypt accepts
+    // it.
     verify: (password, hash) => bcrypt.compare(password, hash.replace("$2x$", "$2a$")),
   };
 }

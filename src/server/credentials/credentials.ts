@@ -1,4 +1,7 @@
-/** Passwords and tokens for a real member: bcrypt, and the kind of tokens set by `--auth-token`. */
+/**
+ * Creates the password hasher and the tokens of a real member, which implement the interfaces of
+ * `auth/credentials.ts`: bcrypt, and the kind of token that `--auth-token` selects.
+ */
 import { createHash } from "node:crypto";
 import type { Credentials, Tokens } from "../auth/credentials.ts";
 import { SimpleTokens } from "../auth/simple-tokens.ts";
@@ -7,10 +10,10 @@ import { type AuthTokenSettings, parseAuthToken } from "./auth-token.ts";
 import { BcryptHasher } from "./bcrypt-hasher.ts";
 import { NoTokens } from "./no-tokens.ts";
 
-/** etcd's flags of the same names. */
+/** The values of etcd's flags `--auth-token`, `--auth-token-ttl` and `--bcrypt-cost`. */
 export interface CredentialsOptions {
   readonly authToken: string;
-  /** Time to live of a simple token after its last use. */
+  /** The time to live of a simple token after its last use. */
   readonly authTokenTtlSeconds: number;
   readonly bcryptCost: number;
 }
@@ -23,28 +26,34 @@ export async function openCredentials(
   const settings = parseAuthToken(options.authToken);
   return {
     hasher: new BcryptHasher({ cost: options.bcryptCost }),
-    tokens: await tokensOf(platform, settings, options.authTokenTtlSeconds),
+    tokens: await createTokens(platform, settings, options.authTokenTtlSeconds),
   };
 }
 
-const digestOf = (token: string): string => createHash("sha256").update(token).digest("base64url");
-
-async function tokensOf(
+async function createTokens(
   { clock, random, log }: Pick<Platform, "clock" | "random" | "log">,
   settings: AuthTokenSettings,
   ttlSeconds: number,
 ): Promise<Tokens> {
-  if (settings.kind === "simple") return new SimpleTokens(clock, random, { ttlSeconds, digestOf });
-  if (settings.kind === "none") {
-    log.warn(
-      "no tokens are issued: with authentication enabled, clients cannot log in with a password",
-      {
-        "auth-token": "",
-      },
-    );
-    return new NoTokens();
+  switch (settings.kind) {
+    case "simple":
+      return new SimpleTokens(clock, random, { ttlSeconds, digestOf });
+    case "none":
+      log.warn(
+        "no tokens are issued: with authentication enabled, clients cannot log in with a password",
+        { "auth-token": "" },
+      );
+      return new NoTokens();
+    case "jwt": {
+      const { jwt, unknownOptions } = settings;
+      if (unknownOptions.length > 0) log.warn("unknown JWT options", { keys: unknownOptions });
+      // The code for signed tokens is loaded only by a member that uses them.
+      const { JwtTokens } = await import("./jwt-tokens.ts");
+      return new JwtTokens({ clock, log }, jwt);
+    }
   }
-  if (settings.unknown.length > 0) log.warn("unknown JWT options", { keys: settings.unknown });
-  const { JwtTokens } = await import("./jwt-tokens.ts");
-  return new JwtTokens({ clock, log }, settings.jwt);
+}
+
+function digestOf(token: string): string {
+  return createHash("sha256").update(token).digest("base64url");
 }

@@ -1,42 +1,36 @@
 /**
- * Signed tokens (JSON Web Tokens). A token contains its user, auth revision and expiry, so members
- * need not store it, and every change of users and roles invalidates all tokens for requests about
- * keys.
+ * Signed tokens (JSON Web Tokens), the counterpart of etcd's `tokenJWT`. A token contains its user,
+ * its expiry and the auth revision of the login, so members need not store it.
  *
- * Other calls, such as those that manage users, outlast a change, so that one login can set up
- * several users and roles. A new password must end them, too. So the claim `login`, which etcd
- * ignores, has a digest of the password's hash. It lets nobody test a guessed password, because the
- * hash has a random salt.
+ * Requests about keys are rejected if that revision is old. So for them, every change of users or
+ * roles invalidates all tokens.
+ *
+ * Other calls, such as those that manage users, still accept the token after a change, so that one
+ * login can set up several users and roles. But a new password must end these calls, too. So a
+ * token also has the claim `login`, which etcd ignores: a digest of the password's hash. Nobody can
+ * test a guessed password against it, because the hash has a random salt.
  *
  * Verifying a signature takes tens of microseconds and a promise, so valid tokens are cached until
  * they expire.
  */
-import { createHash, createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
-import { textOfFile } from "../../base/input/text-file.ts";
-import { PEM_FILE, readLimitedFile } from "../../base/platform/node/limited-file.ts";
-import type { Bearer, Tokens } from "../auth/credentials.ts";
-import { AuthError } from "../auth/errors.ts";
+import { createHash } from "node:crypto";
 import { describeError } from "../../base/errors.ts";
 import type { Clock } from "../../base/platform/clock.ts";
 import type { Log } from "../../base/platform/log.ts";
-import type { JwtSettings, SignMethod } from "./auth-token.ts";
-import { CredentialsError } from "./errors.ts";
+import type { Bearer, Tokens } from "../auth/credentials.ts";
+import { AuthError } from "../auth/errors.ts";
+import type { JwtSettings } from "./auth-token.ts";
 import { signToken, timeOf, verifyToken } from "./json-web-token.ts";
-import { type Key, keyTypeOf, signingKeyProblem } from "./signatures.ts";
+import { readJwtKeys, type JwtKeys } from "./jwt-keys.ts";
 
-/** Maximum number of cached tokens; the oldest are removed first. */
-const CACHED_MAX = 10_000;
+/** The most tokens in the cache. The token that was verified first is evicted first. */
+const CACHED_TOKENS_MAX = 10_000;
 
-interface Keys {
-  /** Undefined for a member that can only verify tokens. */
-  readonly signing: Key | undefined;
-  readonly verifying: Key;
-}
-
-interface CachedToken extends Bearer {
+/** What a token with a valid signature says. */
+interface VerifiedToken extends Bearer {
   readonly revision: number;
-  /** Milliseconds since 1970; Infinity for a token without an expiry. */
-  readonly endsAt: number;
+  /** The expiry in milliseconds since 1970, or `Infinity` if the token has none. */
+  readonly expiresAt: number;
 }
 
 export interface JwtDependencies {
@@ -45,22 +39,27 @@ export interface JwtDependencies {
 }
 
 export class JwtTokens implements Tokens {
-  readonly #d: JwtDependencies;
+  readonly #dependencies: JwtDependencies;
   readonly #settings: JwtSettings;
-  readonly #keys: Keys;
-  readonly #cache = new Map<string, CachedToken>();
+  readonly #keys: JwtKeys;
+  readonly #cache = new Map<string, VerifiedToken>();
 
-  /** @throws CredentialsError when a key is missing or invalid, or does not match the other one */
+  /**
+   * Reads the key files.
+   *
+   * @throws CredentialsError if a key is missing or invalid, or the two keys do not belong together
+   */
   constructor(dependencies: JwtDependencies, settings: JwtSettings) {
-    this.#d = dependencies;
+    this.#dependencies = dependencies;
     this.#settings = settings;
-    this.#keys = readKeys(settings);
+    this.#keys = readJwtKeys(settings);
   }
 
   newPrefix(): string {
     return "";
   }
 
+  /** Stores nothing. Returns the value of the claim `login`, which is passed on to `issue`. */
   assign(_username: string, _prefix: string, _index: number, passwordHash: Uint8Array): string {
     return digestOf(passwordHash);
   }
@@ -73,15 +72,18 @@ export class JwtTokens implements Tokens {
         "this member has no priv-key in --auth-token, and can only verify tokens",
       );
     }
-    const endsAt = Math.floor((this.#d.clock.wallNow() + this.#settings.ttlMs) / 1000);
-    const claims = { username, revision, exp: endsAt, login };
+
+    const expirySeconds = Math.floor(
+      (this.#dependencies.clock.wallNow() + this.#settings.ttlMs) / 1000,
+    );
+    const claims = { username, revision, exp: expirySeconds, login };
     return signToken(this.#settings.signMethod, signing, claims);
   }
 
   find(token: string, checksIssueTime = true): Bearer | undefined | Promise<Bearer | undefined> {
-    const known = this.#cache.get(token);
-    if (known === undefined) return this.#verify(token, checksIssueTime);
-    if (this.#d.clock.wallNow() < known.endsAt) return known;
+    const cached = this.#cache.get(token);
+    if (cached === undefined) return this.#verify(token, checksIssueTime);
+    if (this.#dependencies.clock.wallNow() < cached.expiresAt) return cached;
     this.#cache.delete(token);
     return undefined;
   }
@@ -90,125 +92,58 @@ export class JwtTokens implements Tokens {
     return this.#cache.get(token)?.username;
   }
 
+  /** Verifies a token that is not cached, and caches it. For an invalid token, it logs the reason. */
   async #verify(token: string, checksIssueTime: boolean): Promise<Bearer | undefined> {
-    const now = this.#d.clock.wallNow();
+    const now = this.#dependencies.clock.wallNow();
     try {
       const claims = await verifyToken(this.#settings.signMethod, this.#keys.verifying, token, now);
       if (checksIssueTime && Math.floor(now / 1000) < (timeOf(claims, "iat") ?? 0)) {
         throw new Error("token used before issued");
       }
+
       const { username, revision, login } = claims;
       if (typeof username !== "string" || typeof revision !== "number") {
         throw new Error("username or revision is missing");
       }
-      const known: CachedToken = {
+      const verified: VerifiedToken = {
         username,
         revision: Math.trunc(revision),
-        endsAt: (timeOf(claims, "exp") ?? Infinity) * 1000,
+        expiresAt: (timeOf(claims, "exp") ?? Infinity) * 1000,
         isForPassword: (passwordHash) => login === digestOf(passwordHash),
       };
-      this.#store(token, known);
-      return known;
+      this.#addToCache(token, verified);
+      return verified;
     } catch (error) {
-      this.#d.log.warn("failed to parse a JWT token", { error: describeError(error) });
+      this.#dependencies.log.warn("failed to parse a JWT token", { error: describeError(error) });
       return undefined;
     }
   }
 
-  #store(token: string, known: CachedToken): void {
-    if (this.#cache.size >= CACHED_MAX) {
+  #addToCache(token: string, verified: VerifiedToken): void {
+    if (this.#cache.size >= CACHED_TOKENS_MAX) {
       const [oldest] = this.#cache.keys();
       if (oldest !== undefined) this.#cache.delete(oldest);
     }
-    this.#cache.set(token, known);
+    this.#cache.set(token, verified);
   }
 
   indexOf(): number {
     return 0;
   }
 
-  // A signed token ends when it expires, or when the auth revision changes.
+  /** Does nothing, because the change of the user has raised the auth revision. */
   invalidate(): void {}
+
   enable(): void {}
+
   disable(): void {
     this.#cache.clear();
   }
+
+  /** Does nothing, because `find` checks the expiry, and the cache is bounded. */
   onTick(): void {}
 }
 
 function digestOf(passwordHash: Uint8Array): string {
   return createHash("sha256").update(passwordHash).digest("base64url");
-}
-
-function readKeys(settings: JwtSettings): Keys {
-  const { signMethod } = settings;
-  const privateKey = readKey("priv-key", settings.privateKey);
-  const publicKey = readKey("pub-key", settings.publicKey);
-  if (signMethod.startsWith("HS")) {
-    if (privateKey === undefined || privateKey.length === 0) {
-      throw missing(signMethod, "priv-key, the file with the secret");
-    }
-    return { signing: privateKey, verifying: privateKey };
-  }
-  const signing = privateKey && asKey("priv-key", signMethod, privateKey, createPrivateKey);
-  const verifying = publicKey && asKey("pub-key", signMethod, publicKey, createPublicKey);
-  if (signing === undefined) {
-    if (verifying === undefined) throw missing(signMethod, "pub-key, priv-key or both");
-    return { signing, verifying };
-  }
-  const own = createPublicKey(signing);
-  if (verifying !== undefined && !verifying.equals(own)) {
-    throw new CredentialsError(
-      "TOKEN_KEY_UNUSABLE",
-      "--auth-token: pub-key and priv-key do not belong to the same key pair",
-    );
-  }
-  return { signing, verifying: own };
-}
-
-function readKey(option: string, path: string | undefined): Buffer | undefined {
-  if (path === undefined) return undefined;
-  try {
-    return readLimitedFile(path, PEM_FILE);
-  } catch (cause) {
-    throw new CredentialsError(
-      "TOKEN_KEY_UNUSABLE",
-      `--auth-token: ${option}=${path} cannot be read: ${describeError(cause)}`,
-      { cause },
-    );
-  }
-}
-
-/** Rejects at startup a key with which no client could log in. */
-function asKey(
-  option: string,
-  method: SignMethod,
-  file: Uint8Array,
-  parse: (pem: string) => KeyObject,
-): KeyObject {
-  const refuse = (why: string, cause?: unknown): CredentialsError =>
-    new CredentialsError("TOKEN_KEY_UNUSABLE", `--auth-token: ${option} ${why}`, { cause });
-  const pem = textOfFile(file, (why) => {
-    throw refuse(why);
-  });
-  let key: KeyObject;
-  try {
-    key = parse(pem);
-  } catch (cause) {
-    throw refuse("is not a key in PEM format", cause);
-  }
-  const type = keyTypeOf(method);
-  if (key.asymmetricKeyType !== type) {
-    throw refuse(`is of type ${key.asymmetricKeyType}, but sign-method=${method} needs ${type}`);
-  }
-  const why = signingKeyProblem(method, key);
-  if (why !== undefined) throw refuse(why);
-  return key;
-}
-
-function missing(signMethod: string, what: string): CredentialsError {
-  return new CredentialsError(
-    "TOKEN_KEY_UNUSABLE",
-    `--auth-token: sign-method=${signMethod} needs ${what}`,
-  );
 }

@@ -5,11 +5,11 @@ import { Attachments } from "./attachments.ts";
 import { NONE } from "./number-rows.ts";
 
 test("each key of a large lease is checked once, and the result follows every change", () => {
-  const firsts = [NONE, NONE];
+  const firstRows = [NONE, NONE];
   const attachments = new Attachments({
-    firstOf: (at) => firsts[at]!,
-    setFirst: (at, row) => {
-      firsts[at] = row;
+    firstAttachmentOf: (lease) => firstRows[lease]!,
+    setFirstAttachment: (lease, row) => {
+      firstRows[lease] = row;
     },
   });
   let checks = 0;

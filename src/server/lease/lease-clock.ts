@@ -1,34 +1,35 @@
 /**
- * The time in which leases expire. It follows the member's clock, but stops while the member cannot
- * serve renewals: their holders are not to blame.
+ * The clock by which leases expire. It follows the member's clock, but stops while the member
+ * cannot serve renewals, because the holders of the leases are not to blame for such a stall.
  *
- * The member allows it to run for a limited time at each tick. So it stops by itself when the
- * process does not run, and is right even if a check for expired leases comes before the first tick
- * after the pause.
+ * A stalled process cannot stop a clock. So this clock works the other way round: at each tick, the
+ * member allows it to run for a limited time. It thus stops by itself when the ticks stop, and is
+ * right even if a check for expired leases comes before the first tick after the stall.
  *
  * Invariant: it never goes back, and never runs faster than the member's clock.
  */
 export class LeaseClock {
   readonly #memberNow: () => number;
-  /** The time for which it has stopped so far, until `#runsUntil`. */
+  /** How far this clock is behind the member's clock, not counting a stop that is still going on. */
   #stoppedMs = 0;
-  /** On the member's clock. */
+  /** The time on the member's clock at which this clock stops, unless `runFor` is called again. */
   #runsUntil = Infinity;
-  /** The time at which `hold` keeps it, and the number of holds. */
+  /** The time that this clock shows while `#holdCount` is above 0. */
   #heldAt = 0;
-  #holds = 0;
+  /** The number of calls of `hold` that have not been released. */
+  #holdCount = 0;
 
-  /** @param memberNow monotonic milliseconds */
+  /** @param memberNow returns the member's monotonic time, in milliseconds */
   constructor(memberNow: () => number) {
     this.#memberNow = memberNow;
   }
 
   now(): number {
-    if (this.#holds > 0) return this.#heldAt;
+    if (this.#holdCount > 0) return this.#heldAt;
     return Math.min(this.#memberNow(), this.#runsUntil) - this.#stoppedMs;
   }
 
-  /** Lets it run for this long from now on, and no longer; 0 stops it. */
+  /** Lets the clock run for `ms` from now on, and no longer. The value 0 stops it. */
   runFor(ms: number): void {
     const now = this.#memberNow();
     this.#stoppedMs += Math.max(0, now - this.#runsUntil);
@@ -36,14 +37,16 @@ export class LeaseClock {
   }
 
   /**
-   * Stops it, whatever `runFor` allows, until the returned function is called, once. For tests that
-   * move the member's clock.
+   * Stops the clock, whatever `runFor` allows, until the returned function is called. Call that
+   * function only once. This is for tests that move the member's clock.
    */
   hold(): () => void {
     this.#heldAt = this.now();
-    this.#holds++;
+    this.#holdCount++;
     return () => {
-      if (--this.#holds > 0) return;
+      this.#holdCount--;
+      if (this.#holdCount > 0) return;
+      // Continue from the time at which the clock was held.
       const heldForMs = this.now() - this.#heldAt;
       this.#stoppedMs += heldForMs;
     };

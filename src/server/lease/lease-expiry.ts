@@ -1,50 +1,62 @@
 /**
- * The expiry of leases, the part of them that is not in the log. Only the primary, which is the
- * leader, measures time; on the other members leases never expire. The primary has to revoke
- * expired leases through the log.
+ * Measures when leases expire. This is the part of a lease that is not in the log.
  *
- *     promote     the member is the leader now: every lease gets its full TTL (or what the last checkpoint left of it), plus the time of
- *                 an election, because clients could not renew while there was no leader
- *     renew       a lease gets its full TTL again
- *     due         the expired leases, to be revoked; each is returned again after a while, because a revocation may fail
- *     demote      leases do not expire any more
+ * As in etcd's lessor, only the primary measures time, which is the leader. On other members,
+ * leases never expire. A member becomes the primary through `promote`, and stops being it through
+ * `demote`. The primary does not remove an expired lease itself: it must revoke the lease through
+ * the log.
  *
- * Times are arguments, in milliseconds of a monotonic clock. A timer wheel with slots of 100 ms has
- * the rows of each slot as a linked list. Renewing does not move a row: when its slot is processed,
- * a renewed row moves to a later slot. A row that expires after the last slot of the wheel waits in
- * the second half of the wheel and moves on from there. So a renewal costs a few writes, and a turn
- * costs as much as the rows of its slots.
+ * etcd keeps the expiries in a heap. Here they are in a timer wheel, whose slots each stand for 100
+ * ms, and hold a linked list of leases. A renewal does not move its lease, but only sets the new
+ * expiry. When the old slot is processed, the lease moves on to a later slot. So a renewal costs a
+ * few writes, and a check for expired leases visits only the leases in the slots that have passed.
+ * A lease that expires beyond the end of the wheel waits in the wheel's second half, and moves on
+ * from there.
  *
- * Promoting a million leases takes longer than a turn of the event loop may: it is done in slices,
- * and leases not reached yet do not expire. Demoting them costs nothing: their epoch has ended.
+ * Each promotion begins a new epoch, and a lease's expiry is valid only in the epoch in which it
+ * was set. So a demotion need not visit any lease. A promotion must visit all of them, which for a
+ * million leases takes longer than one event loop iteration may. It works in slices, and a lease
+ * that it has not reached yet does not expire.
  *
- * Invariants: a row of the current epoch is in exactly one slot, any other in none; its slot is not
- * later than its expiry, except beyond the end of the wheel; no lease is returned before it has
- * expired.
+ * All times are arguments, in milliseconds of a monotonic clock. A lease is given as its row.
+ *
+ * Invariants, on the primary:
+ *
+ * - A lease of the current epoch is in exactly one slot, and any other lease is in none.
+ * - A lease's slot is not later than its expiry, except as `#link` describes.
+ * - No lease is returned before it has expired.
  */
 import { NONE } from "./number-rows.ts";
 import { NO_EPOCH, type LeaseRows } from "./lease-rows.ts";
 
+/** The time for which one slot of the wheel stands. */
 const SLOT_MS = 100;
-/** Slots of the wheel: 819 s, which few leases exceed. */
-const SLOTS = 8192;
-/** Rows that `promote` processes in one slice: some 2 ms. */
-const SLICE_ROWS = 16_384;
-/** Interval after which an expired lease that still exists is returned again (as in etcd). */
+/** The wheel covers 819 s, which few leases exceed. */
+const SLOT_COUNT = 8192;
+/** The number of rows that one call of `promoteSlice` visits. That takes about 2 ms. */
+const PROMOTION_SLICE_ROWS = 16_384;
+/**
+ * The interval after which an expired lease is returned again if it still exists, because its
+ * revocation may have failed. It is the same as in etcd.
+ */
 export const REVOCATION_RETRY_MS = 3_000;
 
 export class LeaseExpiry {
   readonly #rows: LeaseRows;
-  /** The first row of each slot. */
-  readonly #slots = new Int32Array(SLOTS).fill(NONE);
-  /** Incremented with each promotion; rows with another number do not expire. */
+  /** The first row in the list of each slot, or `NONE`. */
+  readonly #slotHeads = new Int32Array(SLOT_COUNT).fill(NONE);
+  /** The current epoch. Each promotion increments it. */
   #epoch = NO_EPOCH;
   #isPrimary = false;
-  /** The last processed slot, counted from time 0 of the clock. */
-  #processed = 0;
+  /**
+   * The last slot that has been processed, as an absolute slot: counted from the clock's time 0,
+   * without wrapping around. Its position in the wheel is that number modulo `SLOT_COUNT`.
+   */
+  #lastProcessedSlot = 0;
+  /** The extra time that the current promotion gives to each lease. */
   #extendMs = 0;
-  /** The next row to promote. */
-  #promoted = 0;
+  /** The row at which the next `promoteSlice` continues. */
+  #nextRowToPromote = 0;
 
   constructor(rows: LeaseRows) {
     this.#rows = rows;
@@ -55,133 +67,168 @@ export class LeaseExpiry {
     return this.#isPrimary;
   }
 
-  /** @param extendMs added to the time of every lease */
+  /**
+   * Makes this member the primary. `promoteSlice` then gives each lease its full TTL, or what the
+   * last checkpoint has left of it.
+   *
+   * @param extendMs extra time for each lease, because clients could not renew while there was no
+   *   leader
+   */
   promote(now: number, extendMs: number): void {
     this.demote();
     this.#isPrimary = true;
     this.#epoch++;
-    this.#processed = Math.floor(now / SLOT_MS);
+    this.#lastProcessedSlot = Math.floor(now / SLOT_MS);
     this.#extendMs = extendMs;
-    this.#promoted = 0;
+    this.#nextRowToPromote = 0;
   }
 
-  /** Sets the expiry of some leases. Returns false when all have one. */
+  /** Gives the next slice of the leases their expiry. Returns whether any leases are left. */
   promoteSlice(now: number): boolean {
-    const end = Math.min(this.#rows.end, this.#promoted + SLICE_ROWS);
-    for (; this.#promoted < end; this.#promoted++) {
-      const row = this.#promoted;
+    const end = Math.min(this.#rows.end, this.#nextRowToPromote + PROMOTION_SLICE_ROWS);
+    for (; this.#nextRowToPromote < end; this.#nextRowToPromote++) {
+      const row = this.#nextRowToPromote;
+      // A lease that was granted or renewed since the promotion already has its expiry.
       if (!this.#rows.isUsed(row) || this.#rows.epochOf(row) === this.#epoch) continue;
-      this.#start(row, now + secondsLeft(this.#rows, row) * 1000 + this.#extendMs);
+      this.#startTimer(row, now + startingSecondsOf(this.#rows, row) * 1000 + this.#extendMs);
     }
-    return this.#promoted < this.#rows.end;
+    return this.#nextRowToPromote < this.#rows.end;
   }
 
+  /** Stops all leases from expiring on this member. */
   demote(): void {
     if (!this.#isPrimary) return;
     this.#isPrimary = false;
-    this.#slots.fill(NONE);
+    this.#slotHeads.fill(NONE);
   }
 
-  /** Call it when a lease was granted. */
-  granted(row: number, now: number): void {
-    if (this.#isPrimary) this.#start(row, now + this.#rows.ttlOf(row) * 1000);
+  /** Call this after a lease has been added. */
+  onGranted(row: number, now: number): void {
+    if (this.#isPrimary) this.#startTimer(row, now + this.#rows.ttlOf(row) * 1000);
   }
 
-  /** Call it before a lease is removed. */
-  revoked(row: number): void {
+  /** Call this before a lease is removed. */
+  onRevoked(row: number): void {
     if (this.#isPrimary && this.#rows.epochOf(row) === this.#epoch) this.#unlink(row);
   }
 
-  /** Gives a lease its full TTL again; only on the primary, for a lease that has not expired. */
+  /**
+   * Restarts the time of a lease with `startingSecondsOf`. Call it only on the primary, and only
+   * for a lease that has not expired.
+   */
   renew(row: number, now: number): void {
-    const expiry = now + secondsLeft(this.#rows, row) * 1000;
-    if (this.#rows.epochOf(row) !== this.#epoch) this.#start(row, expiry);
-    else this.#rows.setExpiry(row, expiry);
+    const expiry = now + startingSecondsOf(this.#rows, row) * 1000;
+    const isInWheel = this.#rows.epochOf(row) === this.#epoch;
+    if (isInWheel) this.#rows.setExpiry(row, expiry);
+    else this.#startTimer(row, expiry);
   }
 
-  /** Remaining milliseconds; negative after the expiry, `Infinity` for a lease that does not expire. */
+  /**
+   * Returns the time until a lease expires. It is negative after the expiry, and `Infinity` for a
+   * lease that has no expiry on this member.
+   */
   leftMs(row: number, now: number): number {
     if (!this.#isPrimary || this.#rows.epochOf(row) !== this.#epoch) return Infinity;
     return this.#rows.expiryOf(row) - now;
   }
 
   /**
-   * The expired rows, at most `rowsMax`; further ones are returned by the next call.
+   * Returns at most `rowsMax` expired leases. The next call returns further ones.
    *
-   * @returns each row once in `REVOCATION_RETRY_MS` for as long as it exists; more often if many
-   *   expired during a pause longer than the wheel
+   * A lease is returned again every `REVOCATION_RETRY_MS` for as long as it exists. It may be
+   * returned sooner if many leases have expired during a pause that was longer than the wheel.
    */
   expired(now: number, rowsMax: number): number[] {
-    const due: number[] = [];
-    if (!this.#isPrimary) return due;
-    this.#processSlots(now, due, rowsMax);
-    // Not earlier: a wheel that went all the way round would reach them again.
-    for (const row of due) this.#link(row, now + REVOCATION_RETRY_MS);
-    return due;
+    const expiredRows: number[] = [];
+    if (!this.#isPrimary) return expiredRows;
+    this.#processSlots(now, expiredRows, rowsMax);
+    // Schedule the retries only now. If the wheel has gone all the way round, `#processSlots` would
+    // otherwise have reached these leases a second time.
+    for (const row of expiredRows) this.#link(row, now + REVOCATION_RETRY_MS);
+    return expiredRows;
   }
 
-  /** Processes the slots whose time has passed, until `due` is full. */
-  #processSlots(now: number, due: number[], rowsMax: number): void {
-    const last = Math.floor(now / SLOT_MS) - 1;
-    // After a pause longer than the wheel, process each slot once.
-    if (last - this.#processed > SLOTS) this.#processed = last - SLOTS;
-    while (this.#processed < last) {
-      const slot = (this.#processed + 1) % SLOTS;
-      for (let row = this.#slots[slot]!; row !== NONE; row = this.#slots[slot]!) {
-        if (due.length === rowsMax) return;
+  /**
+   * Empties the slots whose time has passed, until `expiredRows` has `rowsMax` leases. A lease that
+   * has not expired is moved to a later slot.
+   */
+  #processSlots(now: number, expiredRows: number[], rowsMax: number): void {
+    const lastPassedSlot = Math.floor(now / SLOT_MS) - 1;
+    // After a pause that was longer than the wheel, process each slot only once.
+    if (lastPassedSlot - this.#lastProcessedSlot > SLOT_COUNT) {
+      this.#lastProcessedSlot = lastPassedSlot - SLOT_COUNT;
+    }
+
+    while (this.#lastProcessedSlot < lastPassedSlot) {
+      const slot = (this.#lastProcessedSlot + 1) % SLOT_COUNT;
+      while (this.#slotHeads[slot] !== NONE) {
+        if (expiredRows.length === rowsMax) return;
+        const row = this.#slotHeads[slot]!;
         this.#unlink(row);
         const expiry = this.#rows.expiryOf(row);
-        if (expiry <= now) due.push(row);
+        if (expiry <= now) expiredRows.push(row);
         else this.#link(row, expiry);
       }
-      this.#processed++;
+      this.#lastProcessedSlot++;
     }
   }
 
-  #start(row: number, expiry: number): void {
+  /** Gives a lease its first expiry in this epoch, and puts it into the wheel. */
+  #startTimer(row: number, expiry: number): void {
     this.#rows.setEpoch(row, this.#epoch);
     this.#rows.setExpiry(row, expiry);
     this.#link(row, expiry);
   }
 
-  /** Puts a row into the slot that is processed at or after a time. */
-  #link(row: number, at: number): void {
-    // A slot is processed when its time has passed: a lease is returned up to one slot late, and
-    // never early.
-    let wanted = Math.max(Math.floor(at / SLOT_MS), this.#processed + 2);
-    // Rows beyond the end of the wheel are spread over its second half: in a single slot they would
-    // all be processed in one turn.
-    if (wanted > this.#processed + SLOTS) {
-      wanted = this.#processed + SLOTS / 2 + (row % (SLOTS / 2));
+  /**
+   * Puts a lease at the front of the slot that contains `time`. A slot is processed when its time
+   * has passed, so a lease is returned up to one slot late, and never early.
+   */
+  #link(row: number, time: number): void {
+    // The slot after the last processed one may be in the middle of being emptied, so skip it.
+    let absoluteSlot = Math.max(Math.floor(time / SLOT_MS), this.#lastProcessedSlot + 2);
+
+    // Leases beyond the end of the wheel are spread over its second half. In a single slot, they
+    // would all be processed in one event loop iteration.
+    if (absoluteSlot > this.#lastProcessedSlot + SLOT_COUNT) {
+      absoluteSlot = this.#lastProcessedSlot + SLOT_COUNT / 2 + (row % (SLOT_COUNT / 2));
     }
-    const slot = wanted % SLOTS;
-    const next = this.#slots[slot]!;
-    this.#rows.setPrevious(row, previousOfFirst(slot));
+
+    const slot = absoluteSlot % SLOT_COUNT;
+    const next = this.#slotHeads[slot]!;
+    this.#rows.setPrevious(row, encodeSlot(slot));
     this.#rows.setNext(row, next);
     if (next !== NONE) this.#rows.setPrevious(next, row);
-    this.#slots[slot] = row;
+    this.#slotHeads[slot] = row;
   }
 
+  /** Takes a lease out of its slot. */
   #unlink(row: number): void {
     const previous = this.#rows.previousOf(row);
     const next = this.#rows.nextOf(row);
-    if (previous < 0) this.#slots[slotOf(previous)] = next;
+    if (previous < 0) this.#slotHeads[decodeSlot(previous)] = next;
     else this.#rows.setNext(previous, next);
     if (next !== NONE) this.#rows.setPrevious(next, previous);
   }
 }
 
-/** The `previous` value of the first row of a slot, which encodes the slot. */
-function previousOfFirst(slot: number): number {
+/**
+ * Returns the negative value that the first row of a slot has as its previous row. With it,
+ * `#unlink` can find the slot.
+ */
+function encodeSlot(slot: number): number {
   return -1 - slot;
 }
 
-function slotOf(head: number): number {
-  return -1 - head;
+function decodeSlot(previous: number): number {
+  return -1 - previous;
 }
 
-/** The time that a lease gets with a promotion or renewal. */
-export function secondsLeft(rows: LeaseRows, row: number): number {
-  const remaining = rows.remainingOf(row);
+/**
+ * Returns the time that a promotion or a renewal gives a lease: what its last checkpoint has left,
+ * or else its TTL.
+ */
+export function startingSecondsOf(rows: LeaseRows, row: number): number {
+  const remaining = rows.remainingTtlOf(row);
   return remaining > 0 ? remaining : rows.ttlOf(row);
 }

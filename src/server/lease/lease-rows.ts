@@ -1,40 +1,42 @@
 /**
- * The data of each lease, as rows of numbers outside of the garbage-collected heap: a cluster may
- * have a million leases, and neither a growing table nor a garbage collection may block the event
- * loop because of them.
+ * Holds the fields of each lease, as one row of a `NumberRows` table. A cluster may have a million
+ * leases. As objects in a `Map`, they would block the event loop whenever the map grows or the
+ * garbage collector runs.
  *
- *     a row      TTL and remaining TTL in seconds, expiry in milliseconds (64 bits each)
- *              | ID (two halves) | first of its attachments | three words of `lease-expiry.ts` (32 bits each)
- *
- * A lease is found by its ID in the form of `db`: 8 bytes, big-endian.
+ * The other files of this directory refer to a lease by its row number. A hash table finds the row
+ * of an ID. It hashes the ID in the form that it has in `db`: 8 bytes, big-endian.
  */
 import { invariant } from "../../base/errors.ts";
 import { NONE, NumberRows } from "./number-rows.ts";
 import { hashOf, NO_ROW, RowTable } from "../../base/collections/row-table.ts";
 import { bigintOf, requestIdOf } from "../../base/proto/request-id.ts";
-import type { FirstRows } from "./attachments.ts";
+import type { AttachmentLists } from "./attachments.ts";
 
+// The 64-bit fields of a row.
 const TTL = 0;
-const REMAINING = 1;
+const REMAINING_TTL = 1;
 const EXPIRY = 2;
-const NUMBERS = 3;
+const NUMBER_COUNT = 3;
 
+// The 32-bit fields of a row.
 const ID_HIGH = 0;
 const ID_LOW = 1;
-const FIRST = 2;
+const FIRST_ATTACHMENT = 2;
 const EPOCH = 3;
 const PREVIOUS = 4;
 const NEXT = 5;
-const WORDS = 6;
+const WORD_COUNT = 6;
 
-/** The epoch of a lease that no promotion has given an expiry yet. */
+/** The epoch of a lease that has never had an expiry on this member. */
 export const NO_EPOCH = 0;
 
-export class LeaseRows implements FirstRows {
-  readonly #rows = new NumberRows(NUMBERS, WORDS);
-  readonly #table = new RowTable((row, bytes, start) => this.#isIdOf(row, bytes, start));
-  readonly #scratch = new Uint8Array(8);
+export class LeaseRows implements AttachmentLists {
+  readonly #rows = new NumberRows(NUMBER_COUNT, WORD_COUNT);
+  readonly #rowsById = new RowTable((row, bytes, start) => this.#hasKey(row, bytes, start));
+  /** A reused buffer for the ID that is being hashed. */
+  readonly #scratchKey = new Uint8Array(8);
 
+  /** The number of leases. */
   get size(): number {
     return this.#rows.size;
   }
@@ -44,68 +46,78 @@ export class LeaseRows implements FirstRows {
     return this.#rows.end;
   }
 
+  /** Whether a row below `end` holds a lease. */
   isUsed(row: number): boolean {
     return this.#rows.isUsed(row);
   }
 
-  /** The row of a lease, or `NONE`. */
+  /** Returns the row of a lease, or `NONE`. */
   find(id: bigint): number {
-    writeLeaseKey(this.#scratch, id);
-    const row = this.#table.find(hashOf(this.#scratch, 0, 8), this.#scratch, 0, 8);
+    writeLeaseKey(this.#scratchKey, id);
+    const row = this.#rowsById.find(hashOf(this.#scratchKey, 0, 8), this.#scratchKey, 0, 8);
     return row === NO_ROW ? NONE : row;
   }
 
-  /** Adds a new lease. */
+  /** Adds a lease whose ID is not in use, without keys and without an expiry. Returns its row. */
   add(id: bigint, ttlSeconds: number, remainingSeconds: number): number {
     const rows = this.#rows;
-    const row = rows.take();
+    const row = rows.allocate();
     const { high, low } = requestIdOf(id);
     rows.setNumber(row, TTL, ttlSeconds);
-    rows.setNumber(row, REMAINING, remainingSeconds);
+    rows.setNumber(row, REMAINING_TTL, remainingSeconds);
     rows.setNumber(row, EXPIRY, Infinity);
     rows.setWord(row, ID_HIGH, high);
     rows.setWord(row, ID_LOW, low);
-    rows.setWord(row, FIRST, NONE);
+    rows.setWord(row, FIRST_ATTACHMENT, NONE);
     rows.setWord(row, EPOCH, NO_EPOCH);
-    writeLeaseKey(this.#scratch, id);
-    this.#table.add(hashOf(this.#scratch, 0, 8), row);
+    writeLeaseKey(this.#scratchKey, id);
+    this.#rowsById.add(hashOf(this.#scratchKey, 0, 8), row);
     return row;
   }
 
+  /** Removes a lease, which must have no keys. */
   remove(row: number): void {
-    invariant(this.firstOf(row) === NONE, "a lease that is removed has no keys");
-    writeLeaseKey(this.#scratch, this.idOf(row));
-    this.#table.delete(hashOf(this.#scratch, 0, 8), row);
+    invariant(this.firstAttachmentOf(row) === NONE, "a lease that is removed has no keys");
+    writeLeaseKey(this.#scratchKey, this.idOf(row));
+    this.#rowsById.delete(hashOf(this.#scratchKey, 0, 8), row);
     this.#rows.release(row);
   }
 
-  /** The ID as clients see it, signed. */
+  /** Returns the ID of a lease as a signed number, as clients see it. */
   idOf(row: number): bigint {
     const id = { high: this.#rows.word(row, ID_HIGH), low: this.#rows.word(row, ID_LOW) };
     return BigInt.asIntN(64, bigintOf(id));
   }
 
+  /** Returns the granted TTL, in seconds. */
   ttlOf(row: number): number {
     return this.#rows.number(row, TTL);
   }
 
-  /** Remaining seconds at the last checkpoint; 0 when there was none since the last renewal. */
-  remainingOf(row: number): number {
-    return this.#rows.number(row, REMAINING);
+  /**
+   * Returns the seconds that were left at the last checkpoint, or 0 if there was no checkpoint
+   * since the last renewal.
+   */
+  remainingTtlOf(row: number): number {
+    return this.#rows.number(row, REMAINING_TTL);
   }
 
-  setRemaining(row: number, seconds: number): void {
-    this.#rows.setNumber(row, REMAINING, seconds);
+  setRemainingTtl(row: number, seconds: number): void {
+    this.#rows.setNumber(row, REMAINING_TTL, seconds);
   }
 
-  firstOf(row: number): number {
-    return this.#rows.word(row, FIRST);
+  /** Returns the row in `Attachments` with which the list of the lease's keys begins, or `NONE`. */
+  firstAttachmentOf(row: number): number {
+    return this.#rows.word(row, FIRST_ATTACHMENT);
   }
 
-  setFirst(row: number, attachment: number): void {
-    this.#rows.setWord(row, FIRST, attachment);
+  setFirstAttachment(row: number, attachment: number): void {
+    this.#rows.setWord(row, FIRST_ATTACHMENT, attachment);
   }
 
+  // ---- the fields that `LeaseExpiry` owns ----
+
+  /** Returns the time at which the lease expires, in milliseconds of the `LeaseClock`. */
   expiryOf(row: number): number {
     return this.#rows.number(row, EXPIRY);
   }
@@ -114,6 +126,7 @@ export class LeaseRows implements FirstRows {
     this.#rows.setNumber(row, EXPIRY, ms);
   }
 
+  /** Returns the epoch in which the expiry was set. The expiry is valid only in that epoch. */
   epochOf(row: number): number {
     return this.#rows.word(row, EPOCH);
   }
@@ -122,6 +135,7 @@ export class LeaseRows implements FirstRows {
     this.#rows.setWord(row, EPOCH, epoch);
   }
 
+  /** Returns the previous row in the same slot of the timer wheel. A negative value names the slot. */
   previousOf(row: number): number {
     return this.#rows.word(row, PREVIOUS);
   }
@@ -130,6 +144,7 @@ export class LeaseRows implements FirstRows {
     this.#rows.setWord(row, PREVIOUS, previous);
   }
 
+  /** Returns the next row in the same slot of the timer wheel, or `NONE`. */
   nextOf(row: number): number {
     return this.#rows.word(row, NEXT);
   }
@@ -138,26 +153,23 @@ export class LeaseRows implements FirstRows {
     this.#rows.setWord(row, NEXT, next);
   }
 
-  all(): Generator<number> {
-    return this.#rows.all();
-  }
-
   /** Checks the invariants of this module; for tests. */
   check(): void {
     this.#rows.check();
-    this.#table.check((row) => leaseKey(this.idOf(row)));
-    invariant(this.#table.size === this.#rows.size, "each lease is found by its ID");
+    this.#rowsById.check((row) => leaseKey(this.idOf(row)));
+    invariant(this.#rowsById.size === this.#rows.size, "each lease is found by its ID");
   }
 
-  #isIdOf(row: number, bytes: Uint8Array, start: number): boolean {
+  /** Whether the ID of a row is the 8 bytes at `start`. */
+  #hasKey(row: number, bytes: Uint8Array, start: number): boolean {
     return (
-      wordAt(bytes, start) === this.#rows.word(row, ID_HIGH) &&
-      wordAt(bytes, start + 4) === this.#rows.word(row, ID_LOW)
+      readWord(bytes, start) === this.#rows.word(row, ID_HIGH) &&
+      readWord(bytes, start + 4) === this.#rows.word(row, ID_LOW)
     );
   }
 }
 
-/** A lease's key in `db`. IDs are signed; negative ones sort after all others. */
+/** Returns the key of a lease in `db`. IDs are signed, so negative IDs sort after all others. */
 export function leaseKey(id: bigint): Uint8Array {
   const bytes = new Uint8Array(8);
   writeLeaseKey(bytes, id);
@@ -170,13 +182,18 @@ function writeLeaseKey(bytes: Uint8Array, id: bigint): void {
   writeWord(bytes, 4, low);
 }
 
-function writeWord(bytes: Uint8Array, at: number, word: number): void {
-  bytes[at] = word >>> 24;
-  bytes[at + 1] = word >>> 16;
-  bytes[at + 2] = word >>> 8;
-  bytes[at + 3] = word;
+function writeWord(bytes: Uint8Array, offset: number, word: number): void {
+  bytes[offset] = word >>> 24;
+  bytes[offset + 1] = word >>> 16;
+  bytes[offset + 2] = word >>> 8;
+  bytes[offset + 3] = word;
 }
 
-function wordAt(bytes: Uint8Array, at: number): number {
-  return (bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!;
+function readWord(bytes: Uint8Array, offset: number): number {
+  return (
+    (bytes[offset]! << 24) |
+    (bytes[offset + 1]! << 16) |
+    (bytes[offset + 2]! << 8) |
+    bytes[offset + 3]!
+  );
 }

@@ -1,11 +1,15 @@
 /**
- * Leases as created by entries of the log: which ones exist, and which keys are attached to them.
- * They are stored in `db`, bucket `lease`: the key is the ID as 8 bytes big-endian, the value
- * etcd's `leasepb.Lease`. Attachments are not stored there; the store finds them in the values of
- * the keys when it is restored, so leases are restored before keys.
+ * The leases of a member, and the keys that are attached to them. This is the counterpart of etcd's
+ * lessor, but it has no timers and proposes nothing: the parts in `member/leases/` drive it
+ * (docs/internals/leases.md).
  *
- * Expiry is not in the log: `lease-expiry.ts` measures it on the leader, which then proposes to
- * revoke the expired leases.
+ * Which leases exist, and which keys they have, follows from the log, and is the same on every
+ * member. When a lease expires does not. Only the leader measures that (`lease-expiry.ts`), and
+ * then proposes to revoke the lease. In that role the leader is called the primary, as in etcd.
+ *
+ * Leases are stored in the bucket `lease` of `db`. The key is the ID as 8 bytes, big-endian, and
+ * the value is etcd's `leasepb.Lease`. Attachments are not stored there. The store finds them in
+ * the values of the keys when it is restored, so the leases must be restored before the keys.
  */
 import type { BucketTable } from "../../base/collections/bucket-table.ts";
 import type { KeySet } from "../../base/collections/byte-heap.ts";
@@ -19,7 +23,7 @@ import type { LeaseCheckpoint } from "../../base/proto/generated/etcdserverpb/le
 import { Lease } from "../../base/proto/generated/leasepb/lease.ts";
 import { Attachments } from "./attachments.ts";
 import { LeaseClock } from "./lease-clock.ts";
-import { LeaseExpiry, secondsLeft } from "./lease-expiry.ts";
+import { LeaseExpiry, startingSecondsOf } from "./lease-expiry.ts";
 import { listLeases } from "./lease-list.ts";
 import { leaseKey, LeaseRows } from "./lease-rows.ts";
 import { SkippedTime } from "./skipped-time.ts";
@@ -29,8 +33,8 @@ export const LEASE_BUCKET = "lease";
 /** The maximum TTL in seconds, as in etcd. */
 export const LEASE_SECONDS_MAX = 9_000_000_000;
 
-/** Keys deleted in one step of a revocation, at some 5 us each. */
-const KEYS_PER_STEP = 64;
+/** A revocation offers to pause after deleting this many keys. Each takes about 5 µs. */
+const KEYS_PER_YIELD = 64;
 
 export class LeaseError extends CodedError<
   "LEASE_NOT_FOUND" | "LEASE_EXISTS" | "LEASE_TTL_TOO_LARGE"
@@ -39,41 +43,43 @@ export class LeaseError extends CodedError<
 }
 
 export interface LeasesOptions {
-  /** Shorter TTLs are raised to this value: a lease must outlive an election. */
+  /** A shorter TTL is raised to this value, because a lease must outlive an election. */
   readonly minimumSeconds: number;
-  /** Whether the remaining TTL of checkpoints is stored in `db`. */
+  /** Whether a checkpoint's remaining TTL is written to `db`, so that it survives a restart. */
   readonly keepsCheckpoints: boolean;
-  /** The clock's time in milliseconds, for leases that are granted while this member is the leader. */
+  /** Returns the member's monotonic time in milliseconds, which the `LeaseClock` follows. */
   readonly now: () => number;
 }
 
 export interface LeaseTimes {
+  /** The granted TTL. */
   readonly ttlSeconds: number;
   /**
-   * Negative for an expired lease that is not revoked yet; `Infinity` on a member that is not the
-   * primary.
+   * The time until the lease expires. It is negative for an expired lease that is not revoked yet.
+   * It is `Infinity` on a member that is not the primary, or whose promotion has not reached the
+   * lease.
    */
   readonly leftMs: number;
 }
 
 export class Leases implements LeaseAttacher {
-  /** The time in which leases expire. */
+  /** The clock by which the leases expire. */
   readonly clock: LeaseClock;
   readonly #table: BucketTable;
   readonly #options: LeasesOptions;
   readonly #rows = new LeaseRows();
   readonly #attachments = new Attachments(this.#rows);
   readonly #expiry = new LeaseExpiry(this.#rows);
-  readonly #skipped = new SkippedTime();
+  readonly #skippedTime = new SkippedTime();
 
-  /** Initially empty: `restore` adds the leases that `db` has. */
+  /** Creates the object without any lease. `restore` adds the leases that `db` has. */
   constructor(table: BucketTable, options: LeasesOptions) {
     this.#table = table;
     this.#options = options;
     this.clock = new LeaseClock(options.now);
   }
 
-  /** Adds a lease from its stored form. */
+  /** Adds a lease from its value in `db`. */
   restore(stored: Uint8Array): void {
     const { ID, TTL, RemainingTTL } = Lease.decode(stored);
     this.#rows.add(ID, Math.max(TTL, this.#options.minimumSeconds), RemainingTTL);
@@ -91,6 +97,7 @@ export class Leases implements LeaseAttacher {
     return this.#attachments.size > 0;
   }
 
+  /** Attaches a key to a lease. Returns false if there is no such lease. */
   attach(lease: bigint, key: Uint8Array): boolean {
     const row = this.#rows.find(lease);
     if (row === NONE) return false;
@@ -102,21 +109,22 @@ export class Leases implements LeaseAttacher {
     this.#attachments.detach(key);
   }
 
+  /** Returns the ID of a key's lease, or 0 if it has none. */
   leaseOf(key: Uint8Array): bigint {
     if (this.#attachments.size === 0) return 0n;
     const row = this.#attachments.leaseOf(key);
     return row === NONE ? 0n : this.#rows.idOf(row);
   }
 
-  /** A key of a lease that a set lacks; none for a missing lease. */
+  /** Returns a key of the lease that is not in `set`. Undefined if there is none, or no such lease. */
   maybeKeyOutside(id: bigint, set: KeySet): Uint8Array | undefined {
     const row = this.#rows.find(id);
     return row === NONE ? undefined : this.#attachments.maybeKeyOutside(row, set);
   }
 
   /**
-   * The keys that are attached to a lease, as `Attachments.encodeKeysOf` returns them; none for a
-   * missing lease.
+   * Encodes the keys of a lease as the field `keys` of a `LeaseTimeToLiveResponse`. The result is
+   * empty if there is no such lease.
    */
   encodeKeys(id: bigint): Uint8Array {
     const row = this.#rows.find(id);
@@ -124,11 +132,12 @@ export class Leases implements LeaseAttacher {
   }
 
   /**
-   * @returns the granted TTL in seconds
+   * Creates a lease, and returns its TTL in seconds, which is at least `minimumSeconds`.
+   *
    * @throws LeaseError
    */
   grant(id: bigint, ttlSeconds: number): number {
-    if (id === 0n) throw notFound(id);
+    if (id === 0n) throw notFoundError(id);
     if (ttlSeconds > LEASE_SECONDS_MAX) {
       throw new LeaseError(
         "LEASE_TTL_TOO_LARGE",
@@ -136,15 +145,17 @@ export class Leases implements LeaseAttacher {
       );
     }
     if (this.has(id)) throw new LeaseError("LEASE_EXISTS", `lease ${id} already exists`);
-    const granted = Math.max(ttlSeconds, this.#options.minimumSeconds);
-    const row = this.#rows.add(id, granted, 0);
-    this.#store(row);
-    this.#expiry.granted(row, this.clock.now());
-    return granted;
+
+    const grantedSeconds = Math.max(ttlSeconds, this.#options.minimumSeconds);
+    const row = this.#rows.add(id, grantedSeconds, 0);
+    this.#persist(row);
+    this.#expiry.onGranted(row, this.clock.now());
+    return grantedSeconds;
   }
 
   /**
-   * Deletes the keys attached to a lease, in order and in one revision, and then the lease.
+   * Deletes the keys of a lease, and then the lease. The keys are deleted in one revision, and in
+   * ascending order, so that all members store the same rows.
    *
    * @throws LeaseError `LEASE_NOT_FOUND`
    */
@@ -152,63 +163,81 @@ export class Leases implements LeaseAttacher {
     runToCompletion(this.revokeInSteps(id, store));
   }
 
-  /** `revoke` in steps. Nothing else may be written between the first step and the last. */
+  /**
+   * Like `revoke`, as a cooperative task that can pause. Nothing else may be written until it has
+   * ended.
+   */
   *revokeInSteps(id: bigint, store: Store): Steps<void> {
     const row = this.#rows.find(id);
-    if (row === NONE) throw notFound(id);
+    if (row === NONE) throw notFoundError(id);
+
+    // Work on a copy of the keys, because deleting a key detaches it.
     const keys = this.#attachments.keysOf(row);
-    const order = yield* keys.order();
+    const positions = yield* keys.sortedPositions();
     const txn = store.write();
-    for (const [i, number] of order.entries()) {
-      const key = keys.keyAt(number);
+    for (const [i, position] of positions.entries()) {
+      const key = keys.keyAt(position);
       if (store.deletionReadsPreviousKeyValue(key)) yield* store.fetchKeyValue(key);
       txn.deleteKey(key);
-      if (i % KEYS_PER_STEP === KEYS_PER_STEP - 1) yield;
+      if (i % KEYS_PER_YIELD === KEYS_PER_YIELD - 1) yield;
     }
     txn.end();
-    this.#expiry.revoked(row);
-    this.#skipped.forget(id);
+
+    this.#expiry.onRevoked(row);
+    this.#skippedTime.forget(id);
     this.#rows.remove(row);
     this.#table.delete(LEASE_BUCKET, leaseKey(id));
   }
 
-  /** Stores the remaining time of a lease, which a later primary will use. Ignores a missing lease. */
+  /**
+   * Applies a checkpoint: records the remaining time of a lease, with which a later primary will
+   * begin. It ignores a lease that does not exist.
+   *
+   * @param remainingSeconds 0 records a renewal, after which the full TTL counts again
+   */
   checkpoint(id: bigint, remainingSeconds: number): void {
     const row = this.#rows.find(id);
     if (row === NONE) return;
-    this.#rows.setRemaining(row, remainingSeconds);
-    // 0 records a renewal. The previous leader may have confirmed it, while this one began with the
-    // time of the checkpoint before.
-    if (remainingSeconds === 0 && this.isPrimary && this.#leftMs(row, id, this.clock.now()) > 0) {
-      this.renew(id);
+    this.#rows.setRemainingTtl(row, remainingSeconds);
+
+    // The previous leader may have confirmed this renewal to its client, while this leader began
+    // with the shorter time of the checkpoint before it. So renew the lease here, too.
+    if (remainingSeconds === 0 && this.isPrimary) {
+      const hasTimeLeft = this.#leftMs(row, id, this.clock.now()) > 0;
+      if (hasTimeLeft) this.renew(id);
     }
-    if (this.#options.keepsCheckpoints) this.#store(row);
+
+    if (this.#options.keepsCheckpoints) this.#persist(row);
   }
 
-  // ---- expiry, on the primary ---------------------------------------------------------------------------------------
+  // ---- expiry, on the primary ----
 
+  /** Whether leases expire on this member. */
   get isPrimary(): boolean {
     return this.#expiry.isPrimary;
   }
 
   /**
-   * From now on leases expire on this member. Call `promoteSlice` afterwards until it returns
-   * false.
+   * Makes this member the primary. Afterwards, call `promoteSlice` until it returns false.
+   *
+   * @param extendMs extra time for each lease, which makes up for the time without a leader
    */
   promote(extendMs: number): void {
     this.#expiry.promote(this.clock.now(), extendMs);
   }
 
+  /** Gives the next slice of the leases their expiry. Returns whether any leases are left. */
   promoteSlice(): boolean {
     return this.#expiry.promoteSlice(this.clock.now());
   }
 
+  /** Stops all leases from expiring on this member. */
   demote(): void {
     this.#expiry.demote();
-    this.#skipped.clear();
+    this.#skippedTime.clear();
   }
 
-  /** TTL and remaining time of a lease; undefined for a missing one. */
+  /** Returns the TTL and the remaining time of a lease, or undefined if there is no such lease. */
   timeToLive(id: bigint): LeaseTimes | undefined {
     const row = this.#rows.find(id);
     if (row === NONE) return undefined;
@@ -216,47 +245,51 @@ export class Leases implements LeaseAttacher {
   }
 
   /**
-   * Whether a checkpoint has reduced the remaining time, so that a renewal has to reset it through
-   * the log.
+   * Whether a checkpoint has recorded less than the lease's full TTL. A renewal must then reset
+   * that through the log, with a checkpoint of 0.
    */
   isReducedByCheckpoint(id: bigint): boolean {
     const row = this.#rows.find(id);
-    return row !== NONE && this.#rows.remainingOf(row) > 0;
+    return row !== NONE && this.#rows.remainingTtlOf(row) > 0;
   }
 
   /**
-   * Gives a lease its full TTL again. Only on the primary, for an existing lease that has not
-   * expired.
+   * Gives a lease its full TTL again, unless `isReducedByCheckpoint`. Call it only on the primary,
+   * and only for a lease that exists and has not expired.
    */
   renew(id: bigint): void {
     this.#expiry.renew(this.#rows.find(id), this.clock.now());
-    this.#skipped.onRenewed(id);
+    this.#skippedTime.onRenewed(id);
   }
 
-  /** For tests: begins to skip time for the leases that exist now. Only on the primary. */
+  /** For tests: begins a skip of time for the leases that exist now. Call it only on the primary. */
   beginSkip(): SkippedTime {
     const rows = this.#rows;
-    const used = Array.from({ length: rows.end }, (_, row) => row).filter((row) =>
-      rows.isUsed(row),
-    );
-    this.#skipped.begin(used.map((row) => [rows.idOf(row), secondsLeft(rows, row) * 1000]));
-    return this.#skipped;
+    const fullTimes: [id: bigint, fullMs: number][] = [];
+    for (let row = 0; row < rows.end; row++) {
+      if (rows.isUsed(row)) fullTimes.push([rows.idOf(row), startingSecondsOf(rows, row) * 1000]);
+    }
+    this.#skippedTime.begin(fullTimes);
+    return this.#skippedTime;
   }
 
   /**
-   * Expired leases, at most `leasesMax`; further ones are returned by the next call, and these
-   * again after a while.
+   * Returns at most `leasesMax` expired leases, which the caller must revoke through the log. The
+   * next call returns further ones. A lease that still exists after `REVOCATION_RETRY_MS` is
+   * returned again.
    */
   expired(leasesMax: number): bigint[] {
     return this.#expiry.expired(this.clock.now(), leasesMax).map((row) => this.#rows.idOf(row));
   }
 
   /**
-   * Checkpoints for the other members: the remaining time of leases with a TTL above `overSeconds`,
-   * where it is less than the TTL. One call covers a slice of the leases.
+   * Returns the checkpoints to propose for one slice of the leases. A lease gets a checkpoint if it
+   * has not expired, and less than its TTL is left.
    *
-   * @param from 0 for the first slice, then the last call's `next`, which is undefined after the
-   *   last slice
+   * @param from 0 for the first slice, and then the `next` of the previous call. That is undefined
+   *   after the last slice
+   * @param rowsMax the size of a slice
+   * @param overSeconds only leases with a longer TTL than this get checkpoints
    */
   nextCheckpoints(
     from: number,
@@ -279,8 +312,9 @@ export class Leases implements LeaseAttacher {
   }
 
   /**
-   * All leases by ascending expiry, as in etcd. @param pause lets other work run; there may be a
-   * million leases
+   * Returns the IDs of all leases in the order of their expiry, as etcd does.
+   *
+   * @param pause lets other work run, since there may be a million leases
    */
   list(pause: () => Promise<void>): Promise<BigInt64Array> {
     return listLeases(this.#rows, this.#expiry, this.clock.now(), pause);
@@ -292,20 +326,22 @@ export class Leases implements LeaseAttacher {
     this.#attachments.check();
   }
 
+  /** Returns the time until a lease expires: by the clock, or by a test's skips if that is sooner. */
   #leftMs(row: number, id: bigint, now: number): number {
-    return Math.min(this.#expiry.leftMs(row, now), this.#skipped.leftMs(id));
+    return Math.min(this.#expiry.leftMs(row, now), this.#skippedTime.leftMs(id));
   }
 
-  #store(row: number): void {
+  /** Writes a lease to `db`. */
+  #persist(row: number): void {
     const lease = {
       ID: this.#rows.idOf(row),
       TTL: this.#rows.ttlOf(row),
-      RemainingTTL: this.#rows.remainingOf(row),
+      RemainingTTL: this.#rows.remainingTtlOf(row),
     };
     this.#table.put(LEASE_BUCKET, leaseKey(lease.ID), Lease.encode(lease).finish());
   }
 }
 
-function notFound(id: bigint): LeaseError {
+function notFoundError(id: bigint): LeaseError {
   return new LeaseError("LEASE_NOT_FOUND", `lease ${id} does not exist`);
 }

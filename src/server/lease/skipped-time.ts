@@ -1,46 +1,55 @@
 /**
- * Time that a test skips for the leases of the primary. It is counted apart from real time, so that
- * the real milliseconds that a test takes do not add to it: a lease ends when either of the two has
- * reached its TTL. Outside of tests it has no entries.
+ * Lets a test skip time for the leases on the leader, so that it need not wait for them to expire.
+ * Outside of tests, this holds no lease.
+ *
+ * Skipped time is counted apart from real time, so that the real milliseconds that a test takes do
+ * not add to it. A lease expires when either of the two has reached its TTL.
  */
 
-/** Sums of fractions of a millisecond are not exact. */
+/**
+ * A remaining time below this counts as 0, because sums of fractions of a millisecond are not
+ * exact.
+ */
 const ROUNDING_MS = 1e-6;
 
 export class SkippedTime {
   /**
-   * The time that may still be skipped, for the leases that were not renewed since the last skip
-   * began.
+   * The time that may still be skipped before each lease expires, by its ID. A lease is added when
+   * a skip begins, and is removed when it is renewed between skips, or revoked.
    */
   readonly #leftMs = new Map<bigint, number>();
+  /** True between `begin` and `end`. */
   #isSkipping = false;
 
   /**
-   * From now until `end`, renewals do not count, and new leases do not age: what clients manage to
-   * do meanwhile depends on the speed of the host.
+   * Begins a skip. Until `end`, renewals do not count, and new leases do not age, because what
+   * clients manage to do meanwhile depends on the speed of the host.
    *
-   * @param leases all of them, with their full time in milliseconds
+   * @param leases the ID of each existing lease, with its full time in milliseconds
    */
   begin(leases: Iterable<readonly [bigint, number]>): void {
     this.#isSkipping = true;
-    for (const [id, fullMs] of leases) if (!this.#leftMs.has(id)) this.#leftMs.set(id, fullMs);
+    for (const [id, fullMs] of leases) this.#leftMs.getOrInsert(id, fullMs);
   }
 
-  /** @returns the leases that have expired and still exist, in the order of their expiry */
+  /** Skips time. Returns the leases that have expired and still exist, in the order of their expiry. */
   skip(ms: number): bigint[] {
     const expired: bigint[] = [];
     for (const [id, leftMs] of this.#leftMs) {
       this.#leftMs.set(id, leftMs - ms);
       if (leftMs - ms < ROUNDING_MS) expired.push(id);
     }
-    return expired.sort((one, other) => this.leftMs(one) - this.leftMs(other));
+    return expired.sort((a, b) => this.leftMs(a) - this.leftMs(b));
   }
 
   end(): void {
     this.#isSkipping = false;
   }
 
-  /** `Infinity` for a lease that has not seen a skip since its last renewal. */
+  /**
+   * Returns the time that may still be skipped, or `Infinity` if no skip has begun since the last
+   * renewal.
+   */
   leftMs(id: bigint): number {
     return this.#leftMs.size === 0 ? Infinity : (this.#leftMs.get(id) ?? Infinity);
   }

@@ -152,7 +152,7 @@ async function write(
   try {
     await salvage.write(unfinished);
     await appendDigest({ ...platform, sha256: () => createHash("sha256") }, unfinished);
-    const keyList = await salvage.writeKeys(output);
+    const keyList = await salvage.writeKeyList(output);
     await disk.rename(unfinished, output);
     await disk.syncFolder(parentPath(output));
     return keyList;

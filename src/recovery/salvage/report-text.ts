@@ -74,8 +74,9 @@ export function lossSummary(loss: SalvageLoss): string {
     parts.push(`possibly the keys last written in ${revisionsText(unnamedRanges)}`);
   }
   if (counts.lost > 0) parts.push(`up to ${counted(counts.lost, "key")} known by name`);
-  if (doubtfulCount > 0)
+  if (doubtfulCount > 0) {
     parts.push(`possibly the newest state of ${counted(doubtfulCount, "key")}`);
+  }
   if (counts.renumbered > 0) {
     parts.push(`the version numbers of ${counted(counts.renumbered, "key")}`);
   }
@@ -109,8 +110,9 @@ function keptLine({ basis, keyCount, found, base }: SalvageReport): string {
   if (base !== null) return `A salvage takes ${base} and applies the log to it.`;
 
   const finds: string[] = [];
-  if (found.inPages > 0)
+  if (found.inPages > 0) {
     finds.push(`${counted(found.inPages, "change")} in other pages or sources`);
+  }
   if (found.inLog > 0) finds.push(`${counted(found.inLog, "change")} in the log`);
 
   const basisText = basis === undefined ? "" : ` ${BASIS_TEXTS[basis]}`;

@@ -68,7 +68,7 @@ export interface SalvageLoss {
   readonly compactedAt: number | null;
 }
 
-/** The most keys in a report. `Salvage.writeKeys` writes the complete list. */
+/** The most keys in a report. `Salvage.writeKeyList` writes the complete list. */
 export const LISTED_KEYS_MAX = 10_000;
 
 /**

@@ -130,7 +130,7 @@ export async function findBase(
     .sort((a, b) => b.appliedIndex - a.appliedIndex);
   for (const source of candidates) {
     const { file, appliedIndex } = source;
-    const match = await compareBase(dependencies, log.walFolder, file.path, appliedIndex);
+    const match = await compareBase(dependencies, log.walDirectory, file.path, appliedIndex);
     if (match === "accepted") return source;
   }
   return undefined;

@@ -555,7 +555,7 @@ function lastIndexInDatabase(facts: DirectoryFacts): number {
   const states = [ownContentOf(facts)?.facts, ownRemainsOf(facts), previous?.start.abandoned];
   return Math.max(
     salvage?.report.index ?? 0,
-    salvage?.indexMin ?? 0,
+    salvage?.appliedIndexMin ?? 0,
     ...states.map((each) => each?.consistentIndex ?? 0),
   );
 }

@@ -173,8 +173,9 @@ export class AuthTables {
 
   /** Deletes a user, and ends the user's tokens. */
   deleteUser(name: string): void {
-    if (this.#isEnabled && name === ROOT)
+    if (this.#isEnabled && name === ROOT) {
       throw rootProtectedError("the user root cannot be deleted");
+    }
     const user = this.mustUser(name);
     this.#table.delete(AUTH_USERS_BUCKET, user.name);
     this.#permissions.forgetUser(user);
@@ -272,8 +273,9 @@ export class AuthTables {
 
   /** Deletes a role, and revokes it from all users. */
   deleteRole(name: string): void {
-    if (this.#isEnabled && name === ROOT)
+    if (this.#isEnabled && name === ROOT) {
       throw rootProtectedError("the role root cannot be deleted");
+    }
     const { name: key } = this.mustRole(name);
     this.#table.delete(AUTH_ROLES_BUCKET, key);
 

@@ -9,8 +9,8 @@ const range = (key: string, rangeEnd = ""): KeyRange => ({
   key: bytesFromLatin1(key),
   rangeEnd: bytesFromLatin1(rangeEnd),
 });
-const rangesOf = (...pairs: (readonly [string, string?])[]): PermittedRanges =>
-  new PermittedRanges(pairs.map(([key, end]) => range(key, end)));
+const rangesOf = (...bounds: (readonly [string, string?])[]): PermittedRanges =>
+  new PermittedRanges(bounds.map(([key, end]) => range(key, end)));
 
 test("a key is covered by a range that contains it, the end excluded", () => {
   const ranges = rangesOf(["b", "d"], ["x"]);
@@ -20,14 +20,14 @@ test("a key is covered by a range that contains it, the end excluded", () => {
   );
 });
 
-test("adjacent and overlapping ranges cover spans that none of them covers alone", () => {
+test("adjacent and overlapping ranges cover requested ranges that none of them covers alone", () => {
   const ranges = rangesOf(["a", "c"], ["c", "e"], ["d", "g"], ["h", "i"]);
   assert.equal(ranges.covers("a", "g"), true);
   assert.equal(ranges.covers("a", "h"), false);
   assert.equal(ranges.covers("a", "i"), false, "there is a gap from g to h");
 });
 
-test("only a range without an upper bound covers such a span", () => {
+test("only a range without an upper bound covers such a range", () => {
   assert.equal(rangesOf(["a", "\0"]).covers("b", "\0"), true);
   assert.equal(rangesOf(["a", "\0"]).covers("b", "z"), true);
   assert.equal(rangesOf(["a", "\xff\xff"]).covers("b", "\0"), false);
@@ -39,13 +39,13 @@ test("only a range without an upper bound covers such a span", () => {
   assert.equal(rangesOf(["\0", "\0"]).covers("\0", "\0"), true);
 });
 
-test("a span that ends before it begins is allowed or rejected as by etcd's tree", () => {
+test("a range that ends before it begins is allowed or rejected as by etcd's tree", () => {
   const ranges = rangesOf(["b", "d"]);
   assert.equal(ranges.covers("c", "a"), true);
   assert.equal(ranges.covers("d", "a"), false);
   assert.equal(ranges.covers("c", "c"), true);
-  // Of three sorted ranges the middle one is the root. It is before the span's first key and begins
-  // after its end: etcd stops there.
+  // Of three sorted ranges the middle one is the root. It is before the request's first key and
+  // begins after its end: etcd stops there.
   const three = rangesOf(["b"], ["c"], ["e", "g"]);
   assert.equal(three.covers("f", "d"), true);
   assert.equal(three.covers("f", "b"), false);
@@ -86,19 +86,19 @@ test("lookups give the same results as a search through all ranges", async () =>
     fc.array(fc.tuple(word, end), { maxLength: 8 }),
     word,
     end,
-    (pairs, key, rangeEnd) => {
-      const ranges = rangesOf(...pairs);
-      const holds = (one: string): boolean => pairs.some(([begin, end]) => isIn(one, begin, end));
+    (bounds, key, rangeEnd) => {
+      const ranges = rangesOf(...bounds);
+      const holds = (one: string): boolean => bounds.some(([begin, end]) => isIn(one, begin, end));
       assert.equal(ranges.hasKey(key), holds(key));
       const bytes = Buffer.from(`<${key}>`, "latin1");
       assert.equal(ranges.hasKeyIn(bytes, 1, 1 + key.length), holds(key));
-      // A covered span holds only permitted keys. (The converse does not hold: there are other keys
-      // between those of the alphabet.)
+      // A covered range holds only permitted keys. (The converse does not hold: there are other
+      // keys between those of the alphabet.)
       if (!ranges.covers(key, rangeEnd)) return;
       assert.ok(holds(key));
       for (const one of KEYS) {
         if (isIn(one, key, rangeEnd)) {
-          assert.ok(holds(one), JSON.stringify({ pairs, key, rangeEnd, one }));
+          assert.ok(holds(one), JSON.stringify({ bounds, key, rangeEnd, one }));
         }
       }
     },

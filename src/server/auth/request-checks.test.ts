@@ -136,7 +136,7 @@ test("a range beyond the readable keys is rejected, and so is one without an upp
   );
 });
 
-test("a response with previous pairs needs permission to read them", () => {
+test("a response with previous key-values needs permission to read them", () => {
   const verdict = checksFixture();
   assert.equal(
     verdict((checks, alice) => checks.put(alice, put("w1", { prevKv: true }))),
@@ -230,7 +230,7 @@ test("a nested transaction is checked like the outer one (3.5.28)", () => {
   assert.deepEqual(results, [DENIED, DENIED, DENIED, "done"]);
 });
 
-test("a put in a transaction is checked for its previous pair and its lease (3.5.30)", () => {
+test("a put in a transaction is checked for its previous key-value and its lease (3.5.30)", () => {
   const verdict = checksFixture();
   const results = [
     txn({ success: [operation.put("w1", { prevKv: true })] }),

@@ -11,7 +11,7 @@ import { CredentialsError } from "./errors.ts";
 import { JwtTokens } from "./jwt-tokens.ts";
 
 interface Fixture {
-  readonly folder: string;
+  readonly directory: string;
   readonly file: (name: string, content: string | Uint8Array) => string;
   readonly open: (option: string) => JwtTokens;
   readonly pass: (seconds: number) => void;
@@ -19,13 +19,13 @@ interface Fixture {
 }
 
 function jwtFixture(t: TestContext): Fixture {
-  const folder = mkdtempSync(join(tmpdir(), "walnut-jwt-"));
-  t.after(() => rmSync(folder, { recursive: true }));
+  const directory = mkdtempSync(join(tmpdir(), "walnut-jwt-"));
+  t.after(() => rmSync(directory, { recursive: true }));
   let now = 1_800_000_000_000;
   return {
-    folder,
+    directory,
     file: (name, content) => {
-      const path = join(folder, name);
+      const path = join(directory, name);
       writeFileSync(path, content);
       return path;
     },
@@ -156,14 +156,14 @@ test("a token signed with the public key as an HMAC secret is rejected", async (
 });
 
 test("missing and invalid keys, and keys of another kind or pair, are rejected with TOKEN_KEY_UNUSABLE", (t) => {
-  const { file, open, folder } = jwtFixture(t);
+  const { file, open, directory } = jwtFixture(t);
   const [one, other] = [pairFor("RS256"), pairFor("RS256")];
   const curve = pairFor("ES256");
   for (const options of [
     "sign-method=RS256",
     "sign-method=HS256",
     `sign-method=HS256,priv-key=${file("empty", "")}`,
-    `sign-method=RS256,priv-key=${join(folder, "nowhere")}`,
+    `sign-method=RS256,priv-key=${join(directory, "nowhere")}`,
     `sign-method=RS256,priv-key=${file("text", "text")}`,
     `sign-method=RS256,pub-key=${file("text.pub", "text")}`,
     `sign-method=RS256,priv-key=${file("curve", pem(curve.privateKey))}`,

@@ -83,8 +83,9 @@ function isMetaRow(name: string, value: Uint8Array): boolean {
   if (isOneOf(META_KEYS.consistentIndex, META_KEYS.term)) {
     return value.length === 8 && readUint64BE(value, 0) >= 0;
   }
-  if (isOneOf(META_KEYS.scheduledCompaction, META_KEYS.finishedCompaction))
+  if (isOneOf(META_KEYS.scheduledCompaction, META_KEYS.finishedCompaction)) {
     return isRevisionKey(value);
+  }
   if (isOneOf(META_KEYS.confState)) return Array.isArray(decodeConfStateJson(value).voters);
   return isOneOf(META_KEYS.storageVersion);
 }

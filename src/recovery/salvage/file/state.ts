@@ -150,8 +150,9 @@ class KeyBucketOutline {
     // The page's key in its branch shows where its rows began. But if the page does not fit that
     // key, it may be the key that is wrong.
     let from = this.#firstUnseenRevision();
-    if (low !== undefined && error?.code !== "BOLT_PAGE_ORDER")
+    if (low !== undefined && error?.code !== "BOLT_PAGE_ORDER") {
       from = laterOf(from, revisionOf(low));
+    }
 
     this.#currentGap = {
       from: this.#currentGap?.from ?? from,

@@ -347,8 +347,9 @@ export class Ledger {
 
   #currentFactsOf(key: string, isAfterCompaction: boolean): KeyFacts {
     const slot = this.keyIndex.findText(key);
-    if (slot === NO_ROW)
+    if (slot === NO_ROW) {
       return isAfterCompaction && this.#lastLost === 0 ? MISSING_KEY : UNKNOWN_KEY;
+    }
 
     const main = this.keyIndex.mainOf(slot);
     if (this.doubts.has(slot) || main <= this.#lastReplacingLoss) return UNKNOWN_KEY;

@@ -57,8 +57,8 @@ async function isAheadOfLog(disk: SimDisk): Promise<boolean> {
   const { history } = await salvageHistory(platform, WAL);
   return withSalvage(
     platform,
-    { path: DB, log: { walFolder: WAL, history } },
-    ({ indexMin }) => indexMin > history.lastIndex,
+    { path: DB, log: { walDirectory: WAL, history } },
+    ({ appliedIndexMin }) => appliedIndexMin > history.lastIndex,
   );
 }
 

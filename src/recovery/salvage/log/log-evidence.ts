@@ -23,7 +23,7 @@ export function logEvidenceFor(
   pace: Pace,
 ): LogEvidence {
   if (log === undefined) return NO_EVIDENCE;
-  const { walFolder: walDir, history } = log;
+  const { walDirectory: walDir, history } = log;
   return {
     isContinued: (appliedIndex) => isContinuedByLog(log, appliedIndex),
 

@@ -63,8 +63,9 @@ export class LogFacts {
     const switchesAuth = authEnable !== undefined || authDisable !== undefined;
     if (switchesAuth || switchesAlarm) this.hasSwitchedAuthOrAlarm = true;
 
-    if (needsLeaseTtls && leaseGrant !== undefined)
+    if (needsLeaseTtls && leaseGrant !== undefined) {
       this.leaseTtls.set(leaseGrant.ID, leaseGrant.TTL);
+    }
   }
 
   #addPendingEntry(entry: RequestEntry): void {

@@ -22,7 +22,7 @@ import type { Row } from "../row.ts";
 
 /** The log of the member whose `db` is damaged: its directory, and which entries it has. */
 export interface SalvageLog {
-  readonly walFolder: string;
+  readonly walDirectory: string;
   readonly history: Pick<
     LogHistory,
     "ranges" | "lastIndex" | "restoredAt" | "snapshots" | "termAt"

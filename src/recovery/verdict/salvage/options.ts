@@ -11,7 +11,7 @@ export function salvageOptionsOf(facts: DirectoryFacts): SalvageOptions {
   const newest = start?.snapshots.toSorted((a, b) => b.index - a.index)[0];
   return {
     path: layout.dbPath,
-    log: history && { walFolder: layout.walDir, history },
+    log: history && { walDirectory: layout.walDir, history },
     cluster:
       members.length === 0
         ? undefined

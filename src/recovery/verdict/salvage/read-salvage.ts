@@ -34,7 +34,7 @@ export async function withSalvageFacts(
       { ...salvageOptionsOf(facts), sources: others, basis, onProgress },
       (salvage) => ({
         report: salvage.report,
-        indexMin: salvage.indexMin,
+        appliedIndexMin: salvage.appliedIndexMin,
         other: salvage.other,
         membership: salvage.membership,
       }),

@@ -73,7 +73,7 @@ export function laterWritesWays(facts: DirectoryFacts, { recovery }: Verdict): W
     return [];
   }
   const { loss, index } = facts.salvage.report;
-  if (loss === null || Math.max(index, facts.salvage.indexMin) <= recovery.reach) return [];
+  if (loss === null || Math.max(index, facts.salvage.appliedIndexMin) <= recovery.reach) return [];
   const title =
     "Or make a new directory from what is left of db, which has some later writes but is no exact state";
   // It is ranked like the exact state, and so comes after that.

@@ -143,7 +143,7 @@ export class BucketRepair {
       if (ttl === undefined) unknownTtlCount++;
     }
 
-    let text = `Leases without keys may be lost. Leases with keys that were made again: ${createdCount}.`;
+    let text = `Leases without keys may be lost. Lost leases that have keys and were created again: ${createdCount}.`;
     if (unknownTtlCount > 0) {
       text += ` For ${unknownTtlCount} of them the time to live is not known, and is now ${FALLBACK_LEASE_SECONDS} seconds.`;
     }

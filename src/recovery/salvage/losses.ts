@@ -20,7 +20,7 @@ export const LAST_TRANSACTION_LOSS: TableLoss = {
 export function lostWriteLoss(isProven: boolean): TableLoss {
   return {
     bucket: BUCKETS.meta,
-    text: `The disk ${isProven ? "has" : "may have"} lost a write, and nothing shows of which page: any key, lease, user or role may be missing or out of date.`,
+    text: `The disk ${isProven ? "has" : "may have"} lost a write, and it is not known to which page: any key, lease, user or role may be missing or out of date.`,
   };
 }
 

@@ -4,21 +4,21 @@
  * host does this, also without autopilot.
  */
 import type { Platform } from "../base/platform/platform.ts";
-import { raiseIfNoted } from "../recovery/verdict/raise.ts";
+import { bumpRevisionIfNoted } from "../recovery/verdict/revision-bump.ts";
 import type { MemberOptions } from "../server/member/options.ts";
 import { layoutOf } from "../storage/data-directory/layout.ts";
 
 /**
  * Carries out a revision bump that is due, and logs it.
  *
- * @throws The errors of `raiseIfNoted`.
+ * @throws The errors of `bumpRevisionIfNoted`.
  */
 export async function bumpRevisionAtStart(
   platform: Platform,
   options: MemberOptions,
 ): Promise<void> {
   const { dataDir, walDir, forceNewCluster: isAboutToForce, segmentBytes } = options;
-  const raise = await raiseIfNoted(platform, layoutOf(dataDir, walDir), {
+  const raise = await bumpRevisionIfNoted(platform, layoutOf(dataDir, walDir), {
     isAboutToForce,
     segmentBytes,
   });

@@ -12,7 +12,7 @@ import { CommittedLog } from "../../src/backup/continuous/writing/log/committed-
 import { InternalRaftRequest } from "../../src/base/proto/generated/etcdserverpb/raft_internal.ts";
 import type { Entry } from "../../src/base/proto/raft.ts";
 import { readCommitted } from "../../src/recovery/replay/committed-entries.ts";
-import { replayTo } from "../../src/recovery/replay/reach.ts";
+import { replayTo } from "../../src/recovery/replay/replay-to.ts";
 import { readEffects } from "../../src/server/member/start/keys-against-log/entry-effects.ts";
 import {
   bytesOf,

@@ -159,13 +159,13 @@ export const BACKUP_CANARIES: readonly Canary[] = [
   ),
   canary("no-revision-bump", "a restore keeps the revision", restores, [
     "backup/continuous/restore",
-    "return Math.max(agreedRevision, raisedRevision(snapshotRevision, clock));",
+    "return Math.max(agreedRevision, bumpedRevision(snapshotRevision, clock));",
     "return seenRevision;",
   ]),
   canary("loses-leases", "a restored database has no leases", beginsWith("chaos-loss"), [
-    "recovery/restore/restore",
-    "emptyBucket(MEMBERS_REMOVED_BUCKET);",
-    'emptyBucket(MEMBERS_REMOVED_BUCKET); emptyBucket("lease");',
+    "recovery/restore/restored-database",
+    "emptyBucket(transaction, MEMBERS_REMOVED_BUCKET);",
+    'emptyBucket(transaction, MEMBERS_REMOVED_BUCKET); emptyBucket(transaction, "lease");',
   ]),
   // ---- left alone ----
   canary("lag-stays", "the last entry waits for another one", any, [

@@ -76,7 +76,7 @@ export const CARELESS_CANARIES: readonly Canary[] = [
     "restored-twice",
     [
       "backup/continuous/restore",
-      "return Math.max(agreedRevision, raisedRevision(snapshotRevision, clock));",
+      "return Math.max(agreedRevision, bumpedRevision(snapshotRevision, clock));",
       "return agreedRevision;",
     ],
   ),

@@ -9,22 +9,20 @@ import { checkBolt } from "../../storage/bolt/check/offline.ts";
 import { layoutOf } from "../../storage/data-directory/layout.ts";
 import { parseMemberId } from "../../storage/membership/member.ts";
 import { walExists } from "../../storage/wal/segment-files.ts";
+import { INTACT_DATA_CODES, judge } from "../../recovery/verdict/judge.ts";
+import { areMembersInDoubt } from "../../recovery/verdict/rules/choose-recovery.ts";
 import {
-  areMembersInDoubt,
-  contentOf,
-  historyOf,
   identityOf,
-  isDatabaseForeign,
-  IS_INTACT,
-  judge,
-  maybePlan,
   membersOf,
   ownerOf,
   quorumOf,
-  type Verdict,
-} from "../../recovery/verdict/judge.ts";
-import { copyRecovery, hasWholeLog } from "../../recovery/verdict/members/judge-cluster.ts";
-import { readDatabase, type Refusal } from "../../recovery/verdict/read-database.ts";
+} from "../../recovery/verdict/rules/membership.ts";
+import { contentOf, historyOf, isDatabaseForeign } from "../../recovery/verdict/rules/own-files.ts";
+import { maybePlan } from "../../recovery/verdict/rules/predict-start.ts";
+import type { Verdict } from "../../recovery/verdict/verdict.ts";
+import { copyRecovery, hasWholeLog } from "../../recovery/verdict/members/copy-recovery.ts";
+import { readDatabase } from "../../recovery/verdict/read/read-database.ts";
+import type { Refusal } from "../../recovery/verdict/refusal.ts";
 import { readDirectory, type DirectoryFacts } from "../../recovery/verdict/read-directory.ts";
 import {
   completeRepair,
@@ -173,7 +171,7 @@ function diagnosisOf(facts: DirectoryFacts, verdict: Verdict, isMisplaced: boole
   const { refusal, conditions } = verdict;
   const { cluster, member } = identityOf(facts);
   const isObstructed = conditions.some(({ kind }) => kind === "disk-full" || kind === "owner");
-  const isIntact = IS_INTACT.test(refusal?.code ?? "") || refusal?.code === "BOLT_VERSION";
+  const isIntact = INTACT_DATA_CODES.test(refusal?.code ?? "") || refusal?.code === "BOLT_VERSION";
   const mayHaveGrown = isOnlyVoter(facts, verdict) && areMembersInDoubt(facts);
   return {
     refusal: refusal?.detail,

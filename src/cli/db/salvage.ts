@@ -20,7 +20,8 @@ import {
 } from "../../recovery/salvage/report-text.ts";
 import type { SalvageReport } from "../../recovery/salvage/report.ts";
 import { type Salvage, type SalvageOptions, withSalvage } from "../../recovery/salvage/salvage.ts";
-import { historyOf, isOnlyVoter } from "../../recovery/verdict/judge.ts";
+import { isOnlyVoter } from "../../recovery/verdict/rules/membership.ts";
+import { historyOf } from "../../recovery/verdict/rules/own-files.ts";
 import { readDirectory } from "../../recovery/verdict/read-directory.ts";
 import { salvageOptionsOf } from "../../recovery/verdict/salvage/options.ts";
 import { appendDigest } from "../../recovery/replay/recover.ts";

@@ -2,25 +2,23 @@
 import { counted } from "../../base/display/counted.ts";
 import type { Condition } from "../../recovery/verdict/conditions.ts";
 import type { IndexRange } from "../../storage/wal/index-ranges.ts";
+import { repairsItself } from "../../recovery/verdict/judge.ts";
+import { isEtcdStuck } from "../../recovery/verdict/rules/choose-recovery.ts";
+import { lossAfter } from "../../recovery/verdict/rules/loss.ts";
 import {
-  contentOf,
-  historyOf,
   identityOf,
-  isEtcdStuck,
-  lossAfter,
   membersOf,
-  ownContentOf,
   ownerOf,
   quorumOf,
-  repairsItself,
-  type Verdict,
-} from "../../recovery/verdict/judge.ts";
+} from "../../recovery/verdict/rules/membership.ts";
+import { contentOf, historyOf, ownContentOf } from "../../recovery/verdict/rules/own-files.ts";
+import type { Verdict } from "../../recovery/verdict/verdict.ts";
 import type { DirectoryFacts } from "../../recovery/verdict/read-directory.ts";
 import { findUnchecked, mayHideLoss, uncheckedLines } from "../../recovery/verdict/unchecked.ts";
 import { describeLoss, type WayOut } from "../../tools/doctor/directory/ways-out.ts";
 import type { KnownBackup } from "../../tools/doctor/directory/ways/new-directory.ts";
 import { damageLines, salvageJson, salvageLines } from "../../recovery/salvage/report-text.ts";
-import { describeSign } from "../../recovery/restore/findings.ts";
+import { describeSuspectedCorruption } from "../../recovery/restore/findings.ts";
 import { shellPath } from "../../base/display/shell-word.ts";
 import { humanBytes } from "../command-line/go-text.ts";
 
@@ -118,7 +116,7 @@ function signLines({ signs, directory }: DirectoryFacts, { memberCount }: Verdic
     memberCount > 1
       ? `To settle it, compare this member with the others: walnut doctor ${own} OTHER_DIRECTORIES, or --endpoints while they run.`
       : `To settle it, compare its keys with a backup: walnut diff ${own} BACKUP.`;
-  return [...signs.map((sign) => describeSign("db", sign)), step];
+  return [...signs.map((sign) => describeSuspectedCorruption("db", sign)), step];
 }
 
 /** The same for a person. @param isCompared whether a summary of its cluster follows */

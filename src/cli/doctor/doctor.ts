@@ -10,7 +10,8 @@ import { resolve, join } from "node:path";
 import { existsSync, lchownSync, lstatSync, readdirSync, statSync } from "node:fs";
 import { CodedError, describeError } from "../../base/errors.ts";
 import { type Examined, inferOwner } from "../../recovery/verdict/clusters.ts";
-import { type VerdictKind, judge } from "../../recovery/verdict/judge.ts";
+import { judge } from "../../recovery/verdict/judge.ts";
+import type { VerdictKind } from "../../recovery/verdict/verdict.ts";
 import {
   type JudgedTogether,
   type TogetherOptions,
@@ -19,7 +20,7 @@ import {
 import { type WayOut, waysOut } from "../../tools/doctor/directory/ways-out.ts";
 import { directoryPathOf } from "../../tools/inspect/source-parts.ts";
 import type { Layout } from "../../storage/data-directory/layout.ts";
-import type { Owner } from "../../recovery/verdict/read-file-system.ts";
+import type { Owner } from "../../recovery/verdict/read/read-file-system.ts";
 import {
   MisplacedError,
   readWithNearbyFolders,

@@ -1,7 +1,7 @@
 /** Says why `doctor --fix` leaves a directory as it is. Pure. */
 import type { Examined } from "../../recovery/verdict/clusters.ts";
 import { conditionOf } from "../../recovery/verdict/conditions.ts";
-import { identityOf } from "../../recovery/verdict/judge.ts";
+import { identityOf } from "../../recovery/verdict/rules/membership.ts";
 import { isSalvageUnplaced } from "../../tools/doctor/directory/salvage/ways.ts";
 
 /**

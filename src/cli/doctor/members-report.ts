@@ -3,7 +3,7 @@
  * what to do with the others. Pure.
  */
 import type { Examined } from "../../recovery/verdict/clusters.ts";
-import { identityOf, ownerOf } from "../../recovery/verdict/judge.ts";
+import { identityOf, ownerOf } from "../../recovery/verdict/rules/membership.ts";
 import {
   directoriesOf,
   isRunning,

@@ -9,7 +9,7 @@ import { note } from "../print/print.ts";
 import {
   describeFindings,
   readFindings,
-  type FilePlace,
+  type FileLocation,
   type Findings,
 } from "../../recovery/restore/findings.ts";
 import type { Disk } from "../../base/platform/disk.ts";
@@ -22,7 +22,7 @@ export type ReadingPlatform = NodePlatform & {
    * Reports a lost write, which reading alone does not notice. @param view a disk that has the file
    * under its name
    */
-  readonly checkFile: (file: FilePlace, view: Disk) => Promise<void>;
+  readonly checkFile: (file: FileLocation, view: Disk) => Promise<void>;
   /**
    * Each file is checked and reported once. Call this before files are read anew, since they may
    * have been replaced.
@@ -60,7 +60,7 @@ export async function withDamageNotes(
     );
   };
   const checked = new Set<string>();
-  const checkFile = async (file: FilePlace, view: Disk): Promise<void> => {
+  const checkFile = async (file: FileLocation, view: Disk): Promise<void> => {
     const { path } = file;
     if (damaged.has(path) || checked.has(path)) return;
     checked.add(path);

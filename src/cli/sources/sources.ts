@@ -16,7 +16,7 @@ import { SNAPSHOTS_FOLDER } from "../../backup/archive/layout.ts";
 import { type Layout, layoutOfMember } from "../../storage/data-directory/layout.ts";
 import type { Disk } from "../../base/platform/disk.ts";
 import { joinPath } from "../../base/platform/paths.ts";
-import type { Sources } from "../../recovery/replay/reach.ts";
+import type { Sources } from "../../recovery/replay/base-files.ts";
 import type { NodePlatform } from "../command-line/command.ts";
 import { type BackupFlags, type Local, maybeSourceAt } from "./source.ts";
 import type { Point } from "../command-line/flag-values.ts";

@@ -14,7 +14,7 @@ import { UnreachableError } from "../../client/unreachable.ts";
 import { withHeldLog } from "../../recovery/replay/held-log.ts";
 import { ReplayError } from "../../recovery/replay/errors.ts";
 import { replay } from "../../recovery/replay/replay.ts";
-import { describeEnd } from "../../recovery/replay/reach.ts";
+import { describeEnd } from "../../recovery/replay/replay-to.ts";
 import { readV2Content } from "../../recovery/restore/v2-content.ts";
 import { judge } from "../../recovery/verdict/judge.ts";
 import { readLayout } from "../../recovery/verdict/read-directory.ts";

@@ -1,25 +1,30 @@
 /**
- * Infers what the writes of a request do to one key. A log has requests, but no results, and the
- * keys before an entry may be known only in part. `compares.ts` evaluates compares on such keys.
+ * Infers what a logged request did to one key, without applying it.
  *
- * Invariant: whatever these two files call true or false is so for the applier in `storage/mvcc`.
- * Each caller has its own policy for what is unknown.
+ * The log has requests, but not their results. What a transaction did depends on the keys before
+ * it, and a tool may know those keys only in part: `db` may be damaged, or the history compacted.
+ * So this file lists every effect that the request can have had, given what is known. `compares.ts`
+ * rules out the branches that cannot have been taken.
+ *
+ * These two files never guess. Whatever they call true or false is so for the applier in
+ * `storage/mvcc`. Each caller has its own policy for what stays unknown.
  */
-import { isPut, pathOf, touches, type KeyRequest, type Path } from "../../base/proto/txn-walk.ts";
-import { hasKey } from "../../base/key-ranges.ts";
 import { equalBytes } from "../../base/binary/bytes.ts";
+import { hasKey } from "../../base/key-ranges.ts";
 import type { PutRequest, TxnRequest } from "../../base/proto/generated/etcdserverpb/kv.ts";
+import { isPut, pathOf, touches, type KeyRequest, type Path } from "../../base/proto/txn-walk.ts";
 import { evaluateAll, UNKNOWN_KEY, type FactsOf, type KeyFacts } from "./compares.ts";
 
-/** What a request does to one key. */
+/** What a request does to one key: it leaves the key alone, deletes it, or applies this put. */
 export type KeyEffect = "nothing" | "delete" | PutRequest;
 
 /**
- * All effects that a request can have on a key, unless permissions or an alarm reject it. Nothing
- * is known of other keys, or of leases.
+ * Lists all effects that a request can have on a key, each effect once. It assumes that neither
+ * permissions nor an alarm reject the request. Other keys and all leases count as unknown.
  *
- * @param applied given if the request is known not to have failed; `succeeded` tells the branch of
- *   a transaction
+ * @param facts what is known about the key before the request
+ * @param applied given if the request is known not to have failed. For a transaction, `succeeded`
+ *   says which branch it took, if that is known, too
  */
 export function effectsOn(
   key: Uint8Array,
@@ -27,45 +32,65 @@ export function effectsOn(
   facts: KeyFacts,
   applied?: { readonly succeeded?: boolean },
 ): KeyEffect[] {
+  // A plain put cannot fail, so it needs no walk. The history of one key can have thousands.
   const { put } = request;
-  // A plain put needs no walk, and the history of one key can have thousands.
   if (put?.lease === 0n && !put.ignoreValue && !put.ignoreLease) {
     return [touches(put, key) ? put : "nothing"];
   }
-  const revoked = request.leaseRevoke?.ID ?? 0n;
-  if (revoked !== 0n && facts.lease === undefined) return ["nothing", "delete"];
-  if (revoked !== 0n) return [facts.lease === revoked ? "delete" : "nothing"];
-  const factsOf: FactsOf = (other) => (equalBytes(other, key) ? facts : UNKNOWN_KEY);
-  const decide = (txn: TxnRequest): boolean | undefined =>
-    (txn === request.txn ? applied?.succeeded : undefined) ?? evaluateAll(txn.compare, factsOf);
-  const path = pathOf(request, decide, key);
+
+  // The revocation of a lease deletes the keys that are attached to it.
+  const revokedLease = request.leaseRevoke?.ID ?? 0n;
+  if (revokedLease !== 0n) {
+    if (facts.lease === undefined) return ["nothing", "delete"];
+    return [facts.lease === revokedLease ? "delete" : "nothing"];
+  }
+
+  // Walk through every branch that the request may have taken.
+  const factsOf: FactsOf = (wantedKey) => (equalBytes(wantedKey, key) ? facts : UNKNOWN_KEY);
+  const succeeds = (txn: TxnRequest): boolean | undefined => {
+    const knownResult = txn === request.txn ? applied?.succeeded : undefined;
+    return knownResult ?? evaluateAll(txn.compare, factsOf);
+  };
+  const path = pathOf(request, succeeds, key);
+
+  // Each write that can be the last one to the key gives an effect.
   const effects: KeyEffect[] = applied === undefined && mayFail(path, factsOf) ? ["nothing"] : [];
   for (const write of path.lastWrites) {
-    if (write === undefined || isPut(write)) effects.push(write ?? "nothing");
-    else {
+    if (write === undefined) {
+      effects.push("nothing");
+    } else if (isPut(write)) {
+      effects.push(write);
+    } else {
       if (facts.exists !== true) effects.push("nothing");
       // A transaction can delete a key that it has just created.
-      if (facts.exists !== false || path.writes.some((each) => isPut(each) && touches(each, key))) {
-        effects.push("delete");
-      }
+      if (facts.exists !== false || hasPutOf(path, key)) effects.push("delete");
     }
   }
   return effects.length === 1 ? effects : [...new Set(effects)];
 }
 
 /**
- * An ID that the server has chosen is new. It begins with the same 16 bits of the member as that of
- * the request, without the sign.
+ * Whether the server has chosen the ID in a lease grant, so that no such lease existed before. A
+ * chosen ID begins with the same 16 bits of the member's ID as the ID of the request does, except
+ * that its sign bit is cleared.
  */
 export function isGeneratedLease(lease: bigint, requestId: bigint): boolean {
-  return lease >> 48n !== 0n && lease >> 48n === BigInt.asUintN(63, requestId) >> 48n;
+  const memberBits = lease >> 48n;
+  return memberBits !== 0n && memberBits === BigInt.asUintN(63, requestId) >> 48n;
 }
 
-/** A put fails if its lease has ended, or if it keeps the value or lease of a key that is missing. */
+function hasPutOf({ writes }: Path, key: Uint8Array): boolean {
+  return writes.some((write) => isPut(write) && touches(write, key));
+}
+
+/**
+ * Whether the whole request can fail. A read fails if its revision is compacted or in the future. A
+ * put fails if its lease has ended, or if it keeps the value or the lease of a missing key.
+ */
 function mayFail({ writes, readsAtRevision }: Path, factsOf: FactsOf): boolean {
   const mayBeMissing = (key: Uint8Array): boolean =>
-    factsOf(key).exists !== true || writes.some((each) => !isPut(each) && hasKey(each, key));
-  const mayBeRefused = ({ key, lease, ignoreValue, ignoreLease }: PutRequest): boolean =>
+    factsOf(key).exists !== true || writes.some((write) => !isPut(write) && hasKey(write, key));
+  const mayBeRejected = ({ key, lease, ignoreValue, ignoreLease }: PutRequest): boolean =>
     lease !== 0n || ((ignoreValue || ignoreLease) && mayBeMissing(key));
-  return readsAtRevision || writes.some((write) => isPut(write) && mayBeRefused(write));
+  return readsAtRevision || writes.some((write) => isPut(write) && mayBeRejected(write));
 }

@@ -1,7 +1,9 @@
 /**
- * Whether a backup that the user has named is of the same history as the log. A restore begins
- * again with entry 1 and term 2, and often with the same IDs, so the position of a backup from
- * before it means nothing in the log after it.
+ * Checks that a base which the user has named belongs to the same history as the log.
+ *
+ * After a restore, the log begins again with entry 1 and term 2, and often with the same IDs. A
+ * backup from before the restore may then seem to fit into the new log, although its consistent
+ * index means nothing there. So the keys of the base are compared with the entries of the log.
  */
 import { readEffects } from "../../server/member/start/keys-against-log/entry-effects.ts";
 import { unlessRejected } from "../../server/member/start/unless-rejected.ts";
@@ -14,51 +16,58 @@ import { readStoredChanges } from "../../server/member/start/keys-against-log/st
 import { withDatabaseFile } from "../../storage/data-directory/database-file.ts";
 import { salvageHistory } from "../../storage/wal/history/salvage-history.ts";
 import { ReplayError } from "./errors.ts";
-import type { BaseFile } from "./reach.ts";
+import type { BaseFile } from "./base-files.ts";
 import type { ReplayDependencies } from "./replay.ts";
 
-/**
- * `doubtful`: the base is from before a restore, or the restored cluster had rejected every write
- * before it. The keys are the same in both cases.
- */
-export type BaseMatch = "accepted" | "doubtful" | "lacks-writes";
+/** How a base fits the entries that the log has up to its consistent index. */
+export type BaseMatch =
+  /** The base fits, or the comparison has shown nothing. */
+  | "accepted"
+  /**
+   * The log is from a restore, and the base shows none of its writes. Either the base is from
+   * before the restore, or the restored cluster has rejected all these writes. The keys are the
+   * same in both cases.
+   */
+  | "doubtful"
+  /** The base lacks writes that it would have if it belonged to this log. */
+  | "lacks-writes";
 
-/**
- * Compares the newest keys of a database with the last entries that it claims to have. Accepts it
- * also where nothing can be told.
- */
+/** Compares the newest keys of a database with the last entries that it claims to have applied. */
 export async function compareBase(
-  d: ReplayDependencies,
-  walFolder: string,
+  dependencies: ReplayDependencies,
+  walDir: string,
   path: string,
   consistentIndex: number,
 ): Promise<BaseMatch> {
-  // Damage is left to the replay, which reports it.
   const match = await unlessRejected(async (): Promise<BaseMatch> => {
-    const effects = await readEffects(d, walFolder, consistentIndex, { wanted: "applied" });
+    const effects = await readEffects(dependencies, walDir, consistentIndex, { wanted: "applied" });
     if (!effects.applied.some(mayChangeKeys)) return "accepted";
-    const stored = await withDatabaseFile(d, path, (read) =>
-      readStoredChanges(d.clock, path, read, effects),
+
+    const storedChanges = await withDatabaseFile(dependencies, path, (read) =>
+      readStoredChanges(dependencies.clock, path, read, effects),
     );
-    if (stored === undefined) return "accepted";
-    if (contradictsLog(stored, effects)) return "lacks-writes";
-    if (!showsNoLoggedWrite(stored, effects)) return "accepted";
-    return (await salvageHistory(d, walFolder)).history.restoredAt > 0 ? "doubtful" : "accepted";
+    if (storedChanges === undefined) return "accepted";
+    if (contradictsLog(storedChanges, effects)) return "lacks-writes";
+    if (!showsNoLoggedWrite(storedChanges, effects)) return "accepted";
+
+    const { history } = await salvageHistory(dependencies, walDir);
+    return history.restoredAt > 0 ? "doubtful" : "accepted";
   });
+  // A damaged file is left to the replay, which reports the damage.
   return match ?? "accepted";
 }
 
 /**
- * @throws ReplayError `REPLAY_BASE_MISMATCH` if the base lacks writes that the log has before its
- *   index
+ * Compares a base with the log like `compareBase`, and rejects it if it lacks writes.
+ *
+ * @throws ReplayError `REPLAY_BASE_MISMATCH`
  */
 export async function checkBaseKeys(
-  d: ReplayDependencies,
-  walFolder: string,
-  base: BaseFile,
+  dependencies: ReplayDependencies,
+  walDir: string,
+  { path, name, consistentIndex }: BaseFile,
 ): Promise<Exclude<BaseMatch, "lacks-writes">> {
-  const { path, name, consistentIndex } = base;
-  const match = await compareBase(d, walFolder, path, consistentIndex);
+  const match = await compareBase(dependencies, walDir, path, consistentIndex);
   if (match !== "lacks-writes") return match;
   throw new ReplayError(
     "REPLAY_BASE_MISMATCH",
@@ -68,17 +77,19 @@ export async function checkBaseKeys(
 }
 
 /**
- * The last entry of a log that ends before the base; undefined if it does not.
+ * Returns the last index of the log if that is below the consistent index of the base. Otherwise it
+ * returns undefined.
  *
- * @throws ReplayError `REPLAY_BASE_MISMATCH` if a restore made that log: the base is then most
- *   likely the backup that was restored
+ * @throws ReplayError `REPLAY_BASE_MISMATCH` if such a short log is from a restore. The base is
+ *   then most likely the backup that was restored
  */
-export async function maybeEndBefore(
-  d: ReplayDependencies,
-  walFolder: string,
+export async function maybeLogEndBeforeBase(
+  dependencies: ReplayDependencies,
+  walDir: string,
   { name, consistentIndex }: BaseFile,
 ): Promise<number | undefined> {
-  const { lastIndex, restoredAt } = (await salvageHistory(d, walFolder)).history;
+  const { history } = await salvageHistory(dependencies, walDir);
+  const { lastIndex, restoredAt } = history;
   if (lastIndex >= consistentIndex) return undefined;
   if (restoredAt === 0) return lastIndex;
   throw new ReplayError(

@@ -1,10 +1,11 @@
 /**
- * Reads the committed entries of a log, in order, each index once. Memory use does not grow with
- * the log.
+ * Reads the committed entries of a log, in order, and each index only once. The use of memory does
+ * not grow with the log.
  *
- * An entry is written before it is committed, and a new leader may replace it until then. So
- * entries wait here until a later record of the log has a commit index that covers them. What the
- * log does not show to be committed is returned at the end.
+ * An entry is written before it is committed, and a new leader may overwrite it until then. So
+ * entries wait here until a later record of the log has a commit index that covers them. The last
+ * entries usually have no such record. They are returned separately, and the caller decides whether
+ * they count.
  */
 import { kibibytes, mebibytes } from "../../base/units.ts";
 import { EntryType, type Entry } from "../../base/proto/raft.ts";
@@ -13,152 +14,148 @@ import { ReplacedEntries } from "../../storage/wal/history/replaced-entries.ts";
 import type { SnapshotPoint } from "../../storage/wal/arguments.ts";
 import type { IndexRange } from "../../storage/wal/index-ranges.ts";
 import type { ReadDependencies } from "../../storage/wal/reading/reader.ts";
-import { type ScannedRecord, scanWal } from "../../storage/wal/scan.ts";
+import { type ScannedRecord, type ScanOptions, scanWal } from "../../storage/wal/scan.ts";
 
 /**
- * Committed entries are returned when there are so many, or when the entries in memory have so many
- * bytes.
+ * A batch is returned when this many entries are committed. It is returned earlier if `BATCH_BYTES`
+ * of entries have been read since the last batch.
  */
 const BATCH_ENTRIES = 512;
 const BATCH_BYTES = mebibytes(1);
+
+/** The size of the chunks into which the data of small entries is copied. */
 const CHUNK_BYTES = kibibytes(256);
 
 /** Where and why no further entries can be read. */
 export type LogEnd =
-  /** All of the log was read, or it ends with a write that a crash interrupted. */
+  /** The whole log was read, or it ends with a write that a crash has interrupted. */
   | { readonly kind: "end" }
+  /** The log is corrupt at this offset of a segment. */
   | {
       readonly kind: "damaged";
       readonly segment: string;
       readonly offset: number;
       readonly why: string;
     }
-  /** Entries `low` to `high` are not in the log. */
+  /** The entries from `low` to `high`, both included, are not in the log. */
   | { readonly kind: "gap"; readonly low: number; readonly high: number };
 
-/** What follows the committed entries. */
+/** What `readCommitted` returns after the last batch. */
 export interface LogRest {
   readonly end: LogEnd;
   /**
-   * Entries after the last known commit index. In a cluster of one member they are committed,
-   * because they are durable.
+   * The entries after the last known commit index. If the member is the only voter, they are
+   * committed nevertheless, because they are durable.
    */
   readonly uncommitted: readonly Entry[];
-  /** Written at the head of each segment; undefined if no segment has one. */
+  /** The IDs of the member and the cluster, encoded. Undefined if no segment's head has them. */
   readonly metadata: Uint8Array | undefined;
 }
 
 export interface CommittedOptions {
-  /** The entry before the first one to return; its term, where known, is compared with the log's. */
+  /**
+   * The entry before the first entry to return, which is usually the last entry of a base. Unless
+   * its term is 0 for unknown, the log must not have another term for it.
+   */
   readonly after: SnapshotPoint;
   /**
-   * An index up to which entries are known to be committed, for example because a `db` has their
-   * effects. It counts only at an undamaged end: until then, a later record may have the entry that
-   * was committed. `Infinity` if none can have been replaced.
+   * An index up to which entries are known to be committed, for example because a `db` has applied
+   * them. It counts only once the log has ended without damage. Until then, a later record may
+   * overwrite an entry with the entry that was really committed. Pass Infinity if no entry can have
+   * been overwritten.
    */
   readonly committedTo?: number;
   readonly onProgress?: (bytesRead: number, bytesTotal: number) => void;
   /**
-   * Called if the log was made by `snapshot restore`. Such a log begins at entry 1, too, but its
-   * first entries only add the members, and a snapshot with all keys follows.
+   * Called if `snapshot restore` has made the log. Such a log begins at entry 1, but does not have
+   * all keys: its first entries only add the members, and the snapshot after them brings the keys.
    */
   readonly onRestored?: () => void;
 }
 
 /**
- * @throws WalError `WAL_NOT_FOUND`; ReplayError `REPLAY_BASE_MISMATCH` when the log has the entry
- *   `after.index` with another term
+ * Yields the committed entries in batches, up to the end of the log, a gap, or damage.
+ *
+ * @throws WalError `WAL_NOT_FOUND`
+ * @throws ReplayError `REPLAY_BASE_MISMATCH` if the log has another term for the entry `after`
  */
 export async function* readCommitted(
-  d: ReadDependencies,
-  folder: string,
+  dependencies: ReadDependencies,
+  walDir: string,
   options: CommittedOptions,
 ): AsyncGenerator<readonly Entry[], LogRest> {
-  const entries = new PendingEntries(options);
-  const { onProgress } = options;
-  const scan = {
-    fromIndex: options.after.index,
-    ...(onProgress === undefined
-      ? {}
-      : {
-          onProgress: (progress: { readonly bytesRead: number; readonly bytesTotal: number }) =>
-            onProgress(progress.bytesRead, progress.bytesTotal),
-        }),
-  };
-  for await (const record of scanWal(d, folder, scan)) {
-    entries.add(record);
-    if (entries.end !== undefined) break;
-    if (entries.hasBatch) yield entries.takeReady();
+  const pending = new PendingEntries(options);
+  for await (const record of scanWal(dependencies, walDir, scanOptionsOf(options))) {
+    pending.add(record);
+    if (pending.end !== undefined) break;
+    if (pending.hasBatch) yield pending.takeCommitted();
   }
-  entries.finish();
-  if (entries.readyCount > 0) yield entries.takeReady();
+
+  pending.finish();
+  if (pending.committedCount > 0) yield pending.takeCommitted();
   return {
-    end: entries.end ?? { kind: "end" },
-    uncommitted: entries.uncommitted,
-    metadata: entries.metadata,
+    end: pending.end ?? { kind: "end" },
+    uncommitted: pending.remainingEntries,
+    metadata: pending.metadata,
   };
 }
 
+function scanOptionsOf({ after, onProgress }: CommittedOptions): ScanOptions {
+  if (onProgress === undefined) return { fromIndex: after.index };
+  return {
+    fromIndex: after.index,
+    onProgress: ({ bytesRead, bytesTotal }) => onProgress(bytesRead, bytesTotal),
+  };
+}
+
+/** The entries that were read, but not returned yet. */
 class PendingEntries {
+  /** Set once a record has shown that no further entries can be used. */
   end: LogEnd | undefined;
   metadata: Uint8Array | undefined;
   readonly #options: CommittedOptions;
-  /** Entries from `#first` on; the first `readyCount` are committed. */
+
+  /** Consecutive entries. The first `committedCount` of them are committed. */
   #entries: Entry[] = [];
-  #first: number;
-  /** The bytes of the entries that were added since the last batch. */
+  /** The index that `#entries[0]` has, or will have. */
+  #firstIndex: number;
+  /** The size of the entries that were added since the last batch. */
   #addedBytes = 0;
-  #commit = 0;
-  /** The last committed entry, once the reading has ended. */
-  #final: number | undefined;
+  readonly #chunks = new ChunkedBytes();
+
+  /** The highest commit index in the hard states so far. */
+  #loggedCommitIndex = 0;
+  /** The last entry that counts as committed. It is set when the reading has ended. */
+  #finalCommitIndex: number | undefined;
   readonly #replaced = new ReplacedEntries((range) => this.#onReplaced(range));
-  #lastIndex = 0;
-  /** Whether all entries so far add the first members, as they do until the first election. */
-  #isAtStart = true;
+
+  /** The index in the last entry record, also if the base has that entry. */
+  #lastReadIndex = 0;
+  /** Whether all entries so far add the initial members, as they do until the first election. */
+  #isBootstrapping = true;
   /** The term that the log has for the entry `after.index`. */
-  #termBefore: number | undefined;
-  readonly #bytes = new ChunkedBytes();
+  #loggedBaseTerm: number | undefined;
 
   constructor(options: CommittedOptions) {
     this.#options = options;
-    this.#first = options.after.index + 1;
+    this.#firstIndex = options.after.index + 1;
   }
 
-  get readyCount(): number {
-    return Math.max(
-      0,
-      Math.min(
-        this.#entries.length,
-        (this.#final ?? this.#replaced.settledIndex) + 1 - this.#first,
-      ),
-    );
+  get committedCount(): number {
+    const commitIndex = this.#finalCommitIndex ?? this.#replaced.settledIndex;
+    return Math.max(0, Math.min(this.#entries.length, commitIndex + 1 - this.#firstIndex));
   }
 
   get hasBatch(): boolean {
-    return this.readyCount >= (this.#addedBytes < BATCH_BYTES ? BATCH_ENTRIES : 1);
+    const entriesNeeded = this.#addedBytes < BATCH_BYTES ? BATCH_ENTRIES : 1;
+    return this.committedCount >= entriesNeeded;
   }
 
-  finish(): void {
-    const { committedTo = 0 } = this.#options;
-    const mayBeReplaced =
-      committedTo < Infinity && (this.#replaced.isPending || this.end?.kind === "damaged");
-    this.#final = Math.max(this.#commit, mayBeReplaced ? 0 : committedTo);
-  }
-
-  takeReady(): readonly Entry[] {
-    this.#checkBase();
-    const count = this.readyCount;
-    const ready = this.#entries;
-    this.#entries = ready.splice(count);
-    this.#first += count;
-    this.#addedBytes = 0;
-    return ready;
-  }
-
-  get uncommitted(): readonly Entry[] {
+  get remainingEntries(): readonly Entry[] {
     return this.#entries;
   }
 
+  /** Takes the next record of the log. */
   add(record: ScannedRecord): void {
     this.#replaced.add(record);
     switch (record.kind) {
@@ -166,12 +163,10 @@ class PendingEntries {
         if (this.end === undefined) this.#addEntry(record);
         return;
       case "state":
-        this.#commit = Math.max(this.#commit, record.hardState.commit);
+        this.#loggedCommitIndex = Math.max(this.#loggedCommitIndex, record.hardState.commit);
         return;
       case "snapshot":
-        if (this.#isAtStart && this.#lastIndex > 0 && record.snapshot.index === this.#lastIndex) {
-          this.#options.onRestored?.();
-        }
+        this.#addSnapshot(record.snapshot.index);
         return;
       case "metadata":
         this.metadata ??= record.metadata.slice();
@@ -184,91 +179,123 @@ class PendingEntries {
     }
   }
 
+  /** Decides which of the remaining entries are committed. Call it after the last record. */
+  finish(): void {
+    const { committedTo = 0 } = this.#options;
+    // The entries that were really committed may be in a leader's snapshot, or behind the damage.
+    const mayBeReplaced =
+      committedTo < Infinity && (this.#replaced.isPending || this.end?.kind === "damaged");
+    this.#finalCommitIndex = Math.max(this.#loggedCommitIndex, mayBeReplaced ? 0 : committedTo);
+  }
+
+  /** Removes the committed entries, and returns them. */
+  takeCommitted(): readonly Entry[] {
+    this.#checkBaseTerm();
+    const count = this.committedCount;
+    // The array itself is handed out, so that only the few uncommitted entries are moved.
+    const committed = this.#entries;
+    this.#entries = committed.splice(count);
+    this.#firstIndex += count;
+    this.#addedBytes = 0;
+    return committed;
+  }
+
   #addEntry({ entry, segment, offset }: Extract<ScannedRecord, { kind: "entry" }>): void {
-    const { after } = this.#options;
+    const baseIndex = this.#options.after.index;
     const { index } = entry;
-    this.#lastIndex = index;
-    if (entry.type === EntryType.normal || entry.term > 1) this.#isAtStart = false;
-    if (index === after.index) this.#termBefore = entry.term;
-    const position = index - this.#first;
-    if (position > this.#entries.length) {
-      this.end = { kind: "gap", low: this.#first + this.#entries.length, high: index - 1 };
+    this.#lastReadIndex = index;
+    if (entry.type === EntryType.normal || entry.term > 1) this.#isBootstrapping = false;
+    if (index === baseIndex) this.#loggedBaseTerm = entry.term;
+
+    // The base has this entry. But like any entry, it overwrites the entries after it.
+    if (index <= baseIndex) {
+      this.#entries.length = 0;
       return;
     }
+
+    const position = index - this.#firstIndex;
     if (position < 0) {
-      // An entry at or before the base, or one that a leader replaces although it is committed,
-      // which raft rules out.
-      if (index <= after.index) this.#entries.length = 0;
-      else {
-        this.end = {
-          kind: "damaged",
-          segment,
-          offset,
-          why: `committed entry ${index} is written again`,
-        };
-      }
+      // The entry overwrites a committed entry, which raft rules out.
+      const why = `committed entry ${index} is written again`;
+      this.end = { kind: "damaged", segment, offset, why };
       return;
     }
+    if (position > this.#entries.length) {
+      this.end = { kind: "gap", low: this.#firstIndex + this.#entries.length, high: index - 1 };
+      return;
+    }
+
     if (position < this.#entries.length) this.#entries.length = position;
     this.#addedBytes += entry.data.length;
-    this.#entries.push({
-      type: entry.type,
-      term: entry.term,
-      index,
-      data: this.#bytes.copy(entry.data),
-    });
+    // The record's bytes are valid only until the next record is read.
+    const data = this.#chunks.copy(entry.data);
+    this.#entries.push({ type: entry.type, term: entry.term, index, data });
   }
 
+  /** Only a restore writes a snapshot right after the entries that add the initial members. */
+  #addSnapshot(index: number): void {
+    const followsBootstrap =
+      this.#isBootstrapping && this.#lastReadIndex > 0 && index === this.#lastReadIndex;
+    if (followsBootstrap) this.#options.onRestored?.();
+  }
+
+  #addDamage({ segment, offset, why, verdict }: Extract<ScannedRecord, { kind: "damage" }>): void {
+    if (verdict === "torn") {
+      this.end = { kind: "end" };
+      return;
+    }
+
+    // Damage does no harm among the entries that the base has.
+    const isWithinBase = this.#lastReadIndex < this.#options.after.index;
+    if (!isWithinBase) this.end = { kind: "damaged", segment, offset, why };
+  }
+
+  /** Drops the entries that a leader's snapshot has replaced. They leave a gap. */
   #onReplaced({ low, high }: IndexRange): void {
-    const base = this.#options.after.index;
-    if (low <= base && base <= high) this.#termBefore = undefined;
-    if (high < this.#first) return;
-    this.#entries.splice(Math.max(0, low - this.#first));
-    this.end = { kind: "gap", low: this.#first + this.#entries.length, high };
+    const baseIndex = this.#options.after.index;
+    if (low <= baseIndex && baseIndex <= high) this.#loggedBaseTerm = undefined;
+    if (high < this.#firstIndex) return;
+
+    this.#entries.splice(Math.max(0, low - this.#firstIndex));
+    this.end = { kind: "gap", low: this.#firstIndex + this.#entries.length, high };
   }
 
-  #checkBase(): void {
+  #checkBaseTerm(): void {
     const { index, term } = this.#options.after;
-    if (term === 0 || this.#termBefore === undefined || this.#termBefore === term) return;
+    const loggedTerm = this.#loggedBaseTerm;
+    if (term === 0 || loggedTerm === undefined || loggedTerm === term) return;
     throw new ReplayError(
       "REPLAY_BASE_MISMATCH",
-      `the log has entry ${index} with term ${this.#termBefore}, the base with term ${term}: they belong to different clusters, ` +
+      `the log has entry ${index} with term ${loggedTerm}, the base with term ${term}: they belong to different clusters, ` +
         "or the cluster was restored from a backup between them. Use a snapshot that was taken after that",
     );
-  }
-
-  /** Damage among entries that the base contains does no harm. */
-  #addDamage({ segment, offset, why, verdict }: Extract<ScannedRecord, { kind: "damage" }>): void {
-    if (verdict === "torn") this.end = { kind: "end" };
-    else if (this.#lastIndex >= this.#options.after.index) {
-      this.end = { kind: "damaged", segment, offset, why };
-    }
   }
 }
 
 /**
- * Copies of small byte arrays in shared chunks: an allocation for each of them would take longer
- * than the copy.
+ * Copies small byte arrays into shared chunks, because an allocation for each array would take
+ * longer than the copy itself.
  */
 class ChunkedBytes {
   #chunk = new Uint8Array(CHUNK_BYTES);
-  #used = 0;
+  #usedBytes = 0;
 
   copy(bytes: Uint8Array): Uint8Array {
     const { length } = bytes;
     if (length > CHUNK_BYTES / 8) return bytes.slice();
-    if (this.#used + length > CHUNK_BYTES) {
+
+    if (this.#usedBytes + length > CHUNK_BYTES) {
       this.#chunk = new Uint8Array(CHUNK_BYTES);
-      this.#used = 0;
+      this.#usedBytes = 0;
     }
-    const copied = this.#chunk.subarray(this.#used, this.#used + length);
-    copied.set(bytes);
-    this.#used += length;
-    return copied;
+    const copy = this.#chunk.subarray(this.#usedBytes, this.#usedBytes + length);
+    copy.set(bytes);
+    this.#usedBytes += length;
+    return copy;
   }
 }
 
-/** A gap as a clause: `entry 7 is missing`, `entries 7 to 9 are missing`. */
+/** Describes a gap as a clause: `entry 7 is missing`, or `entries 7 to 9 are missing`. */
 export function describeGap({ low, high }: Extract<LogEnd, { kind: "gap" }>): string {
   return low === high ? `entry ${low} is missing` : `entries ${low} to ${high} are missing`;
 }

@@ -1,31 +1,41 @@
 /**
- * Finds the term of an entry in the log, for a database that does not record it: etcd does so only
- * since 3.5.
+ * Finds the term of an entry in the log. That is needed for a database that does not store the term
+ * of its consistent index, because etcd does so only since 3.5.
  */
 import type { ReadDependencies } from "../../storage/wal/reading/reader.ts";
 import { scanWal } from "../../storage/wal/scan.ts";
 
 /**
- * @param index an entry that is known to be committed
- * @returns undefined if the log does not have the entry
+ * Returns the term of an entry, or undefined if the log does not have the entry.
+ *
+ * @param index the index of an entry that is known to be committed
  */
 export async function maybeTermOf(
-  d: ReadDependencies,
-  walFolder: string,
+  dependencies: ReadDependencies,
+  walDir: string,
   index: number,
 ): Promise<number | undefined> {
+  // The term of the entry that is at `index` so far. Until that entry is committed, a new leader
+  // may overwrite it, or an earlier entry.
   let term: number | undefined;
-  for await (const record of scanWal(d, walFolder, { fromIndex: index })) {
+
+  for await (const record of scanWal(dependencies, walDir, { fromIndex: index })) {
     if (record.kind === "entry") {
-      // Until the entry is committed, a new leader may replace it or an earlier one.
-      if (record.entry.index <= index) {
-        term = record.entry.index === index ? record.entry.term : undefined;
-      } else if (term === undefined) return undefined;
+      const { entry } = record;
+      if (entry.index < index) {
+        term = undefined;
+      } else if (entry.index === index) {
+        term = entry.term;
+      } else if (term === undefined) {
+        // The log has skipped the entry.
+        return undefined;
+      }
     } else if (record.kind === "snapshot" && record.snapshot.index >= index) {
       // A leader's snapshot replaces the entries before it, too.
       return record.snapshot.index === index ? record.snapshot.term : undefined;
-    } else if (record.kind === "state" && record.hardState.commit >= index && term !== undefined) {
-      return term;
+    } else if (record.kind === "state") {
+      const isCommitted = record.hardState.commit >= index;
+      if (isCommitted && term !== undefined) return term;
     }
   }
   return term;

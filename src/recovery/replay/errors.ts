@@ -1,17 +1,16 @@
-/** Why a log could not be replayed, or a point in it not be reached. */
+/** The errors of replaying a log, and of recovering an earlier state from it. */
 import { CodedError } from "../../base/errors.ts";
 
-/**
- * `REPLAY_BASE_MISSING`: the log begins after the base ends, so entries between them are missing.
- * `REPLAY_BASE_IN_USE`: a server changes the base faster than it can be copied.
- * `REPLAY_BASE_MISMATCH`: base and log belong to different histories. `REPLAY_NOT_REACHED`: no
- * replay and no history reaches the point. `REPLAY_OUTPUT_EXISTS`: no file is replaced.
- */
 export type ReplayErrorCode =
+  /** The log does not have all keys, and there is no base that it continues without a gap. */
   | "REPLAY_BASE_MISSING"
+  /** A server changes the base faster than it can be copied. */
   | "REPLAY_BASE_IN_USE"
+  /** The base and the log belong to different histories. */
   | "REPLAY_BASE_MISMATCH"
+  /** Neither a replay nor the key history of a database reaches the target. */
   | "REPLAY_NOT_REACHED"
+  /** The output file exists, and is never replaced. */
   | "REPLAY_OUTPUT_EXISTS";
 
 export class ReplayError extends CodedError<ReplayErrorCode> {

@@ -1,46 +1,51 @@
-/** What an entry changed: read from the history of the store, only when somebody asks. */
+/**
+ * Lists the keys that an entry has changed. The changes are not recorded while the entry is
+ * applied. They are read from the store's history, and only if a caller asks for them.
+ */
 import { latin1FromBytes } from "../../base/binary/text.ts";
 import type { Store } from "../../storage/mvcc/store.ts";
 import { decodeKeyValue } from "../../base/proto/fast/key-value.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 
-/** A key that an entry really changed. */
+/** A change that an entry has really made to one key. */
 export interface KeyChange {
   readonly key: Uint8Array;
   /** The revision of the change. */
   readonly revision: number;
-  /** The pair since then; undefined if the key was deleted. */
+  /** The key-value after the change, or undefined if the key was deleted. */
   readonly after: KeyValue | undefined;
-  /** The pair until then, with its mod revision; undefined if the key did not exist. */
+  /** The key-value before that revision, or undefined if the key did not exist. */
   readonly before: KeyValue | undefined;
 }
 
-/** Changes that are read from the history at a time: one entry may have millions. */
-const CHANGES_AT_ONCE = 256;
+/** Changes are read from the history in batches, because one entry may have millions. */
+const BATCH_CHANGES_MAX = 256;
 
-/** The changes of a revision, in the order in which they were made. */
+/** Yields the changes of a revision, in the order in which they were made. */
 export function* changesAt(store: Store, revision: number): Generator<KeyChange> {
-  for (let from = 0; ;) {
-    const rows: { readonly deleted: boolean; readonly kv: KeyValue }[] = [];
+  let nextSub = 0;
+  for (;;) {
+    const batch: { readonly isDeleted: boolean; readonly kv: KeyValue }[] = [];
     store.visitHistory(
       revision,
-      (main, deleted, value, start, end, sub) => {
+      (main, isDeleted, value, start, end, sub) => {
         if (main !== revision) return false;
-        rows.push({ deleted, kv: decodeKeyValue(value.subarray(start, end)) });
-        from = sub + 1;
-        return rows.length < CHANGES_AT_ONCE;
+        batch.push({ isDeleted, kv: decodeKeyValue(value.subarray(start, end)) });
+        nextSub = sub + 1;
+        return batch.length < BATCH_CHANGES_MAX;
       },
-      from,
+      nextSub,
     );
-    for (const { deleted, kv } of rows) {
-      const before = store.keyValueBefore(latin1FromBytes(kv.key), revision);
+
+    for (const { isDeleted, kv } of batch) {
+      const encodedBefore = store.keyValueBefore(latin1FromBytes(kv.key), revision);
       yield {
         key: kv.key,
         revision,
-        after: deleted ? undefined : kv,
-        before: before === undefined ? undefined : decodeKeyValue(before),
+        after: isDeleted ? undefined : kv,
+        before: encodedBefore === undefined ? undefined : decodeKeyValue(encodedBefore),
       };
     }
-    if (rows.length < CHANGES_AT_ONCE) return;
+    if (batch.length < BATCH_CHANGES_MAX) return;
   }
 }

@@ -16,7 +16,7 @@ import {
 import { changeSum } from "../../storage/bolt/test-support/change-sum.ts";
 import { openWal } from "../../storage/wal/open.ts";
 import { maybeNewestAccess } from "./newest-access.ts";
-import type { Sources } from "./reach.ts";
+import type { Sources } from "./base-files.ts";
 import { StateMachine } from "./state-machine.ts";
 
 const SOURCES = { walFolder: `${DATA_DIR}/member/wal`, snapFolder: `${DATA_DIR}/member/snap` };

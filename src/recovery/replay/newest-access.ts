@@ -1,6 +1,6 @@
 /**
  * Reads the users and roles at the end of a log, so that a recovery does not give back access that
- * was withdrawn after its point.
+ * was withdrawn after its target.
  *
  * A replay of the log would find them, but it copies a database and builds an index of all its
  * keys. Users and roles rarely change, so the newest database usually has them already. The log is
@@ -11,8 +11,9 @@ import { mayChangeAccess } from "../../base/proto/entry-parts.ts";
 import { EntryType, type Entry } from "../../base/proto/raft.ts";
 import type { PageSumRule } from "../../storage/bolt/load-state.ts";
 import { readCommitted } from "./committed-entries.ts";
-import { findDatabases, findingsOf, liveCopyOf, replayTo } from "./reach.ts";
-import type { BaseFile, Sources } from "./reach.ts";
+import { findDatabases, findingsOf, liveCopyOf } from "./base-files.ts";
+import type { BaseFile, Sources } from "./base-files.ts";
+import { replayTo } from "./replay-to.ts";
 import type { ReplayDependencies } from "./replay.ts";
 import { readAccess, type StoredAccess } from "./withdraw-access.ts";
 
@@ -27,7 +28,10 @@ export function isAccessEntry({ type, data }: Entry): boolean {
   return type === EntryType.normal && mayChangeAccess(data);
 }
 
-/** The users and roles at the end of the log, as far as it can be read. */
+/**
+ * Returns the users and roles at the end of the log, as far as it can be read. Returns undefined if
+ * there is no log, or if no replay of it succeeds.
+ */
 export async function maybeNewestAccess(
   dependencies: ReplayDependencies,
   { walFolder, snapFolder, base, onProgress }: Sources,
@@ -36,9 +40,9 @@ export async function maybeNewestAccess(
   if (walFolder === undefined) return undefined;
 
   // A given base may be too old to reach the end, so the member's own databases are used, too.
-  const own: Sources = { walFolder, snapFolder, ...(onProgress && { onProgress }) };
+  const ownSources: Sources = { walFolder, snapFolder, ...(onProgress && { onProgress }) };
   const found: BaseFile[] = [];
-  for (const sources of base === undefined ? [own] : [own, { ...own, base }]) {
+  for (const sources of base === undefined ? [ownSources] : [ownSources, { ...ownSources, base }]) {
     const databases = await findDatabases(dependencies, sources, liveCopyOf(database));
     found.push(...databases.found);
   }
@@ -47,12 +51,17 @@ export async function maybeNewestAccess(
   const storedAccess = newest && (await maybeStoredAccess(dependencies, walFolder, newest));
   if (storedAccess !== undefined) return storedAccess;
 
-  const wanted = { database, to: undefined, mayStartThere: true, pageSum };
-  const { replayed } = await replayTo(dependencies, own, { found, unusable: [] }, wanted);
+  const replayOptions = { database, to: undefined, mayStartThere: true, pageSum };
+  const { replayed } = await replayTo(
+    dependencies,
+    ownSources,
+    { found, unusable: [] },
+    replayOptions,
+  );
   return replayed && readAccess(dependencies, database);
 }
 
-/** The users and roles of a database, if it is intact and the log does not change them later. */
+/** Returns the users and roles of a database, if it is intact and no later entry changes them. */
 async function maybeStoredAccess(
   dependencies: ReplayDependencies,
   walFolder: string,

@@ -1,17 +1,23 @@
 /**
- * Replays a log: applies its committed entries, in order, to a scratch database, with the code that
- * the server runs. So the result is what a member had after that entry: keys with their history,
- * leases, users, alarms and members.
+ * Replays a log, to get the state of a member after any of its entries.
  *
- * A replay starts from nothing, if the log begins at entry 1, or from a base: a database whose
- * consistent index the log still reaches.
+ * The log has requests, but not their results, and `db` has only the newest state and the keys'
+ * history since the last compaction. To go further back, a replay applies the committed entries in
+ * order to a scratch database. It uses the server's own code for that (`state-machine.ts`), so the
+ * result is what the member had: keys with their history, leases, users, alarms and members.
+ *
+ * If the log begins at entry 1, the scratch database can start empty. Otherwise it starts as a copy
+ * of a base, which is a database whose consistent index the log continues without a gap.
+ *
+ * A replay never changes the log or the base, so both may belong to a running member. It applies
+ * only entries that are known to be committed (`committed-entries.ts`).
  */
 import type { CodedError } from "../../base/errors.ts";
 import type { Store } from "../../storage/mvcc/store.ts";
 import type { Entry } from "../../base/proto/raft.ts";
 import { decodeWalMetadata } from "../../base/proto/wal.ts";
 import { copyBase } from "./base.ts";
-import { describeGap, readCommitted, type LogEnd, type LogRest } from "./committed-entries.ts";
+import { describeGap, readCommitted, type LogEnd } from "./committed-entries.ts";
 import { ReplayError } from "./errors.ts";
 import { withHeldLog } from "./held-log.ts";
 import { changesAt, type KeyChange } from "./key-change.ts";
@@ -23,9 +29,10 @@ import {
 
 export type ReplayDependencies = StateMachineDependencies;
 
-/** Where a replay stops: after an entry, or after the entry that made a revision. */
+/** Where a replay stops: after the entry with this index, or the entry that made this revision. */
 export type ReplayTarget = { readonly index: number } | { readonly revision: number };
 
+/** How far a replay has come with copying the `base`, or with reading the `log`. */
 export interface ReplayProgress {
   readonly phase: "base" | "log";
   readonly bytesDone: number;
@@ -33,98 +40,115 @@ export interface ReplayProgress {
 }
 
 export interface ReplayOptions {
-  /** The folder of the log. It is only read, and may be that of a running member. */
+  /** The directory of the log. */
   readonly walFolder: string;
   /**
-   * Path of the scratch database, which is replaced. It is complete when `replay` has returned; the
-   * caller removes it.
+   * The path of the scratch database. An existing file is replaced. The database is complete when
+   * `replay` has returned, and the caller removes it.
    */
   readonly database: string;
-  /** Path of a database to start from; without it the log must begin at entry 1. */
+  /** The path of a database to start from. Without it, the log must begin at entry 1. */
   readonly base?: string;
-  /** What to do about a wrong sum in the base. */
+  /** What to do if the base has a proven lost write. By default, it is used anyway. */
   readonly pageSum?: StateMachineOptions["pageSum"];
-  /** By default all committed entries are applied. */
+  /** The target. By default, all committed entries are applied. */
   readonly to?: ReplayTarget;
   /**
-   * An index up to which entries are known to be committed, because some `db` has their effects.
-   * The log shows most of them itself.
+   * An index up to which entries are known to be committed, because some `db` has applied them. It
+   * matters only for the last entries, which the log's own commit index does not cover.
    */
   readonly committedTo?: number;
   /** Called before the first entry, with the state of the base. */
   readonly onStart?: (store: AppliedEntry["store"]) => Promise<void>;
   /**
-   * Called after each entry. The replay waits for a promise; it ends with an error that this
-   * throws.
+   * Called after each entry. If it returns a promise, the replay waits for that. If it throws, the
+   * replay ends with that error.
    */
   readonly onEntry?: (applied: AppliedEntry) => void | Promise<void>;
   /**
-   * Continues to the end of the log after `to` was reached. Compactions after that point do not
-   * remove the history since then.
+   * Continues to the end of the log after the target was reached. Compactions after the target then
+   * keep the history since the target.
    */
   readonly continues?: boolean;
-  /** Called when the last entry is applied, if `to` was reached. */
+  /** Called after the last entry, unless the replay has missed its target. */
   readonly onEnd?: (store: Store) => Promise<void>;
   readonly onProgress?: (progress: ReplayProgress) => void;
 }
 
-/** An entry that was just applied. Valid until the next one is. */
+/** An entry that was just applied. The object is valid until the next entry is applied. */
 export interface AppliedEntry {
   readonly entry: Entry;
   /** The revision after the entry. */
   readonly revision: number;
-  /** Whether it changed keys, which gives a new revision. */
+  /** Whether the entry has changed keys, and so has made a new revision. */
   readonly hasChanges: boolean;
-  /** Why the request was rejected; undefined if it was carried out. */
+  /** The error with which the request was rejected, if it was. */
   readonly refusal: CodedError<string> | undefined;
-  /** The response to a request that was carried out. */
+  /** The response, if the request was carried out. */
   readonly response: unknown;
-  /** The keys that it changed, with their pairs before and after. Costs nothing until it is called. */
+  /** Lists the changed keys, with their old and new key-values. It costs nothing until called. */
   readonly changes: () => Iterable<KeyChange>;
   /** The state after the entry, for reads and hashes. */
   readonly store: Pick<Store, "revision" | "compactRevision" | "hashKv" | "find" | "range">;
 }
 
-/** The state of the scratch database. */
+/** The state of the scratch database at the end of a replay. */
 export interface Replayed {
-  /** The last applied entry, and its term; those of the base if none was applied. */
+  /** The last applied entry. If no entry was applied, `index` and `term` are those of the base. */
   readonly index: number;
   readonly term: number;
   readonly revision: number;
-  /** -1 if there was no compaction. */
+  /** The revision of the last compaction, or -1 if there was none. */
   readonly compactRevision: number;
-  /** Whether `to` was reached; true without one. */
+  /** Whether the target was reached. It is true for a replay without a target. */
   readonly reached: boolean;
-  /** Why there were no further entries; undefined if the replay stopped at `to`. */
+  /** Why there were no further entries. It is undefined if the replay has stopped at its target. */
   readonly end: LogEnd | undefined;
 }
 
 /**
- * @throws ReplayError `REPLAY_BASE_MISSING`, `REPLAY_BASE_IN_USE`, `REPLAY_BASE_MISMATCH`; WalError
- *   `WAL_NOT_FOUND`; errors of a damaged base. The scratch database may exist then
+ * Replays a log into `options.database`. That file may also exist after a failure.
+ *
+ * @throws ReplayError `REPLAY_BASE_MISSING`, `REPLAY_BASE_IN_USE`, `REPLAY_BASE_MISMATCH`
+ * @throws WalError `WAL_NOT_FOUND`
+ * @throws BoltError, MvccError for a damaged base
  */
-export function replay(d: ReplayDependencies, options: ReplayOptions): Promise<Replayed> {
-  return withHeldLog(d, options.walFolder, (held) => replayHeld(held, options));
+export function replay(
+  dependencies: ReplayDependencies,
+  options: ReplayOptions,
+): Promise<Replayed> {
+  return withHeldLog(dependencies, options.walFolder, (held) => replayHeldLog(held, options));
 }
 
-async function replayHeld(d: ReplayDependencies, options: ReplayOptions): Promise<Replayed> {
+async function replayHeldLog(
+  dependencies: ReplayDependencies,
+  options: ReplayOptions,
+): Promise<Replayed> {
+  const { disk } = dependencies;
   const { base, database, onProgress } = options;
-  await d.disk.removeFile(database).catch(() => undefined); // it usually does not exist
+
+  // 1. Prepare the scratch database. Usually there is no old file to remove.
+  await disk.removeFile(database).catch(() => undefined);
   if (base !== undefined) {
-    await copyBase(d.disk, base, database, (bytesDone, bytesTotal) =>
+    await copyBase(disk, base, database, (bytesDone, bytesTotal) =>
       onProgress?.({ phase: "base", bytesDone, bytesTotal }),
     );
   }
-  const machine = await StateMachine.open(d, database, options);
+
+  const machine = await StateMachine.open(dependencies, database, options);
   try {
-    await options.onStart?.(machine.tables.store);
-    const target = new Target(machine, options);
-    const end = await applyLog(d, machine, options, target);
-    const { index, term, revision, tables } = machine;
-    const { compactRevision } = tables.store;
-    const reached = options.to === undefined || target.isReached;
+    // 2. Apply the entries.
+    const { store } = machine.tables;
+    await options.onStart?.(store);
+    const tracker = new TargetTracker(machine, options);
+    const end = await applyLog(dependencies, machine, options, tracker);
+
+    // 3. Let the caller read the final state, and store how far the database has come.
+    const { index, term, revision } = machine;
+    const { compactRevision } = store;
+    const reached = options.to === undefined || tracker.isReached;
     machine.expectReads();
-    if (reached) await options.onEnd?.(tables.store);
+    if (reached) await options.onEnd?.(store);
     machine.saveProgress();
     return { index, term, revision, compactRevision, reached, end };
   } finally {
@@ -132,75 +156,97 @@ async function replayHeld(d: ReplayDependencies, options: ReplayOptions): Promis
   }
 }
 
-/** @returns why the log ended; undefined if the target was reached */
+/** Applies entries, and returns why the log has ended. Returns undefined if it stops earlier. */
 async function applyLog(
-  d: ReplayDependencies,
+  dependencies: ReplayDependencies,
   machine: StateMachine,
   { walFolder, committedTo, onEntry, onProgress }: ReplayOptions,
-  target: Target,
+  tracker: TargetTracker,
 ): Promise<LogEnd | undefined> {
-  if (target.mayStop()) return undefined;
-  const { index, term } = machine;
-  const batches = readCommitted(d, walFolder, {
-    after: { index, term },
+  if (tracker.checkStop()) return undefined;
+
+  const baseIndex = machine.index;
+  const batches = readCommitted(dependencies, walFolder, {
+    after: { index: baseIndex, term: machine.term },
     ...(committedTo === undefined ? {} : { committedTo }),
     onProgress: (bytesDone, bytesTotal) => onProgress?.({ phase: "log", bytesDone, bytesTotal }),
-    ...(index === 0 ? { onRestored: snapshotNeeded } : {}),
+    ...(baseIndex === 0 ? { onRestored: rejectRestoredLog } : {}),
   });
-  const applyAll = async (entries: readonly Entry[]): Promise<boolean> => {
-    for (const entry of entries) {
-      const revisionBefore = machine.revision;
-      const applying = machine.apply(entry);
-      if (applying !== undefined) await applying;
-      if (onEntry !== undefined) {
-        const reading = onEntry(describeApplied(machine, entry, revisionBefore));
-        if (reading !== undefined) await reading;
-      }
-      if (target.mayStop()) return true;
-    }
-    return false;
-  };
-  let rest: LogRest;
-  for (;;) {
-    const next = await batches.next();
-    if (next.done === true) {
-      rest = next.value;
-      break;
-    }
-    if (await applyAll(next.value)) {
+
+  // 1. Apply the committed entries. `for await` would drop what the generator returns at its end.
+  let next = await batches.next();
+  while (next.done !== true) {
+    const hasStopped = await applyEntries(machine, next.value, onEntry, tracker);
+    if (hasStopped) {
+      // This closes the log. The argument is not used.
       await batches.return({ end: { kind: "end" }, uncommitted: [], metadata: undefined });
       return undefined;
     }
+    next = await batches.next();
   }
-  checkBeginning(index, rest.end);
-  if (isOnlyVoter(machine, rest.metadata) && (await applyAll(rest.uncommitted))) return undefined;
-  return rest.end;
+  const { end, uncommitted, metadata } = next.value;
+  checkLogContinuesBase(baseIndex, end);
+
+  // 2. For an only voter, every durable entry is committed, also beyond the logged commit index.
+  if (isOnlyVoter(machine, metadata)) {
+    const hasStopped = await applyEntries(machine, uncommitted, onEntry, tracker);
+    if (hasStopped) return undefined;
+  }
+  return end;
 }
 
-/** Notices when the point to reach is reached. */
-class Target {
+/** Applies entries in order. Returns true if it has stopped at the target. */
+async function applyEntries(
+  machine: StateMachine,
+  entries: readonly Entry[],
+  onEntry: ReplayOptions["onEntry"],
+  tracker: TargetTracker,
+): Promise<boolean> {
+  // Most entries need no waiting, and an `await` for each would slow the replay down.
+  for (const entry of entries) {
+    const revisionBefore = machine.revision;
+    const applying = machine.apply(entry);
+    if (applying !== undefined) await applying;
+
+    if (onEntry !== undefined) {
+      const reading = onEntry(describeApplied(machine, entry, revisionBefore));
+      if (reading !== undefined) await reading;
+    }
+    if (tracker.checkStop()) return true;
+  }
+  return false;
+}
+
+/** Notices when a replay reaches its target. */
+class TargetTracker {
   isReached = false;
   readonly #machine: StateMachine;
-  readonly #to: ReplayTarget | undefined;
+  readonly #target: ReplayTarget | undefined;
   readonly #continues: boolean;
 
   constructor(machine: StateMachine, { to, continues = false }: ReplayOptions) {
     this.#machine = machine;
-    this.#to = to;
+    this.#target = to;
     this.#continues = continues;
   }
 
-  /** Call it after each entry. */
-  mayStop(): boolean {
-    if (this.#to === undefined) return false;
+  /**
+   * Compares the state with the target, and returns whether the replay must stop. Call it before
+   * the first entry, and after each entry.
+   */
+  checkStop(): boolean {
+    const target = this.#target;
+    if (target === undefined) return false;
     if (this.isReached) return !this.#continues;
+
     const { index, revision } = this.#machine;
-    this.isReached = "index" in this.#to ? index >= this.#to.index : revision >= this.#to.revision;
-    if (this.isReached && this.#continues) {
-      // The base may be past it.
-      this.#machine.keepHistory("index" in this.#to ? revision : this.#to.revision);
-    }
-    return this.isReached && !this.#continues;
+    this.isReached = "index" in target ? index >= target.index : revision >= target.revision;
+    if (!this.isReached) return false;
+    if (!this.#continues) return true;
+
+    // A target revision may be below the current revision, because the base may be past it.
+    this.#machine.keepHistory("index" in target ? revision : target.revision);
+    return false;
   }
 }
 
@@ -222,28 +268,29 @@ function describeApplied(
   };
 }
 
-/** In a cluster of one member an entry is committed when it is durable. */
+/** Whether the member that the log's metadata names is the only voter in the replayed state. */
 function isOnlyVoter({ confState }: StateMachine, metadata: Uint8Array | undefined): boolean {
   const { voters, votersOutgoing } = confState;
   if (metadata === undefined || voters.length !== 1 || votersOutgoing.length > 0) return false;
   return voters[0] === decodeWalMetadata(metadata).nodeId;
 }
 
-function snapshotNeeded(): never {
+function rejectRestoredLog(): never {
   throw new ReplayError(
     "REPLAY_BASE_MISSING",
     "this directory was made from a snapshot, so its log does not have all keys: a later database of this directory is needed to start from",
   );
 }
 
-/** Checks that the log continues where the base ends. */
-function checkBeginning(baseIndex: number, end: LogEnd): void {
+/** Throws if the reading has ended at a gap right after the base. */
+function checkLogContinuesBase(baseIndex: number, end: LogEnd): void {
   if (end.kind !== "gap" || end.low !== baseIndex + 1) return;
-  const need = `the log begins at entry ${end.high + 1}`;
+
+  const beginning = `the log begins at entry ${end.high + 1}`;
   throw new ReplayError(
     "REPLAY_BASE_MISSING",
     baseIndex === 0
-      ? `${need}: a database with at least the entries up to ${end.high} is needed to start from`
-      : `${need}, and the base ends at entry ${baseIndex}: ${describeGap(end)}`,
+      ? `${beginning}: a database with at least the entries up to ${end.high} is needed to start from`
+      : `${beginning}, and the base ends at entry ${baseIndex}: ${describeGap(end)}`,
   );
 }

@@ -1,9 +1,13 @@
 /**
- * Keeps an earlier state from giving back access that was withdrawn since. It compares two states,
- * and reads no log, so it also finds the changes in gaps.
+ * Keeps the recovery of an earlier state from giving back access that was withdrawn since.
  *
- * It grants nothing, because an intruder may have made the later grants. The one exception is root,
- * without whom authentication cannot be enabled.
+ * An earlier state has its own users, passwords and permissions. Restoring it would bring back a
+ * deleted user, or a password that has leaked. So the recovered state is compared with the newest
+ * state, and loses all access that the newest state lacks. The comparison needs no log, so it also
+ * finds changes that were made in a gap of the log.
+ *
+ * It grants nothing, because an intruder may have made the later grants. The one exception is the
+ * user root, without whom authentication cannot be enabled.
  */
 import { equalBytes } from "../../base/binary/bytes.ts";
 import { latin1FromBytes } from "../../base/binary/text.ts";
@@ -29,38 +33,42 @@ import { Backend, BUCKETS } from "../../storage/mvcc/backend/backend.ts";
 import { type Access, accessOf } from "../restore/access-changes.ts";
 import { NO_TOKENS, scratchEngine, type StateMachineDependencies } from "./state-machine.ts";
 
-/** The users and roles of a file. */
+/** The users and roles in a database file. */
 export interface StoredAccess extends Access {
   readonly authRevision: number;
-  /** The last entry that the file has. */
+  /** The consistent index of the file. */
   readonly index: number;
 }
 
-/** How the users and roles of a recovered state differ from the newest ones. */
+/** How the users and roles of a recovered state relate to the newest users and roles. */
 export interface LaterAccess {
-  /** A clause for each withdrawal that was repeated. */
+  /** A clause for each withdrawal that was repeated in the recovered state. */
   readonly withdrawals: readonly string[];
-  /** What the state has after them. */
+  /** The users and roles of the recovered state, after these withdrawals. */
   readonly restored: Access;
   readonly newest: Access;
 }
 
-/** The option of each recovery that knows a later state. */
+/** The flag `--restore-access`, which every recovery has that knows a later state. */
 export interface AccessOption {
-  /** Leaves the users and roles as they were at the point. */
+  /** Leaves the users and roles as they were at the recovered point in time. */
   readonly restoreAccess?: boolean | undefined;
 }
 
+const { READ, WRITE, READWRITE } = Permission_Type;
+
 /**
- * For an error while the newest state is made. Damage after the point must not prevent a recovery.
- * A disk that fails does, because another attempt can read more.
+ * Sorts an error that occurred while the newest state was being read. It returns an error that is
+ * about damage, because damage after the target must not prevent a recovery. It throws any other
+ * error, such as that of a failing disk, because another attempt may be able to read more.
  *
- * @param isPassing whether the error has another cause that may pass
- * @returns the error if it is one of damage @throws any other
+ * @param isTransient whether the caller knows that the error is worth a retry
  */
-export function asDamage(error: unknown, isPassing = false): CodedError<string> {
+export function mustBeDamage(error: unknown, isTransient = false): CodedError<string> {
   if (!(error instanceof CodedError)) throw error;
-  if (!(isPassing || error instanceof DiskError || error instanceof BackendError)) return error;
+
+  const isWorthRetry = isTransient || error instanceof DiskError || error instanceof BackendError;
+  if (!isWorthRetry) return error;
   error.addAdvice(
     "The newest state was being read, to see which access was withdrawn since, and that needs room for its db. " +
       "With --restore-access, the users and roles stay as they were at the point instead",
@@ -68,21 +76,26 @@ export function asDamage(error: unknown, isPassing = false): CodedError<string> 
   throw error;
 }
 
-const { READ, WRITE, READWRITE } = Permission_Type;
-
-/** @throws BoltError, DiskError */
-export function readAccess(d: StateMachineDependencies, path: string): Promise<StoredAccess> {
-  return withDatabaseFile(d, path, (read) => {
+/**
+ * Reads the users and roles of a database file.
+ *
+ * @throws BoltError, DiskError
+ */
+export function readAccess(
+  dependencies: StateMachineDependencies,
+  path: string,
+): Promise<StoredAccess> {
+  return withDatabaseFile(dependencies, path, (read) => {
     const { get, keys } = tableOf(read);
-    // The values outlive their pages. `AuthTables` writes only the first revision of an empty
-    // table.
-    const table: BucketTable = {
+    const readOnlyTable: BucketTable = {
+      // Values are copied, because they are used after the file is closed.
       get: (bucket, key) => get(bucket, key)?.slice(),
       keys,
+      // `AuthTables` stores a first revision in an empty table. That write can be dropped.
       put() {},
       delete() {},
     };
-    const auth = new AuthTables(table, NO_TOKENS, silentLog);
+    const auth = new AuthTables(readOnlyTable, NO_TOKENS, silentLog);
     return {
       ...accessOf(auth),
       authRevision: auth.revision,
@@ -91,65 +104,92 @@ export function readAccess(d: StateMachineDependencies, path: string): Promise<S
   });
 }
 
-/** Changes a file that is not in use, and that has no SHA-256 yet. @throws BoltError, DiskError */
+/**
+ * Withdraws the access that `newest` lacks in the database at `path`, unless `restoreAccess` is
+ * set. The file must not be in use, and must not have its SHA-256 yet.
+ *
+ * @throws BoltError, DiskError
+ */
 export async function withdrawAccessIn(
-  d: StateMachineDependencies,
+  dependencies: StateMachineDependencies,
   path: string,
   newest: StoredAccess,
   { restoreAccess }: AccessOption,
 ): Promise<LaterAccess> {
-  const earlier = await readAccess(d, path);
-  // Most recoveries have nothing to compare, and opening the file for a write reads all of it.
-  const isOpen = !newest.isEnabled && earlier.users.size + earlier.roles.size === 0;
-  if (restoreAccess === true || isOpen) return { withdrawals: [], restored: earlier, newest };
-  const backend = await Backend.open({ ...d, log: silentLog }, path, { engine: scratchEngine() });
+  // Opening the file for writing reads all of it, and most clusters use no authentication at all.
+  const earlier = await readAccess(dependencies, path);
+  const hasNothingToWithdraw = !newest.isEnabled && earlier.users.size + earlier.roles.size === 0;
+  if (restoreAccess === true || hasNothingToWithdraw) {
+    return { withdrawals: [], restored: earlier, newest };
+  }
+
+  const platform = { ...dependencies, log: silentLog };
+  const backend = await Backend.open(platform, path, { engine: scratchEngine() });
   let withdrawals: string[];
   try {
     const auth = new AuthTables(backend, NO_TOKENS, silentLog);
     withdrawals = withdrawAccess(auth, newest);
     if (withdrawals.length > 0) {
-      // A JWT from before a change of its password must stay void.
+      // A JWT that was issued before its user's password changed must stay invalid.
       auth.rejectCallersBefore(newest.authRevision);
-      // The later entries of the log would be checked against other permissions, so no replay may
-      // start from this file.
+      // No replay may start from this file, because it would check the later entries of the log
+      // against other permissions than the cluster did.
       backend.delete(BUCKETS.meta, META_KEYS.consistentIndex);
     }
   } finally {
     await backend.close();
   }
-  return { withdrawals, restored: await readAccess(d, path), newest };
+  return { withdrawals, restored: await readAccess(dependencies, path), newest };
 }
 
-/** Takes from `auth` what `newest` lacks. @returns a clause for each change */
+/** Removes all access from `auth` that `newest` lacks. Returns a clause for each change. */
 export function withdrawAccess(auth: AuthTables, newest: Access): string[] {
-  return [
-    ...auth.userNames().flatMap((name) => withdrawFromUser(auth, name, newest.users.get(name))),
-    ...auth.roleNames().flatMap((name) => withdrawFromRole(auth, name, newest.roles.get(name))),
-    ...(newest.isEnabled && !auth.isEnabled ? enable(auth, newest.users.get(ROOT)!) : []),
-  ];
+  const changes: string[] = [];
+  for (const name of auth.userNames()) {
+    changes.push(...withdrawFromUser(auth, name, newest.users.get(name)));
+  }
+  for (const name of auth.roleNames()) {
+    changes.push(...withdrawFromRole(auth, name, newest.roles.get(name)));
+  }
+  if (newest.isEnabled && !auth.isEnabled) {
+    enableAuthentication(auth, newest.users.get(ROOT)!);
+    changes.push("enabled authentication, with the newest password of root");
+  }
+  return changes;
 }
 
-/** While authentication is enabled, the user root and the role root must stay. */
-const isNeeded = (auth: AuthTables, name: string): boolean => auth.isEnabled && name === ROOT;
-const hasPassword = ({ options }: User): boolean => options?.noPassword !== true;
-const quoted = (name: string): string => JSON.stringify(name);
+/** Whether a user or a role cannot be deleted. That is so for root while authentication is on. */
+function isRequiredRoot(auth: AuthTables, name: string): boolean {
+  return auth.isEnabled && name === ROOT;
+}
+
+function hasPassword({ options }: User): boolean {
+  return options?.noPassword !== true;
+}
+
+function quoted(name: string): string {
+  return JSON.stringify(name);
+}
 
 function withdrawFromUser(auth: AuthTables, name: string, newest: User | undefined): string[] {
   const earlier = auth.mustUser(name);
-  // Only a deletion and a new user of that name change whether it has a password.
+
+  // Whether a user has a password can only change if it is deleted and added again.
   const wasDeleted = newest === undefined || hasPassword(newest) !== hasPassword(earlier);
-  if (wasDeleted && !isNeeded(auth, name)) {
+  if (wasDeleted && !isRequiredRoot(auth, name)) {
     auth.deleteUser(name);
     return [`deleted the user ${quoted(name)}`];
   }
   if (newest === undefined) return [];
+
   const changes: string[] = [];
   if (hasPassword(earlier) && !equalBytes(earlier.password, newest.password)) {
     auth.changePassword({ name, password: "", hashedPassword: base64FromBytes(newest.password) });
     changes.push(`gave the user ${quoted(name)} its newest password`);
   }
   for (const role of earlier.roles) {
-    if (newest.roles.includes(role) || (isNeeded(auth, name) && role === ROOT)) continue;
+    const isRequired = isRequiredRoot(auth, name) && role === ROOT;
+    if (newest.roles.includes(role) || isRequired) continue;
     auth.revokeRole({ name, role });
     changes.push(`revoked the role ${quoted(role)} from the user ${quoted(name)}`);
   }
@@ -158,49 +198,59 @@ function withdrawFromUser(auth: AuthTables, name: string, newest: User | undefin
 
 function withdrawFromRole(auth: AuthTables, role: string, newest: Role | undefined): string[] {
   if (newest === undefined) {
-    if (isNeeded(auth, role)) return [];
+    if (isRequiredRoot(auth, role)) return [];
     auth.deleteRole(role);
     return [`deleted the role ${quoted(role)}`];
   }
+
+  // A range keeps a right only if the newest role has that right on the whole range.
   const earlier = auth.mustRole(role);
-  const [had, has] = [rightsOf(earlier), rightsOf(newest)];
+  const earlierRightsOn = rightsLookupOf(earlier);
+  const newestRightsOn = rightsLookupOf(newest);
   const changes: string[] = [];
   for (const range of distinctRanges(earlier)) {
-    const kept = had(range).filter((right) => has(range).includes(right));
-    if (kept.length === had(range).length) continue;
+    const earlierRights = earlierRightsOn(range);
+    const newestRights = newestRightsOn(range);
+    const keptRights = earlierRights.filter((right) => newestRights.includes(right));
+    if (keptRights.length === earlierRights.length) continue;
+
     auth.revokePermission({ role, ...range });
-    for (const permType of kept) auth.grantPermission({ name: role, perm: { ...range, permType } });
+    for (const permType of keptRights) {
+      auth.grantPermission({ name: role, perm: { ...range, permType } });
+    }
     changes.push(`revoked a permission of the role ${quoted(role)}`);
   }
   return changes;
 }
 
-/** A role may have a range twice, and a revocation removes both. */
+/** Returns one permission per range. A role may list a range twice, and a revocation drops both. */
 function distinctRanges({ keyPermission }: Role): Permission[] {
-  const idOf = ({ key, rangeEnd }: Permission): string =>
+  const rangeText = ({ key, rangeEnd }: Permission): string =>
     JSON.stringify([key, rangeEnd].map(base64FromBytes));
-  return [...new Map(keyPermission.map((each) => [idOf(each), each])).values()];
+  const byRange = new Map(keyPermission.map((permission) => [rangeText(permission), permission]));
+  return [...byRange.values()];
 }
 
-/** Tells whether a role may read, and whether it may write, all of a range. */
-function rightsOf({ keyPermission }: Role): (range: Permission) => Permission_Type[] {
-  const permitted = [READ, WRITE].map((right) => ({
+/** Returns a function that lists which of READ and WRITE a role has on the whole of a range. */
+function rightsLookupOf({ keyPermission }: Role): (range: Permission) => Permission_Type[] {
+  const rangesByRight = [READ, WRITE].map((right) => ({
     right,
     ranges: new PermittedRanges(
       keyPermission.filter(({ permType }) => permType === right || permType === READWRITE),
     ),
   }));
   return ({ key, rangeEnd }) =>
-    permitted
+    rangesByRight
       .filter(({ ranges }) => ranges.covers(latin1FromBytes(key), latin1FromBytes(rangeEnd)))
       .map(({ right }) => right);
 }
 
-function enable(auth: AuthTables, { options, password }: User): string[] {
+/** Enables authentication. That needs the user root with the role root, so it adds them first. */
+function enableAuthentication(auth: AuthTables, newestRoot: User): void {
+  const { options, password } = newestRoot;
   if (auth.user(ROOT) === undefined) {
     auth.addUser({ name: ROOT, options, password: "", hashedPassword: base64FromBytes(password) });
   }
   auth.grantRole({ user: ROOT, role: ROOT });
   auth.enable();
-  return ["enabled authentication, with the newest password of root"];
 }

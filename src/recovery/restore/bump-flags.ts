@@ -1,13 +1,15 @@
-/** The flags that raise the revision in a printed restore command. */
+/** The flags that ask for a revision bump, for a restore command that Walnut prints. */
 import type { Clock } from "../../base/platform/clock.ts";
-import { raisedRevision } from "./raise-revision.ts";
+import { bumpedRevision } from "./revision-bump.ts";
 
 /**
- * With them, the command is also safe for etcdutl, and for several members, which cannot work out a
- * number that grows with the clock.
+ * Returns the flags with an explicit number. They make the command safe for etcdutl, too, which
+ * bumps nothing by itself. They also give several members the same revision: on their own, the
+ * members cannot agree on a number that grows with the clock.
  *
- * @param revision that of the snapshot, or any lower one
+ * @param revision the revision of the snapshot, or any lower revision
  */
 export function bumpFlags(revision: number, clock: Pick<Clock, "wallNow">): string[] {
-  return [`--bump-revision=${raisedRevision(revision, clock) - revision}`, "--mark-compacted"];
+  const bump = bumpedRevision(revision, clock) - revision;
+  return [`--bump-revision=${bump}`, "--mark-compacted"];
 }

@@ -1,7 +1,8 @@
 /**
- * The cluster of a restored member: its members and their IDs, calculated from the flags, which
- * must be the same for all members. The checks are those of etcd for a new member, in the same
- * order and with the same texts.
+ * Calculates the cluster of a restored member from the flags: its members, their IDs, and the
+ * cluster ID. The list of members and the token must be the same for all members.
+ *
+ * The checks are those of etcd's `VerifyBootstrap`, in the same order and with the same texts.
  */
 import { parseInitialCluster } from "../../base/addresses/initial-cluster.ts";
 import { parsePeerUrls } from "../../base/addresses/peer-urls.ts";
@@ -19,102 +20,137 @@ import {
 } from "../../storage/membership/peer-addresses.ts";
 import { RestoreError } from "./errors.ts";
 
+/** etcd's flags of the same names. */
 export interface ClusterOptions {
   readonly name: string;
-  /** `name=URL,name=URL,…`; a name may occur more than once. */
+  /** `name=URL,name=URL,…`. A name occurs more than once if its member has several URLs. */
   readonly initialCluster: string;
   readonly initialClusterToken: string;
   readonly initialAdvertisePeerUrls: readonly string[];
 }
 
+/** The cluster that a restore creates. */
 export interface NewCluster {
   readonly clusterId: bigint;
-  /** In ascending order of ID. */
+  /** All members, in ascending order of their IDs. */
   readonly members: readonly Member[];
+  /** The member whose data directory is created. */
   readonly self: Member;
 }
 
-/** The URLs whose addresses `newCluster` needs. @throws RestoreError `RESTORE_CLUSTER_INVALID` */
-export function urlsToResolve(options: ClusterOptions): string[] {
-  const { own, advertised } = parseUrls(options);
-  return own.length === advertised.length ? differingUrls(own, advertised) : [];
+type UrlsByName = ReadonlyMap<string, readonly string[]>;
+
+/** The peer URLs in the flags. */
+interface PeerUrls {
+  /** This member's URLs in `--initial-cluster`. */
+  readonly listed: readonly string[];
+  /** This member's URLs in `--initial-advertise-peer-urls`. */
+  readonly advertised: readonly string[];
+  /** The URLs of all members in `--initial-cluster`. */
+  readonly urlsByName: UrlsByName;
 }
 
-/** @throws RestoreError `RESTORE_CLUSTER_INVALID` */
+/**
+ * Returns the URLs whose hosts must be resolved for `newCluster`. They are this member's URLs in
+ * which the two flags differ, because different names may stand for the same address.
+ *
+ * @throws RestoreError `RESTORE_CLUSTER_INVALID`
+ */
+export function urlsToResolve(options: ClusterOptions): string[] {
+  const { listed, advertised } = parseUrlFlags(options);
+  return listed.length === advertised.length ? differingUrls(listed, advertised) : [];
+}
+
+/**
+ * Checks the flags, and returns the cluster that they describe.
+ *
+ * @param resolved the addresses of `urlsToResolve`. By default, URLs are compared as written
+ * @throws RestoreError `RESTORE_CLUSTER_INVALID`
+ */
 export function newCluster(
   options: ClusterOptions,
   resolved: ResolvedUrls = { addressOf: asWritten, failure: undefined },
 ): NewCluster {
-  const { own, advertised, urlsByName } = parseUrls(options);
-  checkSelf(options.name, own, advertised, resolved);
-  const all = [...urlsByName.values()].flat();
-  if (new Set(all).size !== all.length) {
-    refuse(`initial cluster ${clusterText(urlsByName)} has duplicate url`);
+  const peerUrls = parseUrlFlags(options);
+  const { urlsByName } = peerUrls;
+  checkOwnUrls(options.name, peerUrls, resolved);
+  const allUrls = [...urlsByName.values()].flat();
+  if (new Set(allUrls).size !== allUrls.length) {
+    throw invalidClusterError(`initial cluster ${clusterText(urlsByName)} has duplicate url`);
   }
-  const members = [...urlsByName]
-    .map(([name, peerUrls]): Member => ({
-      id: computeMemberId(peerUrls, options.initialClusterToken),
-      name,
-      peerUrls,
-      isLearner: false,
-      clientUrls: [],
-    }))
-    .sort((a, b) => compareIds(a.id, b.id));
-  const self = members.find(({ name }) => name === options.name)!; // parseUrls found it
+
+  const members = [...urlsByName].map(([name, urls]): Member => ({
+    id: computeMemberId(urls, options.initialClusterToken),
+    name,
+    peerUrls: urls,
+    isLearner: false,
+    clientUrls: [],
+  }));
+  members.sort((a, b) => compareIds(a.id, b.id));
+
+  // `parseUrlFlags` has checked that the list has this name.
+  const self = members.find(({ name }) => name === options.name)!;
   return { clusterId: computeClusterId(members.map(({ id }) => id)), members, self };
 }
 
-function parseUrls({ name, initialCluster, initialAdvertisePeerUrls }: ClusterOptions): {
-  readonly own: readonly string[];
-  readonly advertised: readonly string[];
-  readonly urlsByName: ReadonlyMap<string, readonly string[]>;
-} {
-  const advertised = urlsOf(initialAdvertisePeerUrls);
-  const urlsByName = new Map(
-    [...parseInitialCluster(initialCluster)].map(([each, urls]) => [each, urlsOf(urls)]),
-  );
-  const own =
-    urlsByName.get(name) ??
-    refuse(`couldn't find local name "${name}" in the initial cluster configuration`);
-  return { own, advertised, urlsByName };
-}
+function parseUrlFlags(options: ClusterOptions): PeerUrls {
+  const advertised = mustParseUrls(options.initialAdvertisePeerUrls);
+  const urlsByName = new Map<string, readonly string[]>();
+  for (const [name, urls] of parseInitialCluster(options.initialCluster)) {
+    urlsByName.set(name, mustParseUrls(urls));
+  }
 
-function urlsOf(texts: readonly string[]): readonly string[] {
-  const parsed = parsePeerUrls(texts);
-  return "fault" in parsed ? refuse(parsed.fault) : parsed.urls;
-}
-
-function checkSelf(
-  name: string,
-  own: readonly string[],
-  advertised: readonly string[],
-  resolved: ResolvedUrls,
-): void {
-  const { addressOf, failure } = resolved;
-  if (haveSameUrls(own, advertised, addressOf)) return;
-  const unannounced = own.filter((url) => !advertised.includes(url));
-  if (unannounced.length > 0) {
-    const quoted = (urls: readonly string[]): string =>
-      urls.map((url) => JSON.stringify(addressOf(url))).join(" ");
-    refuse(
-      `--initial-cluster has ${unannounced.map((url) => `${name}=${url}`).join(",")} but missing from ` +
-        `--initial-advertise-peer-urls=${advertised.join(",")} (${failure ?? `resolved urls: ${quoted(advertised)} != ${quoted(own)}`})`,
+  const listed = urlsByName.get(options.name);
+  if (listed === undefined) {
+    throw invalidClusterError(
+      `couldn't find local name "${options.name}" in the initial cluster configuration`,
     );
   }
-  const unknown = advertised.filter((url) => !own.includes(url));
-  if (unknown.length > 0) {
-    refuse(
-      `--initial-advertise-peer-urls has ${unknown.join(",")} but missing from ` +
+  return { listed, advertised, urlsByName };
+}
+
+function mustParseUrls(texts: readonly string[]): readonly string[] {
+  const parsed = parsePeerUrls(texts);
+  if ("fault" in parsed) throw invalidClusterError(parsed.fault);
+  return parsed.urls;
+}
+
+/** Checks that both flags give this member the same URLs, as etcd's `advertiseMatchesCluster`. */
+function checkOwnUrls(
+  name: string,
+  { listed, advertised }: PeerUrls,
+  { addressOf, failure }: ResolvedUrls,
+): void {
+  if (haveSameUrls(listed, advertised, addressOf)) return;
+
+  const onlyListed = listed.filter((url) => !advertised.includes(url));
+  if (onlyListed.length > 0) {
+    const addressesText = (urls: readonly string[]): string =>
+      urls.map((url) => JSON.stringify(addressOf(url))).join(" ");
+    const items = onlyListed.map((url) => `${name}=${url}`).join(",");
+    const cause =
+      failure ?? `resolved urls: ${addressesText(advertised)} != ${addressesText(listed)}`;
+    throw invalidClusterError(
+      `--initial-cluster has ${items} but missing from ` +
+        `--initial-advertise-peer-urls=${advertised.join(",")} (${cause})`,
+    );
+  }
+
+  const onlyAdvertised = advertised.filter((url) => !listed.includes(url));
+  if (onlyAdvertised.length > 0) {
+    throw invalidClusterError(
+      `--initial-advertise-peer-urls has ${onlyAdvertised.join(",")} but missing from ` +
         `--initial-cluster=${clusterText(new Map([[name, advertised]]))}`,
     );
   }
 }
 
-function clusterText(urlsByName: ReadonlyMap<string, readonly string[]>): string {
-  const pairs = [...urlsByName].flatMap(([name, urls]) => urls.map((url) => `${name}=${url}`));
-  return pairs.sort().join(",");
+/** Formats members as the value of `--initial-cluster`. */
+function clusterText(urlsByName: UrlsByName): string {
+  const items = [...urlsByName].flatMap(([name, urls]) => urls.map((url) => `${name}=${url}`));
+  return items.sort().join(",");
 }
 
-function refuse(detail: string): never {
-  throw new RestoreError("RESTORE_CLUSTER_INVALID", detail);
+function invalidClusterError(detail: string): RestoreError {
+  return new RestoreError("RESTORE_CLUSTER_INVALID", detail);
 }

@@ -1,6 +1,9 @@
 /**
- * Finds the gaps in the revisions of a database, and whether the row after each one looks like one
- * of `etcdctl migrate`.
+ * Finds gaps in the revisions of a database, above its compact revision.
+ *
+ * A server leaves no such gap, but a lost write does. So does `etcdctl migrate` of etcd 3.4, which
+ * copies the keys of the v2 store into `db`. The row after a gap shows whether that command can be
+ * the cause. `findings.ts` draws the conclusion.
  */
 import { SLICE_MS_MAX } from "../../base/limits.ts";
 import type { Clock } from "../../base/platform/clock.ts";
@@ -13,59 +16,72 @@ import { RevisionSequence } from "../../storage/mvcc/revisions/revision-sequence
 import { mainOf, revisionBytes, subOf } from "../../storage/mvcc/revisions/revision.ts";
 
 export interface RevisionGap {
-  /** That of the row after the gap. */
+  /** The revision of the row after the gap. */
   readonly revision: number;
   /**
    * Whether `etcdctl migrate` can have written that row. It gives each key of the v2 store one row,
-   * with version 1, without a lease, and with the index of its last change as the revision.
+   * with version 1, without a lease, and with the index of the key's last change as the revision.
    */
   readonly mayBeMigrated: boolean;
 }
 
-/** The first entries of a v2 store are those of its founder. */
+/** No migrated key has a lower revision, because a v2 store's first changes register a member. */
 const MIGRATED_REVISION_MIN = 3;
 const ROWS_PER_CLOCK_CHECK = 256;
 
-type Visit = (main: number, sub: number, value: Uint8Array, start: number, end: number) => void;
+/** Gets the revision of a row, and its value as the bytes `[start, end)` of `value`. */
+type RowVisitor = (
+  main: number,
+  sub: number,
+  value: Uint8Array,
+  start: number,
+  end: number,
+) => void;
 
-/** The last gap of each kind. */
+/** Returns at most two gaps: the last gap that a migration can explain, and the last other gap. */
 export async function readGaps(clock: Clock, read: ReadTransaction): Promise<RevisionGap[]> {
   const { compactRevision } = databasePoint(read);
-  const gaps = new Map<boolean, number>();
+  const lastGapByKind = new Map<RevisionGap["mayBeMigrated"], number>();
   const sequence = new RevisionSequence(compactRevision);
-  const pair = new StoredPair();
+  const keyValue = new StoredPair();
+
   await visitRows(clock, read, compactRevision + 1, (main, sub, value, start, end) => {
-    if (sequence.advance(main, sub, end - start)) return;
-    pair.read(value, start, end);
-    gaps.set(
-      main >= MIGRATED_REVISION_MIN && sub === 0 && pair.version === 1 && pair.lease === 0n,
-      main,
-    );
+    const followsGap = !sequence.advance(main, sub, end - start);
+    if (!followsGap) return;
+
+    keyValue.read(value, start, end);
+    const mayBeMigrated =
+      main >= MIGRATED_REVISION_MIN && sub === 0 && keyValue.version === 1 && keyValue.lease === 0n;
+    lastGapByKind.set(mayBeMigrated, main);
   });
-  return [...gaps].map(([mayBeMigrated, revision]) => ({ revision, mayBeMigrated }));
+  return [...lastGapByKind].map(([mayBeMigrated, revision]) => ({ revision, mayBeMigrated }));
 }
 
+/** Visits the rows of the bucket `key` from a revision on, and pauses after each time slice. */
 async function visitRows(
   clock: Clock,
   read: ReadTransaction,
-  revision: number,
-  visit: Visit,
+  firstRevision: number,
+  visit: RowVisitor,
 ): Promise<void> {
   const rows = read.bucket(utf8FromText(BUCKETS.key));
-  let next: Uint8Array | undefined = revisionBytes(revision, 0);
-  while (next !== undefined) {
-    const from: Uint8Array = next;
-    const began = clock.now();
-    let count = 0;
-    next = undefined;
-    rows?.forEachInPlace(from, (key, keyStart, keyEnd, value, start, end) => {
-      if (++count % ROWS_PER_CLOCK_CHECK === 0 && clock.now() - began >= SLICE_MS_MAX) {
-        next = key.slice(keyStart, keyEnd);
+  let nextKey: Uint8Array | undefined = revisionBytes(firstRevision, 0);
+  while (nextKey !== undefined) {
+    const firstKey: Uint8Array = nextKey;
+    const startedAt = clock.now();
+    let rowCount = 0;
+    nextKey = undefined;
+    rows?.forEachInPlace(firstKey, (key, keyStart, keyEnd, value, start, end) => {
+      rowCount++;
+      const isSliceOver =
+        rowCount % ROWS_PER_CLOCK_CHECK === 0 && clock.now() - startedAt >= SLICE_MS_MAX;
+      if (isSliceOver) {
+        nextKey = key.slice(keyStart, keyEnd);
         return false;
       }
       visit(mainOf(key, keyStart), subOf(key, keyStart), value, start, end);
       return true;
     });
-    if (next !== undefined) await clock.yield();
+    if (nextKey !== undefined) await clock.yield();
   }
 }

@@ -1,5 +1,6 @@
 /**
- * The file that `snapshot save` writes: the `db` of one member, followed by its SHA-256.
+ * Copies and checks the file that `snapshot save` writes: the `db` of one member, followed by its
+ * SHA-256. The size of the file tells whether the SHA-256 is there.
  *
  * | bytes       | meaning                                                      |
  * | ----------- | ------------------------------------------------------------ |
@@ -16,12 +17,12 @@ import { RestoreError } from "./errors.ts";
 const DIGEST_BYTES = 32;
 const SECTOR_BYTES = 512;
 const CHUNK_BYTES = mebibytes(1);
-/** Bytes that are written before the next sync begins. */
-const SYNC_BYTES = mebibytes(32);
+/** A copy begins a sync in the background each time that it has written this many bytes. */
+const SYNC_INTERVAL_BYTES = mebibytes(32);
 
 /**
- * Calculates a SHA-256. Passed in by the program, because the platform's implementation is fast and
- * a snapshot may be large.
+ * Calculates a SHA-256. The program passes in the platform's implementation, because that is fast,
+ * and a snapshot may be large.
  */
 export interface Digest {
   update(bytes: Uint8Array): void;
@@ -29,75 +30,100 @@ export interface Digest {
 }
 
 /**
- * Copies the bolt file from a snapshot. The caller must sync the copy.
+ * What is wrong with the SHA-256 of a snapshot. `wrong` means that it does not match the content.
+ * `cut` means that the file has an impossible size, because it was truncated or extended.
+ */
+export type DigestFault = "wrong" | "cut";
+
+interface Dependencies {
+  readonly disk: Disk;
+  readonly sha256: () => Digest;
+}
+
+/**
+ * Copies the bolt file out of a snapshot, and checks its SHA-256 on the way. The caller must sync
+ * the copy.
  *
- * @param skipHashCheck also accepts a file whose digest is missing or wrong
+ * @param skipHashCheck also accepts a file whose SHA-256 is missing or wrong
  * @throws RestoreError `RESTORE_SNAPSHOT_MISSING`, `RESTORE_SNAPSHOT_INVALID`
  */
 export async function copyDatabase(
-  d: { readonly disk: Disk; readonly sha256: () => Digest },
-  source: string,
-  target: string,
+  dependencies: Dependencies,
+  sourcePath: string,
+  targetPath: string,
   skipHashCheck: boolean,
 ): Promise<void> {
-  if ((await d.disk.stat(source))?.kind !== "file") {
-    throw new RestoreError("RESTORE_SNAPSHOT_MISSING", `open ${source}: no such file or directory`);
+  const { disk } = dependencies;
+  if ((await disk.stat(sourcePath))?.kind !== "file") {
+    const detail = `open ${sourcePath}: no such file or directory`;
+    throw new RestoreError("RESTORE_SNAPSHOT_MISSING", detail);
   }
-  const from = await d.disk.open(source, "read");
+
+  const source = await disk.open(sourcePath, "read");
   try {
+    // 1. Reject a file that must be unpacked first, or that lacks the SHA-256.
     const head = new Uint8Array(HEAD_BYTES);
-    from.readNow(head, 0);
-    const packed = maybePackedFault(head);
-    if (packed !== undefined) refuse(`${source}: ${packed}`);
-    const size = await from.size();
+    source.readNow(head, 0);
+    const packedFault = maybePackedFault(head);
+    if (packedFault !== undefined) throw invalidSnapshotError(`${sourcePath}: ${packedFault}`);
+
+    const size = await source.size();
     const hasDigest = size % SECTOR_BYTES === DIGEST_BYTES;
     if (!hasDigest && !skipHashCheck) {
-      refuse({
+      throw invalidSnapshotError({
         finding: "snapshot missing hash but --skip-hash-check=false",
         flag: "skip-hash-check",
       });
     }
+
     const databaseBytes = hasDigest ? size - DIGEST_BYTES : size;
-    const into = await d.disk.open(target, "create");
+    const target = await disk.open(targetPath, "create");
     try {
-      const digest = skipHashCheck ? undefined : d.sha256();
-      await copy(from, into, databaseBytes, digest);
+      // 2. Copy and hash the database.
+      const digest = skipHashCheck ? undefined : dependencies.sha256();
+      await copyAndHash(source, target, databaseBytes, digest);
       if (digest === undefined) return;
-      const found = digest.digest();
+
+      // 3. Compare the result with the stored SHA-256.
+      const actual = digest.digest();
       const stored = new Uint8Array(DIGEST_BYTES);
-      await from.read(stored, databaseBytes);
-      if (stored.some((byte, at) => byte !== found[at])) {
-        refuse(`expected sha256 [${stored.join(" ")}], got [${found.join(" ")}]`);
+      await source.read(stored, databaseBytes);
+      if (stored.some((byte, offset) => byte !== actual[offset])) {
+        const detail = `expected sha256 [${stored.join(" ")}], got [${actual.join(" ")}]`;
+        throw invalidSnapshotError(detail);
       }
     } finally {
-      await into.close();
+      await target.close();
     }
   } finally {
-    await from.close();
+    await source.close();
   }
 }
 
-/** What is wrong with the end of a snapshot, for which a restore refuses it. */
-export type DigestFault = "wrong" | "cut";
-
-/** Undefined for a right SHA-256, and for a file of whole sectors, which has none. */
+/**
+ * Checks the SHA-256 of a snapshot. Returns undefined if it is right, or if the file consists of
+ * whole sectors, and so has none.
+ */
 export async function maybeDigestFault(
-  d: { readonly disk: Disk; readonly sha256: () => Digest },
+  dependencies: Dependencies,
   path: string,
 ): Promise<DigestFault | undefined> {
-  const file = await d.disk.open(path, "read");
+  const file = await dependencies.disk.open(path, "read");
   try {
     const size = await file.size();
     if (size % SECTOR_BYTES === 0) return undefined;
     if (size % SECTOR_BYTES !== DIGEST_BYTES) return "cut";
+
     const databaseBytes = size - DIGEST_BYTES;
-    const digest = d.sha256();
+    const digest = dependencies.sha256();
     const buffer = new Uint8Array(CHUNK_BYTES);
-    for (let at = 0; at < databaseBytes; at += CHUNK_BYTES) {
-      const chunk = buffer.subarray(0, Math.min(CHUNK_BYTES, databaseBytes - at));
-      if ((await file.read(chunk, at)) < chunk.length) return "cut";
+    for (let offset = 0; offset < databaseBytes; offset += CHUNK_BYTES) {
+      const chunk = buffer.subarray(0, Math.min(CHUNK_BYTES, databaseBytes - offset));
+      const bytesRead = await file.read(chunk, offset);
+      if (bytesRead < chunk.length) return "cut";
       digest.update(chunk);
     }
+
     const stored = new Uint8Array(DIGEST_BYTES);
     await file.read(stored, databaseBytes);
     return equalBytes(stored, digest.digest()) ? undefined : "wrong";
@@ -107,47 +133,53 @@ export async function maybeDigestFault(
 }
 
 /**
- * While a chunk is written, the next one is read and hashed, and earlier ones are synced: little is
- * left for the last sync.
+ * Copies the first `byteCount` bytes of a file, and feeds them to `digest`.
+ *
+ * Two buffers alternate, so that one chunk is read and hashed while the chunk before it is written.
+ * Earlier chunks are synced meanwhile, which leaves little work for the caller's sync.
  */
-async function copy(
-  from: DiskFile,
-  into: DiskFile,
-  bytes: number,
+async function copyAndHash(
+  source: DiskFile,
+  target: DiskFile,
+  byteCount: number,
   digest: Digest | undefined,
 ): Promise<void> {
   const buffers = [new Uint8Array(CHUNK_BYTES), new Uint8Array(CHUNK_BYTES)];
-  let writing = Promise.resolve();
-  let syncing = Promise.resolve();
+  let pendingWrite = Promise.resolve();
+  let pendingSync = Promise.resolve();
   try {
-    for (let at = 0; at < bytes; at += CHUNK_BYTES) {
-      const chunk = buffers[(at / CHUNK_BYTES) % 2]!.subarray(0, Math.min(CHUNK_BYTES, bytes - at));
-      if (from.readNow(chunk, at) < chunk.length) {
-        refuse(
-          `${from.path} became shorter while it was read: use a file that no process is writing`,
+    for (let offset = 0; offset < byteCount; offset += CHUNK_BYTES) {
+      const buffer = buffers[(offset / CHUNK_BYTES) % 2]!;
+      const chunk = buffer.subarray(0, Math.min(CHUNK_BYTES, byteCount - offset));
+      const bytesRead = source.readNow(chunk, offset);
+      if (bytesRead < chunk.length) {
+        throw invalidSnapshotError(
+          `${source.path} became shorter while it was read: use a file that no process is writing`,
         );
       }
       digest?.update(chunk);
-      await writing;
-      if (at > 0 && at % SYNC_BYTES === 0) {
-        await syncing;
-        syncing = awaitedLater(into.datasync());
+
+      await pendingWrite;
+      if (offset > 0 && offset % SYNC_INTERVAL_BYTES === 0) {
+        await pendingSync;
+        pendingSync = awaitedLater(target.datasync());
       }
-      writing = awaitedLater(into.write([chunk], at));
+      pendingWrite = awaitedLater(target.write([chunk], offset));
     }
-    await writing;
-    await syncing; // a later sync would not report its failure
+    await pendingWrite;
+    // If this sync has failed, a later sync would not report the failure again.
+    await pendingSync;
   } finally {
-    await Promise.allSettled([writing, syncing]);
+    await Promise.allSettled([pendingWrite, pendingSync]);
   }
 }
 
-/** Keeps a failure from ending the process as an unhandled rejection before the work is awaited. */
+/** Keeps a failure from ending the process as an unhandled rejection before `work` is awaited. */
 function awaitedLater(work: Promise<void>): Promise<void> {
   work.catch(() => undefined);
   return work;
 }
 
-function refuse(detail: string | DetailParts): never {
-  throw new RestoreError("RESTORE_SNAPSHOT_INVALID", detail);
+function invalidSnapshotError(detail: string | DetailParts): RestoreError {
+  return new RestoreError("RESTORE_SNAPSHOT_INVALID", detail);
 }

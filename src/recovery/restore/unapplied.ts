@@ -1,6 +1,6 @@
 /**
- * How far a `db` is behind its log. A member commits `db` only now and then, so after a crash the
- * newest writes are only in the log.
+ * Finds out how far a `db` is behind its log. A member commits `db` only now and then, so after a
+ * crash its newest writes are only in the log. A tool that reads only `db` misses those writes.
  */
 import type { Clock } from "../../base/platform/clock.ts";
 import type { Disk } from "../../base/platform/disk.ts";
@@ -11,11 +11,13 @@ import { readDatabasePoint } from "../../storage/data-directory/database-facts.t
 import type { Layout } from "../../storage/data-directory/layout.ts";
 import { scanWal } from "../../storage/wal/scan.ts";
 
-/** The requests in a log that can change keys, and that its `db` has not applied. */
+/** The requests in a log that can change keys, and that `db` has not applied. */
 export interface Unapplied {
+  /** The last entry that `db` has applied. */
   readonly consistentIndex: number;
+  /** The number of these requests. */
   readonly count: number;
-  /** The entry of the last one. */
+  /** The index of the last of these requests. */
   readonly lastIndex: number;
 }
 
@@ -25,34 +27,35 @@ interface Dependencies {
 }
 
 /**
- * Undefined if there are none, if there is no log, or if `db` is locked or damaged: whoever reads
- * it learns that.
+ * Counts the unapplied requests. Returns undefined if there are none, or if there is no log. It
+ * also does so if `db` is locked or damaged, because the tool gets that error when it reads `db`.
  *
  * @throws DiskError
  */
 export function maybeUnapplied(
-  d: Dependencies,
+  dependencies: Dependencies,
   { dbPath, walDir }: Layout,
 ): Promise<Unapplied | undefined> {
   return unlessRejected(async () => {
-    const { consistentIndex } = await readDatabasePoint(d, dbPath);
+    const { consistentIndex } = await readDatabasePoint(dependencies, dbPath);
+
     const indexes: number[] = [];
-    for await (const record of scanWal(d, walDir, { fromIndex: consistentIndex })) {
+    for await (const record of scanWal(dependencies, walDir, { fromIndex: consistentIndex })) {
       if (record.kind !== "entry") continue;
       const { entry } = record;
-      // They were overwritten.
+      // An entry overwrites all earlier entries from its index on.
       while (indexes.length > 0 && indexes.at(-1)! >= entry.index) indexes.pop();
       if (entry.index > consistentIndex && mayChangeKeys(entry)) indexes.push(entry.index);
     }
-    return indexes.length === 0
-      ? undefined
-      : { consistentIndex, count: indexes.length, lastIndex: indexes.at(-1)! };
+
+    if (indexes.length === 0) return undefined;
+    return { consistentIndex, count: indexes.length, lastIndex: indexes.at(-1)! };
   });
 }
 
 /**
- * etcd does not always store the index of other entries, so even a `db` that was closed properly
- * can be behind those.
+ * Whether an entry can change keys or their history. Other entries must not be counted: etcd does
+ * not always store their index, so even a `db` that was closed properly can be behind them.
  */
 function mayChangeKeys({ type, data }: Entry): boolean {
   if (type !== EntryType.normal || data.length === 0) return false;

@@ -1,6 +1,6 @@
 /**
- * The data of the v2 API in a data directory. It is in the newest snapshot and in the log after
- * that, never in `db`.
+ * Reads the data of etcd's v2 API from a data directory. That data is never in `db`. It is in the
+ * v2 store, which is the content of the newest `.snap` file, and in the log entries after that.
  */
 import { type Layout, layoutOf } from "../../storage/data-directory/layout.ts";
 import type { Clock } from "../../base/platform/clock.ts";
@@ -20,82 +20,95 @@ interface Dependencies {
 }
 
 /**
- * Paths in the v2 store, in order: `/1/a` is the key `/a`, and users and roles are below `/2`. An
- * empty folder counts as a key.
+ * The paths that users have created in the v2 store, in order. `/1/a` is the key `/a`, and users
+ * and roles are below `/2`. An empty directory counts as a key.
  */
 export interface V2Content {
-  /** At the end of the log. */
+  /** The paths at the end of the log. */
   readonly paths: readonly string[];
-  /** In the newest snapshot. etcd 3.6 does not start with these, even if later entries delete them. */
+  /**
+   * The paths in the newest snapshot. etcd 3.6 does not start if there are any, even if later
+   * entries delete them.
+   */
   readonly pathsInSnapshot: readonly string[];
 }
 
 /**
- * Changes nothing and takes no locks, so the member may be running.
+ * Lists the v2 data of a member. It changes nothing and takes no locks, so the member may be
+ * running.
  *
  * @throws WalError, SnapshotError
  */
 export async function readV2Content(
-  d: Dependencies,
+  dependencies: Dependencies,
   dataDir: string,
   separateWalDir?: string,
 ): Promise<V2Content> {
-  const { data, snapshot } = await readV2Store(d, layoutOf(dataDir, separateWalDir));
-  return { paths: pathsIn(data), pathsInSnapshot: pathsIn(snapshot?.data) };
+  const { data, snapshot } = await readV2Store(dependencies, layoutOf(dataDir, separateWalDir));
+  return { paths: customPathsIn(data), pathsInSnapshot: customPathsIn(snapshot?.data) };
 }
 
 /**
- * No key of the v2 API has ever had a higher index than this, also none that was deleted since. The
- * log must begin with entry 1. @throws WalError
+ * Returns the index of the v2 store at the end of the log. No v2 key has ever had a higher index,
+ * not even a key that was deleted since. The log must begin with entry 1.
+ *
+ * @throws WalError
  */
-export async function readV2Index(d: Dependencies, walDir: string): Promise<number> {
-  // Not from a snapshot, because etcd 3.6 writes a new v2 store into each one.
-  const data = await v2StoreAt(undefined, scanWal(d, walDir, { fromIndex: 0 }), Infinity);
+export async function readV2Index(dependencies: Dependencies, walDir: string): Promise<number> {
+  // A snapshot is no use here, because etcd 3.6 writes a new v2 store into each snapshot.
+  const records = scanWal(dependencies, walDir, { fromIndex: 0 });
+  const data = await v2StoreAt(undefined, records, Infinity);
   return data === undefined ? 0 : V2Store.decode(data).index;
 }
 
+/** Returns the encoded v2 store at the end of the log, and the snapshot that it was made from. */
 async function readV2Store(
-  d: Dependencies,
+  dependencies: Dependencies,
   { walDir, snapDir }: Layout,
 ): Promise<{ readonly data: Uint8Array | undefined; readonly snapshot: Snapshot | undefined }> {
-  const snapshots = new SnapshotStore(d, snapDir, { readOnly: true });
-  const snapshot = await snapshots.loadNewest(await validSnapshotEntries(d, walDir));
-  // All entries count, because the record of a commit may reach the disk after the response.
-  const data = await v2StoreAt(
-    snapshot,
-    scanWal(d, walDir, { fromIndex: snapshot?.metadata.index ?? 0 }),
-    Infinity,
-  );
+  const snapshots = new SnapshotStore(dependencies, snapDir, { readOnly: true });
+  const snapshot = await snapshots.loadNewest(await validSnapshotEntries(dependencies, walDir));
+
+  // All entries count, because the commit index may reach the disk only after the response.
+  const records = scanWal(dependencies, walDir, { fromIndex: snapshot?.metadata.index ?? 0 });
+  const data = await v2StoreAt(snapshot, records, Infinity);
   return { data, snapshot };
 }
 
 /**
- * The data of a snapshot, with the keys of the v2 API as they were at entry `last`, or before the
- * first entry that the log lacks.
+ * Applies the entries after a snapshot to its v2 store, and returns the encoded result. It stops
+ * after the entry `lastIndex`, or before the first entry that the log lacks.
+ *
+ * @param snapshot undefined to begin with entry 1
  */
 export async function v2StoreAt(
   snapshot: Snapshot | undefined,
   records: AsyncIterable<ScannedRecord>,
-  last: number,
+  lastIndex: number,
 ): Promise<Uint8Array | undefined> {
-  const first = (snapshot?.metadata.index ?? 0) + 1;
+  const firstIndex = (snapshot?.metadata.index ?? 0) + 1;
+
+  // Collect the entries before applying any, because a later record can still overwrite them.
   const entries: Entry[] = [];
-  let next = first;
+  let nextIndex = firstIndex;
   for await (const record of records) {
-    if (record.kind !== "entry" || record.entry.index > Math.min(next, last)) continue;
+    if (record.kind !== "entry") continue;
     const { type, term, index, data } = record.entry;
-    // A new leader has overwritten them.
+    if (index > Math.min(nextIndex, lastIndex)) continue;
+
     while (entries.length > 0 && entries.at(-1)!.index >= index) entries.pop();
-    next = Math.max(first, index + 1);
-    if (index >= first && mayChangeV2Store(record.entry)) {
+    nextIndex = Math.max(firstIndex, index + 1);
+    if (index >= firstIndex && mayChangeV2Store(record.entry)) {
       entries.push({ type, term, index, data: data.slice() });
     }
   }
+
   const replay = new V2Replay(snapshot?.data);
   for (const entry of entries) replay.apply(entry);
   return replay.data();
 }
 
-function pathsIn(data: Uint8Array | undefined): string[] {
-  return data === undefined || data.length === 0 ? [] : V2Store.decode(data).customPaths();
+function customPathsIn(encodedStore: Uint8Array | undefined): string[] {
+  if (encodedStore === undefined || encodedStore.length === 0) return [];
+  return V2Store.decode(encodedStore).customPaths();
 }

@@ -1,12 +1,14 @@
 /**
- * Sorts several directories into their clusters, and finds the member of a directory that has lost
- * its log. Pure.
+ * Sorts several data directories into their clusters, and finds out whose directory has lost its
+ * log. Only the log has the IDs of the member and the cluster, so without it both must be inferred
+ * from the other directories.
  */
 import { memberIdText, type Member } from "../../storage/membership/member.ts";
-import { identityOf, membersOf, type Verdict } from "./judge.ts";
 import type { DirectoryFacts } from "./read-directory.ts";
+import { identityOf, membersOf } from "./rules/membership.ts";
+import type { Verdict } from "./verdict.ts";
 
-/** A directory with its verdict. */
+/** A data directory that has been read and judged. */
 export interface Examined {
   readonly facts: DirectoryFacts;
   readonly verdict: Verdict;
@@ -14,57 +16,68 @@ export interface Examined {
 
 /** The directories of one cluster. */
 export interface ClusterDirectories {
-  /** In hexadecimal; null if none of them has a log. */
+  /** The cluster ID in hexadecimal, or null if none of the directories has a log. */
   readonly id: string | null;
+  /** The directories, in the order in which they were named. */
   readonly directories: Examined[];
 }
 
 /**
- * Only the log has the ID of the cluster. A directory without one belongs to the cluster that has a
- * member in common with its `db`.
+ * Groups directories by their cluster IDs. A directory without that ID joins the cluster with which
+ * it has a member in common. If there is no such cluster, or more than one, it forms a new group.
  */
 export function groupByCluster(examined: readonly Examined[]): ClusterDirectories[] {
+  // The directories with an ID come first, so that their groups exist when the others are placed.
+  const hasClusterId = ({ facts }: Examined): boolean => identityOf(facts).cluster !== null;
+  const withId = examined.filter(hasClusterId);
+  const withoutId = examined.filter((directory) => !hasClusterId(directory));
+
   const clusters: ClusterDirectories[] = [];
-  const hasId = ({ facts }: Examined): boolean => identityOf(facts).cluster !== null;
-  for (const each of [...examined.filter(hasId), ...examined.filter((other) => !hasId(other))]) {
-    const { cluster: id } = identityOf(each.facts);
-    const [match, ...more] = clusters.filter((cluster) =>
-      id === null
-        ? cluster.directories.some(({ facts }) => shareMember(facts, each.facts))
-        : cluster.id === id,
-    );
-    if (match !== undefined && more.length === 0) match.directories.push(each);
-    else clusters.push({ id, directories: [each] });
+  for (const directory of [...withId, ...withoutId]) {
+    const id = identityOf(directory.facts).cluster;
+    const matches = clusters.filter((cluster) => {
+      if (id !== null) return cluster.id === id;
+      return cluster.directories.some(({ facts }) => haveCommonMember(facts, directory.facts));
+    });
+    if (matches.length === 1) matches[0]!.directories.push(directory);
+    else clusters.push({ id, directories: [directory] });
   }
+
   for (const { directories } of clusters) {
     directories.sort((a, b) => examined.indexOf(a) - examined.indexOf(b));
   }
   return clusters;
 }
 
-function shareMember(a: DirectoryFacts, b: DirectoryFacts): boolean {
-  return membersOf(a).some(({ id }) => membersOf(b).some((other) => other.id === id));
+function haveCommonMember(a: DirectoryFacts, b: DirectoryFacts): boolean {
+  return membersOf(a).some(({ id }) => membersOf(b).some((member) => member.id === id));
 }
 
 /**
- * The member of a directory that does not name it: the only one to which none of the other
- * directories belongs. Undefined if there is any doubt, because the commands that follow from it
- * remove that member. So a member counts as a candidate if any of the directories lists it.
+ * Infers the member of a directory whose files do not name it. It is the only member of the cluster
+ * to which none of the other directories belongs.
+ *
+ * Returns undefined if the files do name the member, or if there is any doubt, because the commands
+ * that follow from the result remove that member. For the same reason, a member is a candidate if
+ * any of the directories lists it.
  */
 export function inferOwner(
   facts: DirectoryFacts,
   examined: readonly Examined[],
 ): Member | undefined {
   if (identityOf(facts).member !== null) return undefined;
+
   const cluster = groupByCluster(examined).find(({ directories }) =>
-    directories.some((each) => each.facts === facts),
+    directories.some((directory) => directory.facts === facts),
   );
-  const all = (cluster?.directories ?? []).map((each) => each.facts);
-  const owners = all.filter((each) => each !== facts).map((each) => identityOf(each).member);
-  if (owners.includes(null)) return undefined;
-  const listed = new Set(all.flatMap(membersOf).map(({ id }) => memberIdText(id)));
-  const left = [...listed].filter((id) => !owners.includes(id));
-  return left.length === 1
-    ? membersOf(facts).find(({ id }) => memberIdText(id) === left[0])
-    : undefined;
+  const clusterFacts = (cluster?.directories ?? []).map((directory) => directory.facts);
+  const otherOwnerIds = clusterFacts
+    .filter((otherFacts) => otherFacts !== facts)
+    .map((otherFacts) => identityOf(otherFacts).member);
+  if (otherOwnerIds.includes(null)) return undefined;
+
+  const listedIds = new Set(clusterFacts.flatMap(membersOf).map(({ id }) => memberIdText(id)));
+  const candidateIds = [...listedIds].filter((id) => !otherOwnerIds.includes(id));
+  if (candidateIds.length !== 1) return undefined;
+  return membersOf(facts).find(({ id }) => memberIdText(id) === candidateIds[0]);
 }

@@ -24,8 +24,8 @@ import { SnapshotStore } from "../../storage/snap/snapshot-store.ts";
 import { createWal } from "../../storage/wal/create.ts";
 import { openWal } from "../../storage/wal/open.ts";
 import { judge } from "./judge.ts";
-import { raiseIfNoted } from "./raise.ts";
-import { REVISION_BUMP } from "../restore/raise-revision.ts";
+import { bumpRevisionIfNoted } from "./revision-bump.ts";
+import { REVISION_BUMP } from "../restore/revision-bump.ts";
 import { layoutOf } from "../../storage/data-directory/layout.ts";
 import { isLossNoted, noteLoss } from "../../storage/data-directory/revision-bumps.ts";
 import { readDirectory } from "./read-directory.ts";
@@ -172,7 +172,7 @@ async function servedWhenForced(
     ...more,
   };
   const bumpRevision = async (): Promise<void> => {
-    await raiseIfNoted(platform, layoutOf(DATA_DIR), { isAboutToForce: true, segmentBytes });
+    await bumpRevisionIfNoted(platform, layoutOf(DATA_DIR), { isAboutToForce: true, segmentBytes });
   };
   const starting = Server.start({ platform }, options, { bumpRevision, onFailure: assert.ifError });
   const member = await timePassesUntil(machine, starting);

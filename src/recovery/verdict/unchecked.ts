@@ -1,18 +1,25 @@
 /**
- * What a verdict could not check. "Healthy" and "Nothing is lost" mean that no check has failed,
- * and people delete their last good copy on these words. So each such verdict comes with this list.
- * Pure.
+ * Lists what a verdict could not check.
+ *
+ * "Healthy" and "Nothing is lost" only mean that no check has failed, and some damage leaves no
+ * trace in the files. But people delete their last good copy on these words. So each such verdict
+ * comes with this list. `docs/recover/doctor.md` has the table of all checks.
  */
-import { contentOf, isOnlyVoter, type Verdict } from "./judge.ts";
 import type { DirectoryFacts } from "./read-directory.ts";
+import { hasOtherVoters } from "./rules/membership.ts";
+import { contentOf } from "./rules/own-files.ts";
+import type { Verdict } from "./verdict.ts";
 
+/** One thing that the files cannot show, as `doctor --json` prints it. */
 export interface Unchecked {
   readonly check: "db" | "log-end" | "older-pages" | "revisions" | "values" | "other-members";
   /** What is unknown and why, as a clause that begins with "whether". */
   readonly text: string;
 }
 
+/** The same, with the two parts of the text kept apart. */
 interface OpenQuestion extends Pick<Unchecked, "check"> {
+  /** What is unknown, as a clause that follows "whether". */
   readonly whether: string;
   readonly why: string;
 }
@@ -25,17 +32,28 @@ export function findUnchecked(facts: DirectoryFacts, verdict: Verdict): Unchecke
 }
 
 /**
- * The same as one line, because people stop reading a list that every intact directory prints.
- * Empty if there is nothing to say.
+ * Returns the list as a single line, or no line if the list is empty. People stop reading a long
+ * list that every intact directory prints. So a reason is given only for a single question, and for
+ * a damaged end of the log that may hide a loss.
  */
 export function uncheckedLines(facts: DirectoryFacts, verdict: Verdict): string[] {
   const questions = findQuestions(facts, verdict);
+  if (questions.length === 0) return [];
+
   const clauses = questions.map(({ check, whether, why }) => {
-    const isExplained =
+    const needsReason =
       questions.length === 1 || (check === "log-end" && mayHideLoss(facts, verdict));
-    return `whether ${whether}${isExplained ? `: ${why}` : ""}`;
+    return needsReason ? `whether ${whether}: ${why}` : `whether ${whether}`;
   });
-  return clauses.length === 0 ? [] : [`Not checked: ${clauses.join("; ")}.`];
+  return [`Not checked: ${clauses.join("; ")}.`];
+}
+
+/**
+ * Whether the log ends in damage that a crash can leave, and no other voter has the entries that
+ * may have been there.
+ */
+export function mayHideLoss(facts: DirectoryFacts, { memberCount }: Verdict): boolean {
+  return facts.start?.log.damagedTail !== undefined && !hasOtherVoters(facts, memberCount);
 }
 
 function findQuestions(facts: DirectoryFacts, verdict: Verdict): OpenQuestion[] {
@@ -43,33 +61,29 @@ function findQuestions(facts: DirectoryFacts, verdict: Verdict): OpenQuestion[] 
     return [{ check: "db", whether: "db is intact", why: "a server has locked it" }];
   }
   if (facts.elsewhere !== undefined) return [];
-  const found = [
-    ofLastWrites(facts, verdict),
-    ofPages(facts),
-    ofGap(facts),
-    ofValues(facts, verdict),
+
+  const questions = [
+    questionOnLastWrites(facts, verdict),
+    questionOnLostPageWrites(facts),
+    questionOnRevisionGaps(facts),
+    questionOnValues(facts, verdict),
   ];
-  return found.filter((each) => each !== undefined);
+  return questions.filter((question) => question !== undefined);
 }
 
-/**
- * Whether the log ends in damage that a crash can leave, and no other member has what may have been
- * there.
- */
-export function mayHideLoss(facts: DirectoryFacts, { memberCount }: Verdict): boolean {
-  return facts.start?.log.damagedTail !== undefined && (memberCount <= 1 || isOnlyVoter(facts));
-}
-
-function ofLastWrites(facts: DirectoryFacts, verdict: Verdict): OpenQuestion | undefined {
-  if (verdict.memberCount > 1 && !isOnlyVoter(facts)) {
+/** No file proves that the last entry of the log is the last entry that was acknowledged. */
+function questionOnLastWrites(facts: DirectoryFacts, verdict: Verdict): OpenQuestion | undefined {
+  if (hasOtherVoters(facts, verdict.memberCount)) {
     return {
       check: "other-members",
       whether: "this member has all writes",
       why: "only the other members show that",
     };
   }
-  // A loss says by itself what it knows of the end.
+
+  // The text of a loss already says what is known about the end of the log.
   if (facts.start === undefined || verdict.lost !== null) return undefined;
+
   const { lastIndex, damagedTail } = facts.start.log;
   let why: string;
   if (damagedTail === undefined) {
@@ -82,18 +96,18 @@ function ofLastWrites(facts: DirectoryFacts, verdict: Verdict): OpenQuestion | u
   return { check: "log-end", whether: `writes after entry ${lastIndex} were acknowledged`, why };
 }
 
-function ofPages(facts: DirectoryFacts): OpenQuestion | undefined {
-  const check = "older-pages";
+/** A lost write is ruled out only if `db` has had a sum of its page checksums from the start. */
+function questionOnLostPageWrites(facts: DirectoryFacts): OpenQuestion | undefined {
   switch (contentOf(facts)?.pageSum) {
     case "none":
       return {
-        check,
+        check: "older-pages",
         whether: "the disk has lost a write to db",
         why: "etcd and earlier releases store no sum of its pages",
       };
     case "adopted":
       return {
-        check,
+        check: "older-pages",
         whether: "the disk lost a write to db before that got a sum of its pages",
         why: "an adopted sum proves nothing about earlier losses",
       };
@@ -103,12 +117,14 @@ function ofPages(facts: DirectoryFacts): OpenQuestion | undefined {
   }
 }
 
-/** A gap that is no sign. */
-function ofGap(facts: DirectoryFacts): OpenQuestion | undefined {
+/** A gap that `etcdctl migrate` can explain is not reported as corruption, but may still be one. */
+function questionOnRevisionGaps(facts: DirectoryFacts): OpenQuestion | undefined {
   const content = contentOf(facts);
-  if (content?.firstGap === undefined || content.pageSum === "original" || facts.signs.length > 0) {
-    return undefined;
-  }
+  if (content?.firstGap === undefined) return undefined;
+
+  const isProvenHarmless = content.pageSum === "original";
+  const isReportedAlready = facts.signs.length > 0;
+  if (isProvenHarmless || isReportedAlready) return undefined;
   return {
     check: "revisions",
     whether: "the gaps in the revisions are from `etcdctl migrate`",
@@ -116,11 +132,11 @@ function ofGap(facts: DirectoryFacts): OpenQuestion | undefined {
   };
 }
 
-function ofValues(facts: DirectoryFacts, { recovery }: Verdict): OpenQuestion | undefined {
-  const isRebuilt = recovery?.from === "without-db" || recovery?.from === "log";
-  if (isRebuilt || facts.db.bytes === 0 || contentOf(facts)?.hasAllChecksums === true) {
-    return undefined;
-  }
+/** A changed byte inside a value goes unnoticed on a page without a checksum. */
+function questionOnValues(facts: DirectoryFacts, { recovery }: Verdict): OpenQuestion | undefined {
+  const isRebuiltFromLog = recovery?.from === "without-db" || recovery?.from === "log";
+  const keepsNoPages = isRebuiltFromLog || facts.db.bytes === 0;
+  if (keepsNoPages || contentOf(facts)?.hasAllChecksums === true) return undefined;
   return {
     check: "values",
     whether: "bytes of a value have changed",

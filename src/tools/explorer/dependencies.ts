@@ -6,7 +6,7 @@ import type { TimeText } from "../history/time-text.ts";
 import type { Clock } from "../../base/platform/clock.ts";
 import type { Disk } from "../../base/platform/disk.ts";
 import type { Log } from "../../base/platform/log.ts";
-import type { Verdict } from "../../recovery/verdict/judge.ts";
+import type { Verdict } from "../../recovery/verdict/verdict.ts";
 import type { DirectoryFacts } from "../../recovery/verdict/read-directory.ts";
 import type { VerdictView, WarningsView } from "./views.ts";
 

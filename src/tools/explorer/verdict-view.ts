@@ -1,5 +1,6 @@
 /** The verdict on a data directory, from the same functions as `walnut doctor`. */
-import { judge, type Verdict } from "../../recovery/verdict/judge.ts";
+import { judge } from "../../recovery/verdict/judge.ts";
+import type { Verdict } from "../../recovery/verdict/verdict.ts";
 import { readWithNearbyFolders } from "../doctor/directory/elsewhere/find.ts";
 import type { DirectoryFacts } from "../../recovery/verdict/read-directory.ts";
 import { withSalvageFacts } from "../../recovery/verdict/salvage/read-salvage.ts";

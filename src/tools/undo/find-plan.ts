@@ -15,13 +15,13 @@ import { withHeldLog } from "../../recovery/replay/held-log.ts";
 import { ReplayError } from "../../recovery/replay/errors.ts";
 import type { ReplayDependencies } from "../../recovery/replay/replay.ts";
 import {
-  appliedBy,
+  lastAppliedIndex,
   type BaseFile,
   findDatabases,
   findingsOf,
   liveCopyOf,
   type Sources,
-} from "../../recovery/replay/reach.ts";
+} from "../../recovery/replay/base-files.ts";
 import { withDeducedTimeline } from "./deduced/deduced-timeline.ts";
 import { type Exceptions, withExceptions } from "./exceptions.ts";
 import { findDeletion } from "./kubernetes/namespace.ts";
@@ -145,7 +145,7 @@ class Search {
   /** @returns false if the base and the log do not go together, or cannot be read */
   async #replay(base: BaseFile | undefined, walFolder: string | undefined): Promise<boolean> {
     const { points, scratch, onProgress = ignore } = this.#options;
-    const committedTo = appliedBy(this.#databases);
+    const committedTo = lastAppliedIndex(this.#databases);
     try {
       const options = { walFolder, base, points, committedTo, scratch, onProgress };
       const why = await withReplayedTimeline(this.#d, options, (timeline, located) =>

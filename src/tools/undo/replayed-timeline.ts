@@ -12,7 +12,8 @@ import {
   type ReplayDependencies,
   type ReplayProgress,
 } from "../../recovery/replay/replay.ts";
-import { describeEnd, type BaseFile } from "../../recovery/replay/reach.ts";
+import type { BaseFile } from "../../recovery/replay/base-files.ts";
+import { describeEnd } from "../../recovery/replay/replay-to.ts";
 import { StateMachine } from "../../recovery/replay/state-machine.ts";
 import type { KeyState, Located, HistoryPosition, Points, Timeline } from "./timeline.ts";
 

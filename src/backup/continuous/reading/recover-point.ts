@@ -5,7 +5,7 @@
 import { CodedError } from "../../../base/errors.ts";
 import {
   type AccessOption,
-  asDamage,
+  mustBeDamage,
   type LaterAccess,
   readAccess,
   type StoredAccess,
@@ -132,7 +132,7 @@ function newestPathOf({ database }: RecoverPointOptions): string {
   return `${database}.newest`;
 }
 
-/** @throws as `asDamage`, unless the result would only be shown */
+/** @throws as `mustBeDamage`, unless the result would only be shown */
 async function replayEnd(
   d: BackupDependencies,
   catalog: Catalog,
@@ -158,7 +158,7 @@ async function replayEnd(
     }
     return {
       access: undefined,
-      fault: asDamage(error, error instanceof BackupError && !isUnreadable(error)),
+      fault: mustBeDamage(error, error instanceof BackupError && !isUnreadable(error)),
     };
   } finally {
     await d.disk.removeFile(database).catch(() => undefined); // it may not exist

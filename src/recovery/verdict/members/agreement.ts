@@ -1,58 +1,71 @@
-/** Decides which members are right when their contents differ. Pure. */
+/**
+ * Decides which members are right when their contents differ.
+ *
+ * A log that is complete from entry 1 gives the right content by itself, so it decides if it agrees
+ * with any member. Only otherwise does the majority decide, because a corrupt leader may have sent
+ * its `db` to a second member.
+ */
 import { maybeMajority } from "../../../base/majority.ts";
 import type { Examined } from "../clusters.ts";
-import { identityOf } from "../judge.ts";
+import { identityOf } from "../rules/membership.ts";
 import { differencesOf } from "./digest.ts";
 import type { Comparison } from "./read-comparison.ts";
 
-/** The outcome of a comparison. */
+/** How a member differs from the members that are right, or from some others if none is known. */
+interface Disagreement {
+  readonly others: readonly Examined[];
+  /** A phrase for each part of the content that differs. */
+  readonly differences: string[];
+}
+
+/** The conclusion from a comparison of members. */
 export interface Agreement {
   /**
-   * `equal`: all compared members have the same content. Otherwise what shows which are right: the
-   * `log`, a `majority`, or nothing.
+   * `equal` means that all compared members have the same content. Otherwise the value says what
+   * has shown which members are right: the `log`, a `majority`, or nothing.
    */
   readonly outcome: "equal" | "log" | "majority" | "undecided";
-  /** The members with the right content; none if that is undecided. */
+  /** The members with the right content. The list is empty if the outcome is `undecided`. */
   readonly right: readonly Examined[];
-  /** The others, each with the members from which it differs, and how. */
-  readonly different: ReadonlyMap<
-    Examined,
-    { readonly others: readonly Examined[]; readonly differences: string[] }
-  >;
+  /** All other compared members. */
+  readonly different: ReadonlyMap<Examined, Disagreement>;
 }
 
 export function agreementOf({ digests, replayed }: Comparison): Agreement {
-  const differences = (a: Examined, b: Examined): string[] =>
+  const differencesBetween = (a: Examined, b: Examined): string[] =>
     differencesOf(digests.get(a)!, digests.get(b)!);
+
+  // 1. Group the members with equal contents.
   const groups: Examined[][] = [];
   for (const member of digests.keys()) {
-    const group = groups.find(([first]) => differences(member, first!).length === 0);
+    const group = groups.find(([first]) => differencesBetween(member, first!).length === 0);
     if (group === undefined) groups.push([member]);
     else group.push(member);
   }
   if (groups.length < 2) return { outcome: "equal", right: groups[0] ?? [], different: new Map() };
-  // The log comes first: a corrupt leader may have sent its db to a second member.
-  const asLog =
-    replayed &&
-    groups.find(([first]) => differencesOf(digests.get(first!)!, replayed).length === 0);
-  const right =
-    asLog ?? maybeMajority(groups, Math.max(2, countMembers([...digests.keys()])), countMembers);
-  const different = groups
-    .filter((group) => group !== right)
-    .flatMap((group) => {
-      const others = right ?? groups.find((other) => other !== group)!;
-      return group.map(
-        (member) => [member, { others, differences: differences(member, others[0]!) }] as const,
-      );
-    });
-  if (right === undefined) {
-    return { outcome: "undecided", right: [], different: new Map(different) };
+
+  // 2. Find the right group. A single member is no majority, even against a copy of itself.
+  const agreesWithLog = ([first]: Examined[]): boolean =>
+    replayed !== undefined && differencesOf(digests.get(first!)!, replayed).length === 0;
+  const groupOfLog = groups.find(agreesWithLog);
+  const voteCount = Math.max(2, countDistinctMembers([...digests.keys()]));
+  const rightGroup = groupOfLog ?? maybeMajority(groups, voteCount, countDistinctMembers);
+
+  // 3. Describe how each member of the other groups differs.
+  const different = new Map<Examined, Disagreement>();
+  for (const group of groups) {
+    if (group === rightGroup) continue;
+    const others = rightGroup ?? groups.find((otherGroup) => otherGroup !== group)!;
+    for (const member of group) {
+      different.set(member, { others, differences: differencesBetween(member, others[0]!) });
+    }
   }
-  const outcome = asLog === undefined ? "majority" : "log";
-  return { outcome, right, different: new Map(different) };
+
+  if (rightGroup === undefined) return { outcome: "undecided", right: [], different };
+  return { outcome: groupOfLog === undefined ? "majority" : "log", right: rightGroup, different };
 }
 
-/** A copy of a member's directory is no second witness. */
-function countMembers(directories: readonly Examined[]): number {
+/** Counts the votes of some directories. A copy of a member's directory has no second vote. */
+function countDistinctMembers(directories: readonly Examined[]): number {
   return new Set(directories.map(({ facts }) => identityOf(facts).member ?? facts.directory)).size;
 }

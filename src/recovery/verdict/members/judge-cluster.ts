@@ -1,151 +1,137 @@
-/** The verdict on the directories of one cluster together. It revises that of each. Pure. */
+/**
+ * Judges the directories of one cluster together, without any I/O.
+ *
+ * Several directories show what a single directory cannot: whether the members have the same
+ * content, and whether enough voters are left for a quorum. They also allow another repair, because
+ * a member without a usable state can get a copy of another member's `db`. So this file revises the
+ * verdict on each directory, and adds an outlook for the cluster.
+ */
 import { majorityOf } from "../../../base/majority.ts";
-import { reachFrom } from "../../../storage/wal/index-ranges.ts";
+import type { Member } from "../../../storage/membership/member.ts";
 import type { ClusterDirectories, Examined } from "../clusters.ts";
-import {
-  areMembersInDoubt,
-  contentOf,
-  historyOf,
-  identityOf,
-  lastKnownIndex,
-  maybePlan,
-  membersOf,
-  ownerOf,
-  withConditions,
-  type Recovery,
-  type Verdict,
-} from "../judge.ts";
-import type { DirectoryFacts } from "../read-directory.ts";
+import type { Condition } from "../conditions.ts";
+import { withConditions } from "../judge.ts";
+import { areMembersInDoubt } from "../rules/choose-recovery.ts";
+import { identityOf, membersOf, ownerOf } from "../rules/membership.ts";
+import { contentOf, historyOf } from "../rules/own-files.ts";
+import type { RecoverySource, Verdict } from "../verdict.ts";
 import { agreementOf, type Agreement } from "./agreement.ts";
+import { copyRecovery } from "./copy-recovery.ts";
 import { usableContentOf, type Comparison } from "./read-comparison.ts";
 
-/**
- * - `copies` two directories have the log of the same member
- * - `undecided` the members differ, and it cannot be told which are right
- * - `majority` enough voters run or start
- * - `after-repair` enough start when they are repaired
- * - `elsewhere` too few start, but the files of a member lie elsewhere than its path says
- * - `check-others` enough only with members that were not examined
- * - `no-majority` not even with those
- */
+/** Whether the cluster can get a quorum again. The first case that applies is the outlook. */
 export type Outlook =
+  /** Two directories have the log of the same member. */
   | "copies"
+  /** The members differ, and nothing shows which of them are right. */
   | "undecided"
+  /** Enough voters are running, or can start. */
   | "majority"
+  /** Enough voters can start once they are repaired. */
   | "after-repair"
+  /** Too few voters can start, but a member's files were found at another path. */
   | "elsewhere"
+  /** There are enough voters only with members whose directories were not examined. */
   | "check-others"
+  /** There are too few voters even with these members. */
   | "no-majority";
 
-/** Paths that were named, but show no cluster. */
-export interface Unplaced {
+/** What is known about the paths that the user has named, but that belong to no cluster. */
+export interface UnassignedPaths {
+  /** The paths whose cluster is unknown. */
   readonly unknown: readonly string[];
-  /** Number of them that do not exist or are empty: members that are gone. */
+  /** How many of these paths are missing or empty. Each counts as a member that is gone. */
   readonly gone: number;
-  /** Whether the files of any named path were found elsewhere. */
+  /** Whether the files for any of the named paths were found elsewhere. */
   readonly hasMisplaced: boolean;
 }
 
-/** All lists have the revised verdicts. */
+/** The result of comparing the members' contents. Members are named by their directories. */
+interface ComparisonSummary {
+  /** The entry after which the members were compared. */
+  readonly index: number;
+  readonly outcome: Agreement["outcome"];
+  readonly compared: readonly string[];
+  readonly right: readonly string[];
+  readonly omitted: readonly { readonly directory: string; readonly reason: string }[];
+}
+
+/** The verdict on a cluster. */
 export interface ClusterVerdict {
-  /** In hexadecimal; null if no directory has a log. */
+  /** The cluster ID in hexadecimal, or null if no directory has a log. */
   readonly id: string | null;
+  /** All directories, with their revised verdicts. */
   readonly members: readonly Examined[];
   readonly memberCount: number;
   readonly voterCount: number;
+  /** The number of voters that make a quorum. */
   readonly majority: number;
   readonly outlook: Outlook;
-  /** Those that run, or start with all their data. */
+  /** The items of `members` that are running, or can start with all their data. */
   readonly sound: readonly Examined[];
-  /** The most up-to-date of the sound ones; undefined without any. */
+  /** The sound member with the most up-to-date log, if there is any. */
   readonly newest: Examined | undefined;
-  /** The directories with the log of the same member. */
+  /** The directories that belong to one and the same member, if there are such copies. */
   readonly copies: readonly Examined[];
+  /** The named paths whose cluster is unknown. */
   readonly unknown: readonly string[];
-  /** Undefined if fewer than two have a usable `db`. Members are named by their directories. */
-  readonly comparison:
-    | {
-        readonly index: number;
-        readonly outcome: Agreement["outcome"];
-        readonly compared: readonly string[];
-        readonly right: readonly string[];
-        readonly omitted: readonly { readonly directory: string; readonly reason: string }[];
-      }
-    | undefined;
+  /** It is undefined if fewer than two members have a usable `db`. */
+  readonly comparison: ComparisonSummary | undefined;
 }
 
-export const isRunning = ({ verdict }: Examined): boolean =>
-  verdict.refusal?.code === "DATA_DIR_LOCKED";
+/** Matches the errors of a member that has all its data, but needs another owner or version. */
+const KEEPS_DATA_CODES = /^(DATA_DIR_|CLUSTER_DOWNGRADING)/;
 
-export const directoriesOf = (members: readonly Examined[]): string[] =>
-  members.map(({ facts }) => facts.directory);
-
-const isSound = (member: Examined): boolean =>
-  isRunning(member) ||
-  (member.facts.elsewhere === undefined &&
-    member.verdict.starts &&
-    member.verdict.kind !== "lossy" &&
-    member.verdict.kind !== "diverged");
-
-/** Last term and last index that a member has: raft's order of how up to date a log is. */
-export function progressOf({ facts }: Examined): { readonly term: number; readonly index: number } {
-  const history = historyOf(facts);
-  const content = contentOf(facts)?.facts;
-  const index = Math.max(history?.lastIndex ?? 0, content?.consistentIndex ?? 0);
-  return {
-    term: Math.max(
-      history?.termAt(index) ?? 0,
-      content?.consistentIndex === index ? content.term : 0,
-    ),
-    index,
-  };
-}
-
-function byProgress(a: Examined, b: Examined): number {
-  const [x, y] = [progressOf(a), progressOf(b)];
-  return y.term - x.term || y.index - x.index;
-}
-
+/** @param comparison undefined if fewer than two members have a usable `db` */
 export function judgeCluster(
   { id, directories }: ClusterDirectories,
   comparison: Comparison | undefined,
-  { unknown, gone, hasMisplaced }: Unplaced,
+  { unknown, gone, hasMisplaced }: UnassignedPaths,
 ): ClusterVerdict {
-  const agreement = comparison && agreementOf(comparison);
-  const copies = copiesIn(directories);
-  const source = copies.length === 0 ? bestSource(directories, agreement) : undefined;
-  const revised = directories.map((member): Examined => {
+  // 1. Mark the members that have diverged, and offer a `db` to the members that need one.
+  const agreement = comparison === undefined ? undefined : agreementOf(comparison);
+  const copies = findCopies(directories);
+  const source = copies.length === 0 ? chooseSource(directories, agreement) : undefined;
+  const revised = directories.map((member) => {
     const verdict = withDivergence(member, agreement, comparison?.index ?? 0);
-    const recovery =
-      source && needsDatabase(member, verdict) ? copyFrom(source, member, directories) : undefined;
-    return { ...member, verdict: recovery === undefined ? verdict : { ...verdict, recovery } };
+    return withCopiedDatabase({ ...member, verdict }, source);
   });
-  const listing = directories.toSorted(byProgress).find(({ facts }) => membersOf(facts).length > 0);
-  const listed = listing === undefined ? [] : membersOf(listing.facts);
+
+  // 2. Count the voters. A directory whose member is unknown counts as that of a voter.
+  const listedMembers = newestMemberList(directories);
   const memberCount =
-    listed.length || Math.max(...directories.map(({ verdict }) => verdict.memberCount));
-  const voterCount = memberCount - listed.filter(({ isLearner }) => isLearner).length;
+    listedMembers.length > 0
+      ? listedMembers.length
+      : Math.max(...directories.map(({ verdict }) => verdict.memberCount));
+  const voterCount = memberCount - listedMembers.filter(({ isLearner }) => isLearner).length;
   const majority = majorityOf(voterCount);
-  const voters = revised.filter(({ facts }) => {
+  const examinedVoters = revised.filter(({ facts }) => {
     const owner = ownerOf(facts);
-    return owner === undefined || listed.some((each) => each.id === owner.id && !each.isLearner);
+    if (owner === undefined) return true;
+    return listedMembers.some((member) => member.id === owner.id && !member.isLearner);
   });
-  const repairable = voters.filter(isRepairable).length;
-  const left = repairable + Math.max(0, voterCount - voters.length - gone);
-  const outlooks: readonly (readonly [Outlook, boolean])[] = [
-    ["copies", copies.length > 0],
-    ["undecided", agreement?.outcome === "undecided"],
-    ["majority", voters.filter(isSound).length >= majority],
-    ["after-repair", repairable >= majority],
-    ["elsewhere", hasMisplaced],
-    ["check-others", left >= majority],
-  ];
-  const outlook = outlooks.find(([, applies]) => applies)?.[0] ?? "no-majority";
-  const noQuorum =
-    outlook === "no-majority" ? [{ kind: "no-quorum", left, voters: voterCount } as const] : [];
-  const members = revised.map((each) => ({
-    ...each,
-    verdict: withConditions(each.verdict, noQuorum),
+  const soundCount = examinedVoters.filter(isSound).length;
+  const repairableCount = examinedVoters.filter(isRepairable).length;
+  const unexaminedCount = Math.max(0, voterCount - examinedVoters.length - gone);
+  const possibleCount = repairableCount + unexaminedCount;
+
+  // 3. Choose the outlook. Without a majority, every member is blocked.
+  let outlook: Outlook;
+  if (copies.length > 0) outlook = "copies";
+  else if (agreement?.outcome === "undecided") outlook = "undecided";
+  else if (soundCount >= majority) outlook = "majority";
+  else if (repairableCount >= majority) outlook = "after-repair";
+  else if (hasMisplaced) outlook = "elsewhere";
+  else if (possibleCount >= majority) outlook = "check-others";
+  else outlook = "no-majority";
+
+  const conditions: Condition[] =
+    outlook === "no-majority"
+      ? [{ kind: "no-quorum", left: possibleCount, voters: voterCount }]
+      : [];
+  const members = revised.map((member) => ({
+    ...member,
+    verdict: withConditions(member.verdict, conditions),
   }));
   const sound = members.filter(isSound);
   return {
@@ -156,134 +142,143 @@ export function judgeCluster(
     majority,
     outlook,
     sound,
-    newest: sound.toSorted(byProgress)[0],
+    newest: sound.toSorted(mostUpToDateFirst)[0],
     copies,
     unknown,
-    comparison: comparison && {
-      index: comparison.index,
-      outcome: agreement!.outcome,
-      compared: directoriesOf([...comparison.digests.keys()]),
-      right: directoriesOf(agreement!.right),
-      omitted: [...comparison.omitted].map(([{ facts }, reason]) => ({
-        directory: facts.directory,
-        reason,
-      })),
-    },
+    comparison: comparison === undefined ? undefined : summarize(comparison, agreement!),
   };
 }
 
-/** A member that needs another owner or another version has all its data. */
+/** Whether a server has the directory open. */
+export function isRunning({ verdict }: Examined): boolean {
+  return verdict.refusal?.code === "DATA_DIR_LOCKED";
+}
+
+/** Returns the paths of the members' data directories. */
+export function directoriesOf(members: readonly Examined[]): string[] {
+  return members.map(({ facts }) => facts.directory);
+}
+
+/** Returns the term and the index of the last entry that a member has, in its log or in `db`. */
+export function progressOf({ facts }: Examined): { readonly term: number; readonly index: number } {
+  const history = historyOf(facts);
+  const db = contentOf(facts)?.facts;
+  const index = Math.max(history?.lastIndex ?? 0, db?.consistentIndex ?? 0);
+  const termInLog = history?.termAt(index) ?? 0;
+  const termInDb = db?.consistentIndex === index ? db.term : 0;
+  return { term: Math.max(termInLog, termInDb), index };
+}
+
+/** Orders members as raft does in an election: by the last term, and then by the last index. */
+function mostUpToDateFirst(a: Examined, b: Examined): number {
+  const progressA = progressOf(a);
+  const progressB = progressOf(b);
+  return progressB.term - progressA.term || progressB.index - progressA.index;
+}
+
+/** Returns the cluster's members according to the most up-to-date directory that lists any. */
+function newestMemberList(directories: readonly Examined[]): readonly Member[] {
+  const memberLists = directories.toSorted(mostUpToDateFirst).map(({ facts }) => membersOf(facts));
+  return memberLists.find((members) => members.length > 0) ?? [];
+}
+
+/** Whether a member is running, or can start with all its data. */
+function isSound(member: Examined): boolean {
+  if (isRunning(member)) return true;
+  const { starts, kind } = member.verdict;
+  return member.facts.elsewhere === undefined && starts && kind !== "lossy" && kind !== "diverged";
+}
+
+/** Whether a member is sound, has a repair, or needs only another owner or another version. */
 function isRepairable(member: Examined): boolean {
   const { recovery, refusal } = member.verdict;
-  return (
-    isSound(member) ||
-    recovery !== undefined ||
-    /^(DATA_DIR_|CLUSTER_DOWNGRADING)/.test(refusal?.code ?? "")
+  return isSound(member) || recovery !== undefined || KEEPS_DATA_CODES.test(refusal?.code ?? "");
+}
+
+/** Returns the directories of the first member that has more than one directory. */
+function findCopies(directories: readonly Examined[]): Examined[] {
+  const ownerIds = directories.map(({ facts }) => identityOf(facts).member);
+  const repeatedId = ownerIds.find(
+    (id, position) => id !== null && ownerIds.indexOf(id) < position,
   );
+  if (repeatedId === undefined) return [];
+  return directories.filter((_, position) => ownerIds[position] === repeatedId);
 }
 
-function copiesIn(members: readonly Examined[]): Examined[] {
-  const owners = members.map(({ facts }) => identityOf(facts).member);
-  const owner = owners.find((id, i) => id !== null && owners.indexOf(id) !== i);
-  return members.filter((_, i) => owners[i] === owner);
-}
-
+/**
+ * Returns the verdict on a member, changed to `diverged` if the comparison has found it different.
+ *
+ * @param index the entry after which the members were compared
+ */
 function withDivergence(
   member: Examined,
   agreement: Agreement | undefined,
   index: number,
 ): Verdict {
-  const found = agreement?.different.get(member);
-  if (found === undefined) return member.verdict;
+  const disagreement = agreement?.different.get(member);
+  if (disagreement === undefined) return member.verdict;
+
   const isDecided = agreement!.outcome !== "undecided";
-  const { differences, others } = found;
-  const condition = {
+  const condition: Condition = {
     kind: "diverged",
     index,
-    differences,
-    others: directoriesOf(others),
+    differences: disagreement.differences,
+    others: directoriesOf(disagreement.others),
     isDecided,
-  } as const;
+  };
   const reason = "the members have different contents, and it cannot be told which is right";
-  // A repair from its own db would keep the wrong content.
   return {
     ...withConditions(member.verdict, [condition]),
     kind: "diverged",
     lost: isDecided ? null : { entries: null, reason },
+    // A repair from the member's own `db` would keep the wrong content.
     recovery: undefined,
   };
 }
 
-/** The member with the newest `db` that no comparison has put in doubt. */
-function bestSource(
-  members: readonly Examined[],
+/** Returns the newest usable `db` that the comparison has not put in doubt, if there is any. */
+function chooseSource(
+  directories: readonly Examined[],
   agreement: Agreement | undefined,
-): Examined | undefined {
+): RecoverySource | undefined {
   const indexOf = (member: Examined): number => usableContentOf(member)?.facts.consistentIndex ?? 0;
-  return (agreement?.right ?? members)
-    .filter((each) => indexOf(each) > 0)
-    .sort((a, b) => indexOf(b) - indexOf(a))[0];
-}
-
-/** Whether its own files give no right state, but its log says whose directory it is. */
-function needsDatabase(member: Examined, verdict: Verdict): boolean {
-  if (identityOf(member.facts).cluster === null || member.facts.elsewhere !== undefined) {
-    return false;
-  }
-  if (areMembersInDoubt(member.facts)) return false; // it may have gone on without the others
-  return verdict.kind === "diverged" || (!verdict.starts && !isRepairable({ ...member, verdict }));
-}
-
-/**
- * As if the leader had sent a snapshot. Undefined if the member has been removed from the cluster
- * since.
- */
-function copyFrom(
-  from: Examined,
-  { facts }: Examined,
-  compared: readonly Examined[],
-): Recovery | undefined {
-  const source = {
-    path: from.facts.layout.dbPath,
-    content: usableContentOf(from)!,
-    compared: directoriesOf(compared),
-  };
-  return copyRecovery(source, facts);
-}
-
-/**
- * Whether the log is this member's, is readable to its end, and has the last entry that any file
- * shows.
- */
-export function hasWholeLog(facts: DirectoryFacts): boolean {
-  const log = historyOf(facts);
-  if (facts.log.state !== "ok" || log === undefined) return false;
-  return log.damagedTail === undefined && lastKnownIndex(facts) <= log.lastIndex;
-}
-
-/** `copyFrom` for any `db` of the cluster. */
-export function copyRecovery(
-  source: NonNullable<Recovery["source"]>,
-  facts: DirectoryFacts,
-): Recovery | undefined {
-  const { content } = source;
-  if (!content.facts.members.includes(identityOf(facts).member!)) return undefined;
-  const log = historyOf(facts)!;
-  const { consistentIndex: index, term } = content.facts;
-  const logged = log.termAt(index);
-  // Entries that follow one of another term were never committed.
-  const isReplaced = term !== 0 && logged !== undefined && logged !== term;
-  const reach = isReplaced ? index : reachFrom(log.ranges, index);
-  const end = lastKnownIndex(facts);
-  const isWhole = hasWholeLog(facts);
-  const plan =
-    isWhole && !isReplaced ? maybePlan({ ...facts.start!, db: content.facts }) : undefined;
+  const [newest] = (agreement?.right ?? directories)
+    .filter((member) => indexOf(member) > 0)
+    .sort((a, b) => indexOf(b) - indexOf(a));
+  if (newest === undefined) return undefined;
   return {
-    from: "member",
-    keepsLog: plan?.end === "whole" && plan.database === "keep" && !plan.rebuilds,
-    index,
-    reach,
-    healedAt: isWhole && reach >= end ? undefined : end + 1,
-    source,
+    path: newest.facts.layout.dbPath,
+    content: usableContentOf(newest)!,
+    compared: directoriesOf(directories),
+  };
+}
+
+/** Gives a member the repair that copies `source`, if it needs that repair and can use it. */
+function withCopiedDatabase(member: Examined, source: RecoverySource | undefined): Examined {
+  if (source === undefined || !needsDatabase(member)) return member;
+  const recovery = copyRecovery(source, member.facts);
+  if (recovery === undefined) return member;
+  return { ...member, verdict: { ...member.verdict, recovery } };
+}
+
+/** Whether a member's own files give no right state, but its log says whose directory it is. */
+function needsDatabase(member: Examined): boolean {
+  const { facts, verdict } = member;
+  if (identityOf(facts).cluster === null || facts.elsewhere !== undefined) return false;
+  // The member may have gone on without the other members, and have writes that they lack.
+  if (areMembersInDoubt(facts)) return false;
+  return verdict.kind === "diverged" || (!verdict.starts && !isRepairable(member));
+}
+
+function summarize(comparison: Comparison, agreement: Agreement): ComparisonSummary {
+  return {
+    index: comparison.index,
+    outcome: agreement.outcome,
+    compared: directoriesOf([...comparison.digests.keys()]),
+    right: directoriesOf(agreement.right),
+    omitted: [...comparison.omitted].map(([{ facts }, reason]) => ({
+      directory: facts.directory,
+      reason,
+    })),
   };
 }

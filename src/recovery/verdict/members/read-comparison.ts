@@ -1,7 +1,9 @@
 /**
- * Reads the content of several members after the same entry. A `db` that is behind is copied to a
- * scratch file, and the missing entries are applied there, from the log of any member that has
- * them. The directories are not changed.
+ * Reads the contents of several members after the same entry, so that they can be compared.
+ *
+ * Members stop at different entries, and only their states after the same entry must be equal. So a
+ * `db` that is behind is copied to a scratch file, and the missing entries are applied there, from
+ * the log of any member that has them. The data directories are not changed.
  */
 import { CodedError, describeError } from "../../../base/errors.ts";
 import { DiskError } from "../../../base/platform/disk-error.ts";
@@ -10,144 +12,195 @@ import { reachFrom } from "../../../storage/wal/index-ranges.ts";
 import { ReplayError } from "../../replay/errors.ts";
 import { replay, type ReplayDependencies } from "../../replay/replay.ts";
 import type { Examined } from "../clusters.ts";
-import { historyOf, isDatabaseForeign } from "../judge.ts";
-import type { DatabaseContent } from "../read-database.ts";
-import { differencesOf, readDigest, type Digest } from "./digest.ts";
+import type { DatabaseContent } from "../read/read-database.ts";
+import { historyOf, isDatabaseForeign } from "../rules/own-files.ts";
+import { differencesOf, readDigest, type ContentDigest } from "./digest.ts";
 
-/** The content of the members after one entry. */
+/** The contents of the members after one entry. */
 export interface Comparison {
+  /** The index of that entry. */
   readonly index: number;
-  readonly digests: ReadonlyMap<Examined, Digest>;
-  /** The members that keep their `db` but are not in `digests`, each with the reason as a clause. */
+  readonly digests: ReadonlyMap<Examined, ContentDigest>;
+  /** The members that will keep their `db`, but could not be compared, with the reason as a clause. */
   readonly omitted: ReadonlyMap<Examined, string>;
   /**
-   * What the log gives from its first entry on. Read only if the members differ, and a log is
-   * complete.
+   * The content that results from the log alone. It is calculated only if the members differ, and
+   * if some member's log is complete from entry 1.
    */
-  readonly replayed: Digest | undefined;
+  readonly replayed: ContentDigest | undefined;
 }
 
 export interface ComparisonOptions {
-  /** Path of a file that may be replaced. The caller removes it. */
+  /** The path of a scratch file. It may be replaced, and the caller removes it. */
   readonly scratch: string;
+  /** Called before each member's `db` is read, with the numbers of members. */
   readonly onProgress?: (done: number, total: number) => void;
 }
 
-/** The `db` of a member, if it is whole and its own. */
+/** The last entry that a database has applied. The term is 0 for etcd 3.4, which stores none. */
+type AppliedPosition = Pick<DatabaseContent["facts"], "consistentIndex" | "term">;
+
+/** Returns the content of a member's `db`, if that is intact, its own, and has applied an entry. */
 export function usableContentOf({ facts, verdict }: Examined): DatabaseContent | undefined {
   const { db } = facts;
   if (db.state !== "ok" || db.content.facts.consistentIndex === 0) return undefined;
   return isDatabaseForeign(facts, verdict.refusal) ? undefined : db.content;
 }
 
-/** The last entry that a state has. */
-type Point = Pick<DatabaseContent["facts"], "consistentIndex" | "term">;
-
-/** Undefined if fewer than two members have a usable `db`. */
+/** Reads the digests of the members. Returns undefined if fewer than two have a usable `db`. */
 export async function readComparison(
-  d: ReplayDependencies,
+  dependencies: ReplayDependencies,
   members: readonly Examined[],
-  options: ComparisonOptions,
+  { scratch, onProgress }: ComparisonOptions,
 ): Promise<Comparison | undefined> {
-  const usable = members.filter((each) => usableContentOf(each) !== undefined);
-  if (usable.length < 2) return undefined;
-  const pointOf = (member: Examined): Point => usableContentOf(member)!.facts;
-  const reaching = (to: Point): Examined[] =>
-    usable.filter((each) => {
-      const { consistentIndex: from } = pointOf(each);
-      return from === to.consistentIndex || logBetween(members, from, to) !== undefined;
-    });
-  const [to] = usable
-    .map(pointOf)
-    .sort(
-      (a, b) => reaching(b).length - reaching(a).length || b.consistentIndex - a.consistentIndex,
-    ) as [Point];
-  const index = to.consistentIndex;
-  const compared = reaching(to);
+  const usableMembers = members.filter((member) => usableContentOf(member) !== undefined);
+  if (usableMembers.length < 2) return undefined;
+
+  // 1. Choose the entry to compare at, and what the digests cover.
+  const { target, comparedMembers } = chooseTarget(usableMembers, members);
+  const index = target.consistentIndex;
   const compactRevision = Math.max(
-    ...compared.map((each) => usableContentOf(each)!.compactRevision),
+    ...comparedMembers.map((member) => usableContentOf(member)!.compactRevision),
   );
-  const digestOf = async (base: string | undefined, from: number): Promise<Digest> => {
-    if (from < index) {
-      await applyLog(d, logBetween(members, from, to)!, base, index, options.scratch);
+  // The consistent index of etcd 3.4 covers only the keys.
+  const comparesOnlyKeys = comparedMembers.some((member) => positionOf(member).term === 0);
+
+  /** Brings a database, or the empty state if there is no `basePath`, to the target. */
+  const digestFrom = async (baseIndex: number, basePath?: string): Promise<ContentDigest> => {
+    const isBehind = baseIndex < index;
+    if (isBehind) {
+      const walDir = findLogBetween(members, baseIndex, target)!;
+      await applyLog(dependencies, walDir, basePath, index, scratch);
     }
-    const path = from < index ? options.scratch : base!;
-    const own = (await readDatabasePoint(d, path)).compactRevision;
-    const digest = await readDigest(d, path, Math.max(own, compactRevision));
-    // The consistent index of etcd 3.4, which stores no term, covers only the keys.
-    return compared.some((each) => pointOf(each).term === 0)
-      ? { ...digest, leases: 0, auth: 0 }
-      : digest;
+    const path = isBehind ? scratch : basePath!;
+    const point = await readDatabasePoint(dependencies, path);
+    const ignoredUpTo = Math.max(point.compactRevision, compactRevision);
+    const digest = await readDigest(dependencies, path, ignoredUpTo);
+    return comparesOnlyKeys ? { ...digest, leases: 0, auth: 0 } : digest;
   };
-  const digests = new Map<Examined, Digest>();
+
+  // 2. Name the damaged databases that a repair keeps. It keeps all pages that look intact, and so
+  //    also a changed value on a page from etcd, which has no checksum.
   const omitted = new Map<Examined, string>();
-  // These repairs keep the pages that look intact, and so a changed value in one of etcd's.
   for (const member of members) {
     const from = member.verdict.recovery?.from;
     if (from === "previous" || from === "salvage") {
       omitted.set(member, "its db is damaged; compare again after the repair");
     }
   }
-  for (const [position, member] of usable.entries()) {
-    options.onProgress?.(position, usable.length);
-    const { consistentIndex: from } = pointOf(member);
-    const found = compared.includes(member)
-      ? await orReason(digestOf(member.facts.layout.dbPath, from))
-      : `its db is at entry ${from}, and no log has all entries between that and ${index}`;
-    if (typeof found === "string") omitted.set(member, found);
-    else digests.set(member, found);
+
+  // 3. Read the digest of each usable database.
+  const digests = new Map<Examined, ContentDigest>();
+  for (const [doneCount, member] of usableMembers.entries()) {
+    onProgress?.(doneCount, usableMembers.length);
+    const { consistentIndex } = positionOf(member);
+    if (!comparedMembers.includes(member)) {
+      const reason = `its db is at entry ${consistentIndex}, and no log has all entries between that and ${index}`;
+      omitted.set(member, reason);
+      continue;
+    }
+    const result = await digestOrReason(digestFrom(consistentIndex, member.facts.layout.dbPath));
+    if (typeof result === "string") omitted.set(member, result);
+    else digests.set(member, result);
   }
-  const [first, ...rest] = digests.values();
-  const differ = rest.some((each) => differencesOf(each, first!).length > 0);
-  const replayed =
-    differ && logBetween(members, 0, to) ? await orReason(digestOf(undefined, 0)) : undefined;
-  return { index, digests, omitted, replayed: typeof replayed === "string" ? undefined : replayed };
+
+  // 4. If the members differ, a complete log can show which of them are right.
+  const [firstDigest, ...otherDigests] = digests.values();
+  const haveDiverged = otherDigests.some(
+    (digest) => differencesOf(digest, firstDigest!).length > 0,
+  );
+  let replayed: ContentDigest | undefined;
+  if (haveDiverged && findLogBetween(members, 0, target) !== undefined) {
+    const result = await digestOrReason(digestFrom(0));
+    if (typeof result !== "string") replayed = result;
+  }
+  return { index, digests, omitted, replayed };
+}
+
+function positionOf(usableMember: Examined): AppliedPosition {
+  return usableContentOf(usableMember)!.facts;
 }
 
 /**
- * The folder of an undamaged log with the entries after `from`. If its last one has the right term,
- * all are those that were committed.
+ * Chooses the position of one of the usable databases, and lists the members that can reach it. It
+ * is the position that the most members can reach, and among such positions the newest.
  */
-function logBetween(members: readonly Examined[], from: number, to: Point): string | undefined {
-  const { consistentIndex: index, term } = to;
-  if (from >= index) return undefined;
-  return members.find(({ facts }) => {
-    const log = facts.log.state === "ok" ? historyOf(facts) : undefined;
-    if (log === undefined || reachFrom(log.ranges, from) < index || log.restoredAt > from) {
-      return false;
-    }
-    return term === 0 ? log.hardState.commit >= index : log.termAt(index) === term;
-  })?.facts.layout.walDir;
+function chooseTarget(
+  usableMembers: readonly Examined[],
+  allMembers: readonly Examined[],
+): { readonly target: AppliedPosition; readonly comparedMembers: readonly Examined[] } {
+  const canReach = (member: Examined, target: AppliedPosition): boolean => {
+    const { consistentIndex } = positionOf(member);
+    if (consistentIndex === target.consistentIndex) return true;
+    return findLogBetween(allMembers, consistentIndex, target) !== undefined;
+  };
+  const choices = usableMembers.map(positionOf).map((target) => ({
+    target,
+    comparedMembers: usableMembers.filter((member) => canReach(member, target)),
+  }));
+  choices.sort(
+    (a, b) =>
+      b.comparedMembers.length - a.comparedMembers.length ||
+      b.target.consistentIndex - a.target.consistentIndex,
+  );
+  return choices[0]!;
 }
 
+/**
+ * Returns the directory of an undamaged log that has the committed entries from `baseIndex + 1` to
+ * the target. Returns undefined if no member has such a log.
+ */
+function findLogBetween(
+  members: readonly Examined[],
+  baseIndex: number,
+  { consistentIndex: targetIndex, term }: AppliedPosition,
+): string | undefined {
+  if (baseIndex >= targetIndex) return undefined;
+
+  const memberWithLog = members.find(({ facts }) => {
+    const log = facts.log.state === "ok" ? historyOf(facts) : undefined;
+    if (log === undefined || reachFrom(log.ranges, baseIndex) < targetIndex) return false;
+    // The keys of a restore are in no entry.
+    if (log.restoredAt > baseIndex) return false;
+
+    // If the last entry has the right term, raft guarantees that all entries before it are the
+    // committed entries. Without a term, the log's own commit index must cover them.
+    return term === 0 ? log.hardState.commit >= targetIndex : log.termAt(targetIndex) === term;
+  });
+  return memberWithLog?.facts.layout.walDir;
+}
+
+/** Replays a log up to `index` into the scratch file, from a base or from the empty state. */
 async function applyLog(
-  d: ReplayDependencies,
-  walFolder: string,
-  base: string | undefined,
+  dependencies: ReplayDependencies,
+  walDir: string,
+  basePath: string | undefined,
   index: number,
-  database: string,
+  scratchPath: string,
 ): Promise<void> {
-  const options = {
-    walFolder,
-    database,
+  const replayed = await replay(dependencies, {
+    walFolder: walDir,
+    database: scratchPath,
     to: { index },
     committedTo: index,
-    ...(base === undefined ? {} : { base }),
-  };
-  const { reached, index: last } = await replay(d, { ...options, pageSum: "check" });
-  if (!reached) {
-    throw new ReplayError("REPLAY_NOT_REACHED", `${walFolder} cannot be read after entry ${last}`);
-  }
+    pageSum: "check",
+    ...(basePath === undefined ? {} : { base: basePath }),
+  });
+  if (replayed.reached) return;
+  const detail = `${walDir} cannot be read after entry ${replayed.index}`;
+  throw new ReplayError("REPLAY_NOT_REACHED", detail);
 }
 
-/** A failure, such as a full disk for the scratch file, leaves the other members to compare. */
-async function orReason(digest: Promise<Digest>): Promise<Digest | string> {
+/**
+ * Turns a failure, such as a full disk for the scratch file, into a text. The other members can
+ * then still be compared.
+ */
+async function digestOrReason(reading: Promise<ContentDigest>): Promise<ContentDigest | string> {
   try {
-    return await digest;
+    return await reading;
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
-    return error instanceof DiskError
-      ? `${describeError(error)}. TMPDIR selects the folder of the copy`
-      : describeError(error);
+    if (!(error instanceof DiskError)) return describeError(error);
+    return `${describeError(error)}. TMPDIR selects the folder of the copy`;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Finds out what a salvage of a damaged `db` would keep, where nothing else brings everything back.
- * Changes nothing.
+ * Finds out what a salvage of a damaged `db` would keep, without changing any file. A salvage reads
+ * every page of `db`, so it is planned only if no other repair is known to bring everything back.
  */
 import { SalvageError } from "../../salvage/errors.ts";
 import {
@@ -8,42 +8,42 @@ import {
   type SalvageOptions,
   withSalvage,
 } from "../../salvage/salvage.ts";
-import { isDatabaseForeign, isOfAnotherCluster, judge, lossAfter } from "../judge.ts";
+import { judge } from "../judge.ts";
 import type { DirectoryFacts } from "../read-directory.ts";
+import { lossAfter } from "../rules/loss.ts";
+import { isDatabaseForeign, isOfAnotherCluster } from "../rules/own-files.ts";
 import { salvageOptionsOf } from "./options.ts";
 
 /**
- * The facts with `salvage`, if one is needed and possible.
+ * Adds `salvage` to the facts, if a salvage is needed and possible.
  *
  * @throws SalvageError for a source that cannot be used
  */
 export async function withSalvageFacts(
-  d: SalvageDependencies,
+  dependencies: SalvageDependencies,
   facts: DirectoryFacts,
-  {
-    sources = [],
-    basis,
-    onProgress,
-  }: Pick<SalvageOptions, "sources" | "basis" | "onProgress"> = {},
+  options: Pick<SalvageOptions, "sources" | "basis" | "onProgress"> = {},
 ): Promise<DirectoryFacts> {
   if (facts.elsewhere !== undefined || !needsSalvage(facts)) return facts;
-  const others = sources.filter((path) => path !== facts.layout.dbPath);
+
+  const { basis, onProgress } = options;
+  const sources = (options.sources ?? []).filter((path) => path !== facts.layout.dbPath);
   try {
-    const { membership, ...outcomes } = await withSalvage(
-      d,
-      { ...salvageOptionsOf(facts), sources: others, basis, onProgress },
-      (salvage) => ({
-        report: salvage.report,
-        appliedIndexMin: salvage.appliedIndexMin,
-        other: salvage.other,
-        membership: salvage.membership,
+    const { membership, ...outcome } = await withSalvage(
+      dependencies,
+      { ...salvageOptionsOf(facts), sources, basis, onProgress },
+      ({ report, appliedIndexMin, other, membership }) => ({
+        report,
+        appliedIndexMin,
+        other,
+        membership,
       }),
     );
-    // The damage may have hidden from a start whose file it is.
+
+    // Only the salvage may have been able to read the members, and so to see that `db` is foreign.
     if (membership !== undefined && isOfAnotherCluster(facts, membership)) return facts;
-    return outcomes.report.damage.length === 0
-      ? facts
-      : { ...facts, salvage: { ...outcomes, sources: others } };
+    if (outcome.report.damage.length === 0) return facts;
+    return { ...facts, salvage: { ...outcome, sources } };
   } catch (error) {
     if (error instanceof SalvageError && error.code === "SALVAGE_NOTHING") return facts;
     throw error;
@@ -53,11 +53,13 @@ export async function withSalvageFacts(
 function needsSalvage(facts: DirectoryFacts): boolean {
   const { db } = facts;
   if (db.state !== "damaged" || db.refusal.code === "DATA_DIR_UNUSABLE") return false;
+
   const { starts, refusal, recovery } = judge(facts);
-  if (starts || refusal?.code === "DATA_DIR_NEWER" || isDatabaseForeign(facts, refusal)) {
-    return false;
-  }
-  // Without the index of db, only its pages can show that the log is an old copy.
+  if (starts || refusal?.code === "DATA_DIR_NEWER") return false;
+  if (isDatabaseForeign(facts, refusal)) return false;
+
+  // If the consistent index of `db` is unknown, only its pages can show that the log is an old
+  // copy.
   if (db.content === undefined && facts.remains === undefined) return true;
   return recovery === undefined || lossAfter(facts, recovery.reach) !== null;
 }

@@ -13,7 +13,8 @@ import { scanWal } from "../../../storage/wal/scan.ts";
 import { encodeMembershipUpdate } from "../../../server/member/log/membership-requests.ts";
 import { waysOut } from "./ways-out.ts";
 import { readDirectory, type DirectoryFacts } from "../../../recovery/verdict/read-directory.ts";
-import { judge, type Verdict, type VerdictKind } from "../../../recovery/verdict/judge.ts";
+import { judge } from "../../../recovery/verdict/judge.ts";
+import type { Verdict, VerdictKind } from "../../../recovery/verdict/verdict.ts";
 import { completeRepair, repairDirectory } from "../../../recovery/verdict/repair.ts";
 import {
   contentOf,

@@ -18,7 +18,7 @@ import {
 } from "../../../server/member/start/plan/gather-facts.ts";
 import { planStart, type StartPlan } from "../../../server/member/start/plan/start-plan.ts";
 import { unlessRejected } from "../../../server/member/start/unless-rejected.ts";
-import type { Refusal } from "../../../recovery/verdict/read-database.ts";
+import type { Refusal } from "../../../recovery/verdict/refusal.ts";
 
 /** The decision of a start, and what it has read for it. */
 export interface PlannedStart {

@@ -18,7 +18,8 @@ import {
   timePassesUntil,
 } from "../../../server/member/test-support/fixture.ts";
 import { recover } from "../../../recovery/replay/recover.ts";
-import { isEtcdStuck, judge } from "../../../recovery/verdict/judge.ts";
+import { judge } from "../../../recovery/verdict/judge.ts";
+import { isEtcdStuck } from "../../../recovery/verdict/rules/choose-recovery.ts";
 import { withSalvageFacts } from "../../../recovery/verdict/salvage/read-salvage.ts";
 import { findUnchecked, mayHideLoss } from "../../../recovery/verdict/unchecked.ts";
 import { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";

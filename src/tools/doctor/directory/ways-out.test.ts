@@ -20,14 +20,12 @@ import {
 } from "../../../server/member/test-support/fixture.ts";
 import { layoutOf } from "../../../storage/data-directory/layout.ts";
 import type { Examined } from "../../../recovery/verdict/clusters.ts";
-import {
-  historyOf,
-  isEtcdStuck,
-  isOfAnotherCluster,
-  judge,
-  lastKnownIndex,
-} from "../../../recovery/verdict/judge.ts";
-import { hasWholeLog, judgeCluster } from "../../../recovery/verdict/members/judge-cluster.ts";
+import { judge } from "../../../recovery/verdict/judge.ts";
+import { isEtcdStuck } from "../../../recovery/verdict/rules/choose-recovery.ts";
+import { lastKnownIndex } from "../../../recovery/verdict/rules/loss.ts";
+import { historyOf, isOfAnotherCluster } from "../../../recovery/verdict/rules/own-files.ts";
+import { hasWholeLog } from "../../../recovery/verdict/members/copy-recovery.ts";
+import { judgeCluster } from "../../../recovery/verdict/members/judge-cluster.ts";
 import { withSalvageFacts } from "../../../recovery/verdict/salvage/read-salvage.ts";
 import { examine, fix, purge, segmentsOf } from "./test-support/examine.ts";
 import { waysOut } from "./ways-out.ts";

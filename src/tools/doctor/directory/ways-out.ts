@@ -9,14 +9,10 @@ import { shellPath } from "../../../base/display/shell-word.ts";
 import type { Member } from "../../../storage/membership/member.ts";
 import { conditionOf } from "../../../recovery/verdict/conditions.ts";
 import { adviceFor } from "../../../recovery/verdict/other-location.ts";
-import {
-  areMembersInDoubt,
-  isOnlyVoter,
-  judge,
-  membersOf,
-  type Recovery,
-  type Verdict,
-} from "../../../recovery/verdict/judge.ts";
+import { judge } from "../../../recovery/verdict/judge.ts";
+import { areMembersInDoubt } from "../../../recovery/verdict/rules/choose-recovery.ts";
+import { isOnlyVoter, membersOf } from "../../../recovery/verdict/rules/membership.ts";
+import type { Recovery, Verdict } from "../../../recovery/verdict/verdict.ts";
 import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.ts";
 import {
   basisClause,

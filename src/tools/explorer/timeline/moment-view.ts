@@ -11,7 +11,7 @@ import type { LogSource } from "../../history/log-source.ts";
 import { isRejected, type Marks } from "../../history/outcomes/marks.ts";
 import { zonedBounds } from "../zoned-time.ts";
 import { fileTimes } from "../../../base/platform/node/file-times.ts";
-import { historyOf } from "../../../recovery/verdict/judge.ts";
+import { historyOf } from "../../../recovery/verdict/rules/own-files.ts";
 import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.ts";
 import { reachFrom } from "../../../storage/wal/index-ranges.ts";
 import type { SourceFiles } from "../data-source.ts";

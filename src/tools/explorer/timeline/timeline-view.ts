@@ -1,6 +1,6 @@
 /** The files of a log: its segments, snapshots and damage. */
 import { joinPath } from "../../../base/platform/paths.ts";
-import { contentOf } from "../../../recovery/verdict/judge.ts";
+import { contentOf } from "../../../recovery/verdict/rules/own-files.ts";
 import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.ts";
 import type { ExplorerDependencies } from "../dependencies.ts";
 import { type LogFacts, placeOf } from "./read/log-changes.ts";

@@ -12,7 +12,7 @@ import { EntryType } from "../../../base/proto/raft.ts";
 import { mebibytes } from "../../../base/units.ts";
 import { withHeldLog } from "../../../recovery/replay/held-log.ts";
 import { replay, type ReplayDependencies } from "../../../recovery/replay/replay.ts";
-import { liveCopyOf, readOrCopy, type BaseFile } from "../../../recovery/replay/reach.ts";
+import { liveCopyOf, readOrCopy, type BaseFile } from "../../../recovery/replay/base-files.ts";
 import { tableOf, withDatabaseFile } from "../../../storage/data-directory/database-file.ts";
 import {
   IgnoringReceiver,

@@ -13,7 +13,7 @@ import {
 } from "../../../storage/data-directory/database-file.ts";
 import { BUCKETS } from "../../../storage/mvcc/backend/backend.ts";
 import { isTombstoneKey, mainOf } from "../../../storage/mvcc/revisions/revision.ts";
-import type { BaseFile } from "../../../recovery/replay/reach.ts";
+import type { BaseFile } from "../../../recovery/replay/base-files.ts";
 import { pairAt, type Doubt, type Steps } from "../timeline.ts";
 import {
   MISSING,

@@ -10,7 +10,7 @@ import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
 import type { Store } from "../../../storage/mvcc/store.ts";
 import { ReplayError } from "../../../recovery/replay/errors.ts";
 import type { ReplayDependencies, ReplayProgress } from "../../../recovery/replay/replay.ts";
-import { appliedBy, type BaseFile } from "../../../recovery/replay/reach.ts";
+import { lastAppliedIndex, type BaseFile } from "../../../recovery/replay/base-files.ts";
 import {
   pairAt,
   type KeyState,
@@ -133,7 +133,7 @@ async function findMaterial(
   );
   const cluster = newest === undefined ? undefined : await readCluster(d, newest.path);
   // In a cluster of one member an entry is committed when it is durable.
-  const committedTo = cluster?.isSingle === true ? Infinity : appliedBy(databases);
+  const committedTo = cluster?.isSingle === true ? Infinity : lastAppliedIndex(databases);
   return { stretch, within, backup, committedTo, hasAuth: cluster?.hasAuth ?? false };
 }
 

@@ -24,7 +24,7 @@ import {
   type RunningMember,
 } from "../../../server/member/test-support/fixture.ts";
 import { listSegments } from "../../../storage/wal/segment-files.ts";
-import { findDatabases } from "../../../recovery/replay/reach.ts";
+import { findDatabases } from "../../../recovery/replay/base-files.ts";
 import { withDeducedTimeline, type DeducedTimeline } from "../deduced/deduced-timeline.ts";
 import { type PlanOptions, visitPlan } from "../find-plan.ts";
 import type { Plan } from "../plan.ts";

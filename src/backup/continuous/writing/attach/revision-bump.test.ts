@@ -1,7 +1,7 @@
 /** The gap that a revision bump leaves in the log. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { raiseIfNoted } from "../../../../recovery/verdict/raise.ts";
+import { bumpRevisionIfNoted } from "../../../../recovery/verdict/revision-bump.ts";
 import {
   DATA_DIR,
   machineOf,
@@ -27,7 +27,7 @@ async function raised(disk: Disk): Promise<Disk> {
   await noteLoss(disk, layout);
   await timePassesUntil(
     machine,
-    raiseIfNoted(machine.platform, layout, { segmentBytes: tinyOptions.segmentBytes }),
+    bumpRevisionIfNoted(machine.platform, layout, { segmentBytes: tinyOptions.segmentBytes }),
   );
   return disk;
 }

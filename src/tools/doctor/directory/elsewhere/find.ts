@@ -12,13 +12,10 @@ import {
 } from "../../../../storage/data-directory/layout.ts";
 import { walDirsNear, memberDirsNear } from "../../../../storage/data-directory/nearby.ts";
 import { walExists } from "../../../../storage/wal/segment-files.ts";
-import {
-  historyOf,
-  isDatabaseForeign,
-  judge,
-  lastKnownIndex,
-  ownerOf,
-} from "../../../../recovery/verdict/judge.ts";
+import { judge } from "../../../../recovery/verdict/judge.ts";
+import { lastKnownIndex } from "../../../../recovery/verdict/rules/loss.ts";
+import { ownerOf } from "../../../../recovery/verdict/rules/membership.ts";
+import { historyOf, isDatabaseForeign } from "../../../../recovery/verdict/rules/own-files.ts";
 import {
   DirectoryError,
   readDirectory,

@@ -1,7 +1,7 @@
 /** Judges several directories together: sorts them into clusters, and compares the members of each. */
 import type { ReplayDependencies } from "../../../../recovery/replay/replay.ts";
 import { groupByCluster, type Examined } from "../../../../recovery/verdict/clusters.ts";
-import { membersOf } from "../../../../recovery/verdict/judge.ts";
+import { membersOf } from "../../../../recovery/verdict/rules/membership.ts";
 import {
   judgeCluster,
   type ClusterVerdict,

@@ -4,12 +4,9 @@ import { shellPath } from "../../../../base/display/shell-word.ts";
 import { joinPath } from "../../../../base/platform/paths.ts";
 import { BASIS_FLAGS, BASIS_TEXTS, lossSummary } from "../../../../recovery/salvage/report-text.ts";
 import type { SalvageLoss } from "../../../../recovery/salvage/report.ts";
-import {
-  identityOf,
-  lossAfter,
-  ownerOf,
-  type Verdict,
-} from "../../../../recovery/verdict/judge.ts";
+import { lossAfter } from "../../../../recovery/verdict/rules/loss.ts";
+import { identityOf, ownerOf } from "../../../../recovery/verdict/rules/membership.ts";
+import type { Verdict } from "../../../../recovery/verdict/verdict.ts";
 import type { DirectoryFacts } from "../../../../recovery/verdict/read-directory.ts";
 import { restoreCommands, UNKNOWN_SEAT, unusedPath } from "../ways/new-directory.ts";
 import { commandsOf, losing, stateLoss, type StatedLoss, type WayOut } from "../ways/way-out.ts";

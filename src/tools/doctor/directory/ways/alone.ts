@@ -4,15 +4,10 @@
  */
 import { joinPath } from "../../../../base/platform/paths.ts";
 import { shellPath, shellWord } from "../../../../base/display/shell-word.ts";
-import {
-  historyOf,
-  identityOf,
-  isDatabaseForeign,
-  lastKnownIndex,
-  lossAfter,
-  ownerOf,
-  type Verdict,
-} from "../../../../recovery/verdict/judge.ts";
+import { lastKnownIndex, lossAfter } from "../../../../recovery/verdict/rules/loss.ts";
+import { identityOf, ownerOf } from "../../../../recovery/verdict/rules/membership.ts";
+import { historyOf, isDatabaseForeign } from "../../../../recovery/verdict/rules/own-files.ts";
+import type { Verdict } from "../../../../recovery/verdict/verdict.ts";
 import type { DirectoryFacts } from "../../../../recovery/verdict/read-directory.ts";
 import { reachFrom, type IndexRange } from "../../../../storage/wal/index-ranges.ts";
 import { reachOfLogAlone } from "../../../../storage/wal/history.ts";

@@ -6,7 +6,9 @@ import { doctorCommand } from "../../../../server/member/start/doctor-advice.ts"
 import { memberIdText } from "../../../../storage/membership/member.ts";
 import { countReleased } from "../../../../storage/wal/retention.ts";
 import type { Condition } from "../../../../recovery/verdict/conditions.ts";
-import { contentOf, membersOf, type Verdict } from "../../../../recovery/verdict/judge.ts";
+import { membersOf } from "../../../../recovery/verdict/rules/membership.ts";
+import { contentOf } from "../../../../recovery/verdict/rules/own-files.ts";
+import type { Verdict } from "../../../../recovery/verdict/verdict.ts";
 import type { DirectoryFacts } from "../../../../recovery/verdict/read-directory.ts";
 import { accessClause, endpointsFlag } from "./membership.ts";
 import { commandsOf, LOSES_NOTHING, losing, type WayOut } from "./way-out.ts";

@@ -1,7 +1,8 @@
 /** The ways out that need the other members of a cluster. Pure. */
 import { shellArguments, shellWord } from "../../../../base/display/shell-word.ts";
 import { memberIdText, type Member } from "../../../../storage/membership/member.ts";
-import { areMembersInDoubt, identityOf, membersOf } from "../../../../recovery/verdict/judge.ts";
+import { areMembersInDoubt } from "../../../../recovery/verdict/rules/choose-recovery.ts";
+import { identityOf, membersOf } from "../../../../recovery/verdict/rules/membership.ts";
 import type { DirectoryFacts } from "../../../../recovery/verdict/read-directory.ts";
 import { moveAsideCommands, nameOf } from "./new-directory.ts";
 import { LOSES_NOTHING, losing, type WayOut } from "./way-out.ts";

@@ -2,13 +2,8 @@
 import type { Clock } from "../../../../base/platform/clock.ts";
 import { bumpFlags } from "../../../../recovery/restore/bump-flags.ts";
 import { inferOwner, type Examined } from "../../../../recovery/verdict/clusters.ts";
-import {
-  historyOf,
-  identityOf,
-  membersOf,
-  ownContentOf,
-  ownerOf,
-} from "../../../../recovery/verdict/judge.ts";
+import { identityOf, membersOf, ownerOf } from "../../../../recovery/verdict/rules/membership.ts";
+import { historyOf, ownContentOf } from "../../../../recovery/verdict/rules/own-files.ts";
 import {
   isRunning,
   type ClusterVerdict,

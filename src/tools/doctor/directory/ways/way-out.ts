@@ -1,6 +1,6 @@
 /** A way out, what it loses, and the order of several. Pure. */
 import type { IndexRange } from "../../../../storage/wal/index-ranges.ts";
-import type { Loss } from "../../../../recovery/verdict/judge.ts";
+import type { Loss } from "../../../../recovery/verdict/verdict.ts";
 
 /** From the smallest loss to the largest. */
 const LOSS_KINDS = ["nothing", "history", "possible", "keys", "entries", "since-backup"] as const;

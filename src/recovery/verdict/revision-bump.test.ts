@@ -24,8 +24,8 @@ import {
   readRevisionBumps,
 } from "../../storage/data-directory/revision-bumps.ts";
 import { examine, fix } from "../../tools/doctor/directory/test-support/examine.ts";
-import { REVISION_BUMP } from "../restore/raise-revision.ts";
-import { raiseIfNoted } from "./raise.ts";
+import { REVISION_BUMP } from "../restore/revision-bump.ts";
+import { bumpRevisionIfNoted } from "./revision-bump.ts";
 
 const layout = layoutOf(DATA_DIR);
 const WRITES = 12;
@@ -34,7 +34,7 @@ function raise(disk: SimDisk): Promise<RevisionBump | undefined> {
   const machine = machineOf(disk);
   return timePassesUntil(
     machine,
-    raiseIfNoted(machine.platform, layout, { segmentBytes: tinyOptions.segmentBytes }),
+    bumpRevisionIfNoted(machine.platform, layout, { segmentBytes: tinyOptions.segmentBytes }),
   );
 }
 

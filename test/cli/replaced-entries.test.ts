@@ -185,7 +185,7 @@ test("the index of a database that a leader has sent commits no entry", async ()
     };
     const found = [{ ...point, name, path: name }];
     const options = { database: "/replayed.db", to: { index: 500 }, mayStartThere: true };
-    const sources = { walFolder: WAL_DIRECTORY, snapFolder: undefined };
+    const sources = { walDir: WAL_DIRECTORY, snapDir: undefined };
     const replaying = replayTo(machine.platform, sources, { found, unusable: [] }, options);
     return (await timePassesUntil(machine, replaying)).replayed !== undefined;
   };

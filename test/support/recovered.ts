@@ -40,7 +40,7 @@ export async function compareReplay(
   const left = [...notes];
   const wrong: string[] = [];
   await replay(nodePlatform({ log: { level: "warn" } }), {
-    walFolder: join(dataDir, "member", "wal"),
+    walDir: join(dataDir, "member", "wal"),
     database: join(testServers.folder, "replayed.db"),
     onEntry: async ({ entry, store }) => {
       const [note] = left;

@@ -118,7 +118,7 @@ async function recoverTo(
       );
     });
   const writeAt = async (ms: number): Promise<Recovered> => {
-    const index = await entryUpTo(platform, path, sources.walFolder, ms);
+    const index = await entryUpTo(platform, path, sources.walDir, ms);
     try {
       return await write({ index });
     } catch (error) {

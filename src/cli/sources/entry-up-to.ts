@@ -22,7 +22,7 @@ const UNCERTAIN_MS_MAX = 60_000;
  * that may have been, too.
  *
  * @param path a data directory or an archive, which has noted when entries arrived
- * @param walFolder the folder of its log; undefined if it has none
+ * @param walDir the folder of its log; undefined if it has none
  * @param ms milliseconds since 1970
  * @param use for `range end` it returns the last of those entries instead, so that the range is not
  *   cut short; for `range start` it returns 0 if the whole log is later
@@ -31,12 +31,12 @@ const UNCERTAIN_MS_MAX = 60_000;
 export async function entryUpTo(
   platform: NodePlatform,
   path: string,
-  walFolder: string | undefined,
+  walDir: string | undefined,
   ms: number,
   use: "moment" | "range start" | "range end" = "moment",
 ): Promise<number> {
   const isArchive = (await listTimes(platform.disk, path)).length > 0;
-  if (isArchive || walFolder === undefined) {
+  if (isArchive || walDir === undefined) {
     return entryAt(platform.disk, path, ms, platform.clock.wallNow());
   }
   const { HistoryError } = await import("../../tools/history/errors.ts");
@@ -45,7 +45,7 @@ export async function entryUpTo(
     low,
     high,
     uncertainSince = 0,
-  } = await indexAtTime({ ...platform, timesOf: fileTimes }, walFolder, ms);
+  } = await indexAtTime({ ...platform, timesOf: fileTimes }, walDir, ms);
   if (low === high && (low > 0 || use === "range start")) return low;
   const time = LOCAL_TIME.local(ms);
   const listing = `\`walnut log ${shellPath(path)} --from ${Math.max(1, low)} --to ${high}\` shows them`;

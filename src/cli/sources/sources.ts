@@ -139,19 +139,19 @@ export async function replaySources(
   { base, walDir }: ReplayFlags,
 ): Promise<Omit<Sources, "onProgress">> {
   const file = maybeDatabaseFile(source);
-  if (file !== undefined) return { walFolder: undefined, snapFolder: undefined, base: file };
+  if (file !== undefined) return { walDir: undefined, snapDir: undefined, base: file };
   const separate = await maybeSourceAt(disk, walDir);
   const log = await maybeLogOf(disk, source, separate);
   let own;
   if (source.kind === "unknown") own = layoutOfMember(source.path);
   else if ("layout" in source) own = source.layout;
   const layouts = [own, log?.layout].filter((layout) => layout !== undefined);
-  const snapFolder = await folderOfDatabases(disk, layouts);
+  const snapDir = await folderOfDatabases(disk, layouts);
   // Without a log, db may still have the history.
-  if (log === undefined && snapFolder === undefined) throw noLog(separate ?? source);
+  if (log === undefined && snapDir === undefined) throw noLog(separate ?? source);
   return {
-    walFolder: log?.layout.walDir,
-    snapFolder,
+    walDir: log?.layout.walDir,
+    snapDir,
     ...(base === undefined ? {} : { base: resolve(base) }),
   };
 }

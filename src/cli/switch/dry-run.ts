@@ -193,7 +193,7 @@ async function compare(
   let deniedIndex: number | undefined;
   const replayed = await withBar("Replaying", (show) =>
     replay(d, {
-      walFolder: copy.walDir,
+      walDir: copy.walDir,
       database: replayedPath(copy),
       pageSum: "check", // as in a start
       ...(base === undefined ? {} : { base }),
@@ -202,10 +202,10 @@ async function compare(
       onStart: async (store) => {
         if (base !== undefined && isTarget(store)) ownHash = (await store.hashKv(0)).hash;
       },
-      onEntry: async ({ entry, refusal, store }) => {
+      onEntry: async ({ entry, rejection, store }) => {
         if (ownHash !== undefined) return;
         entries++;
-        if (refusal?.code === "AUTH_PERMISSION_DENIED") deniedIndex ??= entry.index;
+        if (rejection?.code === "AUTH_PERMISSION_DENIED") deniedIndex ??= entry.index;
         if (isTarget(store)) ownHash = (await store.hashKv(0)).hash;
       },
       onEnd: (store) => {

@@ -19,9 +19,9 @@ import type { ReplayDependencies, ReplayProgress } from "./replay.ts";
 /** The files from which an earlier state is made, and the callbacks that report on them. */
 export interface Sources {
   /** The directory of the log. Without a log, only the key history of a database can be used. */
-  readonly walFolder: string | undefined;
+  readonly walDir: string | undefined;
   /** The directory with `db` and the databases that a leader has sent, if there is one. */
-  readonly snapFolder: string | undefined;
+  readonly snapDir: string | undefined;
   /** A database that the user has named. It is used instead of the databases in that directory. */
   readonly base?: string;
   readonly onProgress?: (progress: ReplayProgress) => void;
@@ -61,15 +61,15 @@ const RECEIVED_SUFFIX = ".snap.db";
  */
 export async function findDatabases(
   dependencies: ReplayDependencies,
-  { base, snapFolder, walFolder, onFindings }: Sources,
+  { base, snapDir, walDir, onFindings }: Sources,
   liveCopyPath: string,
 ): Promise<Databases> {
   if (base !== undefined) return { found: [await readBase(dependencies, base)], unusable: [] };
-  if (snapFolder === undefined) return { found: [], unusable: [] };
+  if (snapDir === undefined) return { found: [], unusable: [] };
 
   const found: BaseFile[] = [];
   const unusable: string[] = [];
-  for (const path of await listDatabases(dependencies.disk, snapFolder)) {
+  for (const path of await listDatabases(dependencies.disk, snapDir)) {
     try {
       const file = await readOrCopy(dependencies, path, liveCopyPath);
       if (!isMemberFile(path)) {
@@ -77,7 +77,7 @@ export async function findDatabases(
         continue;
       }
 
-      const findings = await findingsOf(dependencies, file, walFolder);
+      const findings = await findingsOf(dependencies, file, walDir);
       onFindings?.(path, findings);
       if (findings.wrongSum === undefined) {
         found.push({ ...file, findings });

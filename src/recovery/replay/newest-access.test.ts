@@ -19,8 +19,8 @@ import { maybeNewestAccess } from "./newest-access.ts";
 import type { Sources } from "./base-files.ts";
 import { StateMachine } from "./state-machine.ts";
 
-const SOURCES = { walFolder: `${DATA_DIR}/member/wal`, snapFolder: `${DATA_DIR}/member/snap` };
-const DB_PATH = `${SOURCES.snapFolder}/db`;
+const SOURCES = { walDir: `${DATA_DIR}/member/wal`, snapDir: `${DATA_DIR}/member/snap` };
+const DB_PATH = `${SOURCES.snapDir}/db`;
 
 const PUT = InternalRaftRequest.create({ header: { ID: 1n }, put: putRequest("key", "value") });
 const USER_DELETION = InternalRaftRequest.create({
@@ -39,7 +39,7 @@ async function memberWithLaterRequests(
   await stopMember(running);
 
   const start = { index: 0, term: 0 };
-  const { writer, contents } = await openWal(running.platform, SOURCES.walFolder, start);
+  const { writer, contents } = await openWal(running.platform, SOURCES.walDir, start);
   const { hardState } = contents;
   const entries = requests.map((request, position) => ({
     type: EntryType.normal,

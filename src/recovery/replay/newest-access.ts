@@ -34,13 +34,13 @@ export function isAccessEntry({ type, data }: Entry): boolean {
  */
 export async function maybeNewestAccess(
   dependencies: ReplayDependencies,
-  { walFolder, snapFolder, base, onProgress }: Sources,
+  { walDir, snapDir, base, onProgress }: Sources,
   { database, pageSum }: NewestAccessOptions,
 ): Promise<StoredAccess | undefined> {
-  if (walFolder === undefined) return undefined;
+  if (walDir === undefined) return undefined;
 
   // A given base may be too old to reach the end, so the member's own databases are used, too.
-  const ownSources: Sources = { walFolder, snapFolder, ...(onProgress && { onProgress }) };
+  const ownSources: Sources = { walDir, snapDir, ...(onProgress && { onProgress }) };
   const found: BaseFile[] = [];
   for (const sources of base === undefined ? [ownSources] : [ownSources, { ...ownSources, base }]) {
     const databases = await findDatabases(dependencies, sources, liveCopyOf(database));
@@ -48,7 +48,7 @@ export async function maybeNewestAccess(
   }
 
   const [newest] = found.toSorted((a, b) => b.consistentIndex - a.consistentIndex);
-  const storedAccess = newest && (await maybeStoredAccess(dependencies, walFolder, newest));
+  const storedAccess = newest && (await maybeStoredAccess(dependencies, walDir, newest));
   if (storedAccess !== undefined) return storedAccess;
 
   const replayOptions = { database, to: undefined, mayStartThere: true, pageSum };
@@ -64,14 +64,14 @@ export async function maybeNewestAccess(
 /** Returns the users and roles of a database, if it is intact and no later entry changes them. */
 async function maybeStoredAccess(
   dependencies: ReplayDependencies,
-  walFolder: string,
+  walDir: string,
   file: BaseFile,
 ): Promise<StoredAccess | undefined> {
   // Without a consistent index, the file does not say where in the log it belongs.
   if (file.consistentIndex === 0) return undefined;
   try {
-    if (!(await keepsAccess(dependencies, walFolder, file))) return undefined;
-    const { wrongSum } = await findingsOf(dependencies, file, walFolder);
+    if (!(await keepsAccess(dependencies, walDir, file))) return undefined;
+    const { wrongSum } = await findingsOf(dependencies, file, walDir);
     if (wrongSum !== undefined) return undefined;
     return await readAccess(dependencies, file.path);
   } catch (error) {
@@ -84,11 +84,11 @@ async function maybeStoredAccess(
 /** Whether the log continues a database up to an intact end, and has no access entry after it. */
 async function keepsAccess(
   dependencies: ReplayDependencies,
-  walFolder: string,
+  walDir: string,
   { consistentIndex, term }: BaseFile,
 ): Promise<boolean> {
   const after = { index: consistentIndex, term };
-  const batches = readCommitted(dependencies, walFolder, { after });
+  const batches = readCommitted(dependencies, walDir, { after });
   let hasAccessEntry = false;
   let next = await batches.next();
   while (next.done !== true) {

@@ -45,8 +45,8 @@ export async function replayTo(
   { found }: Databases,
   options: ReplayToOptions,
 ): Promise<Reached> {
-  const { walFolder, onProgress } = sources;
-  if (walFolder === undefined) return { replayed: undefined, failures: [] };
+  const { walDir, onProgress } = sources;
+  if (walDir === undefined) return { replayed: undefined, failures: [] };
 
   // List the bases, newest first. Undefined stands for the log alone.
   const { to, mayStartThere, ...replayOptions } = options;
@@ -61,7 +61,7 @@ export async function replayTo(
     try {
       const replayed = await replay(dependencies, {
         ...replayOptions,
-        walFolder,
+        walDir,
         committedTo,
         ...(to === undefined ? {} : { to }),
         ...(base === undefined ? {} : { base: base.path }),

@@ -29,7 +29,7 @@ import { recover, type RecoverOptions } from "./recover.ts";
 import { replay, type ReplayOptions } from "./replay.ts";
 import { readAccess } from "./withdraw-access.ts";
 
-const SOURCES = { walFolder: `${DATA_DIR}/member/wal`, snapFolder: `${DATA_DIR}/member/snap` };
+const SOURCES = { walDir: `${DATA_DIR}/member/wal`, snapDir: `${DATA_DIR}/member/snap` };
 const PUTS = 60;
 
 /** A stopped member that put `key/0` to `key/59`, then deleted `key/1…`. */
@@ -58,12 +58,12 @@ async function recoverTo(
 /** The same without the oldest segments of its log, which a member deletes after a while. */
 async function memberWithoutOldLog(): Promise<Machine> {
   const machine = await stoppedMember();
-  const segments = (await machine.disk.list(SOURCES.walFolder)).filter(({ name }) =>
+  const segments = (await machine.disk.list(SOURCES.walDir)).filter(({ name }) =>
     name.endsWith(".wal"),
   );
   assert.ok(segments.length > 1);
   for (const { name } of segments.slice(0, -1)) {
-    await machine.disk.removeFile(`${SOURCES.walFolder}/${name}`);
+    await machine.disk.removeFile(`${SOURCES.walDir}/${name}`);
   }
   return machine;
 }
@@ -131,10 +131,10 @@ test("each entry is replayed with the keys that it changed", async () => {
 test("a replay stops at an older segment under the name of a later one, and names that file", async () => {
   const machine = await stoppedMember();
   const { disk } = machine;
-  const [older, later] = (await listSegments(disk, SOURCES.walFolder)).map(({ name, index }) => ({
+  const [older, later] = (await listSegments(disk, SOURCES.walDir)).map(({ name, index }) => ({
     name,
     index,
-    path: `${SOURCES.walFolder}/${name}`,
+    path: `${SOURCES.walDir}/${name}`,
   }));
   disk.writeAll(later!.path, disk.readAll(older!.path));
   const indexes: number[] = [];
@@ -151,7 +151,7 @@ test("a replay stops at an older segment under the name of a later one, and name
     Array.from({ length: later!.index - 1 }, (_, at) => at + 1),
   );
   assert.equal(replayed.end?.kind === "damaged" && replayed.end.segment, later!.name);
-  await disk.removeFile(`${SOURCES.snapFolder}/db`);
+  await disk.removeFile(`${SOURCES.snapDir}/db`);
   const { logFault } = await recoverTo(machine, { to: undefined, output: "/data/new.db" });
   assert.match(
     logFault!,
@@ -162,9 +162,9 @@ test("a replay stops at an older segment under the name of a later one, and name
 test("empty segments without a db are not recovered as an empty database", async () => {
   const machine = await memberWithoutOldLog();
   const { disk } = machine;
-  await disk.removeFile(`${SOURCES.snapFolder}/db`);
-  for (const { name } of await disk.list(SOURCES.walFolder)) {
-    disk.writeAll(`${SOURCES.walFolder}/${name}`, new Uint8Array(0));
+  await disk.removeFile(`${SOURCES.snapDir}/db`);
+  for (const { name } of await disk.list(SOURCES.walDir)) {
+    disk.writeAll(`${SOURCES.walDir}/${name}`, new Uint8Array(0));
   }
   await assert.rejects(recoverTo(machine, { to: undefined, output: "/data/new.db" }), {
     code: "REPLAY_NOT_REACHED",
@@ -194,7 +194,7 @@ test("a log without its beginning needs an older database, and the error says wh
   });
   assert.deepEqual(
     { index, revision, base },
-    { index: undefined, revision: PUTS + 1, base: `${SOURCES.snapFolder}/db` },
+    { index: undefined, revision: PUTS + 1, base: `${SOURCES.snapDir}/db` },
   );
   await assert.rejects(recoverTo(machine, { to: undefined, output: "/data/new.db" }), {
     code: "REPLAY_OUTPUT_EXISTS",
@@ -226,7 +226,7 @@ test("a log with more learners than the default limit is replayed to its end", a
     memberId = (await timePassesUntil(running, adding)).member.id;
   }
   await stopMember(running);
-  const { writer, contents } = await openWal(running.platform, SOURCES.walFolder, {
+  const { writer, contents } = await openWal(running.platform, SOURCES.walDir, {
     index: 0,
     term: 0,
   });
@@ -243,7 +243,7 @@ test("a log with more learners than the default limit is replayed to its end", a
     writer.save({ ...contents.hardState, commit: entry.index }, [entry]),
   );
   await timePassesUntil(running, writer.close());
-  await running.disk.removeFile(`${SOURCES.snapFolder}/db`);
+  await running.disk.removeFile(`${SOURCES.snapDir}/db`);
   assert.equal(
     (await recoverTo(running, { to: undefined, output: `${DATA_DIR}/out.db` })).index,
     entry.index,
@@ -255,8 +255,8 @@ test("segments that a server purges while the base is copied, or during the repl
   const { disk } = machine;
   const base = "/data/base.db";
   await recoverTo(machine, { to: { revision: 3 }, output: base });
-  const paths = (await listSegments(disk, SOURCES.walFolder)).map(
-    ({ name }) => `${SOURCES.walFolder}/${name}`,
+  const paths = (await listSegments(disk, SOURCES.walDir)).map(
+    ({ name }) => `${SOURCES.walDir}/${name}`,
   );
   const contents = paths.map((path) => disk.readAll(path));
   assert.ok(paths.length > 1);
@@ -271,15 +271,12 @@ test("segments that a server purges while the base is copied, or during the repl
         if (progress.phase === phase) for (const path of old.splice(0)) void disk.removeFile(path);
       },
     });
-    assert.deepEqual(
-      [revision, (await listSegments(disk, SOURCES.walFolder)).length],
-      [PUTS + 2, 1],
-    );
+    assert.deepEqual([revision, (await listSegments(disk, SOURCES.walDir)).length], [PUTS + 2, 1]);
     assert.deepEqual(disk.openHandles(), []);
   }
 });
 
-test("a base from another history is refused although its term fits, and one after the log's end is named as that", async () => {
+test("a base from another history is rejected although its term fits, and one after the log's end is named as that", async () => {
   const machine = await stoppedMember();
   const baseOf = async (puts: number): Promise<string> => {
     const other = await startMember(machineOf(new SimDisk()));
@@ -287,7 +284,7 @@ test("a base from another history is refused although its term fits, and one aft
       await timePassesUntil(other, other.member.writes.put(putRequest(`other/${i}`, "")));
     }
     await stopMember(other);
-    machine.disk.writeAll(`/data/${puts}.db`, other.disk.readAll(`${SOURCES.snapFolder}/db`));
+    machine.disk.writeAll(`/data/${puts}.db`, other.disk.readAll(`${SOURCES.snapDir}/db`));
     return `/data/${puts}.db`;
   };
   const options = { to: undefined, output: "/data/new.db" };

@@ -41,7 +41,7 @@ export interface ReplayProgress {
 
 export interface ReplayOptions {
   /** The directory of the log. */
-  readonly walFolder: string;
+  readonly walDir: string;
   /**
    * The path of the scratch database. An existing file is replaced. The database is complete when
    * `replay` has returned, and the caller removes it.
@@ -83,7 +83,7 @@ export interface AppliedEntry {
   /** Whether the entry has changed keys, and so has made a new revision. */
   readonly hasChanges: boolean;
   /** The error with which the request was rejected, if it was. */
-  readonly refusal: CodedError<string> | undefined;
+  readonly rejection: CodedError<string> | undefined;
   /** The response, if the request was carried out. */
   readonly response: unknown;
   /** Lists the changed keys, with their old and new key-values. It costs nothing until called. */
@@ -117,7 +117,7 @@ export function replay(
   dependencies: ReplayDependencies,
   options: ReplayOptions,
 ): Promise<Replayed> {
-  return withHeldLog(dependencies, options.walFolder, (held) => replayHeldLog(held, options));
+  return withHeldLog(dependencies, options.walDir, (held) => replayHeldLog(held, options));
 }
 
 async function replayHeldLog(
@@ -160,13 +160,13 @@ async function replayHeldLog(
 async function applyLog(
   dependencies: ReplayDependencies,
   machine: StateMachine,
-  { walFolder, committedTo, onEntry, onProgress }: ReplayOptions,
+  { walDir, committedTo, onEntry, onProgress }: ReplayOptions,
   tracker: TargetTracker,
 ): Promise<LogEnd | undefined> {
   if (tracker.checkStop()) return undefined;
 
   const baseIndex = machine.index;
-  const batches = readCommitted(dependencies, walFolder, {
+  const batches = readCommitted(dependencies, walDir, {
     after: { index: baseIndex, term: machine.term },
     ...(committedTo === undefined ? {} : { committedTo }),
     onProgress: (bytesDone, bytesTotal) => onProgress?.({ phase: "log", bytesDone, bytesTotal }),
@@ -261,7 +261,7 @@ function describeApplied(
     entry,
     revision,
     hasChanges,
-    refusal: outcome?.kind === "rejected" ? outcome.error : undefined,
+    rejection: outcome?.kind === "rejected" ? outcome.error : undefined,
     response: outcome?.kind === "response" ? outcome.response : undefined,
     changes: () => (hasChanges ? changesAt(tables.store, revision) : []),
     store: tables.store,

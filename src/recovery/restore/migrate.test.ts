@@ -88,7 +88,7 @@ test("the storage version is set, changed and deleted", async (t) => {
   }
 });
 
-test("an unknown version is refused and the file is not changed; force stores it", async (t) => {
+test("an unknown version is rejected and the file is not changed; force stores it", async (t) => {
   const disk = await directory(t, { storageVersion: "3.6.0" });
   const bytes = disk.readAll(DB);
   await assert.rejects(
@@ -106,7 +106,7 @@ test("an unknown version is refused and the file is not changed; force stores it
   await assert.rejects(migrate(disk, "3.5.0"), /version "3.9.0" is not supported/);
 });
 
-test("a db of 3.4 and a db in use are refused, even with force", async (t) => {
+test("a db of 3.4 and a db in use are rejected, even with force", async (t) => {
   await assert.rejects(
     migrate(await directory(t, {}), "3.6.0", { force: true }),
     /missing term information/,

@@ -233,13 +233,13 @@ test("raising the revision adds a row without a value and schedules a compaction
   assert.equal(meta!["scheduledCompactRev"], raised);
 });
 
-test("by default, several members get one revision, and a cluster ID that keeps out those without the raise", async (t) => {
+test("by default, several members get one revision, and a cluster ID that keeps out those without the bump", async (t) => {
   const disk = await diskWithSnapshot(t);
   const first = await restoreOn(disk, { bumpRevision: "auto" });
   const other = { name: "c", initialAdvertisePeerUrls: ["http://127.0.0.1:3"] };
   const second = await restoreAt(disk, 2027, { ...other, dataDir: "/data/m2" });
-  assert.deepEqual(first.raised, { revision: 1_000_000_007, by: 1_000_000_000 });
-  assert.deepEqual([second.raised, second.clusterId], [first.raised, first.clusterId]);
+  assert.deepEqual(first.bump, { revision: 1_000_000_007, by: 1_000_000_000 });
+  assert.deepEqual([second.bump, second.clusterId], [first.bump, first.clusterId]);
   assert.notEqual(first.clusterId, newCluster(usual).clusterId);
 });
 
@@ -248,7 +248,7 @@ test("by default, a single member keeps its IDs, and a second restore of its fil
   const alone = { initialCluster: "b=http://127.0.0.1:2" };
   const first = await restoreAt(disk, 2027, alone);
   const second = await restoreAt(disk, 2028, { ...alone, dataDir: "/data/m2" });
-  assert.ok(second.raised!.revision > first.raised!.revision + 1_000_000_000);
+  assert.ok(second.bump!.revision > first.bump!.revision + 1_000_000_000);
   assert.equal(first.clusterId, newCluster({ ...usual, ...alone }).clusterId);
 });
 

@@ -5,7 +5,7 @@ import { bumpedRevision, REVISION_BUMP } from "./revision-bump.ts";
 const MINUTE_MS = 60_000;
 const after = (minutes: number) => ({ wallNow: () => Date.UTC(2027, 0) + minutes * MINUTE_MS });
 
-test("a later raise of one state is higher, also if that state was raised a moment ago", () => {
+test("a later bump of one state is higher, also if that state was bumped a moment ago", () => {
   for (const state of [5, bumpedRevision(5, after(0)) + 100]) {
     const [first, second] = [bumpedRevision(state, after(1)), bumpedRevision(state, after(2))];
     assert.ok(first >= state + REVISION_BUMP);
@@ -13,7 +13,7 @@ test("a later raise of one state is higher, also if that state was raised a mome
   }
 });
 
-test("a wrong clock still gives a raise, and an exact number", () => {
+test("a wrong clock still gives a bump, and an exact number", () => {
   assert.equal(bumpedRevision(5, { wallNow: () => 0 }), 5 + REVISION_BUMP);
   assert.ok(Number.isSafeInteger(bumpedRevision(5, { wallNow: () => Date.UTC(9999, 0) })));
 });

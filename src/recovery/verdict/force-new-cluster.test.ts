@@ -1,6 +1,6 @@
 /**
  * `--force-new-cluster` on members in every state: each becomes the only voter, with its data, and
- * doctor finds nothing to refuse.
+ * doctor finds nothing to reject.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -304,7 +304,7 @@ for (const [index, valueBytes] of [
   });
 }
 
-test("a member that cannot be forced is refused before anything is changed", async () => {
+test("a member that cannot be forced is rejected before anything is changed", async () => {
   const joint = { type: EntryType.confChangeV2, data: Uint8Array.of(8, 0) };
   for (const [disk, code] of [
     [await applied(await directoryOf([], [voter(A)])), "OPTIONS_INVALID"],

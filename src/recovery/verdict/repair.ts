@@ -140,8 +140,8 @@ export async function completeRepair(disk: Disk, { walDir }: Layout): Promise<bo
  * @throws DiskError `DISK_DENIED`
  */
 async function checkAccess(disk: Disk, facts: DirectoryFacts, recovery: Recovery): Promise<void> {
-  const { layout, marker, snapshots } = facts;
-  if (marker?.code === "DISK_DENIED") await readDamagedEnd(disk, layout);
+  const { layout, markerError, snapshots } = facts;
+  if (markerError?.code === "DISK_DENIED") await readDamagedEnd(disk, layout);
 
   const history = historyOf(facts);
   const baseIndex = newestSnapshotUpTo(facts, recovery.index)?.index ?? 0;

@@ -86,7 +86,7 @@ for (const [what, voters] of Object.entries<Voters>({
     const { platform } = machine;
     await timePassesUntil(machine, writeDirectory(machine, voters));
     const replaying = replay(platform, {
-      walFolder: walDir,
+      walDir,
       base: dbPath,
       database: `${DATA_DIR}/scratch`,
     });

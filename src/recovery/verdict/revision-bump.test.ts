@@ -77,7 +77,7 @@ function leaveFree(disk: SimDisk, freeBytes: number): void {
   Object.assign(disk, { space: () => Promise.resolve({ freeBytes, canCreateFiles: true }) });
 }
 
-test("a power loss at any write of a raise loses neither the raise nor a key", async () => {
+test("a power loss at any write of a bump loses neither the bump nor a key", async () => {
   const { content, disk: noted } = await killedMember();
   assert.equal(await raise(noted), undefined, "nothing is raised without the note");
   await noteLoss(noted, layout);
@@ -133,7 +133,7 @@ test("a key of an uncommitted entry gets a revision that no client has seen, and
   await stopMember(raised);
 });
 
-test("a repair that may lose writes raises the revision, and one that loses nothing does not", async () => {
+test("a repair that may lose writes bumps the revision, and one that loses nothing does not", async () => {
   const { content, disk } = await killedMember();
   await disk.removeFile(layout.dbPath);
   await fix(disk, await examine(disk), true);
@@ -148,7 +148,7 @@ test("a repair that may lose writes raises the revision, and one that loses noth
   assert.ok(after.compactRevision > REVISION_BUMP);
 });
 
-test("without room for the copy of db, a repair changes nothing, and a raise keeps its note", async () => {
+test("without free space for the copy of db, a repair changes nothing, and a bump keeps its note", async () => {
   const { disk } = await killedMember();
   await served(disk);
   await disk.removeTree(layout.walDir);

@@ -152,7 +152,7 @@ async function sendSnapshotToSelf(
     const uncommitted = new UncommittedKeyValues(await readNotedCommitIndex(disk, layout));
     const replayed = await replay(platform, {
       ...(plan.database === "create" ? {} : { base: layout.dbPath }),
-      walFolder: layout.walDir,
+      walDir: layout.walDir,
       database: copyPath,
       onEntry: (applied) => uncommitted.onEntry(applied),
     });

@@ -75,7 +75,7 @@ test("a member of 3.7 installs the database of a snapshot that has no .snap file
   await stopMember(running);
 });
 
-test("a start without a .snap file is refused in a cluster of 3.6, and with the db of another cluster", async () => {
+test("a start without a .snap file is rejected in a cluster of 3.6, and with the db of another cluster", async () => {
   const foreign = await withoutSnapshots("3.7");
   const other = await start(new SimDisk(), { emulate: "3.7", initialClusterToken: "another" });
   await putKeys(other, 60);

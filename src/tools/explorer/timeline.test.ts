@@ -50,9 +50,9 @@ test("the timeline and the moments of a directory, also with a damaged log", asy
 });
 
 /** Overwrites a part of the first segment with zeros. */
-function loseSector(walFolder: string): void {
-  const [segment] = readdirSync(walFolder).filter((name) => name.endsWith(".wal"));
-  const file = openSync(join(walFolder, segment!), "r+");
+function loseSector(walDir: string): void {
+  const [segment] = readdirSync(walDir).filter((name) => name.endsWith(".wal"));
+  const file = openSync(join(walDir, segment!), "r+");
   writeSync(file, Buffer.alloc(512), 0, 512, 8192);
   closeSync(file);
 }

@@ -100,7 +100,7 @@ async function readAll(
       skipsReplay: !replays,
       onProgress: (step, done, total) => onProgress(STEPS[step], done, total),
     });
-    const [first] = await listSegments(d.disk, log.walFolder);
+    const [first] = await listSegments(d.disk, log.walDir);
     return { versions, notes, canReplay: !replays && (first?.index ?? 0) <= 1 };
   } finally {
     // It exists only if the log was replayed.

@@ -56,7 +56,7 @@ export class EntryTimes {
 
   private constructor(d: Dependencies, files: FileDates, sample: RequestTimes, source: LogSource) {
     const { clock } = d;
-    this.#stamps = new StampReader(d, source.walFolder);
+    this.#stamps = new StampReader(d, source.walDir);
     this.#arrivalsOf = source.arrivalsOf;
     this.#clock = clock;
     this.#files = files;
@@ -74,7 +74,7 @@ export class EntryTimes {
   ): Promise<EntryTimes> {
     const sample = new Sample(d.clock.wallNow());
     const source = sourceOf(log);
-    await new LogReader(d, source.walFolder, sample).read({ fromIndex });
+    await new LogReader(d, source.walDir, sample).read({ fromIndex });
     return new EntryTimes(d, files, sample.times, source);
   }
 

@@ -66,13 +66,13 @@ export class FileDates {
     log: string | LogSource,
     timesOf: ReadFileTimes,
   ): Promise<FileDates> {
-    const { walFolder, snapFolder } = sourceOf(log);
-    const names = await listSegments(disk, walFolder);
+    const { walDir, snapDir } = sourceOf(log);
+    const names = await listSegments(disk, walDir);
     const times: (FileTimes | undefined)[] = [];
-    for (const { name } of names) times.push(await timesOf(joinPath(walFolder, name)));
-    const snapshots = await dateSnapshots(disk, snapFolder, timesOf, times);
+    for (const { name } of names) times.push(await timesOf(joinPath(walDir, name)));
+    const snapshots = await dateSnapshots(disk, snapDir, timesOf, times);
     return new FileDates(dateSegments(names, times), snapshots, (name) =>
-      timesOf(joinPath(walFolder, name)),
+      timesOf(joinPath(walDir, name)),
     );
   }
 

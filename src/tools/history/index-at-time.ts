@@ -32,14 +32,14 @@ export interface IndexAtTime {
  */
 export async function indexAtTime(
   d: Pick<TouchingDependencies, "disk" | "clock" | "timesOf">,
-  walFolder: string,
+  walDir: string,
   ms: number,
   onProgress: (bytesRead: number, bytesTotal: number) => void = () => undefined,
 ): Promise<IndexAtTime> {
-  const files = await FileDates.read(d.disk, walFolder, d.timesOf);
+  const files = await FileDates.read(d.disk, walDir, d.timesOf);
   const fromIndex = files.firstIndexSince(ms);
-  const search = new Search(await EntryTimes.read(d, walFolder, files, fromIndex), ms, onProgress);
-  await new LogReader(d, walFolder, search).read({ fromIndex });
+  const search = new Search(await EntryTimes.read(d, walDir, files, fromIndex), ms, onProgress);
+  await new LogReader(d, walDir, search).read({ fromIndex });
   // Segments that were not read are older than the time. What came before the first segment may be.
   const before = Math.max(0, search.first - 1);
   const low = Math.max(search.low, fromIndex > files.firstIndex ? before : 0);

@@ -76,7 +76,7 @@ export async function readKeyHistory(
   options: KeyHistoryOptions,
 ): Promise<KeyHistory> {
   const source = sourceOf(from);
-  const { walFolder } = source;
+  const { walDir } = source;
   const db = await readDbVersions(d, source, key);
   const applied = db.kind === "known" ? db.consistentIndex : 0;
   let log = await readTouching(d, source, key, applied, (done, total) =>
@@ -90,7 +90,7 @@ export async function readKeyHistory(
   const start = mayReplay ? await maybeStart(d, source, key, log) : undefined;
   const replayed =
     start &&
-    (await replayKey(d, walFolder, key, log, applied, { ...options, scratch: scratch!, start }));
+    (await replayKey(d, walDir, key, log, applied, { ...options, scratch: scratch!, start }));
   if (replayed !== undefined) return { versions: replayed, notes };
   if (scratch !== undefined && log.entries.length > 0) {
     const onProgress = (done: number, total: number): void =>
@@ -278,7 +278,7 @@ async function maybeStart(
 /** Undefined if the log does not have everything from the start on. */
 async function replayKey(
   d: TouchingDependencies,
-  walFolder: string,
+  walDir: string,
   key: Uint8Array,
   log: TouchingEntries,
   committedTo: number,
@@ -287,11 +287,11 @@ async function replayKey(
   const versions = [...start.versions];
   const entries = new Map(log.entries.map((entry) => [entry.index, entry]));
   const isStartGone = async (): Promise<boolean> =>
-    ((await listSegments(d.disk, walFolder))[0]?.index ?? 0) > 1;
+    ((await listSegments(d.disk, walDir))[0]?.index ?? 0) > 1;
   let existed = versions.at(-1)?.deleted === false;
   try {
     const { end } = await replay(d, {
-      walFolder,
+      walDir,
       database: options.scratch,
       ...(start.base === undefined ? {} : { base: start.base }),
       committedTo,

@@ -144,7 +144,7 @@ export async function writeLog(
     files.firstIndex,
   );
   await lines.writeHeading();
-  await new LogReader(d, source.walFolder, lines).read({
+  await new LogReader(d, source.walDir, lines).read({
     fromIndex,
     follow: options.follow ?? false,
   });

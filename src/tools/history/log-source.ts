@@ -32,9 +32,9 @@ export interface DbSource {
 
 /** Where the files are. */
 export interface LogSource extends DbSource {
-  readonly walFolder: string;
+  readonly walDir: string;
   /** The folder of the `.snap` files. */
-  readonly snapFolder: string;
+  readonly snapDir: string;
   /** A database from which a replay starts if the log does not have everything since entry 1. */
   readonly base?: string | undefined;
   /** A database with the names of the members, where there is no `.snap` file. */
@@ -52,12 +52,12 @@ export interface LogSource extends DbSource {
 export function sourceOf(log: string | LogSource): LogSource {
   if (typeof log !== "string") return log;
   const { snapDir, dbPath } = layoutOfMember(parentPath(log));
-  return { walFolder: log, snapFolder: snapDir, db: dbPath };
+  return { walDir: log, snapDir, db: dbPath };
 }
 
 /** The files of a log that a command has found. In an archive, snapshots stand in for `db`. */
 export async function logSourceOf(disk: Disk, { layout, archive }: FoundLog): Promise<LogSource> {
-  const source = { walFolder: layout.walDir, snapFolder: layout.snapDir, db: layout.dbPath };
+  const source = { walDir: layout.walDir, snapDir: layout.snapDir, db: layout.dbPath };
   if (archive === undefined) return source;
   const hasTimes = (await listTimes(disk, archive)).length > 0;
   const snapshots = await listSnapshots(disk, archive);

@@ -30,10 +30,10 @@ export class MemberNames {
   static async read(
     d: { readonly disk: Disk; readonly clock: Clock; readonly log: Log },
     {
-      snapFolder: folder,
+      snapDir: folder,
       membersDb,
       knownMembers = [],
-    }: Pick<LogSource, "snapFolder" | "membersDb" | "knownMembers">,
+    }: Pick<LogSource, "snapDir" | "membersDb" | "knownMembers">,
   ): Promise<MemberNames> {
     const names = new MemberNames();
     for (const { id, name } of knownMembers) names.add(id, name);

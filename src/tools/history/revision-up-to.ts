@@ -28,7 +28,7 @@ export async function revisionUpTo(
   options: HistoryOptions,
 ): Promise<{ readonly index: number; readonly revision: number } | undefined> {
   const writes = new LastWrites(index);
-  await new LogReader(d, source.walFolder, writes).read({
+  await new LogReader(d, source.walDir, writes).read({
     fromIndex: Math.max(0, index - ENTRIES_BACK),
   });
   for (const write of writes.found.slice(-TRIED_MAX).reverse()) {

@@ -124,11 +124,11 @@ export async function indexOfRevision(
 /** Replays from entry 1, which covers more entries; from the base if the log does not allow that. */
 async function replaySource(
   d: TouchingDependencies,
-  { walFolder, base }: LogSource,
-  options: Omit<ReplayOptions, "walFolder" | "base">,
+  { walDir, base }: LogSource,
+  options: Omit<ReplayOptions, "walDir" | "base">,
 ): Promise<void> {
   try {
-    await replay(d, { ...options, walFolder });
+    await replay(d, { ...options, walDir });
   } catch (error) {
     if (
       base === undefined ||
@@ -137,6 +137,6 @@ async function replaySource(
     ) {
       throw error;
     }
-    await replay(d, { ...options, walFolder, base });
+    await replay(d, { ...options, walDir, base });
   }
 }

@@ -81,7 +81,7 @@ export async function readTouching(
     committedTo,
     onProgress,
   );
-  await new LogReader(d, source.walFolder, collector).read();
+  await new LogReader(d, source.walDir, collector).read();
   return collector.result();
 }
 

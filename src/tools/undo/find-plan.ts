@@ -49,9 +49,9 @@ export interface PlanOptions extends Sources {
 /** The ID of the cluster that wrote a log; undefined if the log has no intact head. */
 export async function clusterIdOf(
   d: ReplayDependencies,
-  walFolder: string,
+  walDir: string,
 ): Promise<bigint | undefined> {
-  for await (const record of scanWal(d, walFolder)) {
+  for await (const record of scanWal(d, walDir)) {
     if (record.kind === "metadata") return decodeWalMetadata(record.metadata).clusterId;
     if (record.kind === "entry") return undefined;
   }
@@ -71,7 +71,7 @@ export async function visitPlan(
   const { base, backup, scratch, ...sources } = options;
   if (options.points !== undefined) checkPoints(options.points);
   try {
-    await withHeldLog(d, sources.walFolder, async (held) => {
+    await withHeldLog(d, sources.walDir, async (held) => {
       const own = await findDatabases(d, sources, liveCopyOf(scratch));
       const given: BaseFile[] = [];
       for (const path of [base, backup].filter((each) => each !== undefined)) {
@@ -79,8 +79,8 @@ export async function visitPlan(
           ...(await findDatabases(d, { ...sources, base: path }, liveCopyOf(scratch))).found,
         );
       }
-      if (sources.walFolder !== undefined) {
-        for (const each of given) await checkBaseKeys(held, sources.walFolder, each);
+      if (sources.walDir !== undefined) {
+        for (const each of given) await checkBaseKeys(held, sources.walDir, each);
       }
       await new Search(held, options, [...own.found, ...given], own.unusable, visit).run();
     });
@@ -121,33 +121,33 @@ class Search {
   }
 
   async run(): Promise<void> {
-    const { walFolder, points, onFindings } = this.#options;
+    const { walDir, points, onFindings } = this.#options;
     const [newest] = this.#databases;
     for (const base of this.#databases.filter((each) => precedes(each, points))) {
       if (base.findings === undefined) {
-        onFindings?.(base.name, await findingsOf(this.#d, base, walFolder));
+        onFindings?.(base.name, await findingsOf(this.#d, base, walDir));
       }
-      const canContinue = walFolder !== undefined && base.consistentIndex > 0;
-      const isContinued = canContinue && (await this.#replay(base, walFolder));
+      const canContinue = walDir !== undefined && base.consistentIndex > 0;
+      const isContinued = canContinue && (await this.#replay(base, walDir));
       // An older database alone would not show what happened since.
-      if (!isContinued && (base === newest || walFolder === undefined)) {
+      if (!isContinued && (base === newest || walDir === undefined)) {
         await this.#replay(base, undefined);
       }
       if (this.#isFound) return;
     }
-    if (walFolder !== undefined) await this.#replay(undefined, walFolder);
-    if (!this.#isFound && (walFolder !== undefined || this.#databases.length > 1)) {
-      await this.#deduce(walFolder);
+    if (walDir !== undefined) await this.#replay(undefined, walDir);
+    if (!this.#isFound && (walDir !== undefined || this.#databases.length > 1)) {
+      await this.#deduce(walDir);
     }
     if (!this.#isFound) throw this.#notFound();
   }
 
   /** @returns false if the base and the log do not go together, or cannot be read */
-  async #replay(base: BaseFile | undefined, walFolder: string | undefined): Promise<boolean> {
+  async #replay(base: BaseFile | undefined, walDir: string | undefined): Promise<boolean> {
     const { points, scratch, onProgress = ignore } = this.#options;
     const committedTo = lastAppliedIndex(this.#databases);
     try {
-      const options = { walFolder, base, points, committedTo, scratch, onProgress };
+      const options = { walDir, base, points, committedTo, scratch, onProgress };
       const why = await withReplayedTimeline(this.#d, options, (timeline, located) =>
         this.#offer(timeline, located, undefined),
       );
@@ -162,12 +162,12 @@ class Search {
     }
   }
 
-  async #deduce(walFolder: string | undefined): Promise<void> {
+  async #deduce(walDir: string | undefined): Promise<void> {
     const { points, scratch, onProgress = ignore } = this.#options;
     const index = points !== undefined && "index" in points.from ? points.from.index : undefined;
     const databases = this.#databases;
     const options = {
-      walFolder,
+      walDir,
       databases,
       index,
       scratch: [scratch, secondOf(scratch)] as const,
@@ -176,7 +176,7 @@ class Search {
     try {
       await withDeducedTimeline(this.#d, options, async (timeline) => {
         const { stretch, backup } = timeline;
-        if (walFolder !== undefined) {
+        if (walDir !== undefined) {
           this.#failures.add(
             `the log has the entries ${stretch.first} to ${stretch.last} as committed`,
           );
@@ -188,7 +188,7 @@ class Search {
       const damaged = databases.find(({ path }) => isDamage(error) && error.path === path);
       if (this.#isFound || damaged === undefined) throw error;
       this.#drop(damaged, error);
-      await this.#deduce(walFolder);
+      await this.#deduce(walDir);
     }
   }
 
@@ -223,14 +223,14 @@ class Search {
   }
 
   #notFound(): ReplayError {
-    const { points, namespace, walFolder } = this.#options;
+    const { points, namespace, walDir } = this.#options;
     const histories = this.#databases.map(({ name, revision, compactRevision }) =>
       compactRevision < revision
         ? `${name} has the changes of revisions ${Math.max(2, compactRevision + 1)} to ${revision}`
         : `${name} is compacted up to its last revision, ${revision}`,
     );
     const advice =
-      walFolder === undefined
+      walDir === undefined
         ? "a database has no log: give the data directory of a member or an archive, or an older backup with --base"
         : "with --base, a backup from before the deletion is searched, too";
     const what =
@@ -241,7 +241,7 @@ class Search {
       what,
       ...this.#failures,
       ...histories,
-      ...(points === undefined || walFolder === undefined ? [advice] : []),
+      ...(points === undefined || walDir === undefined ? [advice] : []),
     ];
     return new ReplayError("REPLAY_NOT_REACHED", lines.join("\n  "));
   }

@@ -22,7 +22,7 @@ const FIRST_CHANGE = 2;
 
 export interface ReplayedOptions {
   /** Undefined to use only the history of the base. */
-  readonly walFolder: string | undefined;
+  readonly walDir: string | undefined;
   /** Undefined to begin at entry 1. */
   readonly base: BaseFile | undefined;
   /** The points that will be located; undefined to keep all history. */
@@ -56,7 +56,7 @@ export async function withReplayedTimeline(
   options: ReplayedOptions,
   visit: (timeline: Timeline, located: Located | undefined) => Promise<void>,
 ): Promise<string | undefined> {
-  const { walFolder, base, points, committedTo, scratch, onProgress } = options;
+  const { walDir, base, points, committedTo, scratch, onProgress } = options;
   const oldest = Math.max(FIRST_CHANGE, (base?.compactRevision ?? 0) + 1);
   const finder = new PointFinder(
     points ?? { from: { revision: oldest }, to: "end" },
@@ -73,7 +73,7 @@ export async function withReplayedTimeline(
       points === undefined ? undefined : located,
     );
   };
-  if (walFolder === undefined) {
+  if (walDir === undefined) {
     await copyBase(d.disk, base!.path, scratch, (bytesDone, bytesTotal) =>
       onProgress({ phase: "base", bytesDone, bytesTotal }),
     );
@@ -87,7 +87,7 @@ export async function withReplayedTimeline(
     return isVisited ? undefined : `${base!.name} ends with revision ${base!.revision}`;
   }
   const replayed = await replay(d, {
-    walFolder,
+    walDir,
     ...(base === undefined ? {} : { base: base.path }),
     database: scratch,
     to: points?.from ?? { revision: oldest },
@@ -156,7 +156,7 @@ class PointFinder {
     this.#index = base?.consistentIndex ?? 0;
   }
 
-  onEntry({ entry: { index }, revision, hasChanges, refusal }: AppliedEntry): void {
+  onEntry({ entry: { index }, revision, hasChanges, rejection }: AppliedEntry): void {
     const { from, to } = this.#points;
     this.#index = index;
     const isAt = (point: Points["from"]): boolean =>
@@ -164,7 +164,7 @@ class PointFinder {
     if (isAt(from)) {
       this.#first = hasChanges ? revision : revision + 1;
       this.#from = { index, revision: hasChanges ? revision : undefined };
-      this.#refusal = refusal;
+      this.#refusal = rejection;
     }
     const isBetweenPoints = this.#first !== undefined && this.#last === undefined;
     if (isBetweenPoints && hasChanges && "index" in from) this.indexes.push(index);

@@ -160,7 +160,7 @@ async function checkArchive(
   let found = 0;
   let entries = 0;
   const { revision } = await replay(platform, {
-    walFolder: join(folder, WAL_FOLDER),
+    walDir: join(folder, WAL_FOLDER),
     base: join(folder, SNAPSHOTS_FOLDER, base!.name),
     database: join(testServers.folder, "recovered.db"),
     onEntry: (applied) => {

@@ -51,9 +51,9 @@ cpSync(healthy, damaged, { recursive: true });
 zeroSector(join(damaged, "member", "wal"), 8192);
 
 /** Loses a sector of the first segment. */
-function zeroSector(walFolder: string, offset: number): void {
-  const [segment] = readdirSync(walFolder).filter((name) => name.endsWith(".wal"));
-  const file = openSync(join(walFolder, segment!), "r+");
+function zeroSector(walDir: string, offset: number): void {
+  const [segment] = readdirSync(walDir).filter((name) => name.endsWith(".wal"));
+  const file = openSync(join(walDir, segment!), "r+");
   writeSync(file, Buffer.alloc(512), 0, 512, offset);
   closeSync(file);
 }

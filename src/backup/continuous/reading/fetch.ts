@@ -155,7 +155,7 @@ class Fetcher {
     await this.#fetchLog(compacted ?? this.#snapshots[0]!, base, undefined);
     const database = joinPath(folder, "newest.db");
     const newest = await replay(this.#d, {
-      walFolder: joinPath(folder, WAL_FOLDER),
+      walDir: joinPath(folder, WAL_FOLDER),
       base: this.#pathOf(base),
       database,
       onProgress: ({ bytesDone: done, bytesTotal: total }) =>

@@ -179,7 +179,7 @@ async function applyLog(
   scratchPath: string,
 ): Promise<void> {
   const replayed = await replay(dependencies, {
-    walFolder: walDir,
+    walDir,
     database: scratchPath,
     to: { index },
     committedTo: index,

@@ -23,7 +23,7 @@ export type LogReading =
       /** What a start reads: the newest segments without a gap between them. */
       readonly history: LogHistory;
       /** The same, together with the segments before a missing segment, which a start ignores. */
-      readonly salvage: LogHistory;
+      readonly fullHistory: LogHistory;
     }
   /** A start rejects the log. */
   | {
@@ -57,7 +57,7 @@ export async function readLog(
   try {
     const history = await readHistory(platform, walDir, { segmentBytes, onProgress });
     const hasReadAllSegments = history.segments.length === history.allSegments.length;
-    if (hasReadAllSegments) return { state: "ok", history, salvage: history };
+    if (hasReadAllSegments) return { state: "ok", history, fullHistory: history };
 
     const salvaged = await salvageHistory(platform, walDir, onProgress, isOfMemberInDb).catch(
       async (error: unknown) => {
@@ -67,7 +67,7 @@ export async function readLog(
         throw error;
       },
     );
-    return { state: "ok", history, salvage: salvaged.history };
+    return { state: "ok", history, fullHistory: salvaged.history };
   } catch (error) {
     const isCorruption = error instanceof WalError && error.code !== "WAL_READ_IO";
     if (!isCorruption) throw error;

@@ -28,7 +28,7 @@ export function historyOf({ log, start }: DirectoryFacts): LogHistory | undefine
 
   const isForeign = start !== undefined && log.history.metadata.length > 0 && isLogOfAnother(start);
   if (isForeign) return undefined;
-  return log.state === "ok" ? log.salvage : log.history;
+  return log.state === "ok" ? log.fullHistory : log.history;
 }
 
 /**

@@ -30,7 +30,7 @@ const CREATES_NEW_MEMBER: StartPrediction = {
 };
 
 export function predictStart(facts: DirectoryFacts): StartPrediction {
-  const { db, log, previous, marker } = facts;
+  const { db, log, previous, markerError } = facts;
   const firstAttempt = predictFromNewestTransaction(facts);
 
   // If only the damage in `db` stops the start, `boot` tries again with the previous transaction.
@@ -39,7 +39,7 @@ export function predictStart(facts: DirectoryFacts): StartPrediction {
 
   const plan = maybePlan(previous.start);
   if (plan === undefined) return firstAttempt;
-  if (marker !== undefined) return failsWith(marker);
+  if (markerError !== undefined) return failsWith(markerError);
   return { plan, refusal: undefined, fallsBack: true };
 }
 
@@ -85,14 +85,17 @@ function predictWithoutLog(facts: DirectoryFacts): StartPrediction {
 }
 
 /** @throws the error of `planStart` */
-function predictWithLog({ db, log, marker }: DirectoryFacts, start: StartFacts): StartPrediction {
+function predictWithLog(
+  { db, log, markerError }: DirectoryFacts,
+  start: StartFacts,
+): StartPrediction {
   // 1. The start opens `db`, and reads the log.
   if (db.state === "damaged" && db.content === undefined) return failsWith(db.refusal);
   if (log.state === "damaged") return failsWith(log.refusal);
 
   // 2. It makes its plan, and reads the file `damaged-end`.
   const plan = planStart(start);
-  if (marker !== undefined) return failsWith(marker);
+  if (markerError !== undefined) return failsWith(markerError);
 
   // 3. It loads all tables of `db`, unless a database from the leader replaces that file.
   if (db.state === "damaged" && plan.database !== "received") return failsWith(db.refusal);

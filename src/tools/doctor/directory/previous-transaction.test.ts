@@ -211,7 +211,7 @@ test("after a restore, writes that only loose pages have are a possible loss: th
   assert.ok(facts.log.state === "ok");
   const { lost } = judge({
     ...facts,
-    log: { ...facts.log, salvage: { ...facts.log.salvage, restoredAt: 1 } },
+    log: { ...facts.log, fullHistory: { ...facts.log.fullHistory, restoredAt: 1 } },
   });
   assert.equal(lost!.entries, null);
   assert.match(lost!.reason, /unless those pages are from before the restore/);
@@ -389,8 +389,8 @@ test("doctor, recover and a start agree on a log whose last write is torn, and n
 
   const machine = machineOf(disk.copy());
   const sources = {
-    snapFolder: `${DATA_DIR}/member/snap`,
-    walFolder: `${DATA_DIR}/member/wal`,
+    snapDir: `${DATA_DIR}/member/snap`,
+    walDir: `${DATA_DIR}/member/wal`,
     isOfMember: true,
   };
   const recovering = recover(

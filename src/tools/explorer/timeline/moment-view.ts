@@ -96,7 +96,7 @@ async function findTime(
   onProgress: OnProgress,
 ): Promise<number> {
   const dated = { ...d, timesOf: fileTimes };
-  const { low, high } = await indexAtTime(dated, log.walFolder, time, (done, total) =>
+  const { low, high } = await indexAtTime(dated, log.walDir, time, (done, total) =>
     onProgress("Searching the time", done, total),
   );
   const first = historyOf(facts)?.ranges[0]?.low ?? 1;

@@ -44,9 +44,9 @@ export class StampReader {
   readonly #folder: string;
   #previous: readonly Stamp[] = [];
 
-  constructor(d: { readonly disk: Disk; readonly clock: Clock }, walFolder: string) {
+  constructor(d: { readonly disk: Disk; readonly clock: Clock }, walDir: string) {
     this.#d = d;
-    this.#folder = walFolder;
+    this.#folder = walDir;
   }
 
   /** @param requests as they are before the segment; they are changed */

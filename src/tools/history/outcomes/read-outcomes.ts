@@ -61,7 +61,7 @@ export function readOutcomes(
   source: LogSource,
   options: OutcomeOptions,
 ): Promise<Outcomes> {
-  return withHeldLog(d, source.walFolder, async (held) => {
+  return withHeldLog(d, source.walDir, async (held) => {
     const { scratch } = options;
     try {
       return await new Reader(held, source, options).read();
@@ -109,7 +109,7 @@ class Reader {
       this.#options,
       needsState,
     );
-    await new LogReader(this.#d, this.#source.walFolder, pass).read();
+    await new LogReader(this.#d, this.#source.walDir, pass).read();
     pass.end();
     return pass;
   }
@@ -171,18 +171,18 @@ class Reader {
     const { scratch, onProgress } = this.#options;
     const committedTo = this.#databases?.at(-1)?.consistentIndex ?? 0;
     const { index } = await replay(this.#d, {
-      walFolder: this.#source.walFolder,
+      walDir: this.#source.walDir,
       database: scratch,
       ...(base === undefined ? {} : { base: base.path }),
       to: { index: last },
       committedTo: Math.max(committedTo, this.#options.committedTo ?? 0),
       onProgress: ({ bytesDone, bytesTotal }) => onProgress(bytesDone, bytesTotal),
-      onEntry: ({ entry, refusal, response }) => {
+      onEntry: ({ entry, rejection, response }) => {
         if (entry.type !== EntryType.normal || !isOpen(marks.of(entry.index))) return;
         const succeeded = (response as Partial<TxnResponse> | undefined)?.succeeded;
         const branch = succeeded ? "then" : "else";
         const applied = succeeded === undefined ? "applied" : branch;
-        marks.set(entry.index, refusal === undefined ? applied : `rejected:${refusal.code}`);
+        marks.set(entry.index, rejection === undefined ? applied : `rejected:${rejection.code}`);
       },
     });
     return index;

@@ -32,7 +32,7 @@ const SEEDED_PASSES_MAX = 3;
 
 export interface DeducedOptions {
   /** Undefined to compare only the newest database with a backup. */
-  readonly walFolder: string | undefined;
+  readonly walDir: string | undefined;
   readonly databases: readonly BaseFile[];
   /** An entry that the timeline should have, if the log has gaps; by default the last one. */
   readonly index: number | undefined;
@@ -118,9 +118,9 @@ async function findMaterial(
   const newest = databases.at(-1);
   const applied = newest?.consistentIndex ?? 0;
   const stretches =
-    options.walFolder === undefined
+    options.walDir === undefined
       ? [{ first: applied + 1, last: applied }]
-      : await stretchesOf(d, options.walFolder);
+      : await stretchesOf(d, options.walDir);
   const stretch = stretches.find(({ last }) => index <= last) ?? stretches.at(-1);
   if (stretch === undefined) return undefined;
   const within = databases.filter(
@@ -146,7 +146,7 @@ function completeAfter({ within: [database], stretch }: Material, bounds: Revisi
 
 async function follow(
   d: ReplayDependencies,
-  { walFolder, onProgress }: DeducedOptions,
+  { walDir, onProgress }: DeducedOptions,
   { stretch, within, committedTo, hasAuth }: Material,
   keys: KnownKeys,
   { floor, ...known }: Pick<PassOptions, "bounds" | "completeAfter"> & { readonly floor: number },
@@ -158,9 +158,9 @@ async function follow(
   const showProgress = (bytesDone: number, bytesTotal: number): void =>
     onProgress({ phase: "log", bytesDone, bytesTotal });
   const batches =
-    walFolder === undefined
+    walDir === undefined
       ? []
-      : requestsOf(d, { walFolder, stretch, committedTo, onProgress: showProgress });
+      : requestsOf(d, { walDir, stretch, committedTo, onProgress: showProgress });
   for await (const requests of batches) {
     for (const request of requests) {
       await pass.follow(request);

@@ -15,7 +15,7 @@ export interface Stretch {
 }
 
 /** Oldest first. @throws WalError `WAL_NOT_FOUND` */
-export async function stretchesOf(d: ReadDependencies, walFolder: string): Promise<Stretch[]> {
+export async function stretchesOf(d: ReadDependencies, walDir: string): Promise<Stretch[]> {
   let stretches: { first: number; last: number }[] = [];
   let isAfterDamage = false;
   const replaced = new ReplacedEntries(({ low, high }, end) => {
@@ -24,7 +24,7 @@ export async function stretchesOf(d: ReadDependencies, walFolder: string): Promi
       ({ first, last }) => first <= last,
     );
   });
-  for await (const record of scanWal(d, walFolder)) {
+  for await (const record of scanWal(d, walDir)) {
     replaced.add(record);
     if (record.kind === "damage") isAfterDamage = true;
     if (record.kind !== "entry") continue;
@@ -44,7 +44,7 @@ export async function stretchesOf(d: ReadDependencies, walFolder: string): Promi
 }
 
 export interface StretchOptions {
-  readonly walFolder: string;
+  readonly walDir: string;
   readonly stretch: Stretch;
   /** An index up to which entries are known to be committed. */
   readonly committedTo: number;
@@ -54,10 +54,10 @@ export interface StretchOptions {
 /** The committed entries of a stretch, as requests; undefined for an entry that cannot change keys. */
 export async function* requestsOf(
   d: ReadDependencies,
-  { walFolder, stretch, committedTo, onProgress }: StretchOptions,
+  { walDir, stretch, committedTo, onProgress }: StretchOptions,
 ): AsyncGenerator<readonly (InternalRaftRequest | undefined)[]> {
   const after = { index: stretch.first - 1, term: 0 };
-  for await (const entries of readCommitted(d, walFolder, { after, committedTo, onProgress })) {
+  for await (const entries of readCommitted(d, walDir, { after, committedTo, onProgress })) {
     // A running member appends meanwhile.
     yield entries.filter(({ index }) => index <= stretch.last).map(requestOf);
   }

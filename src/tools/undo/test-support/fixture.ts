@@ -33,7 +33,7 @@ import type { KeyChange, KeyState } from "../timeline.ts";
 
 const WAL = `${DATA_DIR}/member/wal`;
 const DB = `${DATA_DIR}/member/snap/db`;
-const COPY = { walFolder: "/data/copy/wal", snapFolder: "/data/copy/snap" };
+const COPY = { walDir: "/data/copy/wal", snapDir: "/data/copy/snap" };
 export const BACKUP = "/data/backup.db";
 
 /** The texts that the API gives to the member's errors. */
@@ -160,8 +160,8 @@ export class UndoFixture {
    */
   async purgeMeanwhile(): Promise<number> {
     const { disk } = this.#running;
-    const old = (await listSegments(disk, COPY.walFolder)).slice(0, -1);
-    for (const { name } of old) await disk.removeFile(`${COPY.walFolder}/${name}`);
+    const old = (await listSegments(disk, COPY.walDir)).slice(0, -1);
+    for (const { name } of old) await disk.removeFile(`${COPY.walDir}/${name}`);
     return old.length;
   }
 
@@ -269,13 +269,13 @@ export class UndoFixture {
 
   async #withCopy<Value>(work: () => Promise<Value>): Promise<Value> {
     const { disk } = this.#running;
-    for (const folder of ["/data/copy", COPY.walFolder, COPY.snapFolder]) {
+    for (const folder of ["/data/copy", COPY.walDir, COPY.snapDir]) {
       await disk.makeFolder(folder);
     }
-    await this.#copyDatabase(`${COPY.snapFolder}/db`);
+    await this.#copyDatabase(`${COPY.snapDir}/db`);
     for (const { name, index } of await listSegments(disk, WAL)) {
       if (index >= this.#firstKept) {
-        disk.writeAll(`${COPY.walFolder}/${name}`, disk.readAll(`${WAL}/${name}`));
+        disk.writeAll(`${COPY.walDir}/${name}`, disk.readAll(`${WAL}/${name}`));
       }
     }
     try {

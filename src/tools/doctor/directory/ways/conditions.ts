@@ -25,8 +25,8 @@ export const searchFlag = ({ skipsSearch }: DirectoryFacts): string =>
   skipsSearch ? " --no-search" : "";
 
 export function ownerWay(facts: DirectoryFacts): WayOut {
-  const { directory, layout, walDir, hasLogFolder, fileSystem } = facts;
-  const paths = [layout.memberDir, ...(walDir === undefined || !hasLogFolder ? [] : [walDir])]
+  const { directory, layout, walDir, hasWalDir, fileSystem } = facts;
+  const paths = [layout.memberDir, ...(walDir === undefined || !hasWalDir ? [] : [walDir])]
     .map(shellPath)
     .join(" ");
   const { owner } = fileSystem;

@@ -109,10 +109,10 @@ export function restoreCommands(
 
 /** The commands that leave the data directory without a member. Its owner stays. */
 export function moveAsideCommands(facts: DirectoryFacts): string[] {
-  const { layout, walDir, hasLogFolder, fileSystem } = facts;
+  const { layout, walDir, hasWalDir, fileSystem } = facts;
   const paths = [
     ...(fileSystem.usedPaths.includes(layout.memberDir) ? [layout.memberDir] : []),
-    ...(walDir !== undefined && hasLogFolder ? [walDir] : []),
+    ...(walDir !== undefined && hasWalDir ? [walDir] : []),
   ];
   return paths.map(
     (path) => `mv ${shellPath(path)} ${shellPath(unusedPath(facts, path, ".broken"))}`,

@@ -67,7 +67,7 @@ export async function readLogChanges(
   pace: Pace,
 ): Promise<void> {
   const times = await EntryTimes.read(d, log, await FileDates.read(d.disk, log, fileTimes), 0);
-  await new LogReader(d, log.walFolder, new Receiver(into.table, into.facts, times, pace)).read();
+  await new LogReader(d, log.walDir, new Receiver(into.table, into.facts, times, pace)).read();
 }
 
 class Receiver extends IgnoringReceiver {

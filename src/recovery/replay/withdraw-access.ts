@@ -70,8 +70,8 @@ export function mustBeDamage(error: unknown, isTransient = false): CodedError<st
   const isWorthRetry = isTransient || error instanceof DiskError || error instanceof BackendError;
   if (!isWorthRetry) return error;
   error.addAdvice(
-    "The newest state was being read, to see which access was withdrawn since, and that needs room for its db. " +
-      "With --restore-access, the users and roles stay as they were at the point instead",
+    "The newest state was being read, to see which access was withdrawn since, and that needs free space for its db. " +
+      "With --restore-access, the users and roles stay as they were at the chosen point in time instead",
   );
   throw error;
 }

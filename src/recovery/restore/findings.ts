@@ -237,7 +237,7 @@ export function describeFindings(fileName: string, findings: Findings): string[]
   }
   if (digestFault !== undefined) {
     lines.push(
-      `Damaged: ${describeDigestFault(fileName, digestFault)}. A restore refuses it: copy it again, or use another snapshot.`,
+      `Damaged: ${describeDigestFault(fileName, digestFault)}. A restore rejects it: copy it again, or use another snapshot.`,
     );
   }
   for (const suspicion of signs) {

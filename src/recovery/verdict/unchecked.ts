@@ -103,12 +103,12 @@ function questionOnLostPageWrites(facts: DirectoryFacts): OpenQuestion | undefin
       return {
         check: "older-pages",
         whether: "the disk has lost a write to db",
-        why: "etcd and earlier releases store no sum of its pages",
+        why: "etcd and earlier releases store no sum of its page checksums",
       };
     case "adopted":
       return {
         check: "older-pages",
-        whether: "the disk lost a write to db before that got a sum of its pages",
+        whether: "the disk lost a write to db before db got a sum of its page checksums",
         why: "an adopted sum proves nothing about earlier losses",
       };
     case "original":

@@ -201,6 +201,6 @@ async function digestOrReason(reading: Promise<ContentDigest>): Promise<ContentD
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
     if (!(error instanceof DiskError)) return describeError(error);
-    return `${describeError(error)}. TMPDIR selects the folder of the copy`;
+    return `${describeError(error)}. TMPDIR selects the directory of the copy`;
   }
 }

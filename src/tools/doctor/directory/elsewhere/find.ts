@@ -46,7 +46,7 @@ export async function readWithNearbyFolders(
       .map(({ title, commands }) => `${title}: \`${commands.join(" && ")}\``);
     throw new MisplacedError(
       error.code,
-      [`${path} is no data directory: it has no folder "member"`, ...advice].join(". "),
+      [`${path} is no data directory: it has no subdirectory "member"`, ...advice].join(". "),
     );
   });
   const elsewhere = await placesAmong(d, await candidatesFor(d.disk, facts), options, (other) =>

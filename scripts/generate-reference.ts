@@ -145,10 +145,10 @@ function exportsPage(): string {
 function ownershipPage(): string {
   const [introduction] = readFileSync(join(ROOT, OWNERSHIP_PAGE), "utf8").split(NOTE);
   const rows = Object.entries(RULES).flatMap(([event, rules]) =>
-    rules.map(([condition, , nextPhase, ...effects]) => [
+    rules.map(({ when, phase, effects = [] }) => [
       code(event),
-      condition,
-      code(nextPhase ?? ""),
+      when,
+      code(phase ?? ""),
       effects.map(code).join(", "),
     ]),
   );

@@ -1,6 +1,6 @@
 /**
- * Distinguishes the writes of clients from a cluster's own entries. Two histories are compared by
- * these writes since their fork.
+ * Tells the writes of clients from the entries that a cluster makes by itself. When two histories
+ * have diverged, a side without a client's write since the fork can be given up without loss.
  */
 import { AUTH_CHANGES } from "../../base/proto/auth-changes.ts";
 import { WireError } from "../../base/binary/bytes.ts";
@@ -8,14 +8,14 @@ import { decodeRaftRequest } from "../../base/proto/raft-request.ts";
 import { EntryType, type Entry } from "../../base/proto/raft.ts";
 
 /**
- * The revocation of a lease does not count, because a leader proposes the same entry when the lease
- * expires.
+ * The requests that count as writes. The revocation of a lease does not count, because a leader
+ * proposes the same entry when the lease expires.
  */
 const WRITES = ["put", "deleteRange", "txn", "leaseGrant", ...AUTH_CHANGES] as const;
 
 /**
- * Elections, changes of the members, compactions, alarms and logins are not writes. An entry that
- * cannot be decoded counts as one.
+ * Whether an entry is a client's write. Elections, membership changes, compactions, alarms and
+ * logins are not. An entry that cannot be decoded counts as a write.
  */
 export function isClientWrite({ type, data }: Pick<Entry, "type" | "data">): boolean {
   if (type !== EntryType.normal || data.length === 0) return false;

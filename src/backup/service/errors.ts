@@ -3,19 +3,22 @@ import { CodedError } from "../../base/errors.ts";
 import type { Rejection } from "../../base/reports/backup-rejection.ts";
 
 /**
- * - `BACKUP_SETTING_INVALID` the URL, a recipient or the identity file cannot be used
- * - `BACKUP_UNREACHABLE` the store does not answer, or fails; it may work later
- * - `BACKUP_FULL` the store has no room, or its quota is used up
- * - `BACKUP_DENIED` the store rejects the credentials, or the bucket or folder does not exist
- * - `BACKUP_NOT_FOUND` there is no backup at the URL, or it does not reach the point
- * - `BACKUP_DAMAGED` an object is missing, truncated, changed, out of order or from another backup
- * - `BACKUP_WRONG_KEY` an object is encrypted, and no identity opens it
- * - `BACKUP_OTHER_CLUSTER` the backup belongs to another cluster, or to another history of this one
- * - `BACKUP_SOURCE_FAILED` the member's log or snapshot cannot be read, or there is no room for a
- *   copy
- * - `BACKUP_DIFFERS` a rehearsal gave other keys than the member has
- * - `BACKUP_THREAD_ENDED` the thread of a member's backup has failed or hangs
- * - `BACKUP_STOPPED` the work was canceled
+ * - `BACKUP_SETTING_INVALID`: The URL, a recipient or the identity file cannot be used.
+ * - `BACKUP_UNREACHABLE`: The backup storage does not respond, or fails. It may work later.
+ * - `BACKUP_FULL`: The storage has no free space, or its quota is used up.
+ * - `BACKUP_DENIED`: The storage rejects the credentials, or the bucket or directory does not
+ *   exist.
+ * - `BACKUP_NOT_FOUND`: There is no backup at the URL, or it does not reach the requested point.
+ * - `BACKUP_DAMAGED`: An object is missing, truncated, changed, out of order or from another
+ *   backup.
+ * - `BACKUP_WRONG_KEY`: An object is encrypted, and no identity opens it.
+ * - `BACKUP_OTHER_CLUSTER`: The backup belongs to another cluster, or to another history of this
+ *   cluster.
+ * - `BACKUP_SOURCE_FAILED`: The member's log or snapshot cannot be read, or there is no space for a
+ *   copy.
+ * - `BACKUP_DIFFERS`: A rehearsal has restored other keys than the member has.
+ * - `BACKUP_THREAD_ENDED`: The thread of a member's backup has failed or hangs.
+ * - `BACKUP_STOPPED`: The work was canceled.
  */
 export type BackupErrorCode =
   | "BACKUP_SETTING_INVALID"
@@ -35,7 +38,7 @@ export type BackupErrorCode =
 export class BackupError extends CodedError<BackupErrorCode> {
   override readonly name = "BackupError";
 
-  /** Whether the store has answered, and asks for the request again later. */
+  /** Whether the backup storage has responded that it is overloaded, and asks for a retry. */
   get isBusy(): boolean {
     return false;
   }
@@ -43,6 +46,7 @@ export class BackupError extends CodedError<BackupErrorCode> {
 
 /** The backup does not accept the writes of this cluster. */
 export class BackupRejection extends BackupError {
+  /** The cause as data, from which `walnut doctor` chooses its advice. */
   readonly rejection: Rejection;
 
   /** @param advice the ways out, as sentences for the reader of a log */
@@ -52,7 +56,10 @@ export class BackupRejection extends BackupError {
   }
 }
 
-/** Whether an object cannot be used, however often it is read. */
+/**
+ * Whether an error means that an object is missing, is damaged, or needs another key. Unlike after
+ * a failure of the storage, a retry does not help, but another object may.
+ */
 export function isUnreadable(error: unknown): error is BackupError {
   return (
     error instanceof BackupError &&

@@ -1,7 +1,10 @@
 /**
- * A member that has lost its data, or whose volume is not mounted, would found an empty cluster,
- * and tell clients that their keys do not exist. So a cluster is founded only when its store has
- * answered that there is no backup. This is for members that autopilot does not restore.
+ * Keeps a member without data from bootstrapping an empty cluster while a backup exists.
+ *
+ * A member that has lost its data, or whose volume is not mounted, looks like a new member. It
+ * would bootstrap an empty cluster, and tell clients that their keys do not exist. So a cluster is
+ * bootstrapped only when the backup storage has confirmed that there is no backup. This check is
+ * for members that autopilot does not restore.
  */
 import { CodedError } from "../../base/errors.ts";
 import type { Clock } from "../../base/platform/clock.ts";
@@ -10,80 +13,91 @@ import { MemberError } from "../../server/member/errors.ts";
 import type { BackupFinding, BackupService } from "./contract.ts";
 import { restoreCommand } from "./restore-command.ts";
 
-const ROUND_MS = 1000;
-const WARNING_MS = 10_000;
-/** A store may start together with the member, so one that is unreachable is tried for this long. */
+const POLL_INTERVAL_MS = 1000;
+const WARNING_INTERVAL_MS = 10_000;
+/** How long an unreachable storage is tried. It may be starting together with the member. */
 const UNREACHABLE_MS_MAX = 60_000;
 
 export interface FoundingDependencies extends Pick<Platform, "clock" | "log"> {
   readonly backup: Pick<BackupService, "url" | "find">;
   /** Whether another initial member runs. The cluster exists then, and this member is only late. */
   readonly othersRun: () => Promise<boolean>;
+  /** Ends the check when the member is stopped. */
   readonly signal?: { throwIfAborted(): void } | undefined;
 }
 
-type Look = BackupFinding | { readonly kind: "failed"; readonly error: CodedError<string> };
+/** What the storage has at the backup's URL, or why it could not be read. */
+type PollResult = BackupFinding | { readonly kind: "failed"; readonly error: CodedError<string> };
 
 /**
- * Resolves when the member may found its cluster. @throws MemberError `DATA_DIR_EMPTY`; the reason
- * of the signal
+ * Resolves when the member may start without data: there is no backup, or another initial member
+ * runs.
+ *
+ * @throws MemberError `DATA_DIR_EMPTY` if there is a backup, or if the storage cannot be read
+ * @throws the reason of the signal
  */
-export async function checkNoBackup(d: FoundingDependencies): Promise<void> {
-  const { clock, log, backup } = d;
-  const giveUpAt = clock.now() + UNREACHABLE_MS_MAX;
-  const warnings = clock.every(WARNING_MS, () =>
+export async function checkNoBackup(dependencies: FoundingDependencies): Promise<void> {
+  const { clock, log, backup } = dependencies;
+  const deadline = clock.now() + UNREACHABLE_MS_MAX;
+  const warningTimer = clock.every(WARNING_INTERVAL_MS, () =>
     log.warn("the member has no data, and waits for the store to say whether there is a backup", {
       url: backup.url,
     }),
   );
   try {
-    for (; ; await pause(clock)) {
-      const look = await lookAtStore(d);
-      if (look === "others-run" || look.kind === "empty" || (await d.othersRun())) return;
-      const mayRecover = look.kind === "failed" && look.error.code === "BACKUP_UNREACHABLE";
-      if (!mayRecover || clock.now() >= giveUpAt) throw refusal(backup.url, look);
+    for (;;) {
+      const result = await pollStorage(dependencies);
+      if (result === "others-run" || result.kind === "empty") return;
+      if (await dependencies.othersRun()) return;
+
+      const isTransient = result.kind === "failed" && result.error.code === "BACKUP_UNREACHABLE";
+      if (!isTransient || clock.now() >= deadline) throw bootstrapRejection(backup.url, result);
+      await waitForNextPoll(clock);
     }
   } finally {
-    warnings.cancel();
+    warningTimer.cancel();
   }
 }
 
 /**
- * A request may hang for minutes, and neither a stop nor a cluster that needs this member may wait
- * for it.
+ * Asks the storage once whether there is a backup. The request may hang for minutes, and neither a
+ * stop nor a cluster that needs this member may wait that long. So both are checked meanwhile.
  */
-async function lookAtStore({
-  clock,
-  backup,
-  othersRun,
-  signal,
-}: FoundingDependencies): Promise<Look | "others-run"> {
-  const pending = backup.find().catch((error: unknown): Look => {
+async function pollStorage(dependencies: FoundingDependencies): Promise<PollResult | "others-run"> {
+  const { clock, backup, othersRun, signal } = dependencies;
+  const request = backup.find().catch((error: unknown): PollResult => {
     if (!(error instanceof CodedError)) throw error;
     return { kind: "failed", error };
   });
   for (;;) {
-    const look = await Promise.race([pending, pause(clock)]);
+    const result = await Promise.race([request, waitForNextPoll(clock)]);
     signal?.throwIfAborted();
-    if (look !== undefined) return look;
+    if (result !== undefined) return result;
     if (await othersRun()) return "others-run";
   }
 }
 
-const pause = (clock: Clock): Promise<undefined> =>
-  new Promise((resolve) => void clock.after(ROUND_MS, () => resolve(undefined)));
+function waitForNextPoll(clock: Clock): Promise<undefined> {
+  const { promise, resolve } = Promise.withResolvers<undefined>();
+  clock.after(POLL_INTERVAL_MS, () => resolve(undefined));
+  return promise;
+}
 
-function refusal(url: string, look: Exclude<Look, { kind: "empty" }>): MemberError {
+/** Returns the error that ends the start, with the ways out. */
+function bootstrapRejection(
+  url: string,
+  result: Exclude<PollResult, { kind: "empty" }>,
+): MemberError {
   const noCluster = "so no empty cluster is bootstrapped";
-  if (look.kind === "failed") {
+  if (result.kind === "failed") {
     return new MemberError("DATA_DIR_EMPTY", {
-      finding: `this member has no data, and the backup at ${url} cannot be read and may hold data, ${noCluster} (${look.error.detail})`,
+      finding: `this member has no data, and the backup at ${url} cannot be read and may hold data, ${noCluster} (${result.error.detail})`,
       advice:
         "repair the store, or for a new cluster create its bucket or folder. To begin an empty cluster without asking the store, start once without --backup-url",
     });
   }
   return new MemberError("DATA_DIR_EMPTY", {
-    finding: `this member has no data, but the backup at ${url} has the entries up to ${look.index} of cluster ${look.clusterId}, ${noCluster}`,
+    finding: `this member has no data, but the backup at ${url} has the entries up to ${result.index} of cluster ${result.clusterId}, ${noCluster}`,
     advice:
       "check --data-dir and its volume, and start any other members that have data. If all data is lost, for each member run " +
       `${restoreCommand(url)}. To begin a new, empty cluster, give it a --backup-url of its own`,

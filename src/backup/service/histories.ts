@@ -1,7 +1,10 @@
 /**
- * Says how two histories relate. A cluster's history can lie on this member's disk, on another
- * member and in the backup. The start, the actions of autopilot and the backup's writer all ask
- * here before they let one history take the place of another; `doctor` reports their answers.
+ * Compares two histories of a cluster.
+ *
+ * A history is a sequence of committed entries. One can lie on this member's disk, on another
+ * member and in the backup. Raft keeps them the same, but a forced start, a restore or a cloned
+ * disk makes them diverge. So the start of a member, autopilot and the backup's writer all ask here
+ * before they let one history replace another, and `walnut doctor` reports the result.
  */
 import {
   compareLogEnds,
@@ -17,8 +20,8 @@ export interface History {
   /** The last entry that is known to be committed. */
   readonly index: number;
   /**
-   * The last entry of a member's log. It may have been acknowledged, although that member has not
-   * heard so.
+   * The last entry of a member's log. The cluster may have committed and acknowledged it, although
+   * that member has not heard so.
    */
   readonly last?: LogPoint | undefined;
   /** The forced starts in this history; undefined if they are unknown. */
@@ -28,17 +31,19 @@ export interface History {
    * undefined if there is none, or it is unknown.
    */
   readonly historyName?: string | undefined;
-  /** The clusters that it was restored from, or whose backup it was given. */
+  /** The clusters from which this cluster was restored, or whose backup was handed over to it. */
   readonly replaced?: readonly string[] | undefined;
 }
 
 /**
- * - `same`, `behind`: the other history contains this one, which can therefore be given up;
- * - `ahead`: this one contains the other one, or has replaced it;
- * - `forked`: each has entries that the other one lacks;
- * - `replaced`: the other one is a new cluster that has taken the place of this one;
- * - `unrelated`: the other one is another cluster;
- * - `unknown`: the other side does not answer.
+ * How a history relates to another history.
+ *
+ * - `same`, `behind`: The other history contains this history, which can therefore be given up.
+ * - `ahead`: This history contains the other history, or has replaced it.
+ * - `forked`: Each history has entries that the other history lacks.
+ * - `replaced`: The other history belongs to a new cluster that has replaced this cluster.
+ * - `unrelated`: The other history belongs to another cluster.
+ * - `unknown`: The other side does not respond.
  */
 export type Relation =
   | "same"
@@ -50,33 +55,42 @@ export type Relation =
   | "unknown";
 
 /**
- * How `own` relates to `other`. @param entriesDiffer whether they are known to have different
- * entries at one index
+ * Returns how `own` relates to `other`.
+ *
+ * @param entriesDiffer whether the two are known to have different entries at the same index
  */
 export function relate(own: History, other: History | undefined, entriesDiffer = false): Relation {
   if (other === undefined) return "unknown";
   if (entriesDiffer) return "forked";
+
+  // Different clusters are related only if one of them has replaced the other.
   if (own.clusterId !== other.clusterId) {
     if (other.replaced?.includes(own.clusterId) === true) return "replaced";
     return own.replaced?.includes(other.clusterId) === true ? "ahead" : "unrelated";
   }
-  const [ownFork, otherFork] = [maybeForkFrom(own, other), maybeForkFrom(other, own)];
-  if (ownFork !== undefined) {
-    return otherFork !== undefined || goesBeyond(other, ownFork) ? "forked" : "ahead";
-  }
-  if (otherFork !== undefined) return goesBeyond(own, otherFork) ? "forked" : "behind";
+
+  // A history with a forced start contains a history without it, unless that has gone on, too.
+  const ownFork = maybeForkFrom(own, other);
+  const otherFork = maybeForkFrom(other, own);
+  if (ownFork !== undefined && otherFork !== undefined) return "forked";
+  if (ownFork !== undefined) return hasEntriesAfter(other, ownFork) ? "forked" : "ahead";
+  if (otherFork !== undefined) return hasEntriesAfter(own, otherFork) ? "forked" : "behind";
+
+  // Two copies of one disk can have been forced or restored alike.
   if (historyNamesDiffer(own.historyName, other.historyName)) return "forked";
+
   if (own.index === other.index) return "same";
   return own.index < other.index ? "behind" : "ahead";
 }
 
-/** Whether nothing is lost when the history is given up for the other one. */
-export const isContained = (relation: Relation): boolean =>
-  relation === "same" || relation === "behind";
+/** Whether nothing is lost when a history with this relation is given up for the other history. */
+export function isContained(relation: Relation): boolean {
+  return relation === "same" || relation === "behind";
+}
 
 /**
- * The clients' writes since the fork, in a member's log and in the backup. A count is undefined if
- * the entries cannot be read.
+ * The numbers of clients' writes since the fork, in a member's log (`own`) and in the backup. A
+ * count is undefined if the entries cannot be read.
  */
 export interface WriteCounts {
   readonly own: number | undefined;
@@ -87,26 +101,33 @@ export interface WriteCounts {
    */
   readonly backupSpan?: readonly [from: number, to: number] | undefined;
   /**
-   * Set if the backup was this cluster's until the fork, and no person has handed it over. Who has
-   * it now:
+   * Who has the backup now. It is set only if the backup was this cluster's until the fork, and no
+   * person has handed it over.
    *
-   * - `elsewhere`: a forced member, or a copy or a restored cluster at other addresses;
-   * - `copied-here`: a copy at the same addresses, so either side may be the original;
-   * - `restored-here`: a restored cluster at the same addresses, whose raised revision this
-   *   cluster's clients may have seen.
+   * - `elsewhere`: A forced member has it, or a copy or a restored cluster at other addresses.
+   * - `copied-here`: A copy at the same addresses has it, so either side may be the original.
+   * - `restored-here`: A restored cluster at the same addresses has it. This cluster's clients may
+   *   have seen its bumped revision.
    */
   readonly holder: "elsewhere" | "copied-here" | "restored-here" | undefined;
   /** What the newest state of the backup lacks. Set only for a member that does not run yet. */
   readonly damage?: string;
 }
 
+/** The counts when nothing could be counted. */
 export const UNCOUNTED: WriteCounts = { own: undefined, backup: undefined, holder: undefined };
 
-/** The first forced start of `history` that `other` has not gone through. */
-export function maybeForkFrom(history: History, { forks }: History): Fork | undefined {
-  return forks && history.forks?.find((fork) => !forks.some((each) => isSameFork(each, fork)));
+/**
+ * Returns the first forced start of `history` that `other` has not gone through. Returns undefined
+ * if there is none, or if the forced starts of either history are unknown.
+ */
+export function maybeForkFrom(history: History, other: History): Fork | undefined {
+  const otherForks = other.forks;
+  if (otherForks === undefined) return undefined;
+  return history.forks?.find((fork) => !otherForks.some((known) => isSameFork(known, fork)));
 }
 
-function goesBeyond({ index, last }: History, fork: Fork): boolean {
+/** Whether a history has gone on after the point at which another history was forced. */
+function hasEntriesAfter({ index, last }: History, fork: Fork): boolean {
   return index > fork.index || (last !== undefined && compareLogEnds(last, fork) > 0);
 }

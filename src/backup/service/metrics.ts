@@ -1,6 +1,7 @@
 /** The metrics of a backup, which are the same for a member and for the archiver. */
 import type { BackupState } from "./contract.ts";
 
+/** The type, the help text and the labels of each metric. */
 export const BACKUP_METRICS = {
   walnut_backup_on_duty: { kind: "gauge", help: "Whether this process uploads the log: 1, or 0." },
   walnut_backup_lag_seconds: {
@@ -57,6 +58,7 @@ export const BACKUP_METRICS = {
   },
 } as const;
 
+/** The current value of one metric, for one set of labels. */
 export type BackupSample = readonly [
   name: keyof typeof BACKUP_METRICS,
   value: number,
@@ -64,20 +66,29 @@ export type BackupSample = readonly [
 ];
 
 /**
- * The lag of the backup: the writes of this period would be lost with the disks. @param now in
- * milliseconds since 1970
+ * Returns how far the backup is behind. The writes of this period would be lost with the disks. The
+ * lag is 0 for a process that does not upload, and before the lag is known.
+ *
+ * @param now in milliseconds since 1970
  */
 export function lagMsOf({ role, completeAt }: BackupState, now: number): number {
   return role === "none" || completeAt === 0 ? 0 : Math.max(0, now - completeAt);
 }
 
-/** An age is infinite if the leader knows of no such event. @param now in milliseconds since 1970 */
+/**
+ * Returns the current values of all metrics.
+ *
+ * @param now in milliseconds since 1970
+ */
 export function backupSamples(state: BackupState, now: number): BackupSample[] {
   const { role, rehearsal, problems, isConditional } = state;
+
+  // Only the leader knows the ages. An age is infinite if the leader knows of no such event.
   const age = (at = 0): number => {
     if (role !== "leader") return Number.NaN;
     return at === 0 ? Infinity : Math.max(0, now - at) / 1000;
   };
+
   return [
     ["walnut_backup_on_duty", Number(role !== "none")],
     ["walnut_backup_lag_seconds", lagMsOf(state, now) / 1000],

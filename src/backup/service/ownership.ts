@@ -1,44 +1,79 @@
 /**
- * Decides who owns a backup, without I/O. The writer, the start and the restore feed events to
- * `step`, and carry out its effects. docs/internals/ownership.md explains the words, and has the
- * rules as a table. The first rule that applies wins.
+ * Decides which cluster may write a backup. This file does no I/O.
+ *
+ * **The danger.** A clone of production's disks has production's cluster ID and backup URL, and
+ * cannot tell that it is a clone. If it uploaded, a later restore would return the clone's keys.
+ * Nor may a member restore the backup, or start from an old disk, while the real cluster still
+ * runs.
+ *
+ * **The mechanism.** A member uploads only if its own log continues the backup. After a start, that
+ * is not enough, because the log of a clone does so, too. So a leader that may be a copy leaves a
+ * question in the backup storage, and waits for `OWNER_SILENT_MS`. If the owner answers, the
+ * cluster serves its clients but uploads nothing. Two writers that still race for one frame are
+ * told apart by the storage's conditional write (`continuous/writing/`).
+ *
+ * **The states.** A process is in one of the four phases of `Ownership`. The writer, the start of a
+ * member and the restore pass events to `step`, and carry out the effects that it returns. `RULES`
+ * is the transition table.
+ *
+ * **What never happens without a person.** No client's write is dropped from the newest timeline,
+ * and no backup moves to a cluster at other addresses.
+ *
+ * The comments use these words, which docs/internals/ownership.md defines in full:
+ *
+ * - The _owner_ is the cluster that writes the newest timeline. Its _tenure_ is the timelines that
+ *   it has written in a row.
+ * - The _original_ is a process that has written the backup, and has lost it to a history that has
+ *   uploaded no client's write. It may take the backup back.
+ * - An _order_ is a person's command to take over the backup: `walnut autopilot continue`.
  */
 import { OWNER_SILENT_MS, type Addressee, type OwnerReply } from "./contract.ts";
 import type { Relation, WriteCounts } from "./histories.ts";
 
+/** What one process knows about its right to write the backup. */
 export interface Ownership {
+  /**
+   * - `owner`: Nothing speaks against this process's cluster. Every process begins in this phase.
+   * - `asking`: The process may belong to a copy, and uploads nothing until that is settled.
+   * - `cleared`: The doubt is settled, and the process may go on. A writer becomes `owner` again
+   *   when it has attached to a timeline.
+   * - `rejected`: The backup belongs to another cluster, or to another history of this cluster.
+   */
   readonly phase: "owner" | "asking" | "cleared" | "rejected";
-  /** The tenure (one owner's consecutive timelines) to which this process has last written. */
+  /** The tenure to which this process has last written. Undefined until it has written. */
   readonly held?: string | undefined;
   /** The tenure of another owner, during which this process's cluster serves without a backup. */
   readonly conflict?: string | undefined;
+  /** The question that this process is asking the owner, if there is one. */
   readonly question?: Question | undefined;
 }
 
+/** The state of a process that has just started. */
 export const AT_START: Ownership = { phase: "owner" };
 
-/**
- * The role in which a process answers whether its cluster runs. A possible copy answers as
- * `member`, which is enough to prevent a restore.
- */
-export function answersAs(
-  { phase }: Ownership,
-  isLeader: boolean,
-): "leader" | "member" | undefined {
-  if (phase === "rejected") return undefined;
-  return phase === "owner" && isLeader ? "leader" : "member";
-}
-
+/** A question, left in the backup storage, whether the owner still runs. */
 interface Question {
   readonly to: Addressee;
-  /** Whether an answer to an earlier question no longer counts. */
+  /** Whether the question must be written anew, so that an earlier answer does not count. */
   readonly isNew: boolean;
-  /** Whether a leader has answered once already. */
+  /** Whether a leader has answered once already. See `mayComeFromDeposedLeader`. */
   readonly isRepeated?: boolean | undefined;
-  /** The writer's view that has led to the question; undefined for a member that does not serve yet. */
+  /** What made the writer ask. Undefined if the asker is a member that does not serve yet. */
   readonly view?: View;
 }
 
+/**
+ * How a member's log relates to the newest timeline of the backup.
+ *
+ * - `empty`: There is no backup.
+ * - `granted`: The timeline was sealed for this cluster, by a restore or a hand-over.
+ * - `restored`: The cluster was restored from the backup's present end.
+ * - `proven`: The log has the backup's very last entry, in the same history.
+ * - `unproven`: Nothing shows another history, but the log cannot prove the last entry.
+ * - `behind`: The member has not applied the backup's last entry yet.
+ * - `parted`: The log has the backup's last request, but has diverged after it.
+ * - `conflict`: The backup has another history.
+ */
 export type Finding =
   | "empty"
   | "granted"
@@ -49,39 +84,49 @@ export type Finding =
   | "parted"
   | "conflict";
 
-/** What a writer has found in the store, in its log and in its notes. */
+/** What a writer has found in the backup storage, in its log, and in the files beside its log. */
 export interface View {
   readonly finding: Finding;
+  /** The tenure of the newest timeline. It is empty if there is no backup. */
   readonly tenure: string;
-  /** The newest timeline's cluster. `needsLeader` if it has the writer's cluster ID. */
+  /** The cluster of the newest timeline. `needsLeader` is set if it has the writer's cluster ID. */
   readonly owner: Addressee;
   readonly isLeader: boolean;
   /** Whether the backup reaches the entry that the member had applied when it began to serve. */
   readonly reachesStart?: boolean;
-  /** Whether the cluster shares no peer address with the one that has written the backup's end. */
+  /** Whether the cluster shares no peer address with the cluster that wrote the backup's end. */
   readonly isElsewhere?: boolean;
-  /** These two flags derive from `uncheckedAfter` and `takesOver` of `SourceStatus`. */
+  /** Whether the member went on alone without having compared its log with the backup. */
   readonly isUnchecked?: boolean;
+  /** Whether a person has ordered this cluster to take over the backup in its present state. */
   readonly isOrdered?: boolean;
   /**
-   * Set if the owner of this tenure has answered this member: at the backup's present end, or at an
-   * earlier end.
+   * Set if the owner of this tenure has answered this member before. It says whether the backup had
+   * its present end at that time.
    */
   readonly answered?: "at-this-end" | "earlier" | undefined;
-  /** Set for a leader in a conflict. */
+  /** The clients' writes on both sides since the fork. Set for a leader in a conflict. */
   readonly counts?: WriteCounts | undefined;
 }
 
+/** The fields of each kind of event. */
 interface Events {
+  /** A writer has compared its log with the backup. */
   look: View;
   /** A member that does not serve yet wants to force a cluster, or to restore the backup. */
   want: { readonly owner: Addressee };
+  /** The process has checked whether its question has an answer. */
   reply: OwnerReply;
+  /** The writer has continued or begun a timeline of this tenure. */
   attached: { readonly tenure: string };
+  /** The upload role has changed. `isFollower` means that the member hears from a leader. */
   role: { readonly isFollower: boolean };
+  /** A member that does not run yet has compared its files with the backup. */
   start: {
     readonly relation: Relation;
+    /** Whether the cluster has already served during the backup's tenure, or was ordered to. */
     readonly isKnown: boolean;
+    /** Whether the log has the backup's last request, and has diverged only after it. */
     readonly isParted?: boolean | undefined;
   };
 }
@@ -90,6 +135,18 @@ export type OwnershipEvent = {
   [Kind in keyof Events]: Events[Kind] & { readonly kind: Kind };
 }[keyof Events];
 
+/**
+ * What the caller of `step` must do.
+ *
+ * - `note-dispute`: Write `disputed.json` to the backup, if the conflict is within one cluster ID.
+ * - `note-answer`: Save the owner's answer in the data directory, so that it also holds while the
+ *   owner is down.
+ * - `ask`: Ask the owner, and pass the result to `step` as a `reply`.
+ * - `continue`: Append to the newest timeline.
+ * - `begin`: Begin a new timeline with a snapshot.
+ * - `reject`: Report that the cluster is not backed up.
+ * - `release`: Start the member, although the backup has moved on.
+ */
 export type Effect =
   | "note-dispute"
   | "note-answer"
@@ -99,233 +156,372 @@ export type Effect =
   | "reject"
   | "release";
 
-/** A row of the transition table. A rule without a `phase` keeps the current phase. */
-type Rule<Event> = readonly [
-  when: string,
-  applies: (event: Event, state: Ownership) => boolean | undefined,
-  phase?: Ownership["phase"],
-  ...effects: Effect[],
-];
-
-const always = (): boolean => true;
-const isFree = ({ finding }: View): boolean => finding === "empty" || finding === "granted";
-export const isConflict = (finding: Finding): boolean =>
-  finding === "conflict" || finding === "parted";
-const cannotAct = ({ finding, isLeader }: View): boolean => finding === "behind" || !isLeader;
-
-/**
- * Only a backup without new writes is taken back. A restore at the same addresses may have served
- * clients, unless this process ran meanwhile.
- */
-function mayTakeBack({ counts, isUnchecked }: View, { held }: Ownership): boolean {
-  if (
-    isUnchecked ||
-    counts?.backup !== 0 ||
-    counts.own === undefined ||
-    counts.holder === undefined
-  ) {
-    return false;
-  }
-  return counts.holder !== "restored-here" || (counts.own > 0 && held !== undefined);
+/** A row of the transition table. */
+interface Rule<Event> {
+  /** The condition as a sentence, from which the table of the manual is generated. */
+  readonly when: string;
+  readonly applies: (event: Event, state: Ownership) => boolean;
+  /** The next phase. Without one, the phase stays as it is. */
+  readonly phase?: Ownership["phase"];
+  readonly effects?: readonly Effect[];
 }
 
-const hasOrder = ({ isLeader, isOrdered, finding, answered }: View): boolean =>
-  isLeader && isOrdered === true && isConflict(finding) && answered !== "at-this-end";
+/** The rules for each kind of event. The first rule that applies wins. */
+export const RULES: { readonly [Kind in keyof Events]: readonly Rule<Events[Kind]>[] } = {
+  look: [
+    {
+      when: "A leader finds the backup empty or granted.",
+      applies: (view) => view.isLeader && isFree(view),
+      phase: "owner",
+      effects: ["begin"],
+    },
+    {
+      when: "A leader in a conflict has an order, and no answer since.",
+      applies: hasPendingOrder,
+      phase: "asking",
+      effects: ["ask"],
+    },
+    {
+      when: "There is a conflict that the member cannot settle.",
+      applies: cannotSettleConflict,
+      phase: "rejected",
+      effects: ["note-dispute", "reject"],
+    },
+    {
+      when: "The original has writes, and the backup has none.",
+      applies: isOriginalWithWrites,
+      phase: "cleared",
+      effects: ["begin"],
+    },
+    {
+      when: "Neither the original nor the backup has writes.",
+      applies: isOriginal,
+      phase: "asking",
+      effects: ["note-dispute", "ask"],
+    },
+    {
+      when: "The owner has answered this member before.",
+      applies: earlierAnswerCounts,
+      phase: "rejected",
+      effects: ["note-dispute", "reject"],
+    },
+    {
+      when: "A member that may not be the owner cannot act.",
+      applies: mustWait,
+      phase: "asking",
+    },
+    {
+      when: "A leader in doubt is elsewhere, and has no order.",
+      applies: mayBeCloneOfStoppedOwner,
+      phase: "rejected",
+      effects: ["reject"],
+    },
+    {
+      when: "A leader is in doubt.",
+      applies: isInDoubt,
+      phase: "asking",
+      effects: ["note-dispute", "ask"],
+    },
+    {
+      when: "The log is proven.",
+      applies: (view) => view.finding === "proven",
+      phase: "owner",
+      effects: ["continue"],
+    },
+    {
+      when: "The member is behind or does not lead.",
+      applies: cannotAct,
+      phase: "owner",
+    },
+    {
+      when: "The log is unproven.",
+      applies: always,
+      phase: "owner",
+      effects: ["begin"],
+    },
+  ],
 
-const isLost = (view: View, state: Ownership): boolean =>
-  isConflict(view.finding) &&
-  !mayTakeBack(view, state) &&
-  !(view.finding === "parted" && view.isLeader);
+  want: [
+    {
+      when: "A member is about to force a cluster or to restore.",
+      applies: always,
+      phase: "asking",
+      effects: ["ask"],
+    },
+  ],
+
+  reply: [
+    {
+      // A change of the role drops the question. All rules after this one can rely on a question.
+      when: "The role has changed since the question.",
+      applies: (_reply, state) => state.question === undefined,
+    },
+    {
+      when: "A leader with the writer's cluster ID has answered for the first time.",
+      applies: mayComeFromDeposedLeader,
+      phase: "asking",
+    },
+    {
+      when: "A leader has answered a writer that is not the original.",
+      applies: isLastingAnswer,
+      phase: "rejected",
+      effects: ["note-answer", "reject"],
+    },
+    {
+      when: "There is any other answer.",
+      applies: (reply) => reply.answeredBy !== undefined,
+      phase: "rejected",
+      effects: ["reject"],
+    },
+    {
+      when: "The owner still has time to answer.",
+      applies: (reply) => reply.silentMs < OWNER_SILENT_MS,
+      phase: "asking",
+    },
+    {
+      when: "The owner is silent, and the log is proven.",
+      applies: (_reply, state) => state.question!.view?.finding === "proven",
+      phase: "cleared",
+      effects: ["continue"],
+    },
+    {
+      when: "The owner is silent.",
+      applies: always,
+      phase: "cleared",
+      effects: ["begin"],
+    },
+  ],
+
+  attached: [
+    {
+      when: "The writer has continued or begun a timeline.",
+      applies: always,
+      phase: "owner",
+    },
+  ],
+
+  role: [
+    {
+      when: "The member follows a leader.",
+      applies: (role) => role.isFollower,
+      phase: "owner",
+    },
+  ],
+
+  start: [
+    {
+      when: "The backup has not moved on, or does not answer.",
+      applies: (start) => !["behind", "forked", "replaced"].includes(start.relation),
+    },
+    {
+      when: "The cluster has served beside this tenure, or was ordered to.",
+      applies: (start) => start.isKnown,
+      phase: "cleared",
+      effects: ["release"],
+    },
+    {
+      when: "The log has parted, so it lacks no request.",
+      applies: (start) => start.isParted === true,
+      phase: "cleared",
+      effects: ["release"],
+    },
+    {
+      when: "The data has not served since the backup moved on.",
+      applies: always,
+      phase: "rejected",
+    },
+  ],
+};
+
+/**
+ * Returns the state after an event, and the effects to carry out in order. If no rule applies, the
+ * phase stays, and there are no effects.
+ */
+export function step(
+  state: Ownership,
+  event: OwnershipEvent,
+): { state: Ownership; effects: readonly Effect[] } {
+  const rules = RULES[event.kind] as readonly Rule<OwnershipEvent>[];
+  const rule = rules.find(({ applies }) => applies(event, state));
+  const phase = rule?.phase ?? state.phase;
+  const effects = rule?.effects ?? [];
+  return { state: { ...state, phase, ...changedFields(state, event, effects) }, effects };
+}
+
+/**
+ * Returns the role in which a process answers the question whether its cluster runs, or undefined
+ * if it does not answer. A possible copy answers as `member`, which is enough to prevent a
+ * restore.
+ */
+export function answersAs(
+  { phase }: Ownership,
+  isLeader: boolean,
+): "leader" | "member" | undefined {
+  if (phase === "rejected") return undefined;
+  return phase === "owner" && isLeader ? "leader" : "member";
+}
+
+/** Whether the log and the backup have different entries. */
+export function isConflict(finding: Finding): boolean {
+  return finding === "conflict" || finding === "parted";
+}
+
+/** Returns the fields of the state, other than the phase, that an event changes. */
+function changedFields(
+  state: Ownership,
+  event: OwnershipEvent,
+  effects: readonly Effect[],
+): Partial<Ownership> {
+  const { question, conflict } = state;
+  const isRejected = effects.includes("reject");
+  switch (event.kind) {
+    case "look":
+      return {
+        question: effects.includes("ask") ? questionOfWriter(event, question) : undefined,
+        conflict: isConflict(event.finding) || isRejected ? event.tenure : conflict,
+      };
+    case "want": {
+      const isNew = question?.to.clusterId !== event.owner.clusterId;
+      return { question: { to: event.owner, isNew } };
+    }
+    case "reply":
+      if (isRejected) return { question: undefined, conflict: question!.view?.tenure };
+      if (question === undefined || event.answeredBy === undefined) return {};
+      return { question: { ...question, isRepeated: true } };
+    case "attached":
+      return { held: event.tenure, conflict: undefined, question: undefined };
+    case "role":
+      // The question is dropped, because its answer may come from a member of this same cluster
+      // that has led meanwhile.
+      return { question: undefined, conflict: event.isFollower ? undefined : conflict };
+    case "start":
+      return {};
+  }
+}
+
+/** Returns a writer's question. It continues the previous question if the tenure is the same. */
+function questionOfWriter(view: View, previous: Question | undefined): Question {
+  const isNew = previous?.view?.tenure !== view.tenure;
+  return { to: view.owner, view, isNew, isRepeated: !isNew && previous.isRepeated };
+}
+
+function always(): boolean {
+  return true;
+}
+
+/** Whether the backup has no owner that this cluster could displace. */
+function isFree({ finding }: View): boolean {
+  return finding === "empty" || finding === "granted";
+}
+
+/** Whether the member may neither ask nor begin a timeline: it is behind, or does not lead. */
+function cannotAct({ finding, isLeader }: View): boolean {
+  return finding === "behind" || !isLeader;
+}
+
+/** Whether a leader in a conflict has an order, and the owner has not answered at the present end. */
+function hasPendingOrder({ isLeader, isOrdered, finding, answered }: View): boolean {
+  return isLeader && isOrdered === true && isConflict(finding) && answered !== "at-this-end";
+}
+
+/**
+ * Whether the member is in a conflict that needs a person. A leader settles two kinds by itself: it
+ * may take the backup back, or its log has diverged only after the backup's last request.
+ */
+function cannotSettleConflict(view: View, state: Ownership): boolean {
+  const lacksNoRequest = view.finding === "parted" && view.isLeader;
+  return isConflict(view.finding) && !mayTakeBack(view, state) && !lacksNoRequest;
+}
+
+/**
+ * Whether the cluster may take back a backup that was its own until the fork. That requires that
+ * the backup has no client's write since, so that nothing is lost.
+ */
+function mayTakeBack({ counts, isUnchecked }: View, { held }: Ownership): boolean {
+  if (isUnchecked === true || counts?.backup !== 0) return false;
+  if (counts.own === undefined || counts.holder === undefined) return false;
+  if (counts.holder !== "restored-here") return true;
+
+  // A cluster that was restored at the same addresses may have served clients, unless this process
+  // has run there meanwhile.
+  return counts.own > 0 && held !== undefined;
+}
 
 /**
  * Whether this process has written the backup and may take it back. Any other process may belong to
  * a cluster that was given up.
  */
-const isOriginal = (view: View, state: Ownership): boolean =>
-  mayTakeBack(view, state) &&
-  (view.counts!.holder === "copied-here" ? state.held === view.tenure : !!state.held);
+function isOriginal(view: View, state: Ownership): boolean {
+  if (!mayTakeBack(view, state)) return false;
+  // At the same addresses, either side may be the original, so only this very tenure counts.
+  if (view.counts!.holder === "copied-here") return state.held === view.tenure;
+  return Boolean(state.held);
+}
 
-const isWronged = (view: View, state: Ownership): boolean =>
-  isOriginal(view, state) && view.counts!.own! > 0;
+/** Whether this process is the original, and has clients' writes that the backup lacks. */
+function isOriginalWithWrites(view: View, state: Ownership): boolean {
+  return isOriginal(view, state) && view.counts!.own! > 0;
+}
 
-/**
- * Whether the member must ask the owner before it uploads. Any start may be that of a copy. A
- * member publishes itself with a new request before it serves, so a backup that has this request
- * was written by the member's own cluster, which has asked.
- */
+/** Whether the member must ask the owner before it uploads. Any start may be that of a copy. */
 function isInDoubt(view: View, { held }: Ownership): boolean {
   const { finding, tenure, reachesStart } = view;
   if (isFree(view)) return false;
   if (isConflict(finding) || finding === "restored") return true;
-  return held !== tenure && !(finding === "proven" && reachesStart);
+
+  // A member publishes itself with a new request before it serves. So a backup that has this
+  // request was written by the member's own cluster, which has asked already.
+  const hasOwnStart = finding === "proven" && reachesStart === true;
+  return held !== tenure && !hasOwnStart;
 }
 
 /**
- * A leader that is behind a backup that it does not hold may have another history. Its answer would
- * make the real owner take itself for a copy.
+ * Whether a member that cannot act must also stop answering as the owner.
+ *
+ * That holds for a member in doubt. It also holds for a leader that is behind a backup that it has
+ * not written: it may have another history, and its answer would make the real owner take itself
+ * for a copy.
  */
 function mustWait(view: View, state: Ownership): boolean {
-  const isHolder = state.phase === "owner" && state.held === view.tenure;
-  return cannotAct(view) && (isInDoubt(view, state) || (view.isLeader && !isHolder));
+  if (!cannotAct(view)) return false;
+  const holdsBackup = state.phase === "owner" && state.held === view.tenure;
+  return isInDoubt(view, state) || (view.isLeader && !holdsBackup);
 }
 
 /**
- * Whether the owner's answer still counts. If the backup has grown since with entries of this log,
- * the answer came from the member's own cluster.
+ * Whether the member is in doubt, and has saved an answer of the owner that still counts. If the
+ * backup has grown since with entries of this log, the answer came from the member's own cluster.
  */
-function wasAnswered(view: View, state: Ownership): boolean {
-  const mayBeOwn =
-    view.answered === "earlier" && (view.finding === "proven" || view.finding === "behind");
-  return view.answered !== undefined && !mayBeOwn && isInDoubt(view, state);
+function earlierAnswerCounts(view: View, state: Ownership): boolean {
+  if (view.answered === undefined) return false;
+  const logAgrees = view.finding === "proven" || view.finding === "behind";
+  const mayBeFromOwnCluster = view.answered === "earlier" && logAgrees;
+  return !mayBeFromOwnCluster && isInDoubt(view, state);
 }
 
-/** Silence proves nothing here: an owner is switched off exactly when its machines are cloned. */
-const mayBeColdClone = (view: View, state: Ownership): boolean =>
-  view.isElsewhere === true && view.isOrdered !== true && isInDoubt(view, state);
+/**
+ * Whether a member in doubt runs at other addresses than the owner, and has no order. Asking would
+ * prove nothing, because an owner is switched off exactly when its machines are cloned.
+ */
+function mayBeCloneOfStoppedOwner(view: View, state: Ownership): boolean {
+  return view.isElsewhere === true && view.isOrdered !== true && isInDoubt(view, state);
+}
 
-/** Whether to remember the answer. A member without a leader may be left over from a disaster. */
-function isFinal({ answeredBy }: OwnerReply, state: Ownership): boolean {
+/**
+ * Whether an answer is saved, so that it also holds after a restart. Only a leader's answer is,
+ * because a member without a leader may be left over from a disaster.
+ */
+function isLastingAnswer({ answeredBy }: OwnerReply, state: Ownership): boolean {
   const { view } = state.question!;
   if (view === undefined || isOriginal(view, state)) return false;
   return answeredBy === "leader";
 }
 
 /**
- * A deposed leader of the asker's own cluster answers until it notices the election, so one answer
- * is not enough.
+ * Whether an answer may come from a deposed leader of the writer's own cluster. Such a leader
+ * answers until it notices the election, so the writer asks a second time.
  */
-const mayBeDeposed = ({ answeredBy }: OwnerReply, { question }: Ownership): boolean =>
-  answeredBy === "leader" &&
-  question!.to.needsLeader &&
-  question!.view !== undefined &&
-  !question!.isRepeated;
-
-export const RULES: { readonly [Kind in keyof Events]: readonly Rule<Events[Kind]>[] } = {
-  look: [
-    [
-      "A leader finds the backup empty or granted.",
-      (v) => v.isLeader && isFree(v),
-      "owner",
-      "begin",
-    ],
-    ["A leader in a conflict has an order, and no answer since.", hasOrder, "asking", "ask"],
-    [
-      "There is a conflict that the member cannot settle.",
-      isLost,
-      "rejected",
-      "note-dispute",
-      "reject",
-    ],
-    ["The original has writes, and the backup has none.", isWronged, "cleared", "begin"],
-    [
-      "Neither the original nor the backup has writes.",
-      isOriginal,
-      "asking",
-      "note-dispute",
-      "ask",
-    ],
-    [
-      "The owner has answered this member before.",
-      wasAnswered,
-      "rejected",
-      "note-dispute",
-      "reject",
-    ],
-    ["A member that may not be the owner cannot act.", mustWait, "asking"],
-    ["A leader in doubt is elsewhere, and has no order.", mayBeColdClone, "rejected", "reject"],
-    ["A leader is in doubt.", isInDoubt, "asking", "note-dispute", "ask"],
-    ["The log is proven.", (v) => v.finding === "proven", "owner", "continue"],
-    ["The member is behind or does not lead.", cannotAct, "owner"],
-    ["The log is unproven.", always, "owner", "begin"],
-  ],
-  want: [["A member is about to force a cluster or to restore.", always, "asking", "ask"]],
-  reply: [
-    ["The role has changed since the question.", (_, s) => s.question === undefined],
-    [
-      "A leader with the writer's cluster ID has answered for the first time.",
-      mayBeDeposed,
-      "asking",
-    ],
-    [
-      "A leader has answered a writer that is not the original.",
-      isFinal,
-      "rejected",
-      "note-answer",
-      "reject",
-    ],
-    ["There is any other answer.", (r) => r.answeredBy !== undefined, "rejected", "reject"],
-    ["The owner still has time to answer.", (r) => r.silentMs < OWNER_SILENT_MS, "asking"],
-    [
-      "The owner is silent, and the log is proven.",
-      (_, s) => s.question!.view?.finding === "proven",
-      "cleared",
-      "continue",
-    ],
-    ["The owner is silent.", always, "cleared", "begin"],
-  ],
-  attached: [["The writer has continued or begun a timeline.", always, "owner"]],
-  role: [["The member follows a leader.", (e) => e.isFollower, "owner"]],
-  start: [
-    [
-      "The backup has not moved on, or does not answer.",
-      (e) => !["behind", "forked", "replaced"].includes(e.relation),
-    ],
-    [
-      "The cluster has served beside this tenure, or was ordered to.",
-      (e) => e.isKnown,
-      "cleared",
-      "release",
-    ],
-    ["The log has parted, so it lacks no request.", (e) => e.isParted, "cleared", "release"],
-    ["The data has not served since the backup moved on.", always, "rejected"],
-  ],
-};
-
-/** Returns the next state, and the effects to carry out in order. */
-export function step(
-  state: Ownership,
-  event: OwnershipEvent,
-): { state: Ownership; effects: readonly Effect[] } {
-  const rules = RULES[event.kind] as readonly Rule<OwnershipEvent>[];
-  const [, , phase = state.phase, ...effects] =
-    rules.find(([, applies]) => applies(event, state)) ?? [];
-  return { state: { ...state, phase, ...remembered(state, event, effects) }, effects };
-}
-
-function remembered(
-  state: Ownership,
-  event: OwnershipEvent,
-  effects: readonly Effect[],
-): Partial<Ownership> {
-  const { question, conflict } = state;
-  switch (event.kind) {
-    case "look": {
-      const isNew = question?.view?.tenure !== event.tenure;
-      const asked = {
-        to: event.owner,
-        view: event,
-        isNew,
-        isRepeated: !isNew && question.isRepeated,
-      };
-      return {
-        question: effects.includes("ask") ? asked : undefined,
-        conflict: isConflict(event.finding) || effects.includes("reject") ? event.tenure : conflict,
-      };
-    }
-    case "want":
-      return {
-        question: { to: event.owner, isNew: question?.to.clusterId !== event.owner.clusterId },
-      };
-    case "reply":
-      if (effects.includes("reject")) {
-        return { question: undefined, conflict: question!.view?.tenure };
-      }
-      return question && event.answeredBy ? { question: { ...question, isRepeated: true } } : {};
-    case "attached":
-      return { held: event.tenure, conflict: undefined, question: undefined };
-    case "role": // an answer may come from a fellow member that has led meanwhile
-      return { question: undefined, conflict: event.isFollower ? undefined : conflict };
-    case "start":
-      return {};
-  }
+function mayComeFromDeposedLeader({ answeredBy }: OwnerReply, state: Ownership): boolean {
+  const { to, view, isRepeated } = state.question!;
+  return answeredBy === "leader" && to.needsLeader && view !== undefined && isRepeated !== true;
 }

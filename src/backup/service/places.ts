@@ -1,9 +1,12 @@
-/** Where a cluster runs, by the peer addresses that its members advertise. Pure. */
+/**
+ * Compares the peer addresses of clusters. A clone has the ID and the log of its original, so the
+ * addresses are often all that tells the two apart. This file does no I/O.
+ */
 import type { SourceStatus } from "./contract.ts";
 
 /**
- * The peer URLs of each voter. An only voter that has moved is where it says, and not where its
- * member list still has it.
+ * Returns the peer URLs of each voter. For an only voter that has moved, these are the URLs that it
+ * advertises now, and not the old URLs in its member list.
  */
 export function advertisedBy({
   voters,
@@ -13,14 +16,16 @@ export function advertisedBy({
 }
 
 /**
- * Whether no address is in both lists. A change from http to https moves nothing, and an empty list
- * proves nothing.
+ * Whether two lists of URLs have no address in common. An empty list proves nothing, so the result
+ * is false then.
  */
-export function sharesNoAddress(urls: readonly string[], others: readonly string[]): boolean {
+export function sharesNoAddress(urls: readonly string[], otherUrls: readonly string[]): boolean {
+  if (urls.length === 0 || otherUrls.length === 0) return false;
   const addresses = new Set(urls.map(addressOf));
-  return (
-    urls.length > 0 && others.length > 0 && !others.some((url) => addresses.has(addressOf(url)))
-  );
+  return !otherUrls.some((url) => addresses.has(addressOf(url)));
 }
 
-const addressOf = (url: string): string => url.replace(/^\w+:\/\//, "").toLowerCase();
+/** Returns a URL without its scheme, because a change from http to https moves no member. */
+function addressOf(url: string): string {
+  return url.replace(/^\w+:\/\//, "").toLowerCase();
+}

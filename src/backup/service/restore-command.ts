@@ -1,14 +1,22 @@
-/** The command that restores a backup, for messages. */
+/** Describes the command that restores a backup, for the advice in errors and reports. */
 import { shellWord } from "../../base/display/shell-word.ts";
 
 /**
- * @param point flags that choose an earlier state
- * @param cluster `alone` for the first member of a cluster that the others join
+ * Returns the command, and a list of the flags that the reader must add to it.
+ *
+ * @param pointFlags flags that choose an earlier state, such as `--to 42`
+ * @param cluster `all` if every member is restored, and `alone` if one member is restored and the
+ *   other members then join it
  */
-export function restoreCommand(url: string, point = "", cluster: "all" | "alone" = "all"): string {
-  const list = cluster === "all" ? "--initial-cluster" : "only itself in --initial-cluster";
+export function restoreCommand(
+  url: string,
+  pointFlags = "",
+  cluster: "all" | "alone" = "all",
+): string {
+  const flags = pointFlags === "" ? "" : ` ${pointFlags}`;
+  const memberList = cluster === "all" ? "--initial-cluster" : "only itself in --initial-cluster";
   return (
-    `\`walnut snapshot restore ${shellWord(url)}${point && ` ${point}`}\`, with the member's --name, --data-dir, ` +
-    `--initial-advertise-peer-urls, any --cluster-dir, --backup-identity-file or --wal-dir, and ${list}`
+    `\`walnut snapshot restore ${shellWord(url)}${flags}\`, with the member's --name, --data-dir, ` +
+    `--initial-advertise-peer-urls, any --cluster-dir, --backup-identity-file or --wal-dir, and ${memberList}`
   );
 }

@@ -1,9 +1,10 @@
 /**
- * The names in `carried.txt`, the list of the files that an archiver's command has copied to other
- * storage.
+ * Interprets the names in `carried.txt`. That file lists the files that the older archiver has
+ * copied to other storage, with a command that the user gave it.
  *
- * The open segment and its times were copied as `NAME.partial1` and `NAME.partial2`, in turn. The
- * list names only the newest complete copy, until the finished file replaces it.
+ * The segment that was still growing, and its arrival times, were copied repeatedly, alternating
+ * between `NAME.partial1` and `NAME.partial2`. The list names only the newest complete copy, until
+ * the finished file replaces it.
  */
 import { joinPath } from "../../base/platform/paths.ts";
 import { parseSegmentName } from "../../storage/wal/segment-names.ts";
@@ -23,12 +24,12 @@ export function isPartial(name: string): boolean {
   return PARTIAL_SUFFIX.test(name);
 }
 
-/** The name that a file has when it is finished. */
+/** Returns the name without the suffix of a partial copy. */
 export function finishedName(name: string): string {
   return name.replace(PARTIAL_SUFFIX, "");
 }
 
-/** The path of a file in the archive, by its name. */
+/** Returns the path of a finished file, relative to the archive's directory. */
 export function pathInArchive(name: string): string {
   if (name === CARRIED_FILE) return name;
   if (parseSnapshotName(name) !== undefined) return joinPath(SNAPSHOTS_FOLDER, name);
@@ -36,13 +37,14 @@ export function pathInArchive(name: string): string {
 }
 
 /**
- * Whether a line of the list is the name of an archive's file. No other line may become a part of a
- * path or a command.
+ * Whether a line of the list is the name of an archive's file. The list comes from other storage,
+ * so no other line may become a part of a path or a command.
  */
 export function isCarriedName(name: string): boolean {
   const finished = finishedName(name);
   return (
-    (parseSnapshotName(name) ?? parseSegmentName(finished) ?? segmentOfTimes(finished)) !==
-    undefined
+    parseSnapshotName(name) !== undefined ||
+    parseSegmentName(finished) !== undefined ||
+    segmentOfTimes(finished) !== undefined
   );
 }

@@ -1,78 +1,89 @@
-/** Decides which points an archive reaches, and from which snapshot. Pure. */
+/**
+ * Decides which states an archive can recover, and from which snapshot. A state can be recovered if
+ * the archive has a snapshot before it, and all entries between the two. This file does no I/O.
+ */
 import type { SnapshotName } from "./layout.ts";
 import type { LogPart } from "./read-log.ts";
 
-/** The state after each of the entries `from` to `to` can be recovered. */
+/** A range of entries, `from` and `to` included. The state after each of them can be recovered. */
 export interface Reach {
   readonly from: number;
   readonly to: number;
 }
 
-/**
- * A point is reached from a snapshot or from the beginning of the log, if all entries between them
- * are in the archive.
- *
- * @param parts,snapshots oldest first
- */
-export function reachableRanges(
-  parts: readonly LogPart[],
-  snapshots: readonly SnapshotName[],
-): Reach[] {
-  const ranges: Reach[] = [];
-  const add = (from: number, to: number): void => {
-    const last = ranges.at(-1);
-    if (last !== undefined && from <= last.to + 1) {
-      ranges[ranges.length - 1] = { from: last.from, to: Math.max(last.to, to) };
-    } else ranges.push({ from, to });
-  };
-  const starts = [
-    ...(parts[0]?.first === 1 ? [0] : []), // the beginning needs no snapshot
-    ...snapshots.map(({ index }) => index),
-  ];
-  for (const start of starts) {
-    const part = parts.find(({ first, last }) => first <= start + 1 && start <= last);
-    add(Math.max(1, start), part?.last ?? start);
-  }
-  return ranges;
-}
-
-/** A moment to recover. Times are in milliseconds since 1970. */
+/** A state to recover: the state after an entry, or at a revision. */
 export type Point = { readonly index: number } | { readonly revision: number };
 
-/**
- * The newest snapshot from which a replay can reach a point; undefined when there is none before
- * it.
- */
-export function bestSnapshot(
-  snapshots: readonly SnapshotName[],
-  to: Point | undefined,
-): SnapshotName | undefined {
-  if (to === undefined) return snapshots.at(-1);
-  return snapshots.findLast(({ index, revision }) =>
-    "index" in to ? index <= to.index : revision <= to.revision,
-  );
-}
-
-/** Entries that are not in the archive, `low` to `high`. */
+/** A range of entries that are not in the archive, `low` and `high` included. */
 export interface MissingEntries {
   readonly low: number;
   readonly high: number;
 }
 
 /**
- * The entries between the parts of the log, and those between the oldest snapshot and the log. @param
- * parts,snapshots oldest first
+ * Returns the ranges that can be recovered. Ranges that touch or overlap are joined.
+ *
+ * @param parts oldest first
+ * @param snapshots oldest first
+ */
+export function reachableRanges(
+  parts: readonly LogPart[],
+  snapshots: readonly SnapshotName[],
+): Reach[] {
+  const baseIndexes = snapshots.map(({ index }) => index);
+  // A log that begins with the first entry needs no snapshot.
+  if (parts[0]?.first === 1) baseIndexes.unshift(0);
+
+  const ranges: Reach[] = [];
+  for (const baseIndex of baseIndexes) {
+    const part = parts.find(({ first, last }) => first <= baseIndex + 1 && baseIndex <= last);
+    const from = Math.max(1, baseIndex);
+    const to = part?.last ?? baseIndex;
+
+    const previous = ranges.at(-1);
+    if (previous !== undefined && from <= previous.to + 1) {
+      ranges[ranges.length - 1] = { from: previous.from, to: Math.max(previous.to, to) };
+    } else {
+      ranges.push({ from, to });
+    }
+  }
+  return ranges;
+}
+
+/**
+ * Returns the newest snapshot at or before a point, or undefined if there is none. Without a point,
+ * it returns the newest snapshot of all.
+ */
+export function bestSnapshot(
+  snapshots: readonly SnapshotName[],
+  to: Point | undefined,
+): SnapshotName | undefined {
+  if (to === undefined) return snapshots.at(-1);
+  if ("index" in to) return snapshots.findLast(({ index }) => index <= to.index);
+  return snapshots.findLast(({ revision }) => revision <= to.revision);
+}
+
+/**
+ * Returns the entries that are missing between the oldest snapshot and the log, and between the
+ * parts of the log.
+ *
+ * @param parts oldest first
+ * @param snapshots oldest first
  */
 export function missingEntries(
   parts: readonly LogPart[],
   snapshots: readonly SnapshotName[],
 ): MissingEntries[] {
-  const between = parts
-    .slice(1)
-    .map(({ first }, at) => ({ low: parts[at]!.last + 1, high: first - 1 }));
-  const [part, snapshot] = [parts[0], snapshots[0]];
-  if (part === undefined || snapshot === undefined || snapshot.index + 1 >= part.first) {
-    return between;
+  const missing: MissingEntries[] = [];
+  const [oldestPart] = parts;
+  const [oldestSnapshot] = snapshots;
+  if (oldestPart === undefined) return missing;
+
+  if (oldestSnapshot !== undefined && oldestSnapshot.index + 1 < oldestPart.first) {
+    missing.push({ low: oldestSnapshot.index + 1, high: oldestPart.first - 1 });
   }
-  return [{ low: snapshot.index + 1, high: part.first - 1 }, ...between];
+  for (let position = 1; position < parts.length; position++) {
+    missing.push({ low: parts[position - 1]!.last + 1, high: parts[position]!.first - 1 });
+  }
+  return missing;
 }

@@ -1,10 +1,11 @@
 /**
- * Gets back the files that the archive command has carried away: the list first, then what a
- * recovery needs.
+ * Fetches the files that the older archiver has copied to other storage, with the user's
+ * `--restore-command`. It fetches the list of the files first, and then the files that a recovery
+ * needs.
  *
  * A partial copy gets the name of the finished file, so that all tools read it. An empty file of
- * that name in `partial/` marks it, so that the next fetch replaces it. The mark is durable before
- * the copy appears, and is removed after the finished file has replaced it.
+ * that name in `partial/` marks it, so that the next fetch replaces it. The marker is durable
+ * before the copy appears, and is removed only after the finished file has replaced the copy.
  */
 import type { Disk } from "../../base/platform/disk.ts";
 import { joinPath, parentPath } from "../../base/platform/paths.ts";
@@ -31,24 +32,24 @@ import { readState, writeState } from "./state.ts";
 const SHOWN_CHARS_MAX = 100;
 
 /**
- * Runs the restore command for a file, and rejects when it fails. @param path relative to the
- * archive's folder
+ * Runs the restore command, which copies the file `name` to `path`. It rejects if the command
+ * fails. The path is relative to the archive's directory.
  */
 export type RunCommand = (path: string, name: string) => Promise<void>;
 
-/** Names of files by what happened to them. */
+/** The names of the files that a fetch has dealt with. */
 export interface Fetched {
   readonly fetched: readonly string[];
-  /** The files that were in the folder already. */
+  /** The files that were in the directory already. */
   readonly present: readonly string[];
 }
 
 /**
- * Fetches the files that are missing in the folder. What was fetched stays when a command fails, so
- * a second run continues.
+ * Fetches the needed files that the directory lacks. Fetched files stay if a command fails, so a
+ * second run continues where the first has stopped.
  *
- * @param from the first entry after which the state must be recoverable; undefined for the newest
- *   snapshot
+ * @param from the earliest entry after which the state must be recoverable. Without it, only the
+ *   states from the newest snapshot on must be.
  * @throws ArchiveError `ARCHIVE_NOT_FOUND`, `ARCHIVE_FETCH_FAILED`, `ARCHIVE_LIST_INVALID`
  */
 export async function fetchArchive(
@@ -59,37 +60,41 @@ export async function fetchArchive(
   onFile: (done: number, total: number) => void = () => undefined,
 ): Promise<Fetched> {
   await makeFolders(disk, archive);
-  for (const folder of [WAL_FOLDER, TIMES_FOLDER, SNAPSHOTS_FOLDER, PARTIAL_FOLDER]) {
-    await disk.makeFolder(joinPath(archive, folder));
+  for (const directory of [WAL_FOLDER, TIMES_FOLDER, SNAPSHOTS_FOLDER, PARTIAL_FOLDER]) {
+    await disk.makeFolder(joinPath(archive, directory));
   }
-  const carried = await fetchList(disk, archive, run);
-  const marks = joinPath(archive, PARTIAL_FOLDER);
-  const marked = new Set(await listNames(disk, marks));
-  const needed = new Set(neededFiles(carried.map(finishedName), from));
-  const wanted = carried.filter(
-    (name) => needed.has(finishedName(name)) || marked.has(finishedName(name)),
+
+  // 1. Choose the files. A partial copy from an earlier fetch is always fetched again.
+  const listedNames = await fetchList(disk, archive, run);
+  const markerDirectory = joinPath(archive, PARTIAL_FOLDER);
+  const markedNames = new Set(await listNames(disk, markerDirectory));
+  const neededNames = new Set(neededFiles(listedNames.map(finishedName), from));
+  const wantedNames = listedNames.filter(
+    (name) => neededNames.has(finishedName(name)) || markedNames.has(finishedName(name)),
   );
+
+  // 2. Fetch each file that is not complete in the directory yet.
   const fetched: string[] = [];
   const present: string[] = [];
-  for (const [at, name] of wanted.entries()) {
-    onFile(at, wanted.length);
+  for (const [position, name] of wantedNames.entries()) {
+    onFile(position, wantedNames.length);
     const finished = finishedName(name);
-    if (
-      !marked.has(finished) &&
-      (await disk.stat(joinPath(archive, pathInArchive(finished)))) !== undefined
-    ) {
+    const path = joinPath(archive, pathInArchive(finished));
+    const isMarked = markedNames.has(finished);
+    if (!isMarked && (await disk.stat(path)) !== undefined) {
       present.push(name);
       continue;
     }
-    if (isPartial(name)) {
-      await (await disk.open(joinPath(marks, finished), "replace")).close();
-      await disk.syncFolder(marks);
-    }
+
+    const markerPath = joinPath(markerDirectory, finished);
+    if (isPartial(name)) await createMarker(disk, markerPath);
     await publish(disk, await fetchTemporary(disk, archive, run, name));
-    if (!isPartial(name) && marked.has(name)) await disk.removeFile(joinPath(marks, name));
+    if (!isPartial(name) && isMarked) await disk.removeFile(markerPath);
     fetched.push(name);
   }
-  onFile(wanted.length, wanted.length);
+  onFile(wantedNames.length, wantedNames.length);
+
+  // 3. Write `archive.json`, by which the tools recognize an archive.
   if ((await readState(disk, archive)) === undefined) {
     await writeState(disk, archive, {
       format: 1,
@@ -102,7 +107,11 @@ export async function fetchArchive(
   return { fetched, present };
 }
 
-/** The files among `names` that are needed to recover any state from the entry `from` on. Pure. */
+/**
+ * Returns the files among `names` that are needed to recover any state from the entry `from` on:
+ * the last snapshot up to that entry, and all later files. Without such a snapshot, all files are
+ * needed.
+ */
 export function neededFiles(names: readonly string[], from: number | undefined): string[] {
   const snapshots = names
     .map(parseSnapshotName)
@@ -114,28 +123,33 @@ export function neededFiles(names: readonly string[], from: number | undefined):
     .sort((a, b) => a.sequence - b.sequence);
   const base = bestSnapshot(snapshots, from === undefined ? undefined : { index: from });
   if (base === undefined) return [...names];
-  // Readers also need the segment with the last entry of the snapshot.
+
+  // Readers also need the segment with the last entry of the snapshot. So a segment is too old only
+  // if the next segment begins at that entry or earlier.
   const oldSegments = segments.filter(
-    (_segment, at) => (segments[at + 1]?.index ?? Infinity) <= base.index,
+    (_segment, position) => (segments[position + 1]?.index ?? Infinity) <= base.index,
   );
   const oldSnapshots = snapshots.filter(({ index }) => index < base.index);
-  const isOld = new Set([...oldSnapshots, ...oldSegments].map(({ name }) => name));
-  return names.filter((name) => !isOld.has(segmentOfTimes(name)?.name ?? name));
+  const oldNames = new Set([...oldSnapshots, ...oldSegments].map(({ name }) => name));
+
+  // A file with arrival times is needed if its segment is.
+  return names.filter((name) => !oldNames.has(segmentOfTimes(name)?.name ?? name));
 }
 
 /**
- * Returns the names in the list. It comes from other storage, so it is checked before it is used or
- * replaces the list in the folder.
+ * Fetches `carried.txt`, and returns the names in it. The list comes from other storage, so it is
+ * checked before it is used or replaces the list in the directory.
  */
 async function fetchList(disk: Disk, archive: string, run: RunCommand): Promise<string[]> {
   const temporary = await fetchTemporary(disk, archive, run, CARRIED_FILE);
   const lines = (await maybeReadText(disk, temporary))?.split("\n") ?? [];
-  const bad = lines.findIndex((line) => line !== "" && !isCarriedName(line));
-  if (bad >= 0) {
+  const invalidAt = lines.findIndex((line) => line !== "" && !isCarriedName(line));
+  if (invalidAt >= 0) {
     await disk.removeFile(temporary);
+    const quote = JSON.stringify(lines[invalidAt]!.slice(0, SHOWN_CHARS_MAX));
     throw new ArchiveError(
       "ARCHIVE_LIST_INVALID",
-      `line ${bad + 1} of the fetched ${CARRIED_FILE} is not the name of an archive's file: ${JSON.stringify(lines[bad]!.slice(0, SHOWN_CHARS_MAX))}. ` +
+      `line ${invalidAt + 1} of the fetched ${CARRIED_FILE} is not the name of an archive's file: ${quote}. ` +
         "Nothing was fetched. Check that --restore-command copies the file %f to the path %p. If it does, the list in the storage was " +
         "damaged or changed: remove the line there, then run `walnut archive fetch` again",
     );
@@ -153,7 +167,7 @@ async function fetchTemporary(
 ): Promise<string> {
   const path = pathInArchive(finishedName(name));
   const temporary = joinPath(archive, path + UNFINISHED);
-  // What an interrupted command left must not pass for the result of this one.
+  // A file that an interrupted command has left must not be taken for this command's result.
   if ((await disk.stat(temporary)) !== undefined) await disk.removeFile(temporary);
   try {
     await run(path + UNFINISHED, name);
@@ -173,7 +187,14 @@ async function fetchTemporary(
   return temporary;
 }
 
-/** Gives a fetched file its name, so that it appears complete. */
+/** Durably creates the empty file that marks a partial copy. */
+async function createMarker(disk: Disk, path: string): Promise<void> {
+  const file = await disk.open(path, "replace");
+  await file.close();
+  await disk.syncFolder(parentPath(path));
+}
+
+/** Syncs a fetched file, and then gives it its final name, so that it never appears incomplete. */
 async function publish(disk: Disk, temporary: string): Promise<void> {
   const file = await disk.open(temporary, "write");
   try {

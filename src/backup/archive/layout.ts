@@ -1,6 +1,10 @@
 /**
- * An archive is a folder that Walnut up to 0.7.0 has written, or the part of a backup that a
- * command has fetched. It has these files:
+ * The files of an archive.
+ *
+ * An archive is a local directory with snapshots and WAL segments, from which the tools read a
+ * cluster's past. It has one of two origins. Walnut up to 0.7.0 wrote its backups in this form. And
+ * a command that reads a continuous backup first fetches the part that it needs into this form
+ * (`continuous/reading/fetch.ts`).
  *
  * | file                          | content                                                                                  |
  * | ----------------------------- | ---------------------------------------------------------------------------------------- |
@@ -8,8 +12,8 @@
  * | `times/SEQUENCE-INDEX.txt`    | when the entries of that segment arrived (`arrival-times.ts`)                            |
  * | `snapshots/INDEX-REVISION.db` | the database with all entries up to INDEX, and its SHA-256, as `snapshot save` writes it |
  * | `archive.json`                | the member and its cluster, and the time of the last snapshot                            |
- * | `carried.txt`                 | names of the files that the archive command has carried away                             |
- * | `partial/`                    | marks of the partial copies that were fetched                                            |
+ * | `carried.txt`                 | names of the files that the archiver has copied to other storage (`carried-list.ts`)     |
+ * | `partial/`                    | a marker for each partial copy that was fetched (`fetch.ts`)                             |
  *
  * All numbers in names have 16 hexadecimal digits. Files whose names end with `.tmp` are
  * incomplete.
@@ -20,7 +24,6 @@ import { DiskError } from "../../base/platform/disk-error.ts";
 import { joinPath } from "../../base/platform/paths.ts";
 import { parseSegmentName, type SegmentName } from "../../storage/wal/segment-names.ts";
 
-/** Folders and files of an archive. */
 export const WAL_FOLDER = "wal";
 export const TIMES_FOLDER = "times";
 export const SNAPSHOTS_FOLDER = "snapshots";
@@ -43,29 +46,29 @@ export interface SnapshotName {
 
 const SNAPSHOT_PATTERN = /^([0-9a-f]{16})-([0-9a-f]{16})\.db$/;
 
-/** The name of a snapshot's file. */
+/** Returns the file name for the snapshot of an entry and a revision. */
 export function snapshotName(index: number, revision: number): SnapshotName {
   return { name: `${hexText(index, 16)}-${hexText(revision, 16)}.db`, index, revision };
 }
 
-/** Returns undefined for a name that is not a snapshot's. */
+/** Parses a file name. Returns undefined if it is not the name of a snapshot. */
 export function parseSnapshotName(name: string): SnapshotName | undefined {
   const match = SNAPSHOT_PATTERN.exec(name);
   if (match === null) return undefined;
   return { name, index: Number.parseInt(match[1]!, 16), revision: Number.parseInt(match[2]!, 16) };
 }
 
-/** The name of the file with the arrival times of a segment. */
+/** Returns the name of the file with the arrival times of a segment. */
 export function timesName(segment: Pick<SegmentName, "name">): string {
   return segment.name.replace(/\.wal$/, ".txt");
 }
 
-/** The segment to which a file with arrival times belongs; undefined for other names. */
+/** Returns the segment to which a file with arrival times belongs, or undefined for other files. */
 export function segmentOfTimes(name: string): SegmentName | undefined {
   return name.endsWith(".txt") ? parseSegmentName(name.replace(/\.txt$/, ".wal")) : undefined;
 }
 
-/** The snapshots in an archive, oldest first; none when the folder does not exist. */
+/** Lists the snapshots of an archive, oldest first. A missing directory counts as empty. */
 export async function listSnapshots(disk: Disk, archive: string): Promise<SnapshotName[]> {
   const names = await listNames(disk, joinPath(archive, SNAPSHOTS_FOLDER));
   return names
@@ -74,7 +77,7 @@ export async function listSnapshots(disk: Disk, archive: string): Promise<Snapsh
     .sort((a, b) => a.index - b.index || a.revision - b.revision);
 }
 
-/** The segments with arrival times, oldest first. */
+/** Lists the segments that have a file with arrival times, oldest first. */
 export async function listTimes(disk: Disk, archive: string): Promise<SegmentName[]> {
   const names = await listNames(disk, joinPath(archive, TIMES_FOLDER));
   return names
@@ -83,17 +86,17 @@ export async function listTimes(disk: Disk, archive: string): Promise<SegmentNam
     .sort((a, b) => a.sequence - b.sequence);
 }
 
-/** The names in a folder; none when it does not exist. */
-export async function listNames(disk: Disk, folder: string): Promise<string[]> {
+/** Lists the names in a directory. A missing directory counts as empty. */
+export async function listNames(disk: Disk, directory: string): Promise<string[]> {
   try {
-    return (await disk.list(folder)).map(({ name }) => name);
+    return (await disk.list(directory)).map(({ name }) => name);
   } catch (error) {
     if (error instanceof DiskError && error.code === "DISK_NOT_FOUND") return [];
     throw error;
   }
 }
 
-/** The text of a file, or of its last `bytesMax` bytes; undefined if it does not exist. */
+/** Reads a file, or its last `bytesMax` bytes, as text. Returns undefined if it does not exist. */
 export async function maybeReadText(
   disk: Disk,
   path: string,
@@ -104,7 +107,8 @@ export async function maybeReadText(
   try {
     const size = await file.size();
     const bytes = new Uint8Array(Math.min(size, bytesMax));
-    return textFromUtf8(bytes.subarray(0, await file.read(bytes, size - bytes.length)));
+    const bytesRead = await file.read(bytes, size - bytes.length);
+    return textFromUtf8(bytes.subarray(0, bytesRead));
   } finally {
     await file.close();
   }

@@ -1,106 +1,122 @@
-/** Reads the log of an archive from beginning to end, and finds where it is interrupted or damaged. */
-import { SegmentFollower } from "../../storage/wal/follow/segment-follower.ts";
+/**
+ * Reads the log of an archive from beginning to end, and finds where it is interrupted or damaged.
+ *
+ * Unlike a member's WAL, an archived log can have gaps: a segment was not copied, or the member has
+ * received a snapshot from its leader in place of entries. So the result is a list of parts.
+ */
 import type { Disk, DiskFile } from "../../base/platform/disk.ts";
 import { joinPath } from "../../base/platform/paths.ts";
+import {
+  SegmentFollower,
+  type FollowedRecords,
+} from "../../storage/wal/follow/segment-follower.ts";
 import type { LogDamage } from "../../storage/wal/history/salvage-history.ts";
 import { listSegments } from "../../storage/wal/segment-files.ts";
 import type { SegmentName } from "../../storage/wal/segment-names.ts";
 import { WAL_FOLDER } from "./layout.ts";
 
-/** Consecutive entries, `first` to `last`. Without entries `last` is `first - 1`. */
+/** The consecutive entries `first` to `last`. In a part without entries, `last` is `first - 1`. */
 export interface LogPart {
   readonly first: number;
   readonly last: number;
+  /** The number of segments that end in this part. */
   readonly segments: number;
+  /** The size of the part's records. */
   readonly bytes: number;
 }
 
-/** Where bytes begin that cannot be read. */
+/** The offset in a segment from which its bytes cannot be read. */
 export type DamagePosition = Pick<LogDamage, "segment" | "offset">;
 
 export interface ArchivedLog {
-  /** Oldest first. Between two parts, entries are missing. */
+  /** The parts, oldest first. Between two parts, entries are missing. */
   readonly parts: readonly LogPart[];
   readonly damage: readonly DamagePosition[];
 }
 
-/** Reads all segments; no parts when there are none. */
+/**
+ * Reads all segments of an archive. Without segments, the result has no parts.
+ *
+ * @param onProgress counts segments
+ */
 export async function readArchivedLog(
   disk: Disk,
   archive: string,
   onProgress: (done: number, total: number) => void = () => undefined,
 ): Promise<ArchivedLog> {
-  const folder = joinPath(archive, WAL_FOLDER);
-  const segments = await listSegments(disk, folder);
+  const walDirectory = joinPath(archive, WAL_FOLDER);
+  const segments = await listSegments(disk, walDirectory);
   const reader = new PartsReader();
-  for (const [at, segment] of segments.entries()) {
-    onProgress(at, segments.length);
-    const file = await disk.open(joinPath(folder, segment.name), "read");
+  for (const [position, segment] of segments.entries()) {
+    onProgress(position, segments.length);
+    const file = await disk.open(joinPath(walDirectory, segment.name), "read");
     try {
-      await reader.read(file, segment, at === segments.length - 1);
+      await reader.readSegment(file, segment, position === segments.length - 1);
     } finally {
       await file.close();
     }
   }
   onProgress(segments.length, segments.length);
-  return { parts: reader.finish(), damage: reader.damage };
+  return { parts: reader.parts, damage: reader.damage };
 }
 
-class PartsReader {
+type GrowingPart = { -readonly [Field in keyof LogPart]: LogPart[Field] };
+
+/** Collects the parts and the damage of a log, from its segments in order. */
+class PartsReader implements ArchivedLog {
+  /** Only the last part still grows. */
+  readonly parts: GrowingPart[] = [];
   readonly damage: DamagePosition[] = [];
-  readonly #parts: LogPart[] = [];
-  #part: { first: number; last: number; segments: number; bytes: number } | undefined;
-  #before: { readonly sequence: number; readonly crc: number | undefined } | undefined;
+  /** The last segment that had records, and the WAL's rolling CRC at its end. */
+  #previousSegment: { readonly sequence: number; readonly crc: number | undefined } | undefined;
 
-  finish(): readonly LogPart[] {
-    this.#endPart();
-    return this.#parts;
-  }
-
-  async read(file: DiskFile, segment: SegmentName, isNewest: boolean): Promise<void> {
+  async readSegment(file: DiskFile, segment: SegmentName, isNewest: boolean): Promise<void> {
     const follower = new SegmentFollower(file, segment);
-    const begin = follower.lastIndex;
-    let isFirst = true;
-    for (
-      let records = await follower.next();
-      records !== undefined;
-      records = await follower.next()
-    ) {
-      if (isFirst) {
-        const before = this.#before;
-        const follows =
-          before?.sequence === segment.sequence - 1 && before.crc === follower.position.headCrc;
-        if (!follows) this.#beginPart(begin + 1);
-      }
-      isFirst = false;
-      const part = this.#part!;
-      part.bytes += records.bytes.length;
-      if (records.missing === undefined) continue;
-      if (records.missing.low === 1 && this.#parts.length === 0) {
-        // The log begins after a snapshot: no entry precedes the range.
-        part.first = records.missing.high;
-        continue;
-      }
-      part.last = records.missing.low - 1;
-      this.#beginPart(records.missing.high);
+    const firstIndex = follower.lastIndex + 1;
+    let records = await follower.next();
+    if (records === undefined) {
+      this.damage.push({ segment: segment.name, offset: follower.position.offset });
+      return;
     }
-    // A write that was interrupted is not damage at the end of the newest segment.
-    if (isFirst || (!isNewest && (await follower.hasBytesAfter()))) {
+
+    // A segment continues the current part if both its number and its first CRC follow.
+    const previous = this.#previousSegment;
+    const continuesPart =
+      previous?.sequence === segment.sequence - 1 && previous.crc === follower.position.headCrc;
+    if (!continuesPart) this.#beginPart(firstIndex);
+
+    while (records !== undefined) {
+      this.#addRecords(records);
+      records = await follower.next();
+    }
+
+    // At the end of the newest segment, an interrupted write is not damage.
+    if (!isNewest && (await follower.hasBytesAfter())) {
       this.damage.push({ segment: segment.name, offset: follower.position.offset });
     }
-    if (isFirst) return;
-    this.#part!.segments++;
-    this.#part!.last = follower.lastIndex;
-    this.#before = { sequence: segment.sequence, crc: follower.position.crc };
+
+    const part = this.parts.at(-1)!;
+    part.segments++;
+    part.last = follower.lastIndex;
+    this.#previousSegment = { sequence: segment.sequence, crc: follower.position.crc };
+  }
+
+  #addRecords({ bytes, missing }: FollowedRecords): void {
+    const part = this.parts.at(-1)!;
+    part.bytes += bytes.length;
+    if (missing === undefined) return;
+
+    // If no entry precedes the missing range, the log simply begins after a snapshot.
+    const isAtLogStart = missing.low === 1 && this.parts.length === 1;
+    if (isAtLogStart) {
+      part.first = missing.high;
+    } else {
+      part.last = missing.low - 1;
+      this.#beginPart(missing.high);
+    }
   }
 
   #beginPart(first: number): void {
-    this.#endPart();
-    this.#part = { first, last: first - 1, segments: 0, bytes: 0 };
-  }
-
-  #endPart(): void {
-    if (this.#part !== undefined) this.#parts.push(this.#part);
-    this.#part = undefined;
+    this.parts.push({ first, last: first - 1, segments: 0, bytes: 0 });
   }
 }

@@ -1,4 +1,4 @@
-/** The archive's own small file: what cannot be read from the archived files themselves. */
+/** Reads and writes `archive.json`, which has the facts that the archived files do not show. */
 import { maybeJson } from "../../base/input/json.ts";
 import { utf8FromText } from "../../base/binary/text.ts";
 import type { Disk } from "../../base/platform/disk.ts";
@@ -14,14 +14,14 @@ import { STATE_FILE, UNFINISHED, maybeReadText } from "./layout.ts";
 export interface Gap {
   readonly low: number;
   readonly high: number;
-  /** When the archiver found it, in milliseconds since 1970. */
+  /** When the archiver found the gap, in milliseconds since 1970. */
   readonly foundAt: number;
 }
 
 /** The content of `archive.json`. */
 export interface ArchiveState {
   readonly format: 1;
-  /** IDs in hexadecimal, as in `walnut member list`. */
+  /** Both IDs are hexadecimal, as in `walnut member list`. They are empty in a fetched archive. */
   readonly memberId: string;
   readonly clusterId: string;
   /** Time of the last snapshot in milliseconds since 1970; 0 when there is none. */
@@ -30,8 +30,9 @@ export interface ArchiveState {
 }
 
 /**
- * Reads the state; undefined when the folder has no archive yet. @throws ArchiveError when the file
- * is damaged
+ * Reads the state. Returns undefined if the directory has no such file.
+ *
+ * @throws ArchiveError `ARCHIVE_NOT_FOUND` if the file has other content
  */
 export async function readState(disk: Disk, archive: string): Promise<ArchiveState | undefined> {
   const path = joinPath(archive, STATE_FILE);

@@ -1,234 +1,290 @@
 /**
- * Fetches a part of a timeline into a folder with the layout of an archive, which the other tools
- * read.
+ * Fetches a part of a timeline into a local directory with the layout of an archive
+ * (`archive/layout.ts`). Commands such as `walnut log` then read those files as they read any WAL
+ * and snapshot, and need not know the backup's format.
+ *
+ * A command says what it needs, so that no more is downloaded than that. Damage is an error only in
+ * the part of the log that must be replayed. Elsewhere the damaged entries are left out, with a
+ * warning.
  */
 import { joinPath } from "../../../base/platform/paths.ts";
+import { replay } from "../../../recovery/replay/replay.ts";
 import { readDatabasePoint } from "../../../storage/data-directory/database-facts.ts";
 import { snapshotName, SNAPSHOTS_FOLDER, WAL_FOLDER } from "../../archive/layout.ts";
-import { replay } from "../../../recovery/replay/replay.ts";
 import { isUnreadable } from "../../service/errors.ts";
 import type { BackupDependencies } from "../dependencies.ts";
 import type { SnapshotName } from "../format/keys.ts";
 import { UNKNOWN_CLUSTER, type FrameHeader } from "../format/records.ts";
 import { KEY_ADVICE, newestPointAdvice, timeText } from "./advice.ts";
-import { positionOf, type Catalog, type Opened } from "./catalog.ts";
+import { snapshotsBefore, type BackupPoint } from "./backup-point.ts";
+import { downloadBase, preferIntactSnapshots, skippedSnapshotWarning } from "./base-snapshot.ts";
+import { maybeEndPosition, type Catalog } from "./catalog.ts";
 import { LogFiles } from "./log-files.ts";
-import { skippedWarning } from "./rebuild-point.ts";
-import {
-  downloadBase,
-  exactFirst,
-  snapshotsBefore,
-  type BackupPoint,
-  type RebuildOptions,
-} from "./rebuild.ts";
+import type { Opened } from "./opened.ts";
+import { logProgress, type ProgressListener } from "./progress.ts";
 import type { Cursor } from "./timeline.ts";
-import { skipEarly, walk, type Break } from "./walk.ts";
+import { seekForward, walkFrames, type LogGap } from "./walk.ts";
 
-/**
- * - `log` the entries from one point to another; with `isReplayed`, also a snapshot from before
- *   them, and all entries since;
- * - `newest` the newest state as a snapshot, and the part of the log since its last compaction; or
- *   the whole log, and also the snapshot from which it can be replayed, if that can be read.
- */
-export type Need =
-  | {
-      readonly kind: "log";
-      readonly from: BackupPoint | undefined;
-      readonly to: BackupPoint | undefined;
-      readonly isReplayed: boolean;
-    }
-  | { readonly kind: "newest"; readonly log: "all" | "uncompacted" };
+/** What a command needs of a backup. */
+export type Need = LogNeed | NewestNeed;
 
-export interface FetchOptions extends Pick<RebuildOptions, "onProgress"> {
-  /** An empty folder. */
-  readonly folder: string;
-  readonly need: Need;
-  /** By default the newest one, or the one that was current at a time of `need`. */
-  readonly timeline?: number | undefined;
+/** The entries between two points. An undefined point means that end of the timeline. */
+interface LogNeed {
+  readonly kind: "log";
+  readonly from: BackupPoint | undefined;
+  readonly to: BackupPoint | undefined;
+  /** Whether a snapshot from before the entries is needed, too, and all entries since. */
+  readonly isReplayed: boolean;
 }
 
+/** The newest state as a snapshot, and some of the log before it. */
+interface NewestNeed {
+  readonly kind: "newest";
+  /**
+   * `uncompacted` is the part of the log since the last compaction. `all` is the whole log, with
+   * the snapshot from which it can be replayed, if that can be read.
+   */
+  readonly log: "all" | "uncompacted";
+}
+
+export interface FetchOptions {
+  /** An empty directory for the files. */
+  readonly folder: string;
+  readonly need: Need;
+  /**
+   * The number of the timeline to read. By default it is the timeline that was current at a time in
+   * `need`, or the newest timeline.
+   */
+  readonly timeline?: number | undefined;
+  readonly onProgress?: ProgressListener | undefined;
+}
+
+/** The result of a fetch. */
 export interface Fetched {
+  /** The number of the timeline that was read. */
   readonly timeline: number;
   /** Sentences about damage, and about other timelines that matter. */
   readonly warnings: readonly string[];
-  /** Whether entries are missing from the log. No replay needs them. */
+  /** Whether entries are missing from the fetched log. They are never entries that a replay needs. */
   readonly hasGap: boolean;
   /**
-   * Whether the log was fetched from a snapshot before `need.from`, so that its beginning need not
-   * be that of the backup.
+   * Whether the backup has a snapshot before `need.from`. The fetched log may then begin later than
+   * the backup does.
    */
   readonly isExcerpt: boolean;
 }
 
-/** @throws BackupError, DiskError */
+/**
+ * Fetches what a command needs into `options.folder`.
+ *
+ * @throws BackupError, DiskError
+ */
 export async function fetchBackup(
-  d: BackupDependencies,
+  dependencies: BackupDependencies,
   catalog: Catalog,
   options: FetchOptions,
 ): Promise<Fetched> {
   const { need, folder } = options;
   const { from, to } = need.kind === "log" ? need : { from: undefined, to: undefined };
   const chosen = await catalog.choose(options.timeline, from ?? to);
-  const fetcher = new Fetcher(d, catalog, chosen, await chosen.timeline.snapshots(), options);
-  await d.disk.makeFolder(joinPath(folder, SNAPSHOTS_FOLDER));
-  // Where times are out of order, the whole log is fetched, and the command finds its entries
-  // there.
-  const isTimeAfterIndex =
+  const snapshots = await chosen.timeline.snapshots();
+  const fetcher = new Fetcher(dependencies, catalog, chosen, snapshots, options);
+  await dependencies.disk.makeFolder(joinPath(folder, SNAPSHOTS_FOLDER));
+
+  // The catalog checks the order of the times only when it is given a time. If only `to` is a time,
+  // it must be asked again.
+  const isOnlyEndATime =
     from !== undefined && !("time" in from) && to !== undefined && "time" in to;
-  const { index } = isTimeAfterIndex ? await catalog.choose(chosen.timeline.number, to) : chosen;
-  const range = index === undefined ? { from, to } : { from: undefined, to: undefined };
-  await (need.kind === "log"
-    ? fetcher.fetchRange({ ...need, ...range })
-    : fetcher.fetchNewest(need.log));
-  const others = options.timeline === undefined ? await fetcher.otherTimelines() : [];
+  const checked = isOnlyEndATime ? await catalog.choose(chosen.timeline.number, to) : chosen;
+  const areTimesInOrder = checked.index === undefined;
+
+  if (need.kind === "newest") {
+    await fetcher.fetchNewest(need);
+  } else if (areTimesInOrder) {
+    await fetcher.fetchRange(need);
+  } else {
+    // The whole log is fetched, and the command finds its entries there.
+    await fetcher.fetchRange({ ...need, from: undefined, to: undefined });
+  }
+
+  const hints = options.timeline === undefined ? await fetcher.otherTimelineHints() : [];
   const { warnings, hasGap, isExcerpt } = fetcher;
   return {
     timeline: chosen.timeline.number,
-    warnings: [...chosen.warnings, ...warnings, ...others],
+    warnings: [...chosen.warnings, ...warnings, ...hints],
     hasGap,
     isExcerpt,
   };
 }
 
+/** Does one fetch from one timeline. Its public fields collect the result; see `Fetched`. */
 class Fetcher {
   readonly warnings: string[] = [];
   hasGap = false;
   isExcerpt = false;
-  readonly #d: BackupDependencies;
+
+  readonly #dependencies: BackupDependencies;
   readonly #catalog: Catalog;
   readonly #opened: Opened;
+  /** The timeline's snapshots, oldest first. */
   readonly #snapshots: readonly SnapshotName[];
   readonly #options: FetchOptions;
-  /** Whether the command wants entries before the timeline's oldest snapshot, and after its end. */
-  #reaches = { start: false, end: true };
+
+  /** Whether the command also wants entries from before the timeline's oldest snapshot. */
+  #wantsEarlierEntries = false;
+  /** Whether the command also wants entries after the last frame that was fetched. */
+  #wantsLaterEntries = true;
 
   constructor(
-    d: BackupDependencies,
+    dependencies: BackupDependencies,
     catalog: Catalog,
     opened: Opened,
     snapshots: readonly SnapshotName[],
     options: FetchOptions,
   ) {
-    this.#d = d;
+    this.#dependencies = dependencies;
     this.#catalog = catalog;
     this.#opened = opened;
     this.#snapshots = snapshots;
     this.#options = options;
   }
 
-  async fetchRange({ from, to, isReplayed }: Extract<Need, { kind: "log" }>): Promise<void> {
+  async fetchRange({ from, to, isReplayed }: LogNeed): Promise<void> {
     const { timeline } = this.#opened;
-    const before = from === undefined ? [] : snapshotsBefore(this.#snapshots, justBefore(from));
-    // An index after this timeline's end can only be one of an earlier timeline.
-    const isBeyond =
-      from !== undefined &&
-      "index" in from &&
-      from.index > ((await positionOf(this.#opened))?.index ?? 0);
-    this.#reaches.start = before.length === 0 || isBeyond;
-    this.isExcerpt = before.length > 0;
+    const earlierSnapshots =
+      from === undefined ? [] : snapshotsBefore(this.#snapshots, justBefore(from));
+    this.isExcerpt = earlierSnapshots.length > 0;
+    this.#wantsEarlierEntries = !this.isExcerpt;
+
+    // An index after this timeline's end can only belong to an earlier timeline.
+    if (from !== undefined && "index" in from) {
+      const lastIndex = (await maybeEndPosition(this.#opened))?.index ?? 0;
+      if (from.index > lastIndex) this.#wantsEarlierEntries = true;
+    }
+
     if (isReplayed) {
-      const base = await this.#fetchBase(before.length > 0 ? before.toReversed() : this.#snapshots);
+      const candidates = this.isExcerpt ? earlierSnapshots.toReversed() : this.#snapshots;
+      const base = await this.#fetchSnapshot(candidates);
       return this.#fetchLog(base, base, to);
     }
-    const known = before.at(-1) ??
-      this.#snapshots[0] ?? { sequence: 1, index: timeline.record.start.index };
-    const isEarly = ({ first, arrivals, position }: FrameHeader): boolean =>
-      "index" in from!
-        ? first <= from.index
-        : "time" in from! && (arrivals[0]?.[1] ?? position.at) < from.time;
-    await this.#fetchLog(
-      from === undefined ? known : await skipEarly(timeline, known, isEarly),
-      undefined,
-      to,
-    );
+
+    // Without a replay, the log need not begin at a snapshot.
+    const timelineStart = { sequence: 1, index: timeline.record.start.index };
+    let cursor: Cursor = earlierSnapshots.at(-1) ?? this.#snapshots[0] ?? timelineStart;
+    if (from !== undefined) {
+      cursor = await seekForward(timeline, cursor, (header) => beginsBy(header, from));
+    }
+    await this.#fetchLog(cursor, undefined, to);
   }
 
-  async fetchNewest(log: "all" | "uncompacted"): Promise<void> {
-    const { disk } = this.#d;
+  async fetchNewest({ log }: NewestNeed): Promise<void> {
+    const { disk } = this.#dependencies;
     const { folder, onProgress } = this.#options;
-    const base = await this.#fetchBase(this.#snapshots.toReversed());
-    const { compactRevision } = await readDatabasePoint(this.#d, this.#pathOf(base));
-    const compacted = this.#snapshots.findLast(
-      ({ revision }) => log === "uncompacted" && revision < compactRevision,
-    );
-    this.#reaches.start = log === "all";
-    await this.#fetchLog(compacted ?? this.#snapshots[0]!, base, undefined);
+    const oldestSnapshot = this.#snapshots[0];
+    this.#wantsEarlierEntries = log === "all";
+
+    // 1. Fetch the newest usable snapshot, and the log. The uncompacted part of the log begins at
+    //    the last snapshot from before the compaction.
+    const base = await this.#fetchSnapshot(this.#snapshots.toReversed());
+    const { compactRevision } = await readDatabasePoint(this.#dependencies, this.#pathOf(base));
+    const beforeCompaction =
+      log === "uncompacted"
+        ? this.#snapshots.findLast(({ revision }) => revision < compactRevision)
+        : undefined;
+    await this.#fetchLog(beforeCompaction ?? oldestSnapshot!, base, undefined);
+
+    // 2. Replay the log on that snapshot, up to the newest state.
     const database = joinPath(folder, "newest.db");
-    const newest = await replay(this.#d, {
+    const newest = await replay(this.#dependencies, {
       walDir: joinPath(folder, WAL_FOLDER),
       base: this.#pathOf(base),
       database,
       onProgress: ({ bytesDone: done, bytesTotal: total }) =>
         void onProgress?.({ phase: "replay", done, total, bytes: 0 }),
     });
-    const oldest = log === "all" && !this.hasGap ? this.#snapshots[0] : undefined;
-    if (oldest !== base) await disk.removeFile(this.#pathOf(base));
-    if (oldest !== undefined && oldest !== base) await this.#fetchUnlessDamaged(oldest);
+
+    // 3. Keep the newest state as a snapshot. Beside it, keep only the oldest snapshot, and only if
+    //    the whole log can be replayed from there.
+    const wantsOldest = log === "all" && !this.hasGap;
+    const keepsBase = wantsOldest && base === oldestSnapshot;
+    if (!keepsBase) {
+      await disk.removeFile(this.#pathOf(base));
+      if (wantsOldest) await this.#fetchOptionalSnapshot(oldestSnapshot!);
+    }
     await disk.rename(database, this.#pathOf(newest));
   }
 
-  /** Names the other timelines that have a part of what the command wants. */
-  async otherTimelines(): Promise<string[]> {
+  /** Returns a sentence for each neighbouring timeline that may have a part of what is wanted. */
+  async otherTimelineHints(): Promise<string[]> {
     const { number } = this.#opened.timeline;
     const numbers = await this.#catalog.numbers();
-    const [older, newer] = [
-      numbers.findLast((each) => each < number),
-      numbers.find((each) => each > number),
-    ];
-    const [first] = this.#snapshots;
-    const start =
-      first === undefined
-        ? ""
-        : `, which begins after entry ${first.index} (${timeText(first.at)})`;
-    return [
-      ...(older === undefined || !this.#reaches.start
-        ? []
-        : [
-            `this is timeline ${number} of the backup${start}: for earlier changes, add --timeline ${older}`,
-          ]),
-      ...(newer === undefined || !this.#reaches.end
-        ? []
-        : [
-            `this is timeline ${number} of the backup: for changes after its end, add --timeline ${newer}`,
-          ]),
-    ];
+    const older = numbers.findLast((other) => other < number);
+    const newer = numbers.find((other) => other > number);
+
+    const hints: string[] = [];
+    if (older !== undefined && this.#wantsEarlierEntries) {
+      const [oldest] = this.#snapshots;
+      const start =
+        oldest === undefined
+          ? ""
+          : `, which begins after entry ${oldest.index} (${timeText(oldest.at)})`;
+      hints.push(
+        `this is timeline ${number} of the backup${start}: for earlier changes, add --timeline ${older}`,
+      );
+    }
+    if (newer !== undefined && this.#wantsLaterEntries) {
+      hints.push(
+        `this is timeline ${number} of the backup: for changes after its end, add --timeline ${newer}`,
+      );
+    }
+    return hints;
   }
 
+  /** Returns the path of a snapshot in the local directory. */
   #pathOf({ index, revision }: Pick<SnapshotName, "index" | "revision">): string {
     return joinPath(this.#options.folder, SNAPSHOTS_FOLDER, snapshotName(index, revision).name);
   }
 
-  async #fetchBase(candidates: readonly SnapshotName[]): Promise<SnapshotName> {
+  /** Fetches the first usable snapshot among the candidates, and returns it. */
+  async #fetchSnapshot(candidates: readonly SnapshotName[]): Promise<SnapshotName> {
+    const dependencies = this.#dependencies;
     const { timeline } = this.#opened;
     const { folder, onProgress } = this.#options;
     const database = joinPath(folder, "base.db");
     const adviceWithoutSnapshot = (): Promise<string> =>
       this.#catalog.adviceBefore(timeline.number);
     const options = { database, candidates, onProgress, adviceWithoutSnapshot };
-    // The commands that read these files report a wrong sum themselves.
-    const { snapshot, skipped } = await exactFirst(this.#d, true, (rule) =>
-      downloadBase(this.#d, timeline, options, rule),
+
+    // The commands that read these files report a wrong page checksum themselves.
+    const acceptLoss = true;
+    const { snapshot, skipped } = await preferIntactSnapshots(dependencies, acceptLoss, (policy) =>
+      downloadBase(dependencies, timeline, options, policy),
     );
+
+    // An older snapshot gives the same result, but a newer snapshot does not.
     for (const error of skipped) {
-      this.warnings.push(
-        snapshot.index <= candidates[0]!.index ? skippedWarning(error) : error.detail,
-      );
+      const isOlder = snapshot.index <= candidates[0]!.index;
+      this.warnings.push(isOlder ? skippedSnapshotWarning(error) : error.detail);
     }
-    await this.#d.disk.rename(database, this.#pathOf(snapshot));
+    await dependencies.disk.rename(database, this.#pathOf(snapshot));
     return snapshot;
   }
 
-  /** For a snapshot without which the command only knows less. */
-  async #fetchUnlessDamaged(snapshot: SnapshotName): Promise<void> {
+  /** Fetches a snapshot without which the command only knows less. Damage becomes a warning. */
+  async #fetchOptionalSnapshot(snapshot: SnapshotName): Promise<void> {
     try {
-      await this.#fetchBase([snapshot]);
+      await this.#fetchSnapshot([snapshot]);
     } catch (error) {
       if (!isUnreadable(error)) throw error;
       this.warnings.push(error.detail);
     }
   }
 
-  /** @param base damage after this snapshot is an error */
+  /**
+   * Writes the entries after `from` as WAL segments, at least up to the point `to`.
+   *
+   * @param base the snapshot on which the log will be replayed. A gap after it is an error.
+   */
   async #fetchLog(
     from: Cursor & { readonly at?: number },
     base: SnapshotName | undefined,
@@ -237,72 +293,80 @@ class Fetcher {
     const { timeline, end } = this.#opened;
     const { folder, onProgress } = this.#options;
     const { clusterId } = timeline.record;
-    const files = new LogFiles(
-      this.#d.disk,
-      folder,
-      clusterId === UNKNOWN_CLUSTER ? 0n : BigInt(`0x${clusterId}`),
-    );
-    const isLast = this.#isLastFor(to);
-    const breaks: Break[] = [];
-    let at: number | undefined;
+    const numericClusterId = clusterId === UNKNOWN_CLUSTER ? 0n : BigInt(`0x${clusterId}`);
+    const files = new LogFiles(this.#dependencies.disk, folder, numericClusterId);
+    const gaps: LogGap[] = [];
+    let lastFrameAt: number | undefined;
     try {
       await files.begin(from.index, from.at);
-      await walk(timeline, {
+      await walkFrames(timeline, {
         from,
         end,
         snapshots: this.#snapshots,
         onFrame: async (frame) => {
-          const { header, bytes } = frame;
-          await files.add(header, await timeline.entries(frame));
-          ({ at } = header.position);
-          const [done, total] = [
-            header.sequence + 1 - from.sequence,
-            end.sequence + 1 - from.sequence,
-          ];
-          await onProgress?.({ phase: "log", done, total, bytes: bytes.length });
-          this.#reaches.end = !isLast(header);
-          return !this.#reaches.end;
+          await files.append(frame.header, await timeline.entries(frame));
+          lastFrameAt = frame.header.position.at;
+          await onProgress?.(logProgress(frame, from, end));
+          const isLastWanted = to !== undefined && this.#reachesPoint(frame.header, to);
+          this.#wantsLaterEntries = !isLastWanted;
+          return isLastWanted;
         },
-        onBreak: (found) => {
-          if (found.error.code === "BACKUP_WRONG_KEY") found.error.addAdvice(KEY_ADVICE);
-          breaks.push(found);
-          if (base === undefined || found.index < base.index) return;
-          const point = {
-            index: found.index,
-            at: Math.max(at ?? 0, found.index === base.index ? base.at : 0),
-          };
-          const isEarlier = found.next !== undefined;
-          found.error.addAdvice(
-            newestPointAdvice(this.#d.store.url, timeline.number, point, isEarlier),
-          );
-          throw found.error;
+        onGap: (gap) => {
+          if (gap.error.code === "BACKUP_WRONG_KEY") gap.error.addAdvice(KEY_ADVICE);
+          if (base !== undefined && gap.index >= base.index) {
+            this.#failAtGap(gap, base, lastFrameAt);
+          }
+          gaps.push(gap);
         },
       });
     } finally {
       await files.close();
     }
-    if (breaks.length > 0 && base === undefined && at === undefined) throw breaks[0]!.error;
-    this.hasGap = breaks.length > 0;
-    for (const { error, index, next } of breaks) {
+
+    this.hasGap = gaps.length > 0;
+    const hasNothingToShow = base === undefined && lastFrameAt === undefined;
+    if (this.hasGap && hasNothingToShow) throw gaps[0]!.error;
+    for (const { error, index, next } of gaps) {
       const lost = next === undefined ? `after ${index}` : `${index + 1} to ${next.index}`;
       this.warnings.push(`the entries ${lost} are left out: ${error.detail}`);
     }
   }
 
-  /** Whether no later frame has a wanted entry. An entry may have been made long before it was seen. */
-  #isLastFor(to: BackupPoint | undefined): (header: FrameHeader) => boolean {
-    if (to === undefined) return () => false;
-    if ("time" in to) {
-      return ({ arrivals }) => arrivals.some(([, at, withinMs]) => at - withinMs > to.time);
-    }
-    const last =
-      "index" in to ? to : this.#snapshots.find(({ revision }) => revision >= to.revision);
-    return ({ position }) => position.index >= (last?.index ?? Infinity);
+  /** Throws the error of a gap that ends a replay. The error names the last state before the gap. */
+  #failAtGap({ error, index, next }: LogGap, base: SnapshotName, lastFrameAt = 0): never {
+    const at = index === base.index ? Math.max(lastFrameAt, base.at) : lastFrameAt;
+    const { url } = this.#dependencies.store;
+    const { number } = this.#opened.timeline;
+    const hasLaterStates = next !== undefined;
+    error.addAdvice(newestPointAdvice(url, number, { index, at }, hasLaterStates));
+    throw error;
+  }
+
+  /** Whether no frame after this frame can have an entry up to the point. */
+  #reachesPoint({ arrivals, position }: FrameHeader, point: BackupPoint): boolean {
+    if ("index" in point) return position.index >= point.index;
+    // An entry may have been applied long before the writer saw it, so its earliest time counts.
+    if ("time" in point) return arrivals.some(([, at, withinMs]) => at - withinMs > point.time);
+
+    // A revision is certainly reached at the first snapshot that has it.
+    const snapshot = this.#snapshots.find(({ revision }) => revision >= point.revision);
+    return snapshot !== undefined && position.index >= snapshot.index;
   }
 }
 
-/** The state before the first wanted entry. A revision is searched from an earlier one anyway. */
+/** Whether a frame is known to begin early enough that no entry before it is wanted from a point on. */
+function beginsBy({ first, arrivals, position }: FrameHeader, point: BackupPoint): boolean {
+  if ("index" in point) return first <= point.index;
+  if ("time" in point) return (arrivals[0]?.[1] ?? position.at) < point.time;
+  return false;
+}
+
+/**
+ * Returns the state before the first wanted entry. A revision stays as it is, because
+ * `snapshotsBefore` already looks for an earlier revision.
+ */
 function justBefore(point: BackupPoint): BackupPoint {
   if ("index" in point) return { index: point.index - 1 };
-  return "time" in point ? { time: point.time - 1 } : point;
+  if ("time" in point) return { time: point.time - 1 };
+  return point;
 }

@@ -1,12 +1,13 @@
 /**
- * Writes frames as the folders `wal` and `times` of an archive, with all entries committed. Nothing
- * is synced: the files are temporary.
+ * Turns the frames of a backup into the WAL segments and the arrival times of an archive
+ * (`archive/layout.ts`), so that the tools can read them like any other log. All entries are marked
+ * as committed. Nothing is synced, because the files are temporary.
  */
+import { utf8FromText } from "../../../base/binary/text.ts";
 import type { Disk, DiskFile } from "../../../base/platform/disk.ts";
 import { joinPath } from "../../../base/platform/paths.ts";
 import type { Entry } from "../../../base/proto/raft.ts";
 import { encodeWalMetadata } from "../../../base/proto/wal.ts";
-import { utf8FromText } from "../../../base/binary/text.ts";
 import { mebibytes } from "../../../base/units.ts";
 import { RecordEncoder } from "../../../storage/wal/format/encoder.ts";
 import { segmentName } from "../../../storage/wal/segment-names.ts";
@@ -14,97 +15,120 @@ import { formatArrival } from "../../archive/arrival-times.ts";
 import { TIMES_FOLDER, timesName, WAL_FOLDER } from "../../archive/layout.ts";
 import type { FrameHeader } from "../format/records.ts";
 
-/** Readers hold the times of one segment in memory. */
+/** Segments are smaller than a member's, because readers hold the times of one segment in memory. */
 const SEGMENT_BYTES = mebibytes(16);
+/** Records are collected up to this size before they are written. */
 const WRITE_BYTES = mebibytes(1);
 
+/** The segment that is being written. */
+interface OpenSegment {
+  readonly name: string;
+  readonly file: DiskFile;
+  writtenBytes: number;
+  /** The lines of the segment's file with arrival times, which is written when the segment ends. */
+  timesText: string;
+}
+
+/** Writes the files of one log. Call `begin`, then `append` for each frame, then `close`. */
 export class LogFiles {
   readonly #disk: Disk;
-  readonly #folder: string;
+  readonly #archive: string;
   readonly #metadata: Uint8Array;
+  /** Holds the records that are not written yet, and the WAL's rolling CRC. */
   readonly #encoder = new RecordEncoder(0);
-  #open:
-    | { readonly name: string; readonly file: DiskFile; size: number; times: string }
-    | undefined;
-  #sequence = 0;
-  #index = 0;
+  #segment: OpenSegment | undefined;
+  #lastSequence = 0;
+  /** The last entry that was appended, or the entry before the log. */
+  #lastIndex = 0;
 
-  constructor(disk: Disk, folder: string, clusterId: bigint) {
+  constructor(disk: Disk, archive: string, clusterId: bigint) {
     this.#disk = disk;
-    this.#folder = folder;
+    this.#archive = archive;
     this.#metadata = encodeWalMetadata({ nodeId: 0n, clusterId });
   }
 
-  /** @param index the entry before the first one @param at by when it had arrived, if that is known */
+  /**
+   * Creates the directories and the first segment.
+   *
+   * @param index the entry before the first entry of the log
+   * @param at the time by which that entry had arrived, if it is known
+   */
   async begin(index: number, at: number | undefined): Promise<void> {
-    for (const name of [WAL_FOLDER, TIMES_FOLDER]) {
-      await this.#disk.makeFolder(joinPath(this.#folder, name));
+    for (const directory of [WAL_FOLDER, TIMES_FOLDER]) {
+      await this.#disk.makeFolder(joinPath(this.#archive, directory));
     }
-    await this.#cut(index + 1);
-    this.#index = index;
+    await this.#beginSegment(index + 1);
+    this.#lastIndex = index;
     if (at !== undefined) {
-      this.#open!.times = formatArrival({ first: index, last: index, after: 0, before: at });
+      this.#segment!.timesText = formatArrival({ first: index, last: index, after: 0, before: at });
     }
   }
 
-  /** Appends the entries of a frame, except for those that were already written. */
-  async add({ arrivals }: FrameHeader, all: readonly Entry[]): Promise<void> {
-    const entries = all.filter(({ index }) => index > this.#index);
-    const last = entries.at(-1);
-    if (last === undefined) return;
-    let first = entries[0]!.index;
-    if (first > this.#index + 1 || this.#open!.size >= SEGMENT_BYTES) await this.#cut(first);
+  /** Appends the entries of a frame, except for those that the log already has. */
+  async append({ arrivals }: FrameHeader, frameEntries: readonly Entry[]): Promise<void> {
+    const entries = frameEntries.filter(({ index }) => index > this.#lastIndex);
+    const lastEntry = entries.at(-1);
+    if (lastEntry === undefined) return;
+
+    const firstIndex = entries[0]!.index;
+    const followsGap = firstIndex > this.#lastIndex + 1;
+    const isSegmentFull = this.#segment!.writtenBytes >= SEGMENT_BYTES;
+    if (followsGap || isSegmentFull) await this.#beginSegment(firstIndex);
+
     for (const entry of entries) this.#encoder.entry(entry);
-    this.#encoder.state({ term: last.term, vote: 0n, commit: last.index });
-    this.#index = last.index;
-    for (const [upTo, before, withinMs] of arrivals) {
-      if (upTo < first) continue;
-      this.#open!.times += formatArrival({
-        first,
-        last: upTo,
-        after: Math.max(0, before - withinMs),
-        before,
-      });
-      first = upTo + 1;
-    }
-    if (this.#encoder.length >= WRITE_BYTES) await this.#write();
+    this.#encoder.state({ term: lastEntry.term, vote: 0n, commit: lastEntry.index });
+    this.#lastIndex = lastEntry.index;
+    this.#addArrivals(arrivals, firstIndex);
+
+    if (this.#encoder.length >= WRITE_BYTES) await this.#flush();
   }
 
-  /** Call it also after an error. */
+  /** Completes the open segment, and writes its arrival times. Call it after an error, too. */
   async close(): Promise<void> {
-    const open = this.#open;
-    if (open === undefined) return;
+    const segment = this.#segment;
+    if (segment === undefined) return;
     try {
-      await this.#write();
+      await this.#flush();
     } finally {
-      this.#open = undefined;
-      await open.file.close();
+      this.#segment = undefined;
+      await segment.file.close();
     }
-    if (open.times === "") return;
-    const times = await this.#disk.open(
-      joinPath(this.#folder, TIMES_FOLDER, timesName(open)),
-      "create",
-    );
+
+    if (segment.timesText === "") return;
+    const timesPath = joinPath(this.#archive, TIMES_FOLDER, timesName(segment));
+    const timesFile = await this.#disk.open(timesPath, "create");
     try {
-      await times.write([utf8FromText(open.times)], 0);
+      await timesFile.write([utf8FromText(segment.timesText)], 0);
     } finally {
-      await times.close();
+      await timesFile.close();
     }
   }
 
-  async #cut(first: number): Promise<void> {
+  /** Adds a line for each of a frame's arrivals that has entries from `firstIndex` on. */
+  #addArrivals(arrivals: FrameHeader["arrivals"], firstIndex: number): void {
+    let first = firstIndex;
+    for (const [last, before, withinMs] of arrivals) {
+      if (last < first) continue;
+      const after = Math.max(0, before - withinMs);
+      this.#segment!.timesText += formatArrival({ first, last, after, before });
+      first = last + 1;
+    }
+  }
+
+  async #beginSegment(firstIndex: number): Promise<void> {
     await this.close();
-    const name = segmentName(++this.#sequence, first);
-    const file = await this.#disk.open(joinPath(this.#folder, WAL_FOLDER, name), "create");
-    this.#open = { name, file, size: 0, times: "" };
+    this.#lastSequence++;
+    const name = segmentName(this.#lastSequence, firstIndex);
+    const file = await this.#disk.open(joinPath(this.#archive, WAL_FOLDER, name), "create");
+    this.#segment = { name, file, writtenBytes: 0, timesText: "" };
     this.#encoder.crcRecord();
     this.#encoder.metadata(this.#metadata);
   }
 
-  async #write(): Promise<void> {
-    const open = this.#open!;
-    await open.file.write([this.#encoder.view()], open.size);
-    open.size += this.#encoder.length;
+  async #flush(): Promise<void> {
+    const segment = this.#segment!;
+    await segment.file.write([this.#encoder.view()], segment.writtenBytes);
+    segment.writtenBytes += this.#encoder.length;
     this.#encoder.reset();
   }
 }

@@ -1,12 +1,20 @@
-/** Reads single objects. Whatever is wrong with one is reported with its URL. */
+/**
+ * Helpers to read, write and list single objects of a backup.
+ *
+ * The decoders do not know the name of the object that they read, so their errors have only a
+ * clause, such as "it is truncated". The helpers here add the object's URL.
+ */
 import { concatBytes } from "../../../base/binary/bytes.ts";
 import { BackupError, isUnreadable } from "../../service/errors.ts";
 import { damaged } from "../format/frame.ts";
 import { encodeRecord, RECORD_BYTES_MAX, type Decoder } from "../format/records.ts";
 import type { ObjectStore, StoredObject } from "../object-store.ts";
 
+/** An object from a listing, with the parts of its key in `name`. */
+export type NamedObject<Name> = StoredObject & { readonly name: Name };
+
 /**
- * Puts the object's URL before the clause of an error that says what is wrong with it. Other errors
+ * Returns an error for damage or a wrong key with the object's URL before its clause. Other errors
  * are returned as they are.
  */
 export function withUrl<Thrown>(
@@ -20,26 +28,35 @@ export function withUrl<Thrown>(
   });
 }
 
+/** Returns the error for an object that must exist, and does not. */
 export function missing(store: ObjectStore, key: string): BackupError {
   return new BackupError("BACKUP_DAMAGED", `${store.url}/${key} is missing`);
 }
 
-/** @throws BackupError `BACKUP_DAMAGED` as soon as there are more than `bytesMax` */
+/**
+ * Joins parts into one array.
+ *
+ * @throws BackupError `BACKUP_DAMAGED` as soon as the parts have more than `bytesMax` bytes
+ */
 export async function joinParts(
   parts: AsyncIterable<Uint8Array>,
   bytesMax: number,
 ): Promise<Uint8Array> {
-  const all: Uint8Array[] = [];
+  const collected: Uint8Array[] = [];
   let bytes = 0;
   for await (const part of parts) {
     bytes += part.length;
     if (bytes > bytesMax) throw damaged(`it is larger than ${bytesMax} bytes`);
-    all.push(part);
+    collected.push(part);
   }
-  return concatBytes(all);
+  return concatBytes(collected);
 }
 
-/** Undefined if the object does not exist. @throws BackupError */
+/**
+ * Reads and decodes a JSON record. Returns undefined if the object does not exist.
+ *
+ * @throws BackupError
+ */
 export async function maybeRecord<Record>(
   store: ObjectStore,
   key: string,
@@ -47,45 +64,52 @@ export async function maybeRecord<Record>(
 ): Promise<Record | undefined> {
   try {
     const parts = await store.read(key);
-    return parts && decode(await joinParts(parts, RECORD_BYTES_MAX));
+    if (parts === undefined) return undefined;
+    return decode(await joinParts(parts, RECORD_BYTES_MAX));
   } catch (error) {
     throw withUrl(store, key, error);
   }
 }
 
-/** Writes or replaces a record. @throws BackupError */
+/**
+ * Writes or replaces a JSON record.
+ *
+ * @throws BackupError
+ */
 export function writeRecord(store: ObjectStore, key: string, record: object): Promise<void> {
   const bytes = encodeRecord(record);
   return store.write(key, [bytes], bytes.length);
 }
 
-/** For `catch`, where a damaged object counts as a missing one. */
+/** A handler for `catch`, for a caller that treats an unreadable object like a missing object. */
 export function undefinedIfUnreadable(error: unknown): undefined {
   if (isUnreadable(error)) return undefined;
   throw error;
 }
 
 /**
- * The objects of a folder whose names `parse` accepts, in the order of their keys, which not all
- * stores keep.
+ * Lists the objects below a prefix whose keys `parse` accepts. They are sorted by key, because not
+ * every storage lists in that order.
+ *
+ * @param after only keys that are greater are listed
  */
 export async function listNamed<Name>(
   store: ObjectStore,
-  folder: string,
+  prefix: string,
   parse: (key: string) => Name | undefined,
   after?: string,
-): Promise<(StoredObject & { readonly name: Name })[]> {
-  const found: (StoredObject & { readonly name: Name })[] = [];
-  for await (const object of store.list(folder, after)) {
+): Promise<NamedObject<Name>[]> {
+  const objects: NamedObject<Name>[] = [];
+  for await (const object of store.list(prefix, after)) {
     const name = parse(object.key);
-    if (name !== undefined) found.push({ ...object, name });
+    if (name !== undefined) objects.push({ ...object, name });
   }
-  return found.sort((a, b) => (a.key < b.key ? -1 : 1));
+  return objects.sort((a, b) => (a.key < b.key ? -1 : 1));
 }
 
 /**
- * The results for the items in their order, with several requests in flight. An error is thrown in
- * its turn.
+ * Makes a request for each item, several at a time, and yields the results in the order of the
+ * items. The error of a request is thrown only after the results of all earlier items.
  */
 export async function* inOrder<Item, Result>(
   items: Iterable<Item>,
@@ -95,8 +119,10 @@ export async function* inOrder<Item, Result>(
   const inFlight: Promise<Result>[] = [];
   for (const item of items) {
     const result = request(item);
-    result.catch(() => undefined); // the caller may stop before it awaits this result
-    if (inFlight.push(result) >= inFlightMax) yield await inFlight.shift()!;
+    // The caller may stop before it awaits this result, which must not be an unhandled rejection.
+    result.catch(() => undefined);
+    inFlight.push(result);
+    if (inFlight.length >= inFlightMax) yield await inFlight.shift()!;
   }
   for (const result of inFlight) yield await result;
 }

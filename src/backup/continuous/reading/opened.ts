@@ -1,19 +1,20 @@
-/** A timeline as the catalog gives it to readers. */
+/** The forms in which the catalog gives a timeline to its readers. */
 import type { BackupEnd } from "../../service/contract.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** A timeline, and where it ended when it was opened. */
+/** A timeline, and its end when it was opened. A reader stops there, although a writer may go on. */
 export interface Opened {
   readonly timeline: Timeline;
   readonly end: BackupEnd;
 }
 
-/** `warnings` are sentences about harmless damage, and about the choice of the timeline. */
+/** The timeline that the catalog has chosen for a point. */
 export interface Chosen extends Opened {
+  /** Sentences about harmless damage, and about the choice of the timeline. */
   readonly warnings: readonly string[];
   /**
-   * The entry for the time that was asked for, if the times are out of order. Readers must then not
-   * search by time.
+   * The entry for the requested time. It is set only if the backup's times are out of order, and
+   * readers must then not search by time.
    */
   readonly index?: number;
 }

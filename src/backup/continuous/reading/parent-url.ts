@@ -1,34 +1,39 @@
 /**
- * Recognizes a URL that lacks its last part. It has no backup, so autopilot would found an empty
- * cluster instead of restoring.
+ * Recognizes a backup URL that lacks its last part, such as `s3://bucket` for `s3://bucket/prod`.
+ * There is no backup at such a URL, so autopilot would bootstrap an empty cluster instead of
+ * restoring the real one.
  */
 import { BackupError } from "../../service/errors.ts";
 import { maybeTimelineOf } from "../format/keys.ts";
 import type { ObjectStore } from "../object-store.ts";
 
-/** A bucket may hold millions of other objects. */
+/** Only so many keys are inspected, because a bucket may hold millions of other objects. */
 const KEYS_MAX = 1000;
 
+/** Splits a key into a prefix, and a rest that looks like the name of a backup's object. */
+const NESTED_OBJECT = /^(.+)\/((?:timelines|(?:log|merged|snapshots)\/\d+)\/[^/]+)$/;
+
 /**
- * @throws BackupError `BACKUP_SETTING_INVALID` if a backup lies in a folder below the URL; or if
- *   the store fails
+ * Checks that no backup lies below the store's URL.
+ *
+ * @throws BackupError `BACKUP_SETTING_INVALID` if one does, or another code if the storage fails
  */
 export async function rejectParentOfBackup(store: ObjectStore): Promise<void> {
-  let count = 0;
+  let keyCount = 0;
   try {
     for await (const { key } of store.list("")) {
-      const [, folder, name] =
-        /^(.+)\/((?:timelines|(?:log|merged|snapshots)\/\d+)\/[^/]+)$/.exec(key) ?? [];
+      const [, prefix, name] = NESTED_OBJECT.exec(key) ?? [];
       if (name !== undefined && maybeTimelineOf(name) !== undefined) {
         throw new BackupError(
           "BACKUP_SETTING_INVALID",
-          `there is no backup at ${store.url}, but there is one at ${store.url}/${folder}. Give --backup-url that URL or, for a new cluster, a folder beside it`,
+          `there is no backup at ${store.url}, but there is one at ${store.url}/${prefix}. Give --backup-url that URL or, for a new cluster, a folder beside it`,
         );
       }
-      if (++count >= KEYS_MAX) return;
+      keyCount++;
+      if (keyCount >= KEYS_MAX) return;
     }
   } catch (error) {
-    // Other folders, such as lost+found, need not be readable.
+    // Other directories, such as lost+found, need not be readable.
     if (!(error instanceof BackupError && error.code === "BACKUP_DENIED")) throw error;
   }
 }

@@ -1,30 +1,34 @@
 /**
- * A store whose reads wait while it is busy. The writer repeats its own tasks, but a restore that
- * fails must begin again from nothing.
+ * Repeats reads and listings while the backup storage says that it is overloaded. The writer needs
+ * no such wrapper, because it repeats its tasks anyway. But a restore that fails must download
+ * everything again.
  */
 import { BackupError } from "../../service/errors.ts";
-import { Retry } from "../retry.ts";
 import type { ObjectStore } from "../object-store.ts";
+import { Retry } from "../retry.ts";
 
 const PAUSE_MS_MIN = 500;
 const PAUSE_MS_MAX = 10_000;
-/** One request is given up after pauses of this length together. */
-const PATIENCE_MS = 5 * 60_000;
+/** A request is given up when its pauses add up to this time. */
+const TOTAL_PAUSE_MS_MAX = 5 * 60_000;
 
-/** Tells the user of the wait, and resolves after the pause. */
+/** Tells the user why a request must wait, and resolves after `ms`. */
 export type Pause = (ms: number, error: BackupError) => Promise<void>;
 
+/** Returns a store that repeats reads and listings. Its other methods are passed through. */
 export function patiently({ store }: { readonly store: ObjectStore }, pause: Pause): ObjectStore {
   return {
     url: store.url,
-    async *list(folder, after) {
-      const waitOrThrow = waiter(pause);
-      const listed = new Set<string>();
+
+    async *list(prefix, after) {
+      const waitOrThrow = newBackoff(pause);
+      // A repeated listing begins again, so it must skip the objects that were already yielded.
+      const listedKeys = new Set<string>();
       for (;;) {
         try {
-          for await (const object of store.list(folder, after)) {
-            if (listed.has(object.key)) continue;
-            listed.add(object.key);
+          for await (const object of store.list(prefix, after)) {
+            if (listedKeys.has(object.key)) continue;
+            listedKeys.add(object.key);
             yield object;
           }
           return;
@@ -33,8 +37,9 @@ export function patiently({ store }: { readonly store: ObjectStore }, pause: Pau
         }
       }
     },
+
     async read(key) {
-      const waitOrThrow = waiter(pause);
+      const waitOrThrow = newBackoff(pause);
       for (;;) {
         try {
           return await store.read(key);
@@ -43,6 +48,7 @@ export function patiently({ store }: { readonly store: ObjectStore }, pause: Pau
         }
       }
     },
+
     create: (key, bytes) => store.create(key, bytes),
     write: (key, parts, bytesMax) => store.write(key, parts, bytesMax),
     remove: (keys) => store.remove(keys),
@@ -51,14 +57,18 @@ export function patiently({ store }: { readonly store: ObjectStore }, pause: Pau
   };
 }
 
-/** Handles the failures of one request. */
-function waiter(pause: Pause): (error: unknown) => Promise<void> {
+/**
+ * Returns the handler for the failures of one request. It waits twice as long each time, and throws
+ * the error if the storage is not just busy, or if the time is up.
+ */
+function newBackoff(pause: Pause): (error: unknown) => Promise<void> {
   const retry = new Retry(PAUSE_MS_MIN, PAUSE_MS_MAX);
   let waitedMs = 0;
   return async (error) => {
-    if (!(error instanceof BackupError && error.isBusy) || waitedMs >= PATIENCE_MS) throw error;
-    const ms = retry.failed(waitedMs);
-    waitedMs += ms;
-    await pause(ms, error);
+    const isBusy = error instanceof BackupError && error.isBusy;
+    if (!isBusy || waitedMs >= TOTAL_PAUSE_MS_MAX) throw error;
+    const pauseMs = retry.failed(waitedMs);
+    waitedMs += pauseMs;
+    await pause(pauseMs, error);
   };
 }

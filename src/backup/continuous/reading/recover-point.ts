@@ -1,6 +1,10 @@
 /**
- * Makes the database from which a cluster goes on: the state at a point, without the access that
- * was withdrawn since.
+ * Makes the database from which a restored cluster goes on.
+ *
+ * An earlier state also has the earlier users and roles. Restoring it as it is would bring back a
+ * deleted user, a revoked permission or a leaked password. So this file rebuilds the state at the
+ * point, reads the newest users and roles of the same history, and withdraws again all access that
+ * was withdrawn since (`recovery/replay/withdraw-access.ts`).
  */
 import { CodedError } from "../../../base/errors.ts";
 import {
@@ -21,146 +25,172 @@ export type RecoverPointOptions = Omit<PointOptions, "onEnd" | "stopsAtDamage" |
   AccessOption;
 
 export interface RecoveredPoint extends RebuiltPoint {
-  /** Set if the backup has another state that can be read. */
+  /**
+   * How the users and roles differ from the newest ones in the backup. Undefined if the end of the
+   * newest timeline was recovered without a point, so that there is nothing to compare.
+   */
   readonly access: LaterAccess | undefined;
 }
 
-/** The last users and roles of a timeline that can be read, and the error that hides any later ones. */
-interface End {
+/** The users and roles at the end of a timeline, as far as the timeline can be read. */
+interface FinalAccess {
+  /** Undefined if they were not read, or if nothing could be read. */
   readonly access: StoredAccess | undefined;
+  /** The error that hides any later changes. */
   readonly fault: CodedError<string> | undefined;
 }
 
-const NOT_READ: End = { access: undefined, fault: undefined };
+const NOT_READ: FinalAccess = { access: undefined, fault: undefined };
 
-/** @throws as `rebuildPoint` */
+/**
+ * Writes the state at a point to `options.database`, without the access that was withdrawn since.
+ *
+ * @throws the errors of `rebuildPoint`
+ */
 export async function recoverPoint(
-  d: BackupDependencies,
+  dependencies: BackupDependencies,
   catalog: Catalog,
   options: RecoverPointOptions,
 ): Promise<RecoveredPoint> {
-  const rebuilt = await rebuildPoint(d, catalog, options);
-  const last = await lastOfHistory(catalog, rebuilt.timeline);
-  const isAtEnd = options.point === undefined && last === rebuilt.timeline;
-  const isNewest = last === catalog.newest.timeline.number;
-  if (isAtEnd && isNewest) return { ...rebuilt, access: undefined };
+  // 1. Rebuild the state. If it is the newest state of the backup, nothing was withdrawn since.
+  const rebuilt = await rebuildPoint(dependencies, catalog, options);
+  const lastNumber = await lastOfHistory(catalog, rebuilt.timeline);
+  const newestNumber = catalog.newest.timeline.number;
+  const isAtEndOfHistory = options.point === undefined && lastNumber === rebuilt.timeline;
+  const isNewestHistory = lastNumber === newestNumber;
+  if (isAtEndOfHistory && isNewestHistory) return { ...rebuilt, access: undefined };
 
-  const later = isAtEnd ? NOT_READ : await readLaterEnd(d, catalog, rebuilt, last, options);
-  const own = await readAccess(d, options.database);
-  // Damage can end the later state before a point that was reached from a snapshot with a wrong
-  // sum.
-  const newest =
-    later.access !== undefined && later.access.authRevision >= own.authRevision
-      ? later.access
-      : own;
-  const access = await withdrawAccessIn(d, options.database, newest, options);
-
-  // Another history may have begun from an older state, with passwords that were changed since. So
-  // its differences are only shown.
-  const other = isNewest
+  // 2. Withdraw what was withdrawn until the end of this history. The "later" state can be older
+  //    than the rebuilt state: damage may end its replay before a point that was reached from a
+  //    snapshot with a wrong page checksum.
+  const later = isAtEndOfHistory
     ? NOT_READ
-    : await readEnd(d, catalog, catalog.newest.timeline.number, options);
-  const fault = later.fault ?? other.fault;
+    : await readLaterAccess(dependencies, catalog, rebuilt, lastNumber, options);
+  const accessAtPoint = await readAccess(dependencies, options.database);
+  const isLaterNewer =
+    later.access !== undefined && later.access.authRevision >= accessAtPoint.authRevision;
+  const newestAccess = isLaterNewer ? later.access : accessAtPoint;
+  const access = await withdrawAccessIn(dependencies, options.database, newestAccess, options);
+
+  // 3. If the backup goes on with another history, its differences are only shown. That history may
+  //    have begun from an older state, with passwords that were changed since.
+  const otherHistory = isNewestHistory
+    ? NOT_READ
+    : await readFinalAccess(dependencies, catalog, newestNumber, options);
+
   const warnings = [...rebuilt.warnings];
+  const fault = later.fault ?? otherHistory.fault;
   if (fault !== undefined) {
     warnings.push(
       `the newest state cannot be read (${fault.code}), so its last changes of users and roles are unknown: check them with \`walnut user list\``,
     );
   }
-  if (other.access !== undefined) {
+  if (otherHistory.access !== undefined) {
     warnings.push(
-      `timeline ${last + 1} may have begun from another state, so access that was withdrawn there or later is not withdrawn here`,
+      `timeline ${lastNumber + 1} may have begun from another state, so access that was withdrawn there or later is not withdrawn here`,
     );
   }
-  return { ...rebuilt, warnings, access: { ...access, newest: other.access ?? newest } };
+  const newest = otherHistory.access ?? newestAccess;
+  return { ...rebuilt, warnings, access: { ...access, newest } };
 }
 
 /**
- * The last timeline that is known to go on from this one. After a person's restore or a hand-over,
- * one can begin with any state.
+ * Returns the number of the last timeline that is known to continue the history of a timeline.
+ *
+ * A timeline continues its predecessor after a gap, after damage, and after a restore by autopilot.
+ * After a person's restore or a hand-over, it can begin with any state.
  */
 export async function lastOfHistory(
   catalog: Pick<Catalog, "numbers" | "timeline">,
-  first: number,
+  firstNumber: number,
 ): Promise<number> {
-  let last = first;
+  let lastNumber = firstNumber;
   for (const number of await catalog.numbers()) {
-    if (number !== last + 1) continue;
-    const { cause, restore } = (await catalog.timeline(number)).timeline.record;
-    // Later timelines of that cluster repeat the field.
-    const isAutomatic = cause === "restore" && restore !== undefined;
-    if (cause === "gap" || cause === "damage" || isAutomatic) last = number;
+    if (number !== lastNumber + 1) continue;
+    const { timeline } = await catalog.timeline(number);
+    const { cause, restore } = timeline.record;
+    // The field `restore` is not enough, because later timelines of that cluster repeat it.
+    const isAutomaticRestore = cause === "restore" && restore !== undefined;
+    if (cause === "gap" || cause === "damage" || isAutomaticRestore) lastNumber = number;
   }
-  return last;
+  return lastNumber;
 }
 
 /**
- * The end of the timeline `last`, which continues the rebuilt state. It is not read if it has the
- * same users and roles.
+ * Reads the users and roles at the end of the timeline `lastNumber`, which continues the rebuilt
+ * state. Returns `NOT_READ` if the entries in between show that they have not changed.
  */
-async function readLaterEnd(
-  d: BackupDependencies,
+async function readLaterAccess(
+  dependencies: BackupDependencies,
   catalog: Catalog,
   { timeline, snapshot, index }: RebuiltPoint,
-  last: number,
+  lastNumber: number,
   options: RecoverPointOptions,
-): Promise<End> {
-  // From a later snapshot, the way to the end is shorter.
-  const newestSnapshot = await maybeNewestSnapshot(catalog, last);
-  const isFromNewestSnapshot = last === timeline && newestSnapshot?.index === snapshot.index;
-  if (!isFromNewestSnapshot) return readEnd(d, catalog, last, options);
+): Promise<FinalAccess> {
+  // If there is a later snapshot, the way to the end is shorter from there.
+  const newestSnapshot = await maybeNewestSnapshot(catalog, lastNumber);
+  const isFromNewestSnapshot = lastNumber === timeline && newestSnapshot?.index === snapshot.index;
+  if (!isFromNewestSnapshot) return readFinalAccess(dependencies, catalog, lastNumber, options);
 
-  if (await keepsAccess(catalog, last, snapshot, index)) return NOT_READ;
-  return replayEnd(d, catalog, last, options);
+  if (await keepsAccess(catalog, lastNumber, snapshot, index)) return NOT_READ;
+  return replayForAccess(dependencies, catalog, lastNumber, options);
 }
 
-/** Avoids a replay if it can, because that builds an index of all keys. @throws as `replayEnd` */
-async function readEnd(
-  d: BackupDependencies,
+/**
+ * Reads the users and roles at the end of a timeline. It avoids a replay if it can, because a
+ * replay builds an index of all keys.
+ *
+ * @throws the errors of `replayForAccess`
+ */
+async function readFinalAccess(
+  dependencies: BackupDependencies,
   catalog: Catalog,
-  timeline: number,
+  timelineNumber: number,
   options: RecoverPointOptions,
-): Promise<End> {
-  const download = { database: newestPathOf(options), onProgress: options.onProgress };
-  const access = await maybeSnapshotAccess(d, catalog, timeline, download);
+): Promise<FinalAccess> {
+  const download = { database: scratchPathOf(options), onProgress: options.onProgress };
+  const access = await maybeSnapshotAccess(dependencies, catalog, timelineNumber, download);
   if (access !== undefined) return { access, fault: undefined };
-  return replayEnd(d, catalog, timeline, options);
+  return replayForAccess(dependencies, catalog, timelineNumber, options);
 }
 
-/** The path of the scratch database with the newest state. */
-function newestPathOf({ database }: RecoverPointOptions): string {
-  return `${database}.newest`;
-}
-
-/** @throws as `mustBeDamage`, unless the result would only be shown */
-async function replayEnd(
-  d: BackupDependencies,
+/**
+ * Replays a timeline to its end or to its first damage, and reads the users and roles there.
+ *
+ * @throws an error that another attempt may not have, such as a failure of the disk or the storage.
+ *   With `restoreAccess`, the result is only shown, so such an error becomes its `fault`, too.
+ */
+async function replayForAccess(
+  dependencies: BackupDependencies,
   catalog: Catalog,
-  timeline: number,
+  timelineNumber: number,
   options: RecoverPointOptions,
-): Promise<End> {
+): Promise<FinalAccess> {
   const { onProgress, acceptLoss, restoreAccess } = options;
-  const database = newestPathOf(options);
+  const database = scratchPathOf(options);
   try {
-    const wanted = {
+    const { damage } = await rebuildPoint(dependencies, catalog, {
       database,
-      timeline,
+      timeline: timelineNumber,
       onProgress,
       acceptLoss,
       stopsAtDamage: true,
       skipsKeys: true,
-    };
-    const { damage } = await rebuildPoint(d, catalog, wanted);
-    return { access: await readAccess(d, database), fault: damage };
+    });
+    return { access: await readAccess(dependencies, database), fault: damage };
   } catch (error) {
     if (restoreAccess === true && error instanceof CodedError) {
       return { access: undefined, fault: error };
     }
-    return {
-      access: undefined,
-      fault: mustBeDamage(error, error instanceof BackupError && !isUnreadable(error)),
-    };
+    const mayBeTransient = error instanceof BackupError && !isUnreadable(error);
+    return { access: undefined, fault: mustBeDamage(error, mayBeTransient) };
   } finally {
-    await d.disk.removeFile(database).catch(() => undefined); // it may not exist
+    // After a failed download, the file may not exist.
+    await dependencies.disk.removeFile(database).catch(() => undefined);
   }
+}
+
+/** Returns the path of the scratch database with the newest state. */
+function scratchPathOf({ database }: RecoverPointOptions): string {
+  return `${database}.newest`;
 }

@@ -2,18 +2,18 @@
  * Finds the users and roles at the end of a timeline without a replay, in the usual case that its
  * last entries do not change them.
  *
- * No function here reports damage, or a store that fails. The caller falls back on a replay, which
- * reads the same objects and reports what is wrong.
+ * No function here reports damage, or a storage that fails. The caller falls back on a replay,
+ * which reads the same objects and reports what is wrong.
  */
 import { CodedError } from "../../../base/errors.ts";
 import { isAccessEntry } from "../../../recovery/replay/newest-access.ts";
 import { readAccess, type StoredAccess } from "../../../recovery/replay/withdraw-access.ts";
 import type { BackupDependencies } from "../dependencies.ts";
 import type { SnapshotName } from "../format/keys.ts";
+import { downloadBase, type BaseOptions } from "./base-snapshot.ts";
 import type { Catalog } from "./catalog.ts";
-import { downloadBase, type RebuildOptions } from "./rebuild.ts";
 
-/** The newest snapshot of a timeline, if it has one and they can be listed. */
+/** Returns the newest snapshot of a timeline, or undefined if it has none or cannot be listed. */
 export function maybeNewestSnapshot(
   catalog: Catalog,
   timelineNumber: number,
@@ -50,14 +50,14 @@ export async function keepsAccess(
 }
 
 /**
- * The users and roles of a timeline's newest snapshot, if it is intact and no later entry changes
- * them. The snapshot is downloaded to `database`, and removed again.
+ * Returns the users and roles of a timeline's newest snapshot, if it is intact and no later entry
+ * changes them. The snapshot is downloaded to `database`, and removed again.
  */
 export async function maybeSnapshotAccess(
   dependencies: BackupDependencies,
   catalog: Catalog,
   timelineNumber: number,
-  { database, onProgress }: Pick<RebuildOptions, "database" | "onProgress">,
+  { database, onProgress }: Pick<BaseOptions, "database" | "onProgress">,
 ): Promise<StoredAccess | undefined> {
   const snapshot = await maybeNewestSnapshot(catalog, timelineNumber);
   if (snapshot === undefined) return undefined;
@@ -66,8 +66,8 @@ export async function maybeSnapshotAccess(
     return await unlessUnreadable(async () => {
       const { timeline } = await catalog.timeline(timelineNumber);
       const download = { database, candidates: [snapshot], onProgress };
-      const sumRule = { takesWrongSum: false, onPassedOver: (): void => undefined };
-      await downloadBase(dependencies, timeline, download, sumRule);
+      const intactOnly = { acceptsMismatch: false, onSkipped: (): void => undefined };
+      await downloadBase(dependencies, timeline, download, intactOnly);
       return readAccess(dependencies, database);
     });
   } finally {
@@ -76,6 +76,7 @@ export async function maybeSnapshotAccess(
   }
 }
 
+/** Returns the result of `read`, or undefined if it fails for any reason other than a bug. */
 async function unlessUnreadable<Value>(read: () => Promise<Value>): Promise<Value | undefined> {
   try {
     return await read();

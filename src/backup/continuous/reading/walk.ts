@@ -1,82 +1,106 @@
-/** Reads a timeline past its damage: after a fault, it goes on with the frame of the next snapshot. */
+/**
+ * Moves through the frames of a timeline in the ways that a plain replay does not need: past
+ * damage, and from the middle of the log.
+ */
 import type { BackupEnd } from "../../service/contract.ts";
 import { type BackupError, isUnreadable } from "../../service/errors.ts";
-import { logKey, type SnapshotName } from "../format/keys.ts";
+import type { SnapshotName } from "../format/keys.ts";
 import type { FrameHeader } from "../format/records.ts";
-import type { Cursor, StoredFrame, Timeline } from "./timeline.ts";
+import { asFrameRange, type Cursor, type StoredFrame, type Timeline } from "./timeline.ts";
 
-/** `index` is the last entry before the fault, and `next` the snapshot after which reading went on. */
-export interface Break {
+/** A stretch of the log that cannot be read. */
+export interface LogGap {
   readonly error: BackupError;
+  /** The last entry before the gap. */
   readonly index: number;
+  /** The snapshot after which the walk goes on. Undefined if the gap reaches the timeline's end. */
   readonly next: SnapshotName | undefined;
 }
 
 export interface WalkOptions {
   readonly from: Cursor;
   readonly end: BackupEnd;
-  /** Oldest first. */
+  /** The timeline's snapshots, oldest first. */
   readonly snapshots: readonly SnapshotName[];
-  /** Returning true ends the walk. The callback may throw for a frame whose entries cannot be used. */
+  /**
+   * Receives each frame, and returns true to end the walk. If it throws because the frame's entries
+   * cannot be read, that counts as a gap.
+   */
   readonly onFrame: (frame: StoredFrame) => Promise<boolean>;
-  /** If the callback throws, the walk ends. */
-  readonly onBreak: (found: Break) => void;
+  /** Receives each gap. If it throws, the walk ends. */
+  readonly onGap: (gap: LogGap) => void;
 }
 
-/** @throws BackupError, but not for damage */
-export async function walk(
+/**
+ * Visits the frames of a timeline. After damage, it goes on at the next snapshot, from which the
+ * later states can be rebuilt again.
+ *
+ * @throws BackupError, but not for damage
+ */
+export async function walkFrames(
   timeline: Timeline,
-  { from, end, snapshots, onFrame, onBreak }: WalkOptions,
+  { from, end, snapshots, onFrame, onGap }: WalkOptions,
 ): Promise<void> {
-  for (let cursor: Cursor | undefined = from; cursor !== undefined;) {
-    let index: number = cursor.index;
+  let cursor: Cursor | undefined = from;
+  while (cursor !== undefined) {
+    let lastIndex: number = cursor.index;
     try {
       for await (const frame of timeline.frames(cursor, end)) {
-        if (await onFrame(frame)) return;
-        ({ index } = frame.header.position);
+        const isDone = await onFrame(frame);
+        if (isDone) return;
+        lastIndex = frame.header.position.index;
       }
-      return await timeline.checkEnd(end, snapshots.at(-1) ?? cursor, index);
+      await timeline.checkEnd(end, snapshots.at(-1) ?? cursor, lastIndex);
+      return;
     } catch (error) {
       if (!isUnreadable(error)) throw error;
-      const next = snapshots.find((snapshot) => snapshot.index > index);
-      onBreak({ error, index, next });
+      const next = snapshots.find((snapshot) => snapshot.index > lastIndex);
+      onGap({ error, index: lastIndex, next });
       cursor = next;
     }
   }
 }
 
 /**
- * Finds, by a binary search of the objects, a cursor after `from` before which no frame is wanted.
+ * Moves a cursor forward over frames that are not wanted, without reading them all. It is a binary
+ * search over the first frame of each object. An unreadable object is never skipped on its own
+ * account.
  *
- * @param isEarly whether all entries before that frame are unwanted
+ * @param mayBeginAt whether all entries before the frame with this header are unwanted
  * @throws BackupError, but not for damage
  */
-export async function skipEarly(
+export async function seekForward(
   timeline: Timeline,
   from: Cursor,
-  isEarly: (header: FrameHeader) => boolean,
+  mayBeginAt: (header: FrameHeader) => boolean,
 ): Promise<Cursor> {
   const merged = (await timeline.merged()).filter(({ name }) => name.first > from.sequence);
-  const afterMerged = Math.max(from.sequence, merged.at(-1)?.name.last ?? 0) + 1;
-  const single = (await timeline.unmerged(afterMerged)).map(({ name }) => ({
-    key: logKey(timeline.number, name),
-    name: { first: name, last: name },
-  }));
-  const objects = [...merged, ...single];
-  let found = from;
-  for (let [low, high] = [0, objects.length]; low < high;) {
+  const firstUnmerged = Math.max(from.sequence, merged.at(-1)?.name.last ?? 0) + 1;
+  const unmerged = await timeline.unmerged(firstUnmerged);
+  const objects = [...merged, ...unmerged.map(asFrameRange)];
+
+  let cursor = from;
+  let low = 0;
+  let high = objects.length;
+  while (low < high) {
     const middle = (low + high) >> 1;
     const { key, name } = objects[middle]!;
     const header = await maybeFirstHeader(timeline.framesOf(key, name));
-    if (header === undefined || !isEarly(header)) high = middle;
-    else [found, low] = [{ sequence: header.sequence, index: header.first - 1 }, middle + 1];
+    if (header !== undefined && mayBeginAt(header)) {
+      cursor = { sequence: header.sequence, index: header.first - 1 };
+      low = middle + 1;
+    } else {
+      high = middle;
+    }
   }
-  return found;
+  return cursor;
 }
 
 /**
- * The frames with entries after `index`, or from where the timeline begins if that is later. @throws
- * BackupError
+ * Reads the frames that have entries after `index`, or after the timeline's oldest snapshot if that
+ * is later. A timeline without a snapshot yields no frames.
+ *
+ * @throws BackupError
  */
 export async function* framesAfter(
   timeline: Timeline,
@@ -84,12 +108,13 @@ export async function* framesAfter(
   end: BackupEnd,
 ): AsyncGenerator<StoredFrame> {
   const snapshots = await timeline.snapshots();
-  const snapshot = snapshots.findLast((each) => each.index <= index) ?? snapshots[0];
+  const snapshot = snapshots.findLast((candidate) => candidate.index <= index) ?? snapshots[0];
   if (snapshot === undefined) return;
-  const from = await skipEarly(timeline, snapshot, ({ first }) => first <= index + 1);
+  const from = await seekForward(timeline, snapshot, ({ first }) => first <= index + 1);
   yield* timeline.frames({ sequence: from.sequence, index: Math.max(from.index, index) }, end);
 }
 
+/** Returns the header of the first frame, or undefined if that frame is missing or damaged. */
 async function maybeFirstHeader(
   frames: AsyncIterable<StoredFrame>,
 ): Promise<FrameHeader | undefined> {

@@ -197,7 +197,7 @@ test("what root writes belongs to the owner of the backup, or of a folder withou
   // counted, too.
   const uid = process.getuid!() || 4242;
   t.mock.method(process as { geteuid(): number }, "geteuid", () => 0);
-  const give = t.mock.method(Files.prototype, "give");
+  const setOwner = t.mock.method(Files.prototype, "setOwner");
   for (const [name, owned] of [
     ["owned", ""],
     ["shared", "timelines"],
@@ -211,5 +211,5 @@ test("what root writes belongs to the owner of the backup, or of a folder withou
       assert.equal(statSync(join(top, name, path)).uid, uid, path);
     }
   }
-  assert.equal(give.mock.callCount(), 10);
+  assert.equal(setOwner.mock.callCount(), 10);
 });

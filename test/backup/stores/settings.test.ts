@@ -8,7 +8,8 @@ import {
   openBackupDependencies,
   openWriterDependencies,
 } from "../../../src/backup/continuous/node/dependencies.ts";
-import { isBackupUrl, parseBackupUrl } from "../../../src/backup/continuous/node/url.ts";
+import { parseBackupUrl } from "../../../src/backup/continuous/node/url.ts";
+import { isBackupUrl } from "../../../src/base/addresses/url-as-path.ts";
 import { s3Environment, useS3Environment } from "../../support/s3-environment.ts";
 import { fileWith, folder, newKey } from "./codec-fixture.ts";
 import { fails } from "./conformance.ts";

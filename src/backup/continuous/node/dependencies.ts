@@ -1,4 +1,9 @@
-/** The real stores and the real codec. Their libraries are loaded when a setting needs them. */
+/**
+ * Connects a backup to the real world: to an S3 bucket or a directory, and to gzip and age. The
+ * rest of `backup/continuous` knows these only as the interfaces `ObjectStore` and `Codec`.
+ *
+ * The AWS SDK and the age library are loaded only when a setting needs them.
+ */
 import { createHash } from "node:crypto";
 import type { Platform } from "../../../base/platform/platform.ts";
 import type { BackupDependencies } from "../dependencies.ts";
@@ -19,8 +24,8 @@ export interface BackupSettings {
 }
 
 /**
- * Checks the settings. It makes no request, so it also succeeds while the store is down. End with
- * `store.close()`.
+ * Checks the settings, and opens the store and the codec. It makes no request, so it also succeeds
+ * while the storage is down. The caller must call `store.close()` at the end.
  *
  * @throws BackupError `BACKUP_SETTING_INVALID`
  */
@@ -35,29 +40,35 @@ export async function openBackupDependencies(
 }
 
 /**
- * The same for whoever uploads entries and snapshots, which needs a key or the recipient `none`. @throws
- * BackupError `BACKUP_SETTING_INVALID`
+ * Like `openBackupDependencies`, for a process that uploads entries and snapshots. Its settings
+ * must have a key, or the recipient `none`.
+ *
+ * @throws BackupError `BACKUP_SETTING_INVALID`
  */
 export async function openWriterDependencies(
   settings: BackupSettings,
   platform: Pick<Platform, "disk" | "clock" | "log" | "random">,
 ): Promise<BackupDependencies> {
-  parseBackupUrl(settings.url); // nobody should make a key for a URL that is wrong
+  // A wrong URL is reported before a missing key, so that nobody makes a key for it.
+  parseBackupUrl(settings.url);
   const recipients = recipientsToWriteFor(settings.recipients ?? [], settings.identityFile);
   return openBackupDependencies({ ...settings, recipients }, platform);
 }
 
-/** The content of an identity file with a new key. */
+/** Generates a key, and returns the content of an identity file with it. */
 export async function newIdentityFile(): Promise<string> {
-  return (await import("./codec/age.ts")).newIdentityText();
+  const { newIdentityText } = await import("./codec/age.ts");
+  return newIdentityText();
 }
 
 /**
- * The fingerprint that a member shows when it encrypts for the keys of this file. @throws
- * BackupError `BACKUP_SETTING_INVALID`
+ * Returns the fingerprint that a member shows when it encrypts for the keys of this file.
+ *
+ * @throws BackupError `BACKUP_SETTING_INVALID`
  */
 export async function recipientsIdOf(identityFile: string): Promise<string> {
-  return (await openCodec([], identityFile)).recipientsId!;
+  const codec = await openCodec([], identityFile);
+  return codec.recipientsId!;
 }
 
 async function openStore(location: BackupLocation): Promise<ObjectStore> {

@@ -1,4 +1,9 @@
-/** Chooses the folder that a backup empties at its start, and checks that nothing of value is in it. */
+/**
+ * Chooses the scratch directory of a backup, in which it keeps a copy of `db`.
+ *
+ * The backup empties that directory at its start. So it never uses the user's directory itself, but
+ * a subdirectory with a name of its own, and checks that nothing of value is in there.
+ */
 import { createHash } from "node:crypto";
 import { accessSync, constants, existsSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, join, resolve, sep } from "node:path";
@@ -7,67 +12,75 @@ import { BackupError } from "../../service/errors.ts";
 import { parseBackupUrl } from "./url.ts";
 
 export interface ScratchSettings {
+  /** The URL of the backup. */
   readonly url: string;
   readonly identityFile?: string | undefined;
-  /** The folder that the user has chosen. Others may use it, too. */
+  /** The directory that the user has chosen. Other processes may use it, too. */
   readonly parent: string;
   /**
    * Distinguishes this process from other users of `parent`, and is the same at its next start.
    * Undefined if `parent` is not shared.
    */
   readonly owner: string | undefined;
-  /** The folders with the server's files. */
+  /** The directories with the server's files. */
   readonly serverFolders: readonly string[];
 }
 
-/** A subfolder of `parent`. Nothing is created. @throws BackupError `BACKUP_SETTING_INVALID` */
-export function scratchFolder({
-  url,
-  identityFile,
-  parent,
-  owner,
-  serverFolders,
-}: ScratchSettings): string {
-  const suffix =
-    owner === undefined ? "" : `-${createHash("sha256").update(owner).digest("hex").slice(0, 12)}`;
-  const scratch = join(resolve(parent), `walnut-backup${suffix}.tmp`);
-  const location = parseBackupUrl(url);
-  const stores = location.kind === "file" ? [location.path] : [];
-  for (const store of stores) {
-    const folder = serverFolders.find((each) => isInside(store, each));
-    if (folder !== undefined) {
-      reject(
-        `the backup at ${location.url} would be inside ${folder}, and be lost with it: choose another folder`,
+/**
+ * Returns the path of the scratch directory, a subdirectory of `parent`. It creates nothing. It
+ * also checks that a backup at a `file://` URL does not lie within the server's own directories.
+ *
+ * @throws BackupError `BACKUP_SETTING_INVALID`
+ */
+export function scratchFolder(settings: ScratchSettings): string {
+  const { identityFile, parent, owner, serverFolders } = settings;
+  const scratch = join(resolve(parent), scratchNameOf(owner));
+  const location = parseBackupUrl(settings.url);
+  const protectedPaths = [...serverFolders];
+
+  if (location.kind === "file") {
+    const enclosing = serverFolders.find((directory) => isInside(location.path, directory));
+    if (enclosing !== undefined) {
+      rejectSetting(
+        `the backup at ${location.url} would be inside ${enclosing}, and be lost with it: choose another folder`,
       );
     }
+    protectedPaths.push(location.path);
   }
-  const other = "choose another scratch folder";
-  for (const path of [
-    ...serverFolders,
-    ...stores,
-    ...(identityFile === undefined ? [] : [identityFile]),
-  ]) {
+  if (identityFile !== undefined) protectedPaths.push(identityFile);
+
+  const advice = "choose another scratch folder";
+  for (const path of protectedPaths) {
     if (isInside(path, scratch)) {
-      reject(`${path} is inside ${scratch}, which the backup empties: ${other}`);
+      rejectSetting(`${path} is inside ${scratch}, which the backup empties: ${advice}`);
     }
     if (isInside(scratch, path)) {
-      reject(`the backup's scratch folder ${scratch} is inside ${path}: ${other}`);
+      rejectSetting(`the backup's scratch folder ${scratch} is inside ${path}: ${advice}`);
     }
   }
-  if (owner !== undefined && !canHoldFolders(nearestExisting(resolve(parent)))) {
-    reject(`the backup cannot create a folder in ${parent}: check its owner and mode, or ${other}`);
+
+  if (owner !== undefined && !isWritableDirectory(nearestExisting(resolve(parent)))) {
+    rejectSetting(
+      `the backup cannot create a folder in ${parent}: check its owner and mode, or ${advice}`,
+    );
   }
   return scratch;
 }
 
-/** Whether the path is the folder, or lies below it. */
-function isInside(path: string, folder: string): boolean {
-  return join(realPath(path), sep).startsWith(join(realPath(folder), sep));
+function scratchNameOf(owner: string | undefined): string {
+  if (owner === undefined) return "walnut-backup.tmp";
+  const ownerHash = createHash("sha256").update(owner).digest("hex").slice(0, 12);
+  return `walnut-backup-${ownerHash}.tmp`;
 }
 
-/** Resolves the symbolic links in the part of the path that exists. */
-function realPath(given: string): string {
-  const path = resolve(given);
+/** Whether a path is the directory, or lies below it, once symbolic links are resolved. */
+function isInside(path: string, directory: string): boolean {
+  return join(realPath(path), sep).startsWith(join(realPath(directory), sep));
+}
+
+/** Resolves the symbolic links in the part of a path that exists. */
+function realPath(givenPath: string): string {
+  const path = resolve(givenPath);
   try {
     return realpathSync(path);
   } catch {
@@ -75,11 +88,12 @@ function realPath(given: string): string {
   }
 }
 
+/** Returns the path itself if it exists, or else its nearest ancestor that does. */
 function nearestExisting(path: string): string {
   return existsSync(path) || dirname(path) === path ? path : nearestExisting(dirname(path));
 }
 
-function canHoldFolders(path: string): boolean {
+function isWritableDirectory(path: string): boolean {
   try {
     accessSync(path, constants.W_OK | constants.X_OK);
     return statSync(path).isDirectory();
@@ -88,6 +102,6 @@ function canHoldFolders(path: string): boolean {
   }
 }
 
-function reject(detail: string): never {
+function rejectSetting(detail: string): never {
   throw new BackupError("BACKUP_SETTING_INVALID", escapeLine(detail));
 }

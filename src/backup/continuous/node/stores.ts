@@ -1,8 +1,9 @@
-/** What both stores have in common. */
+/** Helpers that the S3 store, the directory store and the codec share. */
 import { escapeLine } from "../../../base/display/control-characters.ts";
 import { seconds } from "../../../base/units.ts";
 import { BackupError } from "../../service/errors.ts";
 
+/** A stream of bytes, in parts of any size. */
 export type Parts = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 /** A request that makes no progress for this long fails. */
@@ -10,43 +11,51 @@ export const STALL_MS = seconds(10);
 
 const QUOTE_LENGTH_MAX = 300;
 
-/** The order of S3's listings: that of the UTF-8 bytes. */
+/** Compares two keys in the order of S3's listings, which is the order of their UTF-8 bytes. */
 export function compareKeys(a: string, b: string): number {
   return Buffer.compare(Buffer.from(a), Buffer.from(b));
 }
 
-/** Text from a store, as one line of bounded length. */
+/** Makes untrusted text safe to quote in a message: one line of bounded length. */
 export function printable(text: string): string {
   return escapeLine(text.slice(0, QUOTE_LENGTH_MAX)) + (text.length > QUOTE_LENGTH_MAX ? "…" : "");
 }
 
+/** Returns the error for a request to a store that was closed. */
 export function stoppedError(url: string): BackupError {
   return new BackupError("BACKUP_STOPPED", `the requests to ${url} were canceled`);
 }
 
-/** Copies of the bytes in blocks of exactly `size`, except for the last one. No block is empty. */
-export async function* blocksOf(parts: Parts, size: number): AsyncGenerator<Buffer, void> {
-  let block = Buffer.alloc(0);
-  let used = 0;
+/**
+ * Copies a stream into blocks of exactly `blockBytes`, except for the last block. No block is
+ * empty, and each block stays valid.
+ */
+export async function* blocksOf(parts: Parts, blockBytes: number): AsyncGenerator<Buffer, void> {
+  // Most objects are far smaller than a block, so the first block grows as it is filled.
+  let block: Buffer = Buffer.alloc(0);
+  let usedBytes = 0;
   for await (const part of parts) {
-    for (let at = 0; at < part.length;) {
-      const piece = part.subarray(at, at + size - used);
-      // Most objects are far smaller than a block.
-      if (used + piece.length > block.length) {
-        const larger = Buffer.allocUnsafe(
-          Math.min(size, Math.max(used + piece.length, 4 * block.length)),
-        );
-        block.copy(larger, 0, 0, used);
+    let offset = 0;
+    while (offset < part.length) {
+      const piece = part.subarray(offset, offset + blockBytes - usedBytes);
+      const neededBytes = usedBytes + piece.length;
+      if (neededBytes > block.length) {
+        const newBytes = Math.min(blockBytes, Math.max(neededBytes, 4 * block.length));
+        const larger = Buffer.allocUnsafe(newBytes);
+        block.copy(larger, 0, 0, usedBytes);
         block = larger;
       }
-      block.set(piece, used);
-      used += piece.length;
-      at += piece.length;
-      if (used < size) continue;
-      yield block;
-      block = Buffer.allocUnsafe(size);
-      used = 0;
+
+      block.set(piece, usedBytes);
+      usedBytes += piece.length;
+      offset += piece.length;
+
+      if (usedBytes === blockBytes) {
+        yield block;
+        block = Buffer.allocUnsafe(blockBytes);
+        usedBytes = 0;
+      }
     }
   }
-  if (used > 0) yield block.subarray(0, used);
+  if (usedBytes > 0) yield block.subarray(0, usedBytes);
 }

@@ -1,32 +1,40 @@
-/** The URL of a backup. This file loads no library, so that the parsing of flags can use it. */
+/** Parses the URL of a backup. This file loads no library, so that the parsing of flags can use it. */
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { escapeLine, hasControls } from "../../../base/display/control-characters.ts";
 import { BackupError } from "../../service/errors.ts";
 
-/** `url` is the text as it was given, without a last `/`. `prefix` is empty or ends with `/`. */
+/**
+ * Where a backup is stored. `url` is the text as it was given, without a trailing `/`. `prefix` is
+ * empty or ends with `/`.
+ */
 export type BackupLocation =
   | { readonly kind: "s3"; readonly url: string; readonly bucket: string; readonly prefix: string }
   | { readonly kind: "file"; readonly url: string; readonly path: string };
 
 const FORMS = "use s3://bucket/prefix or file:///path";
-/** Wider than AWS's rule for new buckets: old ones and other stores allow capitals and `_`. */
+/** Splits a URL into its scheme, its host and its path. */
+const URL_PARTS = /^([a-z][a-z\d+.-]*):\/\/([^/]*)(.*)$/is;
+/**
+ * The name of a bucket. This is wider than AWS's rule for new buckets, because old buckets and
+ * other providers allow capitals and `_`.
+ */
 const BUCKET = /^[a-z\d][\w.-]{0,253}[a-z\d]$/i;
 /** S3's limit for a key is 1,024 bytes. The rest is for the names of the objects. */
 const PREFIX_BYTES_MAX = 768;
 
-export { isBackupUrl } from "../../../base/addresses/url-as-path.ts";
-
 /**
- * As for AWS's own command, the prefix of `s3://` is taken literally. The path of `file://` is
- * percent-encoded.
+ * Parses and checks a URL. The prefix of `s3://` is taken literally, as AWS's own command takes it.
+ * The path of `file://` is percent-encoded.
  *
- * @throws BackupError `BACKUP_SETTING_INVALID`; it repeats no text that may contain a secret
+ * @throws BackupError `BACKUP_SETTING_INVALID`. The error quotes no text that may contain a secret.
  */
 export function parseBackupUrl(text: string): BackupLocation {
-  const [, scheme = "", host = "", path = ""] =
-    /^([a-z][a-z\d+.-]*):\/\/([^/]*)(.*)$/is.exec(text) ?? [];
-  if (/[:@]/.test(host) || (scheme === "" && text.includes("@"))) {
+  const [, scheme = "", host = "", path = ""] = URL_PARTS.exec(text) ?? [];
+
+  // The first two checks do not quote the URL, and must come before the checks that do.
+  const hasCredentialsOrPort = /[:@]/.test(host) || (scheme === "" && text.includes("@"));
+  if (hasCredentialsOrPort) {
     throw invalid(
       `the backup URL has credentials or a port: ${FORMS}, and set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL`,
     );
@@ -42,15 +50,18 @@ export function parseBackupUrl(text: string): BackupLocation {
   }
 
   const url = `${scheme}://${host}${path.replace(/\/+$/, "")}`;
-  if (scheme.toLowerCase() === "s3") return bucketOf(url, host, path.replace(/^\/|\/+$/g, ""));
-  if (scheme.toLowerCase() === "file") return folderOf(url, host);
+  if (scheme.toLowerCase() === "s3") {
+    return bucketLocation(url, host, path.replace(/^\/|\/+$/g, ""));
+  }
+  if (scheme.toLowerCase() === "file") return directoryLocation(url, host);
+
   if (text.startsWith("/")) throw invalidUrl(text, "is a path: put file:// before it");
   const advice =
     scheme === "" ? "" : "; for another store than AWS, set AWS_ENDPOINT_URL to its address";
   throw invalidUrl(text, `is not supported: ${FORMS}${advice}`);
 }
 
-function bucketOf(url: string, bucket: string, prefix: string): BackupLocation {
+function bucketLocation(url: string, bucket: string, prefix: string): BackupLocation {
   if (!BUCKET.test(bucket)) {
     throw invalidUrl(url, "has no valid name of a bucket: use s3://bucket/prefix");
   }
@@ -60,7 +71,8 @@ function bucketOf(url: string, bucket: string, prefix: string): BackupLocation {
       "names a directory bucket, whose listings have no order: use a general purpose bucket",
     );
   }
-  if (prefix !== "" && prefix.split("/").some((part) => /^\.{0,2}$/.test(part))) {
+  const hasEmptyOrDotPart = prefix.split("/").some((part) => /^\.{0,2}$/.test(part));
+  if (prefix !== "" && hasEmptyOrDotPart) {
     throw invalidUrl(
       url,
       'has "//", "." or ".." in its prefix, which stores treat differently: remove it',
@@ -74,7 +86,7 @@ function bucketOf(url: string, bucket: string, prefix: string): BackupLocation {
   return { kind: "s3", url, bucket, prefix: prefix === "" ? "" : `${prefix}/` };
 }
 
-function folderOf(url: string, host: string): BackupLocation {
+function directoryLocation(url: string, host: string): BackupLocation {
   if (host !== "" && host !== "localhost") {
     throw invalidUrl(
       url,

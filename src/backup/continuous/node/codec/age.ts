@@ -1,6 +1,11 @@
 /**
- * Encryption in the format of age. The library's own messages may repeat a key, so they are not
- * passed on.
+ * Encrypts and decrypts in the format of age.
+ *
+ * age calls a public key a _recipient_, and a private key an _identity_. An object is encrypted for
+ * a set of recipients, and the identity of any of them opens it. So a member can upload without
+ * holding a private key.
+ *
+ * The library's own error messages may quote a key, so they are not passed on.
  */
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -12,60 +17,70 @@ import { readIdentities } from "./identity-file.ts";
 
 const BLOCK_BYTES = kibibytes(256);
 /**
- * The library would keep a header of any length in memory. This is enough for a thousand
- * recipients.
+ * The limit for an object's age header, which is enough for a thousand recipients. The library
+ * would keep a header of any length in memory.
  */
 const HEADER_BYTES_MAX = 4 * BLOCK_BYTES;
 
-/** A new key, in the form of `age-keygen`. */
+/** Generates a key, and returns it in the form in which `age-keygen` writes it. */
 export async function newIdentityText(): Promise<string> {
   const identity = await generateX25519Identity();
   return `# public key: ${await identityToRecipient(identity)}\n${identity}\n`;
 }
 
+/** The recipients of the settings, and the identities that the identity file had at one time. */
 export class AgeKeys {
   readonly identityFile: string | undefined;
   /** Whether objects are also encrypted for former keys, none of which is in the file any more. */
-  keepsFormer = false;
-  /** The recipients of the settings, and the lines of the file. */
-  readonly #given: readonly string[];
-  readonly #identities: string[] = [];
-  readonly #replaced = new Set<string>();
+  encryptsForFormerKeys = false;
+
+  /** The recipients as the settings give them. */
+  readonly #configuredRecipients: readonly string[];
+  /** All recipients for which `#encrypter` encrypts. */
   readonly #recipients = new Set<string>();
-  /** The public keys of the identities. */
-  readonly #own = new Set<string>();
+  /** The private keys in the identity file, in their order. */
+  readonly #identities: string[] = [];
+  /** The public keys of `#identities`. */
+  readonly #recipientsOfIdentities = new Set<string>();
+  /** The private keys from the file of replaced keys. They only decrypt. */
+  readonly #replacedIdentities = new Set<string>();
   readonly #encrypter = new Encrypter();
   readonly #decrypter = new Decrypter();
 
-  private constructor(given: readonly string[], identityFile: string | undefined) {
-    this.#given = given;
+  private constructor(recipients: readonly string[], identityFile: string | undefined) {
+    this.#configuredRecipients = recipients;
     this.identityFile = identityFile;
   }
 
   /**
-   * Without recipients, it encrypts for the identities of the file. @throws BackupError
-   * `BACKUP_SETTING_INVALID`
+   * Checks the recipients, and reads the identity file. Without recipients, the result encrypts for
+   * the identities of the file.
+   *
+   * @throws BackupError `BACKUP_SETTING_INVALID`
    */
   static async open(
     recipients: readonly string[],
     identityFile: string | undefined,
   ): Promise<AgeKeys> {
     const keys = new AgeKeys(recipients, identityFile);
-    for (const [index, recipient] of recipients.entries()) {
-      await checkRecipient(
-        recipient.trim(),
-        recipients.length === 1 ? "the recipient" : `recipient ${index + 1}`,
-      );
+    for (const [position, recipient] of recipients.entries()) {
+      const name = recipients.length === 1 ? "the recipient" : `recipient ${position + 1}`;
+      await checkRecipient(recipient.trim(), name);
       keys.#addRecipient(recipient.trim());
     }
     if (identityFile === undefined) return keys;
+
     readIdentities(identityFile, (identity) => {
       keys.#decrypter.addIdentity(identity);
       keys.#identities.push(identity);
     });
-    for (const identity of keys.#identities) keys.#own.add(await identityToRecipient(identity));
-    if (recipients.length === 0) for (const recipient of keys.#own) keys.#addRecipient(recipient);
-    if (recipients.length > 0 && !(await keys.#opensOwnObjects())) {
+    for (const identity of keys.#identities) {
+      keys.#recipientsOfIdentities.add(await identityToRecipient(identity));
+    }
+
+    if (recipients.length === 0) {
+      for (const recipient of keys.#recipientsOfIdentities) keys.#addRecipient(recipient);
+    } else if (!(await keys.#opensOwnObjects())) {
       throw invalid(
         `no identity in ${printable(identityFile)} belongs to a recipient, so it could not open the backup: \`age-keygen -y FILE\` prints the recipients of a file`,
       );
@@ -74,95 +89,116 @@ export class AgeKeys {
   }
 
   /**
-   * The keys of the file as it is now; `this` if they are the same. A file without any of the
-   * present keys may be a mistake, and so may be the loss of the former file. While the keys are in
-   * use, it therefore encrypts for both, so that either file opens the backup.
+   * Returns the keys of the identity file as it is now, or `this` if they are the same.
    *
+   * If the file has none of the present keys, it may have been overwritten by mistake, or the
+   * former file may be lost. While the keys are in use, the result therefore encrypts for both sets
+   * of keys, so that either file opens what is uploaded from now on.
+   *
+   * @param isInUse whether a backup may have been encrypted for the present keys
    * @throws BackupError `BACKUP_SETTING_INVALID`
    */
   async reopen(isInUse: boolean): Promise<AgeKeys> {
     const identities: string[] = [];
     readIdentities(this.identityFile!, (identity) => identities.push(identity));
-    this.#assertNoKeyReturns(identities);
+    this.#checkNoReplacedKeyReturns(identities);
     if (identities.join() === this.#identities.join()) return this;
-    const next = await AgeKeys.open(this.#given, this.identityFile);
-    next.keepsFormer =
-      isInUse && ![...next.#recipients].some((recipient) => this.#recipients.has(recipient));
-    if (next.keepsFormer) for (const recipient of this.#recipients) next.#addRecipient(recipient);
-    return next;
+
+    const newKeys = await AgeKeys.open(this.#configuredRecipients, this.identityFile);
+    if (isInUse && newKeys.#recipients.isDisjointFrom(this.#recipients)) {
+      newKeys.encryptsForFormerKeys = true;
+      for (const recipient of this.#recipients) newKeys.#addRecipient(recipient);
+    }
+    return newKeys;
   }
 
+  /** A fingerprint of the whole set of recipients. */
   get recipientsId(): string {
     return fingerprintOf([...this.#recipients].sort().join());
   }
 
+  /** A fingerprint of each recipient and of each identity's public key, sorted. */
   get keyIds(): string[] {
-    return [...new Set([...this.#recipients, ...this.#own])].map(fingerprintOf).sort();
+    return [...this.#recipients.union(this.#recipientsOfIdentities)].map(fingerprintOf).sort();
   }
 
   async *encrypt(parts: Parts): AsyncGenerator<Uint8Array, void> {
-    const source = new Source(parts);
+    const input = new InputStream(parts);
     try {
-      yield* await this.#encrypter.encrypt(source.stream);
+      yield* await this.#encrypter.encrypt(input.stream);
     } finally {
-      source.close();
+      input.close();
     }
   }
 
-  /** @throws BackupError `BACKUP_WRONG_KEY`, `BACKUP_DAMAGED`, or the error of `parts` */
+  /**
+   * Decrypts an object. The keys must have an identity file.
+   *
+   * @throws BackupError `BACKUP_WRONG_KEY`, `BACKUP_DAMAGED`, or the error of `parts`
+   */
   async *decrypt(parts: Parts): AsyncGenerator<Uint8Array, void> {
-    const source = new Source(parts, HEADER_BYTES_MAX);
-    const unusable = this.#addReplacedKeys();
-    let fault = "it has no valid age header";
+    const input = new InputStream(parts, HEADER_BYTES_MAX);
+    const replacedKeysFault = this.#loadReplacedKeys();
+    let isHeaderRead = false;
     try {
-      const stream = await this.#decrypter.decrypt(source.stream);
-      source.bytesMax = Infinity;
-      fault = "its encrypted data was changed or ends early";
-      yield* stream;
+      const plain = await this.#decrypter.decrypt(input.stream);
+      isHeaderRead = true;
+      input.bytesMax = Infinity;
+      yield* plain;
     } catch (error) {
-      if (source.failure !== undefined) throw source.failure.error;
-      if (!isWrongKey(error)) throw new BackupError("BACKUP_DAMAGED", fault);
+      if (input.failure !== undefined) throw input.failure.error;
+      if (isWrongKey(error)) {
+        const alsoFault = replacedKeysFault === undefined ? "" : `, and ${replacedKeysFault}`;
+        throw new BackupError(
+          "BACKUP_WRONG_KEY",
+          `no identity in ${printable(this.identityFile!)} opens it${alsoFault}`,
+        );
+      }
       throw new BackupError(
-        "BACKUP_WRONG_KEY",
-        `no identity in ${printable(this.identityFile!)} opens it${unusable}`,
+        "BACKUP_DAMAGED",
+        isHeaderRead
+          ? "its encrypted data was changed or ends early"
+          : "it has no valid age header",
       );
     } finally {
-      source.close();
+      input.close();
     }
   }
 
   /**
-   * `walnut authority` moves replaced keys to `backup-key.old.txt`. They only decrypt. @returns a
-   * clause if that file is unusable
+   * Adds the keys of `backup-key.old.txt` to the decrypter, so that older objects still open. That
+   * is the file to which `walnut authority` moves replaced keys.
+   *
+   * @returns why that file cannot be used, or undefined if it was read or does not exist
    */
-  #addReplacedKeys(): string {
+  #loadReplacedKeys(): string | undefined {
     const path = this.identityFile!.replace(/\bbackup-key\.txt$/, "backup-key.old.txt");
-    if (path === this.identityFile || !existsSync(path)) return "";
+    if (path === this.identityFile || !existsSync(path)) return undefined;
     try {
       readIdentities(path, (identity) => {
-        if (!this.#replaced.has(identity)) this.#decrypter.addIdentity(identity);
-        this.#replaced.add(identity);
+        if (!this.#replacedIdentities.has(identity)) this.#decrypter.addIdentity(identity);
+        this.#replacedIdentities.add(identity);
       });
-      return "";
+      return undefined;
     } catch (error) {
-      return `, and ${(error as BackupError).detail}`;
+      return (error as BackupError).detail;
     }
   }
 
   /**
-   * An older copy of the cluster directory must not bring back a replaced key, which may have
-   * leaked.
+   * Rejects an identity file that brings back a replaced key, as an older copy of the cluster
+   * directory would. The key may have been replaced because it has leaked.
    *
    * @throws BackupError `BACKUP_SETTING_INVALID`
    */
-  #assertNoKeyReturns(identities: readonly string[]): void {
-    this.#addReplacedKeys();
+  #checkNoReplacedKeyReturns(newIdentities: readonly string[]): void {
+    this.#loadReplacedKeys();
     // The file of replaced keys ends with the key that has replaced them.
-    const replaced = [...this.#replaced].slice(0, -1);
-    const returns = identities.some(
+    const replaced = [...this.#replacedIdentities].slice(0, -1);
+    const bringsKeyBack = newIdentities.some(
       (identity) => replaced.includes(identity) && !this.#identities.includes(identity),
     );
-    if (!returns) return;
+    if (!bringsKeyBack) return;
     throw invalid(
       `${printable(this.identityFile!)} is outdated, because it has a key that was replaced: copy the current folder to this machine`,
     );
@@ -173,6 +209,7 @@ export class AgeKeys {
     this.#encrypter.addRecipient(recipient);
   }
 
+  /** Whether one of the identities opens an object that is encrypted for the recipients. */
   async #opensOwnObjects(): Promise<boolean> {
     try {
       await this.#decrypter.decryptHeader(await this.#encrypter.encrypt(""));
@@ -185,43 +222,53 @@ export class AgeKeys {
 }
 
 /**
- * Adapts parts to the stream that the library reads, and distinguishes their errors from the
- * library's.
+ * Turns parts into the web stream that the library reads. It remembers an error of the parts, so
+ * that a failure of the storage is not taken for an error of the library.
  */
-class Source {
-  /** The stream ends after this many bytes. */
+class InputStream {
+  /** The stream ends once it has delivered at least this many bytes. */
   bytesMax: number;
+  /** The error that the parts have thrown, if any. */
   failure: { readonly error: unknown } | undefined;
   readonly stream = new ReadableStream<Uint8Array>(
-    { pull: (queue) => this.#pull(queue) },
+    { pull: (controller) => this.#pull(controller) },
     { highWaterMark: 0 },
   );
   readonly #blocks: AsyncGenerator<Uint8Array, void>;
-  #bytes = 0;
+  #deliveredBytes = 0;
 
   constructor(parts: Parts, bytesMax = Infinity) {
     this.#blocks = blocksOf(parts, BLOCK_BYTES);
     this.bytesMax = bytesMax;
   }
 
-  /** Does not wait: the library reads ahead, and that read may be waiting for the store. */
+  /**
+   * Releases the parts. It does not wait for that, because the library reads ahead, and that read
+   * may be waiting for the storage.
+   */
   close(): void {
+    // The caller has its result or its error already, so a failure to release changes nothing.
     this.#blocks.return().catch(() => {});
   }
 
-  async #pull(queue: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
-    if (this.#bytes >= this.bytesMax) return queue.close();
+  async #pull(controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
+    if (this.#deliveredBytes >= this.bytesMax) return controller.close();
     const next = await this.#blocks.next().catch((error: unknown) => {
       this.failure = { error };
       throw error;
     });
-    if (next.done === true) return queue.close();
-    this.#bytes += next.value.length;
-    queue.enqueue(next.value);
+    if (next.done === true) return controller.close();
+    this.#deliveredBytes += next.value.length;
+    controller.enqueue(next.value);
   }
 }
 
-/** An invalid text may be a secret, so the error quotes it only if it begins like a recipient. */
+/**
+ * Checks that a text is a recipient for which the library can encrypt. An invalid text may be a
+ * secret, so the error quotes it only if it has the form of a recipient.
+ *
+ * @param name the words that name the recipient in an error
+ */
 async function checkRecipient(recipient: string, name: string): Promise<void> {
   if (/AGE-SECRET-KEY-/i.test(recipient)) {
     throw invalid(
@@ -245,8 +292,8 @@ async function checkRecipient(recipient: string, name: string): Promise<void> {
 }
 
 /**
- * Recipients are shown only as a hash, because whoever knows one can encrypt a forged object for
- * it.
+ * Returns a short hash of recipients. They are shown only in this form, because whoever knows a
+ * recipient can encrypt a forged object for it.
  */
 function fingerprintOf(recipients: string): string {
   return createHash("sha256").update(recipients).digest("hex").slice(0, 16);

@@ -1,4 +1,7 @@
-/** Reads a file of age's private keys. No message repeats a line of it. */
+/**
+ * Reads an identity file, which has age's private keys, one on each line. No error quotes a line of
+ * the file, because any line may be a secret.
+ */
 import { closeSync, openSync, readSync } from "node:fs";
 import { textOfFile } from "../../../../base/input/text-file.ts";
 import { describeError } from "../../../../base/errors.ts";
@@ -9,7 +12,7 @@ import { printable } from "../stores.ts";
 const FILE_BYTES_MAX = kibibytes(256);
 const MAKE_ONE = "`age-keygen -o FILE` makes an age key";
 
-/** Files that are commonly mistaken for an identity file, recognized by their first line. */
+/** The first lines of files that are often mistaken for an identity file, and the advice for each. */
 const MISTAKES: readonly (readonly [RegExp, string])[] = [
   [/^age1/, "is a recipient, which is public: give the file with the line AGE-SECRET-KEY-1…"],
   [/^age-encryption\.org|^-----BEGIN AGE/, "begins an encrypted file: decrypt it with `age -d`"],
@@ -18,7 +21,15 @@ const MISTAKES: readonly (readonly [RegExp, string])[] = [
 ];
 
 /**
- * @param accept takes an identity, and throws if it is invalid
+ * The buffer for the file's content. It is reused, because a member reads the file every second.
+ * The extra byte shows that a file is too large.
+ */
+const scratchBuffer = Buffer.alloc(FILE_BYTES_MAX + 1);
+
+/**
+ * Reads the identities of a file. Comments and empty lines are ignored.
+ *
+ * @param accept receives each identity, and throws if it is invalid
  * @throws BackupError `BACKUP_SETTING_INVALID`
  */
 export function readIdentities(path: string, accept: (identity: string) => void): void {
@@ -45,31 +56,41 @@ export function readIdentities(path: string, accept: (identity: string) => void)
   }
 }
 
-/** Reused, because a member reads the file every second. */
-const bytes = Buffer.alloc(FILE_BYTES_MAX + 1);
-
-/** The file may be a pipe, which has no size. */
+/** @param file the words that name the file in an error */
 function readText(path: string, file: string): string {
-  let size = 0;
+  let size: number;
   try {
-    const descriptor = openSync(path, "r");
-    try {
-      for (let count = 1; count > 0 && size < bytes.length; size += count) {
-        count = readSync(descriptor, bytes, size, bytes.length - size, null);
-      }
-    } finally {
-      closeSync(descriptor);
-    }
+    size = readIntoScratchBuffer(path);
   } catch (error) {
+    // Node's message ends with the system call and the path, which the error has already.
     const cause = printable(describeError(error).replace(/, \w+( '.*')?$/s, ""));
     throw invalid(`cannot read ${file} (${cause}): check its path, and that this user may read it`);
   }
   if (size > FILE_BYTES_MAX) {
     throw invalid(`${file} is too large for a file of keys (the limit is 256 KiB): check its path`);
   }
-  return textOfFile(bytes.subarray(0, size), (why) => {
+  return textOfFile(scratchBuffer.subarray(0, size), (why) => {
     throw invalid(`${file} ${why}`);
   });
+}
+
+/**
+ * Reads a file until it ends or the buffer is full, and returns the number of bytes. The file may
+ * be a pipe, which has no size.
+ */
+function readIntoScratchBuffer(path: string): number {
+  const descriptor = openSync(path, "r");
+  try {
+    let size = 0;
+    while (size < scratchBuffer.length) {
+      const count = readSync(descriptor, scratchBuffer, size, scratchBuffer.length - size, null);
+      if (count === 0) break;
+      size += count;
+    }
+    return size;
+  } finally {
+    closeSync(descriptor);
+  }
 }
 
 function invalid(detail: string): BackupError {

@@ -1,9 +1,10 @@
 /**
- * Decides whom a writer encrypts for. A backup is plain only on request, so that a setting that
- * gets lost cannot expose it.
+ * Decides for whom a writer encrypts. A backup is unencrypted only on explicit request, so that a
+ * setting that gets lost cannot expose the data.
  */
 import { BackupError } from "../../../service/errors.ts";
 
+/** The recipient that asks for no encryption. */
 const NOBODY = "none";
 
 /** Whether these recipients ask for a backup without encryption. */
@@ -12,8 +13,10 @@ export function choosesPlain(recipients: readonly string[] = []): boolean {
 }
 
 /**
- * The public keys among the settings. @throws BackupError `BACKUP_SETTING_INVALID` without a key,
- * or with a key beside `none`
+ * Checks a writer's settings, and returns the public keys among them. The list is empty for a
+ * backup without encryption, and if the keys come from the identity file.
+ *
+ * @throws BackupError `BACKUP_SETTING_INVALID` if there is no key, or a key beside `none`
  */
 export function recipientsToWriteFor(
   recipients: readonly string[],

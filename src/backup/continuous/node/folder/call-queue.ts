@@ -1,14 +1,22 @@
 /**
- * Makes the system calls for a folder one at a time. libuv has four threads for the whole process,
- * and the log's syncs need them too: a mount that hangs gets one. Synchronous calls would take
- * none, but the thread that makes them could neither report the hang nor be stopped.
+ * Makes the system calls for a backup's directory one at a time, and notices when a call hangs.
+ *
+ * The directory is usually on a network share, where a call can hang for ever. libuv has four
+ * threads for the whole process, and the WAL's syncs need them, too. With one call at a time, a
+ * mount that hangs takes only one of them. Synchronous calls would take none, but the thread that
+ * makes them could neither report the hang nor be stopped.
+ *
+ * A system call cannot be canceled. So when a call is overdue, its caller and all waiting callers
+ * get an error, and new calls fail at once until that call returns.
  */
 import { clearTimeout, setTimeout } from "../../../../base/platform/node/real-time.ts";
 
-interface Call {
-  /** Resolves when the system has answered, and never rejects. */
+interface QueuedCall {
+  /** Makes the system call. It resolves when the call has returned, and never rejects. */
   readonly start: () => Promise<void>;
-  readonly reject: (error: Error) => void;
+  /** Ends the caller's wait early. */
+  readonly abandon: (error: Error) => void;
+  /** The signal that cancels the call. A cleanup has none, because it must always be made. */
   readonly signal: AbortSignal | undefined;
 }
 
@@ -18,88 +26,101 @@ export class HungCallError extends Error {
 }
 
 export class CallQueue {
-  /** By folder, so that a store that is opened again does not take a second thread. */
-  static readonly #queues = new Map<string, CallQueue>();
+  /** The queue of each directory, so that a store that is opened again takes no second thread. */
+  static readonly #queuesByPath = new Map<string, CallQueue>();
 
   readonly #stallMs: number;
-  #waiting: Call[] = [];
-  #running: Call | undefined;
+  #waitingCalls: QueuedCall[] = [];
+  #runningCall: QueuedCall | undefined;
+  /** Whether the running call is overdue. */
   #isHung = false;
 
   private constructor(stallMs: number) {
     this.#stallMs = stallMs;
   }
 
+  /**
+   * Returns the queue of a directory.
+   *
+   * @param stallMs after this time a call is overdue. Only the first use of a path sets it.
+   */
   static of(path: string, stallMs: number): CallQueue {
-    return CallQueue.#queues.getOrInsertComputed(path, () => new CallQueue(stallMs));
+    return CallQueue.#queuesByPath.getOrInsertComputed(path, () => new CallQueue(stallMs));
   }
 
   /**
-   * @param discard gets a result for which nobody waits any more
-   * @throws HungCallError while any call is overdue; the signal's reason; the error of the call
+   * Makes a call after all earlier calls, and returns its result.
+   *
+   * @param discard receives a result for which nobody waits any more, such as a file to close
+   * @throws HungCallError while any call is overdue, the signal's reason, or the error of the call
    */
   run<Result>(
     call: () => Promise<Result>,
     signal: AbortSignal,
-    discard?: (late: Result) => void,
+    discard?: (lateResult: Result) => void,
   ): Promise<Result> {
     if (signal.aborted) return Promise.reject(signal.reason as Error);
-    if (this.#isHung) return Promise.reject(this.#hung());
+    if (this.#isHung) return Promise.reject(this.#hungError());
+
     return new Promise((resolve, reject) => {
       let isAwaited = true;
+      const succeed = (result: Result): void => {
+        if (isAwaited) resolve(result);
+        else discard?.(result);
+      };
       const fail = (error: Error): void => {
         isAwaited = false;
         reject(error);
       };
-      const start = (): Promise<void> =>
-        call().then((result) => (isAwaited ? resolve(result) : discard?.(result)), fail);
-      this.#add({ start, reject: fail, signal });
+      this.#enqueue({ start: () => call().then(succeed, fail), abandon: fail, signal });
     });
   }
 
   /**
-   * Queues a call that closes or removes a file. It is made whenever its turn comes, and its
-   * failure is ignored.
+   * Queues a call that closes or removes a file. The call is made even after a hang, and its
+   * failure is ignored. The promise resolves when the call has returned, or as soon as the queue
+   * hangs.
    */
-  later(call: () => Promise<unknown>): Promise<void> {
+  runCleanup(call: () => Promise<unknown>): Promise<void> {
     return new Promise((resolve) => {
       const end = (): void => resolve();
-      this.#add({ start: () => call().then(end, end), reject: end, signal: undefined });
+      this.#enqueue({ start: () => call().then(end, end), abandon: end, signal: undefined });
       if (this.#isHung) end();
     });
   }
 
-  /** Rejects the calls whose signal has been aborted. */
+  /** Rejects the calls with this signal, which must have been aborted. */
   cancel(signal: AbortSignal): void {
-    for (const call of [this.#running, ...this.#waiting]) {
-      if (call?.signal === signal) call.reject(signal.reason as Error);
+    for (const call of [this.#runningCall, ...this.#waitingCalls]) {
+      if (call?.signal === signal) call.abandon(signal.reason as Error);
     }
-    this.#waiting = this.#waiting.filter((call) => call.signal !== signal);
+    this.#waitingCalls = this.#waitingCalls.filter((call) => call.signal !== signal);
   }
 
-  #add(call: Call): void {
-    this.#waiting.push(call);
-    if (this.#running === undefined) void this.#work();
+  #enqueue(call: QueuedCall): void {
+    this.#waitingCalls.push(call);
+    if (this.#runningCall === undefined) void this.#runUntilEmpty();
   }
 
-  async #work(): Promise<void> {
-    this.#running = this.#waiting.shift();
-    while (this.#running !== undefined) {
-      const timer = setTimeout(() => this.#giveUp(), this.#stallMs);
-      await this.#running.start();
+  async #runUntilEmpty(): Promise<void> {
+    this.#runningCall = this.#waitingCalls.shift();
+    while (this.#runningCall !== undefined) {
+      const timer = setTimeout(() => this.#onOverdue(), this.#stallMs);
+      await this.#runningCall.start();
       clearTimeout(timer);
       this.#isHung = false;
-      this.#running = this.#waiting.shift();
+      this.#runningCall = this.#waitingCalls.shift();
     }
   }
 
-  #giveUp(): void {
+  /** Releases all callers. Only the cleanups stay in the queue. */
+  #onOverdue(): void {
     this.#isHung = true;
-    for (const call of [this.#running, ...this.#waiting]) call?.reject(this.#hung());
-    this.#waiting = this.#waiting.filter((call) => call.signal === undefined);
+    for (const call of [this.#runningCall, ...this.#waitingCalls]) call?.abandon(this.#hungError());
+    this.#waitingCalls = this.#waitingCalls.filter((call) => call.signal === undefined);
   }
 
-  #hung(): HungCallError {
+  #hungError(): HungCallError {
     return new HungCallError(`the file system has not answered for ${this.#stallMs / 1000} s`);
   }
 }

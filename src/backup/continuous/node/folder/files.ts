@@ -1,20 +1,26 @@
-/** The system calls of a folder store, each through its queue. */
+/** The system calls of a store in a directory. Each call goes through the directory's `CallQueue`. */
 import { constants, type Dirent, type Stats } from "node:fs";
 import fs, { type FileHandle } from "node:fs/promises";
 import { CallQueue } from "./call-queue.ts";
 
-const FILE_MODE = 0o600;
-const FOLDER_MODE = 0o700;
+const { O_CREAT, O_DIRECTORY, O_EXCL, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_WRONLY } = constants;
 
-/** A user and a group. */
+const FILE_MODE = 0o600;
+const DIRECTORY_MODE = 0o700;
+
+/** The error codes with which a file system says that it lacks an operation. */
+const UNSUPPORTED_CODES = ["EINVAL", "ENOTSUP", "ENOSYS"];
+
+/** The user and the group to whom a file belongs. */
 export type Owner = Pick<Stats, "uid" | "gid">;
 
+/** Returns the code of a system error, such as `ENOENT`, or an empty string if it has none. */
 export function codeOf(error: unknown): string {
   return (error as NodeJS.ErrnoException | undefined)?.code ?? "";
 }
 
-/** The result, or undefined if the call fails with one of the codes. */
-export async function unless<Result>(
+/** Returns the result of a call, or undefined if the call fails with one of these codes. */
+export async function ignoring<Result>(
   codes: readonly string[],
   call: Promise<Result>,
 ): Promise<Result | undefined> {
@@ -28,112 +34,112 @@ export async function unless<Result>(
 
 export class Files {
   readonly #queue: CallQueue;
-  readonly #stop = new AbortController();
+  /** Cancels the calls of this store. Other stores may share the queue. */
+  readonly #stopController = new AbortController();
 
   constructor(root: string, stallMs: number) {
     this.#queue = CallQueue.of(root, stallMs);
   }
 
+  /** Makes any system call through the queue. */
   run<Result>(call: () => Promise<Result>): Promise<Result> {
-    return this.#queue.run(call, this.#stop.signal);
+    return this.#queue.run(call, this.#stopController.signal);
   }
 
-  /** Does not follow a link. Undefined if the path does not exist. */
+  /** Returns a path's status, or undefined if it does not exist. A symbolic link is not followed. */
   stat(path: string): Promise<Stats | undefined> {
-    return unless(
-      ["ENOENT"],
-      this.run(() => fs.lstat(path)),
-    );
+    return this.#runIgnoring(["ENOENT"], () => fs.lstat(path));
   }
 
-  async entries(path: string): Promise<Dirent[] | undefined> {
-    return unless(
-      ["ENOENT"],
-      this.run(() => fs.readdir(path, { withFileTypes: true })),
-    );
+  /** Lists a directory. Returns undefined if it does not exist. */
+  entries(path: string): Promise<Dirent[] | undefined> {
+    return this.#runIgnoring(["ENOENT"], () => fs.readdir(path, { withFileTypes: true }));
   }
 
-  /** Follows no link, and does not wait for the writer of a pipe. */
+  /** Opens a file. It follows no symbolic link, and does not wait for the writer of a pipe. */
   openToRead(path: string): Promise<FileHandle> {
-    return this.#open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+    return this.#open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK);
   }
 
+  /** Creates a file that must not exist yet. */
   create(path: string): Promise<FileHandle> {
-    return this.#open(path, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL);
+    return this.#open(path, O_WRONLY | O_CREAT | O_EXCL);
   }
 
-  async makeFolder(path: string, owner: Owner | undefined): Promise<void> {
-    await unless(
-      ["EEXIST"],
-      this.run(() => fs.mkdir(path, FOLDER_MODE)),
-    );
+  /** Creates a directory unless it exists, and gives it to `owner` if there is one. */
+  async makeDirectory(path: string, owner: Owner | undefined): Promise<void> {
+    await this.#runIgnoring(["EEXIST"], () => fs.mkdir(path, DIRECTORY_MODE));
     if (owner === undefined) return;
-    const folder = await this.#open(
-      path,
-      constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW,
-    );
+
+    const directory = await this.#open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW);
     try {
-      await this.give(folder, owner);
+      await this.setOwner(directory, owner);
     } finally {
-      await this.close(folder);
+      await this.close(directory);
     }
   }
 
   /**
-   * A share that maps root to another user, or that has no owners, decides by itself who owns a
-   * file.
+   * Changes the owner of a file, if the file system allows it. A share that maps root to another
+   * user, or that has no owners, decides by itself who owns a file.
    */
-  async give(file: FileHandle, { uid, gid }: Owner): Promise<void> {
-    await unless(
-      ["EPERM", "EINVAL", "ENOTSUP", "ENOSYS"],
-      this.run(() => file.chown(uid, gid)),
-    );
+  async setOwner(file: FileHandle, { uid, gid }: Owner): Promise<void> {
+    await this.#runIgnoring(["EPERM", ...UNSUPPORTED_CODES], () => file.chown(uid, gid));
   }
 
-  /** Some network file systems cannot sync a folder; their server commits each change of it. */
-  async syncFolder(path: string): Promise<void> {
-    const folder = await this.#open(path, constants.O_RDONLY | constants.O_DIRECTORY);
+  /**
+   * Makes the names in a directory durable. Some network file systems cannot sync a directory,
+   * which is no error: their server commits each change of it.
+   */
+  async syncDirectory(path: string): Promise<void> {
+    const directory = await this.#open(path, O_RDONLY | O_DIRECTORY);
     try {
-      await unless(
-        ["EINVAL", "ENOTSUP", "ENOSYS"],
-        this.run(() => folder.sync()),
-      );
+      await this.#runIgnoring(UNSUPPORTED_CODES, () => directory.sync());
     } finally {
-      await this.close(folder);
+      await this.close(directory);
     }
   }
 
+  /** Removes a file, if it exists. */
   async remove(path: string): Promise<void> {
-    await unless(
-      ["ENOENT"],
-      this.run(() => fs.unlink(path)),
-    );
+    await this.#runIgnoring(["ENOENT"], () => fs.unlink(path));
   }
 
-  /** This and `discard` never fail, and also work after `stop`. */
+  /** Closes a file. It never fails, and also works after `stop`. */
   close(file: FileHandle): Promise<void> {
     return this.#cleanUp(() => file.close());
   }
 
+  /** Removes a temporary file. It never fails, and also works after `stop`. */
   discard(path: string): Promise<void> {
     return this.#cleanUp(() => fs.unlink(path));
   }
 
+  /** Rejects all present and later calls with `reason`, except for `close` and `discard`. */
   stop(reason: Error): void {
-    this.#stop.abort(reason);
-    this.#queue.cancel(this.#stop.signal);
+    this.#stopController.abort(reason);
+    this.#queue.cancel(this.#stopController.signal);
   }
 
+  #runIgnoring<Result>(
+    codes: readonly string[],
+    call: () => Promise<Result>,
+  ): Promise<Result | undefined> {
+    return ignoring(codes, this.run(call));
+  }
+
+  /** Queues a cleanup, and waits for it unless the store has been stopped. */
   async #cleanUp(call: () => Promise<void>): Promise<void> {
-    const done = this.#queue.later(call);
-    if (!this.#stop.signal.aborted) await done;
+    const done = this.#queue.runCleanup(call);
+    if (!this.#stopController.signal.aborted) await done;
   }
 
+  /** Opens a path. If the call returns after its caller has given up, the file is closed again. */
   #open(path: string, flags: number): Promise<FileHandle> {
     return this.#queue.run(
       () => fs.open(path, flags, FILE_MODE),
-      this.#stop.signal,
-      (late) => void this.close(late),
+      this.#stopController.signal,
+      (lateFile) => void this.close(lateFile),
     );
   }
 }

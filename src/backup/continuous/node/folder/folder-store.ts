@@ -1,9 +1,13 @@
 /**
- * A backup in a folder, usually on a network share. A key is the path of a file.
+ * The `ObjectStore` for a `file://` URL: a directory, usually on a network share. The key of an
+ * object is the path of a file below that root directory.
  *
- * A file is written and synced in `.unfinished/`, then gets its name, and its folder is synced.
- * Nothing is reported as missing before the folder itself has been seen again. Links below the
- * folder are never followed.
+ * - An object appears complete or not at all. Its file is written and synced in `.unfinished/`,
+ *   then gets its name, and then its directory is synced.
+ * - A conditional write is a hard link, which fails if the name exists.
+ * - A share that is not mounted must not look like an empty backup. So the root is never created,
+ *   and nothing is reported as missing before the root has been seen again.
+ * - Symbolic links below the root are never followed.
  */
 import { createHash, randomUUID } from "node:crypto";
 import fs, { type FileHandle } from "node:fs/promises";
@@ -15,60 +19,75 @@ import { TIMELINES_PREFIX } from "../../format/keys.ts";
 import type { ObjectStore, StoredObject } from "../../object-store.ts";
 import { blocksOf, compareKeys, printable, STALL_MS, stoppedError, type Parts } from "../stores.ts";
 import { HungCallError } from "./call-queue.ts";
-import { codeOf, Files, unless, type Owner } from "./files.ts";
+import { codeOf, Files, ignoring, type Owner } from "./files.ts";
 
+/** The directory for files that are being written, and for lock files. Listings leave it out. */
 const UNFINISHED = ".unfinished";
 /** The name of an unfinished file: the time at which it was begun, and a UUID. */
 const UNFINISHED_NAME = /^(\d+)-[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/;
-/** Marks a folder in the older archive format. */
+/** A part of a path that is empty, is `.` or `..`, or has a NUL. */
+const INVALID_NAME = /^\.{0,2}$|\0/;
+/** This file marks a directory in the older archive format. */
 const OLDER_ARCHIVE_FILE = "archive.json";
+
 const BLOCK_BYTES = mebibytes(1);
-/** One sync of a whole snapshot would look like a hang, and keep the uploads of the log waiting. */
+/**
+ * A large file is synced after so many blocks. One sync of a whole snapshot would look like a hang,
+ * and keep the uploads of the log waiting.
+ */
 const BLOCKS_PER_SYNC = 4;
+
 /** The error codes of `link` on a file system without hard links. */
-const NO_LINKS = ["EPERM", "ENOTSUP", "ENOSYS", "EMLINK"];
-const NOT_ALLOWED = ["EACCES", "EPERM", "EROFS"];
+const NO_LINKS_CODES = ["EPERM", "ENOTSUP", "ENOSYS", "EMLINK"];
+const NOT_ALLOWED_CODES = ["EACCES", "EPERM", "EROFS"];
+/** The error codes of `rmdir` for a directory that is in use, or that is gone already. */
+const NOT_REMOVABLE_CODES = ["ENOTEMPTY", "EEXIST", "ENOENT", "EBUSY"];
+
+/** Gives a complete file its final path. Returns false if it has left an existing file there. */
+type MoveIntoPlace = (unfinishedPath: string, finalPath: string) => Promise<boolean>;
 
 export class FolderStore implements ObjectStore {
   readonly url: string;
   readonly #root: string;
   readonly #files: Files;
-  /** A lock of this age was left by a crash. */
-  readonly #lockMsMax: number;
-  /** The file system on which the folder was last seen. */
-  #device: number | undefined;
+  /** A lock file that is older than this was left by a crash. */
+  readonly #lockAgeMsMax: number;
+  /** The file system on which the root was last seen. Undefined until it has been seen. */
+  #rootDevice: number | undefined;
 
   constructor({ url, path }: { readonly url: string; readonly path: string }, stallMs = STALL_MS) {
     this.url = url;
     this.#root = path;
     this.#files = new Files(path, stallMs);
-    this.#lockMsMax = 3 * stallMs;
+    this.#lockAgeMsMax = 3 * stallMs;
   }
 
-  async *list(folder: string, after = ""): AsyncIterable<StoredObject> {
+  async *list(prefix: string, after = ""): AsyncIterable<StoredObject> {
     try {
       await this.#checkRoot();
-      if (await this.#hasFolders(folder)) yield* this.#walk(folder, after);
+      if (await this.#hasDirectories(prefix)) yield* this.#walk(prefix, after);
+      // The listing counts as complete only if the share is still there.
       await this.#checkRoot();
     } catch (error) {
-      throw this.#failure(error, "list", folder);
+      throw this.#toBackupError(error, "list", prefix);
     }
   }
 
   read(key: string): Promise<AsyncIterable<Uint8Array> | undefined> {
-    return this.#attempt("read", key, async () => {
+    return this.#withBackupErrors("read", key, async () => {
       const path = this.#pathOf(key);
-      const file = (await this.#hasFolders(key))
-        ? await unless(["ENOENT"], this.#files.openToRead(path))
-        : undefined;
-      if (file !== undefined) return this.#partsOf(file, key);
+      if (await this.#hasDirectories(key)) {
+        const file = await ignoring(["ENOENT"], this.#files.openToRead(path));
+        if (file !== undefined) return this.#readParts(file, key);
+      }
+      // The object counts as missing only if the share is still there.
       await this.#checkRoot();
       return undefined;
     });
   }
 
   create(key: string, bytes: Uint8Array): Promise<boolean> {
-    return this.#publish(key, [bytes], (from, to) => this.#nameIfFree(from, to, key));
+    return this.#publish(key, [bytes], (from, to) => this.#moveUnlessTaken(from, to, key));
   }
 
   async write(key: string, parts: Parts): Promise<void> {
@@ -79,28 +98,34 @@ export class FolderStore implements ObjectStore {
   }
 
   async remove(keys: readonly string[]): Promise<void> {
-    const folders = new Set<string>();
+    const changedDirectories = new Set<string>();
     for (const key of keys) {
-      await this.#attempt("remove", key, async () => {
+      await this.#withBackupErrors("remove", key, async () => {
         const path = this.#pathOf(key);
-        if (!folders.has(dirname(path)) && !(await this.#hasFolders(key))) return;
-        folders.add(dirname(path));
+        const directory = dirname(path);
+        const hasDirectory = changedDirectories.has(directory) || (await this.#hasDirectories(key));
+        if (!hasDirectory) return;
+        changedDirectories.add(directory);
         await this.#files.remove(path);
       });
     }
-    await this.#attempt("remove from", "", async () => {
-      for (const folder of folders) await this.#tidy(folder);
+
+    await this.#withBackupErrors("remove from", "", async () => {
+      for (const directory of changedDirectories) await this.#pruneAndSync(directory);
       await this.#checkRoot();
     });
   }
 
   removeUnfinished(before: number): Promise<void> {
-    return this.#attempt("clean", `${UNFINISHED}/`, async () => {
+    return this.#withBackupErrors("clean", `${UNFINISHED}/`, async () => {
       await this.#checkRoot();
-      if (!(await this.#hasFolders(`${UNFINISHED}/`))) return;
-      for (const { name } of (await this.#files.entries(join(this.#root, UNFINISHED))) ?? []) {
-        const began = Number(UNFINISHED_NAME.exec(name)?.[1]);
-        if (began < before) await this.#files.remove(join(this.#root, UNFINISHED, name));
+      if (!(await this.#hasDirectories(`${UNFINISHED}/`))) return;
+
+      const directory = join(this.#root, UNFINISHED);
+      for (const { name } of (await this.#files.entries(directory)) ?? []) {
+        const beganAt = UNFINISHED_NAME.exec(name)?.[1];
+        const isAbandoned = beganAt !== undefined && Number(beganAt) < before;
+        if (isAbandoned) await this.#files.remove(join(directory, name));
       }
     });
   }
@@ -109,142 +134,166 @@ export class FolderStore implements ObjectStore {
     this.#files.stop(stoppedError(this.url));
   }
 
-  async *#walk(folder: string, after: string): AsyncIterable<StoredObject> {
-    const entries = ((await this.#files.entries(join(this.#root, folder))) ?? [])
-      .map((entry) => ({ entry, key: folder + entry.name + (entry.isDirectory() ? "/" : "") }))
-      .filter(({ key }) => key !== `${UNFINISHED}/`)
-      .filter(
-        ({ key }) => compareKeys(key, after) > 0 || (key.endsWith("/") && after.startsWith(key)),
-      )
+  /** Yields the files below a directory whose keys are greater than `after`, in S3's order. */
+  async *#walk(prefix: string, after: string): AsyncIterable<StoredObject> {
+    // A subdirectory is also entered if `after` lies within it.
+    const mayHaveLaterKeys = (key: string): boolean =>
+      compareKeys(key, after) > 0 || (key.endsWith("/") && after.startsWith(key));
+
+    const entries = (await this.#files.entries(join(this.#root, prefix))) ?? [];
+    const children = entries
+      .map((entry) => ({ entry, key: prefix + entry.name + (entry.isDirectory() ? "/" : "") }))
+      .filter(({ key }) => key !== `${UNFINISHED}/` && mayHaveLaterKeys(key))
       .sort((a, b) => compareKeys(a.key, b.key));
-    for (const { entry, key } of entries) {
+
+    for (const { entry, key } of children) {
       if (entry.isSymbolicLink()) throw this.#linkError(key);
-      if (entry.isDirectory()) yield* this.#walk(key, after);
-      const stats = entry.isFile() ? await this.#files.stat(join(this.#root, key)) : undefined;
-      if (stats !== undefined) yield { key, bytes: stats.size };
+      if (entry.isDirectory()) {
+        yield* this.#walk(key, after);
+      } else if (entry.isFile()) {
+        // The file may have been removed since the directory was read.
+        const stats = await this.#files.stat(join(this.#root, key));
+        if (stats !== undefined) yield { key, bytes: stats.size };
+      }
     }
   }
 
-  async *#partsOf(file: FileHandle, key: string): AsyncIterable<Uint8Array> {
+  /** Yields the content of an open file, and then closes the file. */
+  async *#readParts(file: FileHandle, key: string): AsyncIterable<Uint8Array> {
     try {
       const { size } = await this.#files.run(() => file.stat());
-      for (let at = 0; at < size;) {
-        const part = Buffer.allocUnsafe(Math.min(BLOCK_BYTES, size - at));
-        const { bytesRead } = await this.#files.run(() => file.read(part, 0, part.length, at));
+      let offset = 0;
+      while (offset < size) {
+        const part = Buffer.allocUnsafe(Math.min(BLOCK_BYTES, size - offset));
+        const { bytesRead } = await this.#files.run(() => file.read(part, 0, part.length, offset));
         if (bytesRead === 0) return;
-        at += bytesRead;
+        offset += bytesRead;
         yield part.subarray(0, bytesRead);
       }
     } catch (error) {
-      throw this.#failure(error, "read", key);
+      throw this.#toBackupError(error, "read", key);
     } finally {
       await this.#files.close(file);
     }
   }
 
-  async #publish(
-    key: string,
-    parts: Parts,
-    name: (from: string, to: string) => Promise<boolean>,
-  ): Promise<boolean> {
-    const path = this.#pathOf(key);
-    const unfinished = join(this.#root, UNFINISHED, `${wallNow()}-${randomUUID()}`);
-    const owner = await this.#attempt("write", key, async () =>
-      this.#otherOwner(await this.#checkRoot()),
-    );
-    const file = await this.#attempt("write", key, async () => {
-      await this.#makeFolders(`${UNFINISHED}/`, owner);
-      return this.#files.create(unfinished);
+  /** Writes an object durably, so that it appears complete. Returns the result of `moveIntoPlace`. */
+  async #publish(key: string, parts: Parts, moveIntoPlace: MoveIntoPlace): Promise<boolean> {
+    const finalPath = this.#pathOf(key);
+    const unfinishedPath = join(this.#root, UNFINISHED, `${wallNow()}-${randomUUID()}`);
+
+    // 1. Create the file under a temporary name.
+    const owner = await this.#withBackupErrors("write", key, async () => {
+      const rootOwner = await this.#checkRoot();
+      return this.#ownerOfNewFiles(rootOwner);
     });
+    const file = await this.#withBackupErrors("write", key, async () => {
+      await this.#makeDirectories(`${UNFINISHED}/`, owner);
+      return this.#files.create(unfinishedPath);
+    });
+
     try {
-      await this.#fill(file, key, parts, owner);
-      return await this.#attempt("write", key, async () => {
-        const place = async (): Promise<boolean> => {
-          await this.#makeFolders(key, owner);
-          return name(unfinished, path);
+      // 2. Write and sync the content.
+      await this.#writeAndClose(file, key, parts, owner);
+
+      return await this.#withBackupErrors("write", key, async () => {
+        // 3. Give the file its name. This is tried twice, because a concurrent removal of the last
+        //    file in the directory removes the directory, too.
+        const tryToMove = async (): Promise<boolean> => {
+          await this.#makeDirectories(key, owner);
+          return moveIntoPlace(unfinishedPath, finalPath);
         };
-        // A removal of the last file in a folder removes the folder, too.
-        const isNew = (await unless(["ENOENT"], place())) ?? (await place());
-        // Sync even if the file existed: its writer may have failed before this step.
-        await this.#files.syncFolder(dirname(path));
-        return isNew;
+        let isMoved = await ignoring(["ENOENT"], tryToMove());
+        if (isMoved === undefined) isMoved = await tryToMove();
+
+        // 4. Make the name durable. That is needed even if the file existed, because its writer may
+        //    have failed before this step.
+        await this.#files.syncDirectory(dirname(finalPath));
+        return isMoved;
       });
     } finally {
-      await this.#files.discard(unfinished);
+      await this.#files.discard(unfinishedPath);
     }
   }
 
   /**
-   * The user who gets what root writes, since the members could not read it otherwise: the owner of
-   * the backup, or of the folder if it has no backup yet. Undefined if files stay with this
-   * process.
+   * Returns the user to whom new files are given, or undefined if they stay with this process.
+   *
+   * The members could not read what a command writes as the superuser. So such files go to the
+   * owner of the backup, or to the owner of the root directory if that has no backup yet.
    */
-  async #otherOwner(ofFolder: Owner): Promise<Owner | undefined> {
+  async #ownerOfNewFiles(rootOwner: Owner): Promise<Owner | undefined> {
     if (process.geteuid?.() !== 0) return undefined;
     const owner =
       (await this.#files.stat(resolve(this.#root, TIMELINES_PREFIX))) ??
       (await this.#files.stat(join(this.#root, UNFINISHED))) ??
-      ofFolder;
+      rootOwner;
     return owner.uid === 0 ? undefined : owner;
   }
 
-  /** An error of `parts` is passed on as it is. */
-  async #fill(
+  /**
+   * Writes the parts to a new file, syncs it and closes it. An error of `parts` is passed on as it
+   * is.
+   */
+  async #writeAndClose(
     file: FileHandle,
     key: string,
     parts: Parts,
     owner: Owner | undefined,
   ): Promise<void> {
-    const call = (run: () => Promise<void>): Promise<void> =>
-      this.#attempt("write", key, () => this.#files.run(run));
+    const runCall = (call: () => Promise<void>): Promise<void> =>
+      this.#withBackupErrors("write", key, () => this.#files.run(call));
     try {
       if (owner !== undefined) {
-        await this.#attempt("write", key, () => this.#files.give(file, owner));
+        await this.#withBackupErrors("write", key, () => this.#files.setOwner(file, owner));
       }
-      let count = 0;
+
+      let blockCount = 0;
       for await (const block of blocksOf(parts, BLOCK_BYTES)) {
-        await call(() => file.writeFile(block));
-        if (++count % BLOCKS_PER_SYNC === 0) await call(() => file.datasync());
+        await runCall(() => file.writeFile(block));
+        blockCount++;
+        if (blockCount % BLOCKS_PER_SYNC === 0) await runCall(() => file.datasync());
       }
-      await call(() => file.sync());
+      await runCall(() => file.sync());
     } finally {
       await this.#files.close(file);
     }
   }
 
-  async #nameIfFree(from: string, to: string, key: string): Promise<boolean> {
+  /** Gives a file the path `to`, unless that exists. Of several writers, only one gets true. */
+  async #moveUnlessTaken(from: string, to: string, key: string): Promise<boolean> {
     try {
       await this.#files.run(() => fs.link(from, to));
       return true;
     } catch (error) {
       if (codeOf(error) === "EEXIST") return false;
-      if (!NO_LINKS.includes(codeOf(error))) throw error;
+      if (!NO_LINKS_CODES.includes(codeOf(error))) throw error;
     }
-    const lock = await this.#lock(key);
+
+    // Without hard links, a lock file keeps other writers out between the check and the rename.
+    const lockPath = await this.#lock(key);
     try {
       if ((await this.#files.stat(to)) !== undefined) return false;
       await this.#files.run(() => fs.rename(from, to));
       return true;
     } finally {
-      await this.#files.discard(lock);
+      await this.#files.discard(lockPath);
     }
   }
 
   /**
-   * Without hard links, a lock file keeps other writers out between the check and the rename.
-   * Returns its path.
+   * Creates the lock file for a key, and returns its path.
+   *
+   * @throws BackupError `BACKUP_UNREACHABLE` if another process holds the lock
    */
   async #lock(key: string): Promise<string> {
-    const path = join(
-      this.#root,
-      UNFINISHED,
-      `lock-${createHash("sha256").update(key).digest("hex")}`,
-    );
-    const found = await this.#files.stat(path);
-    if (found !== undefined && wallNow() - found.mtimeMs > this.#lockMsMax) {
-      await this.#files.remove(path);
-    }
-    const file = await unless(["EEXIST"], this.#files.create(path));
+    const keyHash = createHash("sha256").update(key).digest("hex");
+    const path = join(this.#root, UNFINISHED, `lock-${keyHash}`);
+    const existing = await this.#files.stat(path);
+    const isStale = existing !== undefined && wallNow() - existing.mtimeMs > this.#lockAgeMsMax;
+    if (isStale) await this.#files.remove(path);
+
+    const file = await ignoring(["EEXIST"], this.#files.create(path));
     if (file === undefined) {
       throw new BackupError(
         "BACKUP_UNREACHABLE",
@@ -255,25 +304,32 @@ export class FolderStore implements ObjectStore {
     return path;
   }
 
-  /** Whether all folders before the last `/` of a key exist. */
-  async #hasFolders(key: string): Promise<boolean> {
-    for (const folder of this.#foldersOf(key)) if (!(await this.#isFolder(folder))) return false;
+  /** Whether all directories before the last `/` of a key exist. It throws for a symbolic link. */
+  async #hasDirectories(key: string): Promise<boolean> {
+    for (const directory of this.#directoriesOf(key)) {
+      if (!(await this.#isDirectory(directory))) return false;
+    }
     return true;
   }
 
-  /** Never creates the root folder: a share that is not mounted would be replaced by a local folder. */
-  async #makeFolders(key: string, owner: Owner | undefined): Promise<void> {
-    for (const folder of this.#foldersOf(key)) {
-      if (await this.#isFolder(folder)) continue;
+  /**
+   * Creates the directories before the last `/` of a key. It never creates the root, because a
+   * local directory would then take the place of a share that is not mounted.
+   */
+  async #makeDirectories(key: string, owner: Owner | undefined): Promise<void> {
+    for (const directory of this.#directoriesOf(key)) {
+      if (await this.#isDirectory(directory)) continue;
       await this.#checkNoOlderArchive();
-      await this.#files.makeFolder(join(this.#root, folder), owner);
-      await this.#files.syncFolder(dirname(join(this.#root, folder)));
+      const path = join(this.#root, directory);
+      await this.#files.makeDirectory(path, owner);
+      await this.#files.syncDirectory(dirname(path));
     }
   }
 
   /**
-   * Tools read the path of such a folder as the archive, and so would miss a backup in it. One that
-   * is already there continues.
+   * Rejects a new backup in a directory that has an archive in the older format. The tools read
+   * such a path as that archive, and would miss the backup. A backup that is already there may go
+   * on.
    */
   async #checkNoOlderArchive(): Promise<void> {
     if ((await this.#files.stat(join(this.#root, OLDER_ARCHIVE_FILE))) === undefined) return;
@@ -284,63 +340,79 @@ export class FolderStore implements ObjectStore {
     );
   }
 
-  async #isFolder(folder: string): Promise<boolean> {
-    const stats = await this.#files.stat(join(this.#root, folder));
-    if (stats?.isSymbolicLink() === true) throw this.#linkError(folder);
+  async #isDirectory(relativePath: string): Promise<boolean> {
+    const stats = await this.#files.stat(join(this.#root, relativePath));
+    if (stats?.isSymbolicLink() === true) throw this.#linkError(relativePath);
     return stats?.isDirectory() === true;
   }
 
-  /** Removes the folders that have become empty, and makes the removals durable. */
-  async #tidy(folder: string): Promise<void> {
-    const removeIfEmpty = (path: string): Promise<boolean | undefined> =>
-      unless(
-        ["ENOTEMPTY", "EEXIST", "ENOENT", "EBUSY"],
-        this.#files.run(() => fs.rmdir(path).then(() => true)),
-      );
-    let path = folder;
-    while (path !== this.#root && (await removeIfEmpty(path)) === true) path = dirname(path);
-    await unless(["ENOENT"], this.#files.syncFolder(path));
+  /** Removes a directory and its parents as far as they are empty, and makes the removals durable. */
+  async #pruneAndSync(directory: string): Promise<void> {
+    let path = directory;
+    while (path !== this.#root && (await this.#removeIfEmpty(path))) path = dirname(path);
+    await ignoring(["ENOENT"], this.#files.syncDirectory(path));
   }
 
-  /** Returns the folder's owner. */
+  /** Returns whether the directory was removed. */
+  async #removeIfEmpty(directory: string): Promise<boolean> {
+    try {
+      await this.#files.run(() => fs.rmdir(directory));
+      return true;
+    } catch (error) {
+      if (NOT_REMOVABLE_CODES.includes(codeOf(error))) return false;
+      throw error;
+    }
+  }
+
+  /** Checks that the root exists and that its share is still mounted. Returns the root's owner. */
   async #checkRoot(): Promise<Owner> {
-    const stats = await unless(
-      ["ENOENT", "ENOTDIR"],
-      this.#files.run(() => fs.stat(this.#root)),
-    );
+    const reading = this.#files.run(() => fs.stat(this.#root));
+    const stats = await ignoring(["ENOENT", "ENOTDIR"], reading);
     if (stats?.isDirectory() !== true) {
       const advice =
-        this.#device === undefined
+        this.#rootDevice === undefined
           ? "check the URL, and mount its share. Create the folder only if this is a new backup"
           : "mount its share again";
       throw new BackupError("BACKUP_DENIED", `there is no folder at ${this.url}: ${advice}`);
     }
-    const hasMoved = this.#device !== undefined && this.#device !== stats.dev;
-    if (hasMoved && ((await this.#files.entries(this.#root)) ?? []).length === 0) {
-      throw new BackupError(
-        "BACKUP_UNREACHABLE",
-        `${this.url} is now an empty folder on another file system: mount its share again`,
-      );
+
+    // When a share is unmounted, its mount point is left: an empty directory on another device.
+    const isOnOtherDevice = this.#rootDevice !== undefined && this.#rootDevice !== stats.dev;
+    if (isOnOtherDevice) {
+      const entries = (await this.#files.entries(this.#root)) ?? [];
+      if (entries.length === 0) {
+        throw new BackupError(
+          "BACKUP_UNREACHABLE",
+          `${this.url} is now an empty folder on another file system: mount its share again`,
+        );
+      }
     }
-    this.#device = stats.dev;
+    this.#rootDevice = stats.dev;
     return stats;
   }
 
-  #foldersOf(key: string): string[] {
+  /** Returns the directories of a key, outermost first: `a` and `a/b` for the key `a/b/c`. */
+  #directoriesOf(key: string): string[] {
     const names = key.split("/").slice(0, -1);
-    if (names.length > 0) this.#pathOf(names.join("/"));
-    return names.map((_, index) => names.slice(0, index + 1).join("/"));
+    if (names.length > 0) this.#checkKey(names.join("/"));
+    return names.map((_name, position) => names.slice(0, position + 1).join("/"));
   }
 
-  /** A key may come from the content of an object, which is untrusted. */
   #pathOf(key: string): string {
-    if (key.split("/").some((name) => /^\.{0,2}$|\0/.test(name))) {
-      throw new BackupError(
-        "BACKUP_DENIED",
-        `"${printable(key)}" is no name of a file in ${this.url}`,
-      );
-    }
+    this.#checkKey(key);
     return join(this.#root, key);
+  }
+
+  /**
+   * Rejects a key that could lead out of the root. A key may come from an object's untrusted
+   * content.
+   */
+  #checkKey(key: string): void {
+    if (!key.split("/").some((name) => INVALID_NAME.test(name))) return;
+    throw new BackupError(
+      "BACKUP_DENIED",
+      `"${printable(key)}" is no name of a file in ${this.url}`,
+    );
   }
 
   #urlOf(key: string): string {
@@ -354,29 +426,39 @@ export class FolderStore implements ObjectStore {
     );
   }
 
-  async #attempt<Result>(verb: string, key: string, work: () => Promise<Result>): Promise<Result> {
+  /** Runs `work`, and turns its system errors into errors that say "cannot VERB URL". */
+  async #withBackupErrors<Result>(
+    verb: string,
+    key: string,
+    work: () => Promise<Result>,
+  ): Promise<Result> {
     try {
       return await work();
     } catch (error) {
-      throw this.#failure(error, verb, key);
+      throw this.#toBackupError(error, verb, key);
     }
   }
 
-  #failure(error: unknown, verb: string, key: string): unknown {
-    const code = codeOf(error);
+  /** Returns the `BackupError` for a system error or a hang. Other errors are returned as they are. */
+  #toBackupError(error: unknown, verb: string, key: string): unknown {
     if (error instanceof BackupError || !(error instanceof Error)) return error;
+    const code = codeOf(error);
     if (code === "ELOOP") return this.#linkError(key);
-    if (!(error instanceof HungCallError) && !("errno" in error)) return error;
-    const what = `cannot ${verb} ${this.#urlOf(key)} (${printable(error.message.replace(/, \w+( '.*')?$/s, ""))})`;
-    if (NOT_ALLOWED.includes(code)) {
+    const isFromFileSystem = error instanceof HungCallError || "errno" in error;
+    if (!isFromFileSystem) return error;
+
+    // Node's message ends with the system call and the path, for which the URL stands.
+    const cause = printable(error.message.replace(/, \w+( '.*')?$/s, ""));
+    const finding = `cannot ${verb} ${this.#urlOf(key)} (${cause})`;
+    if (NOT_ALLOWED_CODES.includes(code)) {
       return new BackupError(
         "BACKUP_DENIED",
-        `${what}: check the folder's owner and mode, and how it is mounted; all files of the backup must belong to the user of the members`,
+        `${finding}: check the folder's owner and mode, and how it is mounted; all files of the backup must belong to the user of the members`,
       );
     }
     if (code === "ENOSPC" || code === "EDQUOT") {
-      return new BackupError("BACKUP_FULL", `${what}: make room there`);
+      return new BackupError("BACKUP_FULL", `${finding}: make room there`);
     }
-    return new BackupError("BACKUP_UNREACHABLE", `${what}: check the disk or share`);
+    return new BackupError("BACKUP_UNREACHABLE", `${finding}: check the disk or share`);
   }
 }

@@ -1,4 +1,7 @@
-/** The variables that the SDK does not read, or does not check. It reads all others itself. */
+/**
+ * Reads the environment variables for S3 that the SDK does not read, or does not check. The SDK
+ * reads all other variables itself.
+ */
 import { devNull, homedir } from "node:os";
 import { textOfFile } from "../../../../base/input/text-file.ts";
 import { PEM_FILE, readLimitedFile } from "../../../../base/platform/node/limited-file.ts";
@@ -9,53 +12,64 @@ import { printable } from "../stores.ts";
 export interface S3Environment {
   readonly region: string | undefined;
   /**
-   * Whether the bucket is in the path of a request and not in its host; undefined if the endpoint
-   * decides.
+   * Whether the bucket is in the path of a request, and not in its host name. Undefined if the
+   * variable is not set, so that the profile or the endpoint decides.
    */
   readonly usesPathStyle: boolean | undefined;
-  /** Certificate authorities, as PEM. */
+  /** The certificate authorities from `AWS_CA_BUNDLE`, as PEM. */
   readonly ca: string | undefined;
   readonly encryption: Encryption;
 }
 
 const ALGORITHMS = ["AES256", "aws:kms", "aws:kms:dsse"] as const;
 
-/** The fields with which a request that begins an object asks the store to encrypt it. */
+/** The fields with which a request that begins an object asks for server-side encryption. */
 export interface Encryption {
   readonly ServerSideEncryption?: (typeof ALGORITHMS)[number];
   readonly SSEKMSKeyId?: string | undefined;
 }
 
-/** @throws BackupError `BACKUP_SETTING_INVALID` */
+/**
+ * Reads and checks the variables. An empty variable counts as not set.
+ *
+ * @throws BackupError `BACKUP_SETTING_INVALID`
+ */
 export function readEnvironment(env: NodeJS.ProcessEnv): S3Environment {
-  const value = (name: string): string | undefined => (env[name] === "" ? undefined : env[name]);
-  for (const name of ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]) checkEndpoint(value(name), name);
-  const region = value("AWS_REGION") ?? value("AWS_DEFAULT_REGION");
+  const valueOf = (name: string): string | undefined => (env[name] === "" ? undefined : env[name]);
+  for (const name of ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]) {
+    checkEndpoint(valueOf(name), name);
+  }
+
+  const regionVariable = valueOf("AWS_REGION") === undefined ? "AWS_DEFAULT_REGION" : "AWS_REGION";
+  const region = valueOf(regionVariable);
   if (region !== undefined && !/^[a-z\d][a-z\d-]*$/i.test(region)) {
     throw invalid(
-      `"${printable(region)}" is no region: set ${value("AWS_REGION") === undefined ? "AWS_DEFAULT_REGION" : "AWS_REGION"} to one such as eu-west-1`,
+      `"${printable(region)}" is no region: set ${regionVariable} to one such as eu-west-1`,
     );
   }
-  const style = value("AWS_S3_FORCE_PATH_STYLE")?.toLowerCase();
-  if (style !== undefined && parseOnOff(style) === undefined) {
-    throw invalid(`AWS_S3_FORCE_PATH_STYLE is "${printable(style)}": set it to true or false`);
+
+  const pathStyle = valueOf("AWS_S3_FORCE_PATH_STYLE")?.toLowerCase();
+  if (pathStyle !== undefined && parseOnOff(pathStyle) === undefined) {
+    throw invalid(`AWS_S3_FORCE_PATH_STYLE is "${printable(pathStyle)}": set it to true or false`);
   }
-  const bundle = value("AWS_CA_BUNDLE");
+
+  const bundlePath = valueOf("AWS_CA_BUNDLE");
   return {
     region,
-    usesPathStyle: parseOnOff(style ?? ""),
-    ca: bundle === undefined ? undefined : readBundle(bundle, "AWS_CA_BUNDLE"),
-    encryption: encryptionOf(value("AWS_S3_SSE"), value("AWS_S3_SSE_KMS_KEY_ID")),
+    usesPathStyle: parseOnOff(pathStyle ?? ""),
+    ca: bundlePath === undefined ? undefined : readBundle(bundlePath, "AWS_CA_BUNDLE"),
+    encryption: encryptionOf(valueOf("AWS_S3_SSE"), valueOf("AWS_S3_SSE_KMS_KEY_ID")),
   };
 }
 
-function encryptionOf(given: string | undefined, keyId: string | undefined): Encryption {
-  if (given === undefined && keyId === undefined) return {};
-  const algorithm = ALGORITHMS.find((each) => each === (given ?? "aws:kms"));
+/** Checks the settings for server-side encryption. A key ID without an algorithm means `aws:kms`. */
+function encryptionOf(givenAlgorithm: string | undefined, keyId: string | undefined): Encryption {
+  if (givenAlgorithm === undefined && keyId === undefined) return {};
+
+  const name = givenAlgorithm ?? "aws:kms";
+  const algorithm = ALGORITHMS.find((known) => known === name);
   if (algorithm === undefined) {
-    throw invalid(
-      `AWS_S3_SSE is "${printable(given!)}": set it to one of ${ALGORITHMS.join(", ")}`,
-    );
+    throw invalid(`AWS_S3_SSE is "${printable(name)}": set it to one of ${ALGORITHMS.join(", ")}`);
   }
   if (keyId !== undefined && algorithm === "AES256") {
     throw invalid(
@@ -71,7 +85,9 @@ function encryptionOf(given: string | undefined, keyId: string | undefined): Enc
 }
 
 /**
- * The SDK asks for the home folder before each look at a profile, whatever the variables say. That
+ * Sets `HOME` if the process has no home directory.
+ *
+ * The SDK asks for the home directory whenever it reads a profile, whatever the variables say. That
  * throws for a user ID without an entry in /etc/passwd and without `HOME`, as in many containers.
  * Such a process gets a `HOME` below which nobody can create a file.
  */
@@ -84,16 +100,27 @@ export function ensureHome(env: NodeJS.ProcessEnv): void {
   }
 }
 
-/** The error does not quote the text, which may contain a password. */
+/**
+ * Checks the address of a storage, if there is one. The error does not quote the address, which may
+ * contain a password.
+ *
+ * @param name names the setting in an error
+ */
 export function checkEndpoint(text: string | undefined, name: string): void {
-  if (text !== undefined && !(/^https?:\/\/[^@?#\s]+$/i.test(text) && URL.canParse(text))) {
+  if (text === undefined) return;
+  const isValid = /^https?:\/\/[^@?#\s]+$/i.test(text) && URL.canParse(text);
+  if (!isValid) {
     throw invalid(
       `${name} is no address of a store: use the form https://host:port, without credentials or a query`,
     );
   }
 }
 
-/** Reads certificate authorities. @param setting names the source of the path in an error */
+/**
+ * Reads a file of certificate authorities, and returns them as PEM.
+ *
+ * @param setting names the source of the path in an error
+ */
 export function readBundle(path: string, setting: string): string {
   let bytes: Uint8Array;
   try {
@@ -103,7 +130,9 @@ export function readBundle(path: string, setting: string): string {
     const why = code === undefined ? `: ${message}` : ` (${code}): check its path and mode`;
     throw invalid(`cannot read ${setting}, ${printable(path)}${why}`);
   }
-  // OpenSSL would skip the later parts of a bundle that was joined with `cat`.
+
+  // A bundle that was joined with `cat` can have byte order marks in its middle. They are removed,
+  // because OpenSSL would skip the later parts.
   const text = textOfFile(bytes, (why) => {
     throw invalid(`${setting}, ${printable(path)}, ${why}`);
   }).replaceAll("\ufeff", "");
@@ -113,7 +142,7 @@ export function readBundle(path: string, setting: string): string {
   return text;
 }
 
-/** The error for a wrong setting. */
+/** Returns the error for a wrong setting. */
 export function invalid(detail: string): BackupError {
   return new BackupError("BACKUP_SETTING_INVALID", detail);
 }

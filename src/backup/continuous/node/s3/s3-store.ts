@@ -1,7 +1,24 @@
 /**
- * A backup in a bucket of AWS S3 or a compatible store. An object counts as missing only after
- * `NoSuchKey` or a complete listing.
+ * The `ObjectStore` for an `s3://` URL: a bucket of AWS S3, or of a compatible storage.
+ *
+ * A backup that wrongly looks empty or shorter is worse than an error, because a cluster might then
+ * begin anew or restore an old state. So an object counts as missing only after `NoSuchKey` or a
+ * complete listing, and a response that real S3 would never give is an error.
+ *
+ * Compatible storages differ in what they support. This class finds out as it goes whether a
+ * storage has conditional writes, bulk removals and sorted listings, and does without them if it
+ * must.
+ *
+ * `connection.ts` repeats failed requests, and `transport.ts` sends them.
  */
+import { EMPTY_BYTES } from "../../../../base/binary/bytes.ts";
+import { TIMELINES_PREFIX } from "../../format/keys.ts";
+import type { ObjectStore, StoredObject } from "../../object-store.ts";
+import { blocksOf, compareKeys, printable, STALL_MS, type Parts } from "../stores.ts";
+import { Connection } from "./connection.ts";
+import { isTransient, isUnsupported } from "./failures.ts";
+import { partBytesFor, UnfinishedUploads, uploadInParts, type ObjectAddress } from "./multipart.ts";
+import { hasS3Code, S3Error, type Purpose } from "./s3-error.ts";
 import {
   DeleteObjectCommand,
   DeleteObjectsCommand,
@@ -11,47 +28,43 @@ import {
   type GetObjectCommandOutput,
   type ListObjectsV2CommandOutput,
 } from "./sdk.ts";
-import { EMPTY_BYTES } from "../../../../base/binary/bytes.ts";
-import { TIMELINES_PREFIX } from "../../format/keys.ts";
-import type { ObjectStore, StoredObject } from "../../object-store.ts";
-import { blocksOf, compareKeys, printable, STALL_MS, type Parts } from "../stores.ts";
-import { Connection } from "./connection.ts";
-import { isPassing, isUnsupported, oddResponse, S3Error, type Purpose } from "./failures.ts";
-import { partBytesFor, uploadInParts, Uploads } from "./multipart.ts";
 
 /** S3's limit for a page of a listing, and for DeleteObjects. */
 const KEYS_MAX = 1000;
-/** Concurrent removals for a store without DeleteObjects. */
+/** The number of concurrent requests when objects are removed one by one. */
 const REMOVALS_IN_FLIGHT = 8;
 /**
- * Pairs of listings that test a store's order. A store with a random order passes each pair once in
- * four times at most.
+ * The number of pairs of listings that test a storage's order. A storage with a random order passes
+ * a pair at most once in four times.
  */
-const ORDER_TESTS = 8;
+const ORDER_TEST_PAIRS = 8;
 
 export class S3Store implements ObjectStore {
   readonly url: string;
   readonly #bucket: string;
+  /** The start of all keys of this backup in the bucket. It is empty or ends with `/`. */
   readonly #prefix: string;
   readonly #pageKeysMax: number;
   readonly #connection: Connection;
-  readonly #uploads: Uploads;
+  readonly #unfinishedUploads: UnfinishedUploads;
+
   /**
-   * Whether the store accepts If-None-Match. Once it has, no error makes this store write without
-   * it.
+   * Whether the storage accepts If-None-Match. Undefined until a write has shown it. Once it is
+   * true, no error makes `create` write without the condition.
    */
-  #acceptsCondition: boolean | undefined;
-  #removesMany = true;
+  #hasConditionalWrites: boolean | undefined;
+  /** Whether DeleteObjects is used. It becomes false when the storage rejects that operation. */
+  #hasBulkRemoval = true;
   /**
-   * Whether `StartAfter` follows the order of the names. Some stores have another order, and would
-   * skip later keys, too.
+   * Whether `StartAfter` follows the order of the keys. Some storages have another order, and would
+   * skip later keys, too. Undefined until it could be tested.
    */
-  #isSorted: boolean | undefined;
+  #hasSortedListings: boolean | undefined;
   /**
-   * The results of `#testOrder` by their start. They outlast its failure, or a store that limits
-   * the rate would never let it finish.
+   * Whether each listing of `#testOrder` was right, by its `StartAfter`. The results outlast a
+   * failure of the test, or a storage that limits the rate would never let it finish.
    */
-  readonly #orderTests = new Map<string, boolean>();
+  readonly #orderTestResults = new Map<string, boolean>();
 
   /** @throws BackupError `BACKUP_SETTING_INVALID` for a variable of the environment */
   constructor(
@@ -59,19 +72,25 @@ export class S3Store implements ObjectStore {
     stallMs = STALL_MS,
     pageKeysMax = KEYS_MAX,
   ) {
+    const { url, bucket, prefix } = location;
+    this.url = url;
+    this.#bucket = bucket;
+    this.#prefix = prefix;
     this.#pageKeysMax = pageKeysMax;
-    this.url = location.url;
-    this.#bucket = location.bucket;
-    this.#prefix = location.prefix;
-    this.#connection = new Connection(location.url, location.bucket, stallMs);
-    this.#uploads = new Uploads(this.#connection, location.url, location.bucket, location.prefix);
+    this.#connection = new Connection(url, bucket, stallMs);
+    this.#unfinishedUploads = new UnfinishedUploads(this.#connection, url, bucket, prefix);
   }
 
-  async *list(folder: string, after = ""): AsyncIterable<StoredObject> {
-    // With a start outside the folder, SeaweedFS lists other folders.
-    const maySkip =
-      after !== "" && after.startsWith(folder) && (this.#isSorted ??= await this.#testOrder());
-    for await (const page of this.#pages(folder, maySkip ? after : undefined)) {
+  async *list(directory: string, after = ""): AsyncIterable<StoredObject> {
+    // The storage may skip the earlier keys only if its order is right. Nor may the start lie
+    // outside the directory, because SeaweedFS would then list other directories.
+    let startAfter: string | undefined;
+    if (after !== "" && after.startsWith(directory)) {
+      this.#hasSortedListings ??= await this.#testOrder();
+      if (this.#hasSortedListings === true) startAfter = after;
+    }
+
+    for await (const page of this.#listPages(directory, startAfter)) {
       yield* page
         .filter(({ key }) => compareKeys(key, after) > 0)
         .sort((a, b) => compareKeys(a.key, b.key));
@@ -79,226 +98,265 @@ export class S3Store implements ObjectStore {
   }
 
   async read(key: string): Promise<AsyncIterable<Uint8Array> | undefined> {
-    // Without the second permission, AWS answers 403 for an object that does not exist.
+    // Without the second permission, AWS responds with 403 for an object that does not exist.
     const purpose = this.#purpose("read", key, "s3:GetObject and s3:ListBucket");
     try {
-      return this.#partsOf(await this.#get(key, purpose), key, purpose);
+      return this.#readParts(await this.#get(key, purpose), key, purpose);
     } catch (error) {
-      if (
-        error instanceof S3Error &&
-        error.failure.status === 404 &&
-        error.failure.code === "NoSuchKey"
-      ) {
-        return undefined;
-      }
+      if (hasS3Code(error, "NoSuchKey") && error.failure.status === 404) return undefined;
       throw error;
     }
   }
 
   async create(key: string, bytes: Uint8Array): Promise<boolean> {
-    if (this.#acceptsCondition !== false) {
+    if (this.#hasConditionalWrites !== false) {
       try {
         await this.#put(key, bytes, { IfNoneMatch: "*" });
-        this.#acceptsCondition = true;
+        this.#hasConditionalWrites = true;
         return true;
       } catch (error) {
         if (!(error instanceof S3Error)) throw error;
-        if (error.failure.status === 412) {
-          this.#acceptsCondition = true;
+        const doesObjectExist = error.failure.status === 412;
+        if (doesObjectExist) {
+          this.#hasConditionalWrites = true;
           return false;
         }
-        if (this.#acceptsCondition === true || !isUnsupported(error.failure)) throw error;
+        if (this.#hasConditionalWrites === true || !isUnsupported(error.failure)) throw error;
       }
     }
+
+    // Only if the same write succeeds without the condition was the condition to blame.
     await this.#put(key, bytes);
-    this.#acceptsCondition ??= false;
+    this.#hasConditionalWrites ??= false;
     return true;
   }
 
   async write(key: string, parts: Parts, bytesMax: number): Promise<void> {
-    const size = partBytesFor(bytesMax);
-    const blocks = blocksOf(parts, size);
+    const blockBytes = partBytesFor(bytesMax);
+    const blocks = blocksOf(parts, blockBytes);
     try {
-      const first = (await blocks.next()).value ?? EMPTY_BYTES;
-      if (first.length < size) return await this.#put(key, first);
-      const all = (async function* () {
-        yield first;
-        yield* blocks;
-      })();
-      await uploadInParts(
-        this.#connection,
-        this.#purpose("write", key, "s3:PutObject"),
-        this.#target(key),
-        all,
-      );
+      const firstBlock = (await blocks.next()).value ?? EMPTY_BYTES;
+      const fitsOneRequest = firstBlock.length < blockBytes;
+      if (fitsOneRequest) {
+        await this.#put(key, firstBlock);
+      } else {
+        const purpose = this.#purpose("write", key, "s3:PutObject");
+        const allBlocks = prepend(firstBlock, blocks);
+        await uploadInParts(this.#connection, purpose, this.#addressOf(key), allBlocks);
+      }
     } finally {
       await blocks.return();
     }
   }
 
   async remove(keys: readonly string[]): Promise<void> {
-    for (let at = 0; at < keys.length; at += KEYS_MAX) {
-      const rest = await this.#removeMany(keys.slice(at, at + KEYS_MAX));
-      while (rest.length > 0) {
-        await Promise.all(rest.splice(0, REMOVALS_IN_FLIGHT).map((key) => this.#removeOne(key)));
+    for (let start = 0; start < keys.length; start += KEYS_MAX) {
+      const remainingKeys = await this.#removeInBulk(keys.slice(start, start + KEYS_MAX));
+      while (remainingKeys.length > 0) {
+        const batch = remainingKeys.splice(0, REMOVALS_IN_FLIGHT);
+        await Promise.all(batch.map((key) => this.#removeOne(key)));
       }
     }
   }
 
   removeUnfinished(before: number): Promise<void> {
-    return this.#uploads.abortOlder(before);
+    return this.#unfinishedUploads.abortOlder(before);
   }
 
   close(): void {
     this.#connection.close();
   }
 
-  async *#pages(folder: string, after?: string): AsyncGenerator<StoredObject[], undefined> {
-    const purpose = this.#purpose("list", folder, "s3:ListBucket");
-    const all = { Bucket: this.#bucket, Prefix: this.#prefix + folder, MaxKeys: this.#pageKeysMax };
-    const tokens = new Set<string>();
-    for (let from: object = after === undefined ? {} : { StartAfter: this.#prefix + after }; ;) {
-      const page = await this.#connection.request(purpose, (client) =>
-        client.send(new ListObjectsV2Command({ ...all, EncodingType: "url", ...from })),
+  /** Yields the objects of each page of a listing. It fails if the listing may be incomplete. */
+  async *#listPages(directory: string, after?: string): AsyncGenerator<StoredObject[], undefined> {
+    const connection = this.#connection;
+    const purpose = this.#purpose("list", directory, "s3:ListBucket");
+    const listing = {
+      Bucket: this.#bucket,
+      Prefix: this.#prefix + directory,
+      MaxKeys: this.#pageKeysMax,
+      EncodingType: "url",
+    } as const;
+    const usedTokens = new Set<string>();
+    let pageStart: object = after === undefined ? {} : { StartAfter: this.#prefix + after };
+    for (;;) {
+      const page = await connection.request(purpose, (client) =>
+        client.send(new ListObjectsV2Command({ ...listing, ...pageStart })),
       );
-      if (page.IsTruncated === undefined) throw this.#odd("the response is no listing", purpose);
-      yield this.#objectsOf(page, folder, purpose);
-      if (!page.IsTruncated) return undefined;
-      const token = page.NextContinuationToken ?? "";
-      if (token === "" || tokens.has(token)) {
-        throw this.#odd("the listing does not say where it continues", purpose);
+      if (page.IsTruncated === undefined) {
+        throw connection.malformedResponseError("the response is no listing", purpose);
       }
-      tokens.add(token);
-      from = { ContinuationToken: token };
+      yield this.#objectsOf(page, directory, purpose);
+      if (!page.IsTruncated) return undefined;
+
+      // A token that repeats would make the listing endless.
+      const token = page.NextContinuationToken ?? "";
+      if (token === "" || usedTokens.has(token)) {
+        const message = "the listing does not say where it continues";
+        throw connection.malformedResponseError(message, purpose);
+      }
+      usedTokens.add(token);
+      pageStart = { ContinuationToken: token };
     }
   }
 
-  /** Lists a timeline's record from names just before and just after it. Undefined without a record. */
+  /**
+   * Tests whether `StartAfter` follows the order of the keys. A timeline's record must be listed
+   * from names just before its key, and not from names just after it. Returns undefined if the
+   * backup has no record yet.
+   */
   async #testOrder(): Promise<boolean | undefined> {
-    const keysAfter = async (after?: string): Promise<string[]> =>
-      (await this.#pages(TIMELINES_PREFIX, after).next()).value!.map(({ key }) => key);
-    const key = (await keysAfter()).at(-1);
-    if (key === undefined) return undefined;
-    const starts = Array.from({ length: ORDER_TESTS }, (_, at) => [
-      `${key.slice(0, -1)}${at}`,
-      `${key}${at}`,
-    ]).flat();
-    const test = async (start: string): Promise<void> => {
-      const isListed = (await keysAfter(start)).includes(key);
-      this.#orderTests.set(start, isListed === start < key);
+    const firstPageAfter = async (after?: string): Promise<string[]> => {
+      const page = await this.#listPages(TIMELINES_PREFIX, after).next();
+      return page.value!.map(({ key }) => key);
     };
-    await Promise.all(starts.filter((start) => !this.#orderTests.has(start)).map(test));
-    return starts.every((start) => this.#orderTests.get(start) === true);
+    const recordKey = (await firstPageAfter()).at(-1);
+    if (recordKey === undefined) return undefined;
+
+    // The key ends with ".json". A digit sorts before the "n" that it replaces.
+    const starts: string[] = [];
+    for (let digit = 0; digit < ORDER_TEST_PAIRS; digit++) {
+      starts.push(`${recordKey.slice(0, -1)}${digit}`, `${recordKey}${digit}`);
+    }
+
+    const testStart = async (start: string): Promise<void> => {
+      const isListed = (await firstPageAfter(start)).includes(recordKey);
+      const shouldBeListed = start < recordKey;
+      this.#orderTestResults.set(start, isListed === shouldBeListed);
+    };
+    const untestedStarts = starts.filter((start) => !this.#orderTestResults.has(start));
+    await Promise.all(untestedStarts.map(testStart));
+    return starts.every((start) => this.#orderTestResults.get(start) === true);
   }
 
-  /** The objects of a page, without the empty ones that web consoles create for folders. */
-  #objectsOf(page: ListObjectsV2CommandOutput, folder: string, purpose: Purpose): StoredObject[] {
-    const objects = (page.Contents ?? []).map(({ Key = "", Size }) => {
-      const name = page.EncodingType === "url" ? decoded(Key) : Key;
-      if (
-        name?.startsWith(this.#prefix + folder) !== true ||
-        Size === undefined ||
-        !Number.isSafeInteger(Size) ||
-        Size < 0
-      ) {
-        throw this.#odd(`the listing has an invalid entry, "${Key}"`, purpose);
+  /** Checks the entries of a page, and returns its objects. */
+  #objectsOf(
+    page: ListObjectsV2CommandOutput,
+    directory: string,
+    purpose: Purpose,
+  ): StoredObject[] {
+    const objects: StoredObject[] = [];
+    for (const { Key = "", Size } of page.Contents ?? []) {
+      const fullKey = page.EncodingType === "url" ? maybeDecodeKey(Key) : Key;
+      const isInDirectory = fullKey !== undefined && fullKey.startsWith(this.#prefix + directory);
+      const hasValidSize = Size !== undefined && Number.isSafeInteger(Size) && Size >= 0;
+      if (!isInDirectory || !hasValidSize) {
+        const message = `the listing has an invalid entry, "${Key}"`;
+        throw this.#connection.malformedResponseError(message, purpose);
       }
-      return { name, bytes: Size };
-    });
-    return objects
-      .filter(({ name }) => !name.endsWith("/"))
-      .map(({ name, bytes }) => ({ key: name.slice(this.#prefix.length), bytes }));
+
+      // Web consoles create empty objects that stand for directories.
+      if (fullKey.endsWith("/")) continue;
+      objects.push({ key: fullKey.slice(this.#prefix.length), bytes: Size });
+    }
+    return objects;
   }
 
   #get(key: string, purpose: Purpose, range = {}): Promise<GetObjectCommandOutput> {
     return this.#connection.request(purpose, (client) =>
-      client.send(new GetObjectCommand({ ...this.#target(key), ...range })),
+      client.send(new GetObjectCommand({ ...this.#addressOf(key), ...range })),
     );
   }
 
   /**
-   * Resumes after a broken connection, as long as each connection delivers bytes. Stores close the
-   * connection of a slow reader.
+   * Yields the body of an object. Storages close the connection of a slow reader, so it resumes
+   * after a broken connection, as long as each connection delivers some bytes.
    */
-  async *#partsOf(
-    first: GetObjectCommandOutput,
+  async *#readParts(
+    firstResponse: GetObjectCommandOutput,
     key: string,
     purpose: Purpose,
   ): AsyncIterable<Uint8Array> {
-    let response = first;
-    let bytes = 0;
+    const { ETag, ContentLength } = firstResponse;
+    let response = firstResponse;
+    let receivedBytes = 0;
     for (;;) {
-      const bytesBefore = bytes;
+      const bytesBefore = receivedBytes;
       try {
         for await (const part of response.Body as AsyncIterable<Uint8Array>) {
-          bytes += part.length;
+          receivedBytes += part.length;
           yield part;
         }
         return;
       } catch (error) {
+        if (receivedBytes === ContentLength) return;
+
         const failure = this.#connection.failureOf(error);
-        const cut = this.#connection.error(
-          { ...failure, message: `${failure.message} after ${bytes} bytes` },
-          purpose,
-        );
-        if (bytes === first.ContentLength) return;
-        if (!isPassing(failure) || bytes === bytesBefore || first.ETag === undefined) throw cut;
-        response = await this.#get(key, purpose, {
-          Range: `bytes=${bytes}-`,
-          IfMatch: first.ETag,
-        }).catch(() => Promise.reject(cut));
-        if (
-          response.ETag === first.ETag &&
-          response.ContentRange?.startsWith(`bytes ${bytes}-`) === true
-        ) {
-          continue;
-        }
-        (response.Body as { destroy(): void }).destroy();
-        throw cut;
+        const message = `${failure.message} after ${receivedBytes} bytes`;
+        const readError = this.#connection.errorFor({ ...failure, message }, purpose);
+        const mayResume = isTransient(failure) && receivedBytes > bytesBefore && ETag !== undefined;
+        if (!mayResume) throw readError;
+
+        const rest = await this.#maybeGetRest(key, purpose, ETag, receivedBytes);
+        if (rest === undefined) throw readError;
+        response = rest;
       }
     }
   }
 
+  /**
+   * Requests an object from an offset on. Returns undefined if the request fails, if the object has
+   * changed, or if the storage ignores the range.
+   */
+  async #maybeGetRest(
+    key: string,
+    purpose: Purpose,
+    eTag: string,
+    offset: number,
+  ): Promise<GetObjectCommandOutput | undefined> {
+    const range = { Range: `bytes=${offset}-`, IfMatch: eTag };
+    // The caller reports the error that has interrupted the read, and not this later error.
+    const response = await this.#get(key, purpose, range).catch(() => undefined);
+    if (response === undefined) return undefined;
+
+    const beginsAtOffset = response.ContentRange?.startsWith(`bytes ${offset}-`) === true;
+    if (response.ETag === eTag && beginsAtOffset) return response;
+    (response.Body as { destroy(): void }).destroy();
+    return undefined;
+  }
+
+  /** Writes an object with one request. */
   async #put(key: string, Body: Uint8Array, condition = {}): Promise<void> {
+    const connection = this.#connection;
     const purpose = this.#purpose("write", key, "s3:PutObject");
-    const { ETag } = await this.#connection.request(purpose, (client) =>
+    const { ETag } = await connection.request(purpose, (client) =>
       client.send(
         new PutObjectCommand({
-          ...this.#target(key),
-          ...this.#connection.encryption,
+          ...this.#addressOf(key),
+          ...connection.encryption,
           Body,
           ...condition,
         }),
       ),
     );
-    if (ETag === undefined) throw this.#odd("the response has no ETag", purpose);
+    if (ETag === undefined) {
+      throw connection.malformedResponseError("the response has no ETag", purpose);
+    }
   }
 
   /**
-   * Returns the keys that are left to single requests, which are repeated and explain their
-   * failure.
+   * Tries to remove objects with one request, and returns the keys that remain. The caller removes
+   * these with single requests, which are repeated, and whose errors explain a failure.
    */
-  async #removeMany(keys: string[]): Promise<string[]> {
-    if (!this.#removesMany || keys.length === 1) return keys;
+  async #removeInBulk(keys: string[]): Promise<string[]> {
+    if (!this.#hasBulkRemoval || keys.length === 1) return keys;
+    const purpose = this.#purpose("remove from", "", "s3:DeleteObject");
     const Delete = { Objects: keys.map((key) => ({ Key: this.#prefix + key })), Quiet: true };
     try {
-      const { Errors = [] } = await this.#connection.request(
-        this.#purpose("remove from", "", "s3:DeleteObject"),
-        (client) => client.send(new DeleteObjectsCommand({ Bucket: this.#bucket, Delete })),
+      const { Errors = [] } = await this.#connection.request(purpose, (client) =>
+        client.send(new DeleteObjectsCommand({ Bucket: this.#bucket, Delete })),
       );
-      const failed = new Set(
+      const reportedKeys = new Set(
         Errors.filter(({ Code }) => Code !== "NoSuchKey").map(({ Key }) => Key),
       );
-      const known = keys.filter((key) => failed.has(this.#prefix + key));
-      return known.length === failed.size ? known : keys;
+      const failedKeys = keys.filter((key) => reportedKeys.has(this.#prefix + key));
+      // If the storage reports a key that was not in the request, any removal may have failed.
+      return failedKeys.length === reportedKeys.size ? failedKeys : keys;
     } catch (error) {
-      if (!(
-        error instanceof S3Error &&
-        (isUnsupported(error.failure) || error.failure.code === "MalformedXML")
-      )) {
-        throw error;
-      }
-      this.#removesMany = false;
+      if (!(error instanceof S3Error)) throw error;
+      const lacksOperation = isUnsupported(error.failure) || error.failure.code === "MalformedXML";
+      if (!lacksOperation) throw error;
+      this.#hasBulkRemoval = false;
       return keys;
     }
   }
@@ -306,28 +364,33 @@ export class S3Store implements ObjectStore {
   async #removeOne(key: string): Promise<void> {
     try {
       await this.#connection.request(this.#purpose("remove", key, "s3:DeleteObject"), (client) =>
-        client.send(new DeleteObjectCommand(this.#target(key))),
+        client.send(new DeleteObjectCommand(this.#addressOf(key))),
       );
     } catch (error) {
-      if (!(error instanceof S3Error && error.failure.code === "NoSuchKey")) throw error;
+      if (!hasS3Code(error, "NoSuchKey")) throw error;
     }
   }
 
-  #target(key: string): { readonly Bucket: string; readonly Key: string } {
+  #addressOf(key: string): ObjectAddress {
     return { Bucket: this.#bucket, Key: this.#prefix + key };
   }
 
   #purpose(verb: string, key: string, permission: string): Purpose {
-    return { action: `${verb} ${this.url}${key === "" ? "" : `/${printable(key)}`}`, permission };
-  }
-
-  #odd(message: string, purpose: Purpose): Error {
-    return this.#connection.error(oddResponse(message), purpose);
+    const url = key === "" ? this.url : `${this.url}/${printable(key)}`;
+    return { action: `${verb} ${url}`, permission };
   }
 }
 
-/** Decodes a key like a form field: S3 writes `+` for a space. */
-function decoded(key: string): string | undefined {
+async function* prepend<Item>(first: Item, rest: AsyncIterable<Item>): AsyncIterable<Item> {
+  yield first;
+  yield* rest;
+}
+
+/**
+ * Decodes a key of a listing like a form field, since S3 writes `+` for a space. Returns undefined
+ * if the encoding is invalid.
+ */
+function maybeDecodeKey(key: string): string | undefined {
   try {
     return decodeURIComponent(key.replaceAll("+", " "));
   } catch {

@@ -1,22 +1,20 @@
 /**
- * Sends the SDK's requests. Its own handler has no limit for a response that stops in the middle,
- * and none for the size of a document.
+ * Sends the HTTP requests of the AWS SDK. It replaces the SDK's own handler, which has no timeout
+ * for a response that stops in the middle, and no limit for the size of an XML document.
  *
- * Time counts only while a request waits for the store, and not while the reader of an object is
- * busy.
+ * A request has no deadline as a whole. It fails when it makes no progress for the _stall time_, or
+ * for a multiple of that time where storages are known to be slow. Time counts only while a request
+ * waits for the storage, and not while the reader of an object is busy.
  */
 import * as http from "node:http";
 import * as https from "node:https";
 import { Readable, type Duplex } from "node:stream";
 import type { SecureContext } from "node:tls";
 import { lookUpForSocket } from "../../../../base/platform/node/names.ts";
-import {
-  clearTimeout,
-  setImmediate,
-  setTimeout,
-} from "../../../../base/platform/node/real-time.ts";
+import { clearTimeout, setTimeout } from "../../../../base/platform/node/real-time.ts";
 import { kibibytes, mebibytes, seconds } from "../../../../base/units.ts";
 import { defaultTrust } from "./default-trust.ts";
+import { Watchdog } from "./watchdog.ts";
 
 /** The SDK's `HttpRequest`. */
 interface Request {
@@ -30,279 +28,329 @@ interface Request {
   readonly body?: string | Uint8Array;
 }
 
+/** The SDK's `HttpResponse`. */
 interface Response {
   readonly statusCode: number;
   readonly headers: http.IncomingHttpHeaders;
   readonly body: Readable;
 }
 
-/** A page of 1,000 of the longest keys has 3 MB. */
+/** Fails a request that still waits for its response. */
+type Abort = (error: Error) => void;
+
+/** The limit for a response that is not an object. A listing of 1,000 of the longest keys has 3 MB. */
 const DOCUMENT_BYTES_MAX = mebibytes(16);
+/** A request's body is written in slices of this size, so that its progress can be seen. */
 const SLICE_BYTES = kibibytes(64);
-/**
- * Bytes that the kernel has accepted may not be sent yet. Each such amount, up to the kernel's
- * largest buffer, extends the time limit once.
- */
-const UNSEEN_BYTES_PER_STALL = mebibytes(2);
-const UNSEEN_BYTES_MAX = mebibytes(4);
-/**
- * Some stores are silent while they join the parts of an upload, or pass over delete markers for a
- * listing.
- */
-const SLOW_STALLS = 12;
-const FAILURES_BEFORE_PATIENCE = 12;
-/** Less than the time after which stores close an idle connection. */
-const IDLE_MS = seconds(4);
-/**
- * The time to connect to one of a host's addresses. Node's 250 ms are too few for another
- * continent.
- */
-const ADDRESS_MS = seconds(2);
 
-/** The store made no progress. */
-export class StallError extends Error {
-  override readonly name = "StallError";
-}
+/**
+ * Bytes that the kernel has accepted may not be sent yet, and their progress cannot be seen. So
+ * each `BUFFERED_BYTES_PER_STALL` of a body, up to the kernel's largest buffer, adds one stall
+ * time.
+ */
+const BUFFERED_BYTES_PER_STALL = mebibytes(2);
+const BUFFERED_BYTES_MAX = mebibytes(4);
 
-/** Node sets this if NODE_USE_ENV_PROXY is set. */
+/**
+ * The number of stall times that a slow request gets. Some storages are silent while they join the
+ * parts of an upload, or pass over delete markers for a listing.
+ */
+const SLOW_REQUEST_STALLS = 12;
+/** After more failures in a row than this, one read gets the time of a slow request again. */
+const FAILURES_BEFORE_SLOW_READ = 12;
+
+/** An idle connection is closed after this time, which is before the storages would close it. */
+const IDLE_TIMEOUT_MS = seconds(4);
+/**
+ * The time to connect to one of a host's addresses, before the next address is tried. Node's 250 ms
+ * are too short for another continent.
+ */
+const ADDRESS_TIMEOUT_MS = seconds(2);
+
+/** The variables that name proxies. Node sets this only if NODE_USE_ENV_PROXY is set. */
 export const PROXY_ENV = https.globalAgent.options.proxyEnv;
 
 /**
- * Until a proxy's tunnel has finished its TLS handshake, Node gives its socket to neither the
- * request nor the agent, so they cannot close it.
+ * An agent that remembers its newest socket. Until a proxy's tunnel has finished its TLS handshake,
+ * Node gives the socket to neither the request nor the agent, so they could not close it.
  */
-class SecureAgent extends https.Agent {
+class SocketTrackingAgent extends https.Agent {
   /** The socket of the last connection that was begun. */
-  newest: Duplex | null | undefined;
+  newestSocket: Duplex | null | undefined;
 
   override createConnection(
     ...args: Parameters<https.Agent["createConnection"]>
   ): Duplex | null | undefined {
-    this.newest = super.createConnection(...args);
-    return this.newest;
+    this.newestSocket = super.createConnection(...args);
+    return this.newestSocket;
   }
 }
 
-/** Each function ends a request that waits for its response. */
-type Aborts = Set<(error: Error) => void>;
-
+/** Implements the SDK's interface for a `requestHandler`. */
 export class Transport {
-  /** Replaces the default certificate authorities for later requests. */
+  /** Certificate authorities as PEM. If set, they replace the default ones for later requests. */
   ca: string | undefined;
-  #defaultTrust: SecureContext | undefined;
+
   readonly #stallMs: number;
-  readonly #agents: { readonly http: http.Agent; readonly https: SecureAgent };
-  readonly #pending: Aborts = new Set();
+  readonly #httpAgent: http.Agent;
+  readonly #httpsAgent: SocketTrackingAgent;
+  /** The result of `defaultTrust`, which is expensive, from its first use on. */
+  #defaultTrust: SecureContext | undefined;
+  /** The requests that wait for their response. */
+  readonly #pendingAborts = new Set<Abort>();
+  /** The number of requests in a row that got no response. See `#grantSlowRead`. */
+  #failureCount = 0;
   #isClosed = false;
-  /**
-   * Failures in a row. Without any, a read that stalls gets more time. So does one after many,
-   * because the store may have come back slow.
-   */
-  #failures = 0;
 
   constructor(stallMs: number) {
     this.#stallMs = stallMs;
     const options = {
       keepAlive: true,
-      timeout: IDLE_MS,
+      timeout: IDLE_TIMEOUT_MS,
       lookup: lookUpForSocket,
-      autoSelectFamilyAttemptTimeout: ADDRESS_MS,
+      autoSelectFamilyAttemptTimeout: ADDRESS_TIMEOUT_MS,
       proxyEnv: PROXY_ENV,
-      rejectUnauthorized: true, // whatever NODE_TLS_REJECT_UNAUTHORIZED says
+      // Certificates are checked, whatever NODE_TLS_REJECT_UNAUTHORIZED says.
+      rejectUnauthorized: true,
     };
-    this.#agents = { http: new http.Agent(options), https: new SecureAgent(options) };
+    this.#httpAgent = new http.Agent(options);
+    this.#httpsAgent = new SocketTrackingAgent(options);
   }
 
+  /** Sends a request. The body of an object is streamed, and any other body is read completely. */
   async handle(request: Request): Promise<{ response: Response }> {
     if (this.#isClosed) throw new Error("closed");
-    const body =
-      typeof request.body === "string"
-        ? Buffer.from(request.body)
-        : (request.body ?? Buffer.alloc(0));
-    const isCompletion = request.method === "POST" && request.query?.["uploadId"] !== undefined;
-    const stalls = isCompletion
-      ? SLOW_STALLS
-      : 1 + Math.min(body.length, UNSEEN_BYTES_MAX) / UNSEEN_BYTES_PER_STALL;
-    const mayBeSlow =
-      request.method === "GET" &&
-      (this.#failures === 0 || this.#failures > FAILURES_BEFORE_PATIENCE);
-    if (mayBeSlow) this.#failures = Math.min(this.#failures, 1);
-    const exchange = mayBeSlow
-      ? this.#readPatiently(request)
-      : this.#exchange(request, body, stalls * this.#stallMs);
-    exchange.catch(() => this.#failures++);
-    const message = await exchange;
-    this.#failures = 0;
+    const body = bodyOf(request);
+    const completesUpload = request.method === "POST" && request.query?.["uploadId"] !== undefined;
+
+    // 1. Send the request, and wait for the head of the response.
+    const bufferedBytes = Math.min(body.length, BUFFERED_BYTES_MAX);
+    const sendingStalls = completesUpload
+      ? SLOW_REQUEST_STALLS
+      : 1 + bufferedBytes / BUFFERED_BYTES_PER_STALL;
+    const isSlowRead = request.method === "GET" && this.#grantSlowRead();
+    const responding = isSlowRead
+      ? this.#sendHedged(request)
+      : this.#send(request, body, sendingStalls * this.#stallMs);
+    responding.catch(() => {
+      this.#failureCount++;
+    });
+    const message = await responding;
+    this.#failureCount = 0;
+
+    // 2. Receive the body.
     const { statusCode = 0, headers } = message;
     const isObject = request.query?.["x-id"] === "GetObject" && statusCode < 300;
-    const parts = receive(message, (isCompletion ? stalls : 1) * this.#stallMs);
-    const stream = Readable.from(isObject ? parts : [await collect(parts)], { objectMode: false });
-    // A reader sees the error when it reads on. A stream that is destroyed before its first read
-    // does not run the end of `receive`.
-    stream.on("error", () => {}).once("close", () => message.destroy());
+    const receivingStalls = completesUpload ? SLOW_REQUEST_STALLS : 1;
+    const parts = receiveBody(message, receivingStalls * this.#stallMs);
+    const content = isObject ? parts : [await collectDocument(parts)];
+    const stream = Readable.from(content, { objectMode: false });
+
+    // An error needs no handler here, because the reader sees it when it reads on.
+    stream.on("error", () => {});
+    // A stream that is destroyed before its first read never runs `receiveBody`.
+    stream.once("close", () => message.destroy());
     return { response: { statusCode, headers, body: stream } };
   }
 
-  /** The SDK calls these two on every handler. */
+  /** Does nothing. The SDK calls this method on every handler. */
   updateHttpClientConfig(): void {}
+
+  /** Returns no settings. The SDK calls this method on every handler. */
   httpHandlerConfigs(): Record<string, never> {
     return {};
   }
 
+  /** Fails all requests, and closes all connections. */
   close(): void {
     this.#isClosed = true;
-    for (const abort of this.#pending) abort(new Error("closed"));
-    this.#agents.http.destroy();
-    this.#agents.https.destroy();
+    for (const abort of this.#pendingAborts) abort(new Error("closed"));
+    this.#httpAgent.destroy();
+    this.#httpsAgent.destroy();
   }
 
-  /** The request may also be lost, so it is sent again meanwhile. The first response counts. */
-  #readPatiently(request: Request): Promise<http.IncomingMessage> {
-    const rivals: Aborts = new Set();
-    return new Promise<http.IncomingMessage>((resolve, reject) => {
-      const send = (stalls: number): Promise<void> =>
-        this.#exchange(request, Buffer.alloc(0), stalls * this.#stallMs, rivals).then(resolve);
+  /**
+   * Decides whether a read gets the time of a slow request. It does while the storage responds, and
+   * not after a failure. After many failures, one read gets that time again, because the storage
+   * may have come back slow. The count then starts over.
+   */
+  #grantSlowRead(): boolean {
+    if (this.#failureCount === 0) return true;
+    if (this.#failureCount <= FAILURES_BEFORE_SLOW_READ) return false;
+    this.#failureCount = 1;
+    return true;
+  }
+
+  /**
+   * Sends a read that gets the time of a slow request. The request may also have been lost, so a
+   * copy of it is sent after each stall time. The first response wins, and the rest is aborted.
+   */
+  #sendHedged(request: Request): Promise<http.IncomingMessage> {
+    const aborts = new Set<Abort>();
+    const firstResponse = new Promise<http.IncomingMessage>((resolve, reject) => {
+      const sendCopy = (stalls: number): Promise<void> =>
+        this.#send(request, Buffer.alloc(0), stalls * this.#stallMs, aborts).then(resolve);
+
       const timer: NodeJS.Timeout = setTimeout(() => {
         timer.refresh();
-        void send(1).catch(() => {});
+        // Only the failure of the first request counts.
+        void sendCopy(1).catch(() => {});
       }, this.#stallMs);
-      rivals.add(() => clearTimeout(timer));
-      send(SLOW_STALLS).catch(reject);
-    }).finally(() => rivals.forEach((abort) => abort(new Error("overtaken"))));
+      aborts.add(() => clearTimeout(timer));
+
+      sendCopy(SLOW_REQUEST_STALLS).catch(reject);
+    });
+    return firstResponse.finally(() => {
+      for (const abort of aborts) abort(new Error("overtaken"));
+    });
   }
 
-  #trust(): { readonly ca: string } | { readonly secureContext: SecureContext } {
-    if (this.ca !== undefined) return { ca: this.ca };
-    this.#defaultTrust ??= defaultTrust();
-    return { secureContext: this.#defaultTrust };
-  }
-
-  #exchange(
+  /**
+   * Sends a request once, and resolves with the head of its response.
+   *
+   * @param progressMs the time allowed for each step after the first slice of the body is written
+   * @param callerAborts holds the function that aborts the request, while the request is pending
+   */
+  #send(
     request: Request,
     body: Uint8Array,
-    sendingMs: number,
-    rivals?: Aborts,
+    progressMs: number,
+    callerAborts?: Set<Abort>,
   ): Promise<http.IncomingMessage> {
-    const isSecure = request.protocol === "https:";
-    const earlier = this.#agents.https.newest;
-    const outgoing = (isSecure ? https : http).request({
-      agent: isSecure ? this.#agents.https : this.#agents.http,
+    const outgoing = this.#beginRequest(request);
+    const abort: Abort = (error) => {
+      outgoing.destroy(error);
+      // A request without a socket would report the error only when it gets a socket.
+      outgoing.emit("error", error);
+    };
+    this.#pendingAborts.add(abort);
+    callerAborts?.add(abort);
+
+    const watchdog = new Watchdog(abort);
+    watchdog.expectProgress(this.#stallMs);
+
+    const response = new Promise<http.IncomingMessage>((resolve, reject) => {
+      outgoing.on("error", reject);
+      outgoing.once("response", (message) => {
+        // An error needs no handler here, because the reader of the body sees it.
+        message.on("error", () => {});
+        // A storage may reject a request before it has read all of its body.
+        message.once("close", () => {
+          if (!outgoing.writableFinished) outgoing.destroy();
+        });
+        resolve(message);
+      });
+      writeInSlices(outgoing, body, () => watchdog.expectProgress(progressMs));
+    });
+    return response.finally(() => {
+      watchdog.end();
+      this.#pendingAborts.delete(abort);
+      callerAborts?.delete(abort);
+    });
+  }
+
+  /** Creates Node's request. If that opens a TLS connection, a failure of the request closes it. */
+  #beginRequest(request: Request): http.ClientRequest {
+    const options = {
+      // Node wants an IPv6 address without its brackets.
       host: request.hostname.replace(/^\[(.*)\]$/, "$1"),
       port: request.port,
       method: request.method,
       path: request.path + queryOf(request),
       headers: request.headers,
-      ...(isSecure ? this.#trust() : {}),
-    });
-    const opened = this.#agents.https.newest === earlier ? undefined : this.#agents.https.newest;
-    outgoing.once("error", () => opened?.destroy());
-    // A request without a socket would report the error only when it gets one.
-    const abort = (error: Error): void => void outgoing.destroy(error).emit("error", error);
-    for (const each of [this.#pending, rivals]) each?.add(abort);
-    const watchdog = new Watchdog(abort);
-    watchdog.expect(this.#stallMs);
-    const send = (at: number): void => {
-      const sent = (error?: Error | null): void => {
-        if (error) return;
-        watchdog.expect(sendingMs);
-        if (at + SLICE_BYTES < body.length) send(at + SLICE_BYTES);
-      };
-      if (at + SLICE_BYTES < body.length) outgoing.write(body.subarray(at, at + SLICE_BYTES), sent);
-      else outgoing.end(body.subarray(at), sent);
     };
-    return new Promise<http.IncomingMessage>((resolve, reject) => {
-      outgoing.on("error", reject).once("response", (message) => {
-        // A store may reject a request before it has read all of it.
-        message
-          .on("error", () => {})
-          .once("close", () => outgoing.writableFinished || outgoing.destroy());
-        resolve(message);
-      });
-      send(0);
-    }).finally(() => {
-      watchdog.end();
-      for (const each of [this.#pending, rivals]) each?.delete(abort);
-    });
+    const agent = this.#httpsAgent;
+    const socketBefore = agent.newestSocket;
+    const outgoing =
+      request.protocol === "https:"
+        ? https.request({ ...options, agent, ...this.#trustOptions() })
+        : http.request({ ...options, agent: this.#httpAgent });
+
+    const newSocket = agent.newestSocket === socketBefore ? undefined : agent.newestSocket;
+    outgoing.once("error", () => newSocket?.destroy());
+    return outgoing;
+  }
+
+  #trustOptions(): { readonly ca: string } | { readonly secureContext: SecureContext } {
+    if (this.ca !== undefined) return { ca: this.ca };
+    this.#defaultTrust ??= defaultTrust();
+    return { secureContext: this.#defaultTrust };
   }
 }
 
-/** Calls back when the expected progress is overdue. */
-export class Watchdog {
-  readonly #onStall: (error: StallError) => void;
-  #timer: NodeJS.Timeout | undefined;
-  #hasEnded = false;
-
-  constructor(onStall: (error: StallError) => void) {
-    this.#onStall = onStall;
-  }
-
-  expect(withinMs: number): void {
-    this.rest();
-    if (this.#hasEnded) return;
-    // If this thread was blocked, the answer may be waiting: timers run before input is read.
-    const timer = setTimeout(() => {
-      setImmediate(() => {
-        if (this.#timer === timer) {
-          this.#onStall(new StallError(`no progress for ${Math.round(withinMs / 1000)} s`));
-        }
-      });
-    }, withinMs);
-    this.#timer = timer;
-  }
-
-  rest(): void {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
-  }
-
-  end(): void {
-    this.#hasEnded = true;
-    this.rest();
-  }
+function bodyOf({ body }: Request): Uint8Array {
+  if (typeof body === "string") return Buffer.from(body);
+  return body ?? Buffer.alloc(0);
 }
 
-/** Node fails the message if it has fewer bytes than it announced. */
-async function* receive(
+/** Writes a body one slice at a time, and ends the request. It calls back after each slice. */
+function writeInSlices(outgoing: http.ClientRequest, body: Uint8Array, onSlice: () => void): void {
+  const writeFrom = (offset: number): void => {
+    const end = offset + SLICE_BYTES;
+    const isLast = end >= body.length;
+    const onWritten = (error?: Error | null): void => {
+      // The request's `error` event reports a failure.
+      if (error) return;
+      onSlice();
+      if (!isLast) writeFrom(end);
+    };
+    if (isLast) outgoing.end(body.subarray(offset), onWritten);
+    else outgoing.write(body.subarray(offset, end), onWritten);
+  };
+  writeFrom(0);
+}
+
+/**
+ * Yields the body of a response, and fails if the next part takes longer than `stallMs`. Node
+ * itself fails a message that has fewer bytes than it has announced.
+ */
+async function* receiveBody(
   message: http.IncomingMessage,
   stallMs: number,
 ): AsyncGenerator<Buffer, void> {
   const watchdog = new Watchdog((error) => message.destroy(error));
   try {
-    watchdog.expect(stallMs);
+    watchdog.expectProgress(stallMs);
     for await (const part of message as AsyncIterable<Buffer>) {
-      watchdog.rest();
+      watchdog.pause();
       yield part;
-      watchdog.expect(stallMs);
+      watchdog.expectProgress(stallMs);
     }
   } finally {
     watchdog.end();
   }
 }
 
-async function collect(parts: AsyncIterable<Buffer>): Promise<Buffer> {
-  const all: Buffer[] = [];
+/** Reads a body that the SDK will parse, such as a listing or an error. */
+async function collectDocument(parts: AsyncIterable<Buffer>): Promise<Buffer> {
+  const collected: Buffer[] = [];
   let size = 0;
   for await (const part of parts) {
     size += part.length;
     if (size > DOCUMENT_BYTES_MAX) {
       throw new Error("the response is too large for a document of S3");
     }
-    all.push(part);
+    collected.push(part);
   }
-  return Buffer.concat(all);
+  return Buffer.concat(collected);
 }
 
-/** Encoded as in the signature. */
+/** Returns the query string with its `?`, encoded and sorted as it is for the request's signature. */
 function queryOf({ query = {} }: Request): string {
-  const encode = (text: string): string =>
-    encodeURIComponent(text).replace(
-      /[!'()*]/g,
-      (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`,
-    );
-  const pairs = Object.entries(query).flatMap(([name, values]) =>
+  const parameters = Object.entries(query).flatMap(([name, values]) =>
     [values]
       .flat()
-      .map((value) => (value === null ? encode(name) : `${encode(name)}=${encode(value)}`)),
+      .map((value) =>
+        value === null ? uriEncode(name) : `${uriEncode(name)}=${uriEncode(value)}`,
+      ),
   );
-  return pairs.length === 0 ? "" : `?${pairs.sort().join("&")}`;
+  return parameters.length === 0 ? "" : `?${parameters.sort().join("&")}`;
+}
+
+/** Percent-encodes a text, including the five characters that `encodeURIComponent` leaves alone. */
+function uriEncode(text: string): string {
+  return encodeURIComponent(text).replace(
+    /[!'()*]/g,
+    (character) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`,
+  );
 }

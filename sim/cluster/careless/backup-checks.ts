@@ -9,7 +9,7 @@ import { BackupError } from "../../../src/backup/service/errors.ts";
 import type { BackupDependencies } from "../../../src/backup/continuous/dependencies.ts";
 import { Catalog } from "../../../src/backup/continuous/reading/catalog.ts";
 import { rebuildPoint } from "../../../src/backup/continuous/reading/rebuild-point.ts";
-import type { BackupPoint } from "../../../src/backup/continuous/reading/rebuild.ts";
+import type { BackupPoint } from "../../../src/backup/continuous/reading/backup-point.ts";
 import { restoreBackup } from "../../../src/backup/continuous/restore.ts";
 import { openBolt } from "../../../src/storage/bolt/open.ts";
 import { SimDisk } from "../../disk.ts";

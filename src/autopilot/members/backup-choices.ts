@@ -11,7 +11,7 @@ import { shellWord } from "../../base/display/shell-word.ts";
 import { timeText, type WaitBrief } from "../../base/wait-brief.ts";
 import { revisionWithoutBumps } from "../../storage/data-directory/revision-bumps.ts";
 import { memberIdText } from "../../storage/membership/member.ts";
-import { sharesNoAddress } from "../../backup/service/places.ts";
+import { sharesNoAddress } from "../../backup/service/peer-addresses.ts";
 import type { BackupFacts } from "../history/backup-check.ts";
 import { backupSide, ownSide } from "../history/sides.ts";
 import type { Wait } from "../journal.ts";

@@ -16,7 +16,7 @@ import type { Disk } from "../../base/platform/disk.ts";
 import { joinPath } from "../../base/platform/paths.ts";
 import type { SegmentName } from "../../storage/wal/segment-names.ts";
 import { ArchiveError } from "./errors.ts";
-import { listTimes, maybeReadText, TIMES_FOLDER, timesName } from "./layout.ts";
+import { listTimes, maybeReadText, TIMES_DIRECTORY, timesName } from "./layout.ts";
 import { isInOrder, selectByTime } from "./time-order.ts";
 
 const LINE_BYTES_MAX = 100;
@@ -52,7 +52,7 @@ export async function readArrivals(
   segment: Pick<SegmentName, "name">,
   bytesMax = Infinity,
 ): Promise<Arrival[]> {
-  const path = joinPath(archive, TIMES_FOLDER, timesName(segment));
+  const path = joinPath(archive, TIMES_DIRECTORY, timesName(segment));
   return parseArrivals((await maybeReadText(disk, path, bytesMax)) ?? "");
 }
 

@@ -12,9 +12,9 @@ import {
   CARRIED_FILE,
   parseSnapshotName,
   segmentOfTimes,
-  SNAPSHOTS_FOLDER,
-  TIMES_FOLDER,
-  WAL_FOLDER,
+  SNAPSHOTS_DIRECTORY,
+  TIMES_DIRECTORY,
+  WAL_DIRECTORY,
 } from "./layout.ts";
 
 const PARTIAL_SUFFIX = /\.partial[12]$/;
@@ -32,8 +32,8 @@ export function finishedName(name: string): string {
 /** Returns the path of a finished file, relative to the archive's directory. */
 export function pathInArchive(name: string): string {
   if (name === CARRIED_FILE) return name;
-  if (parseSnapshotName(name) !== undefined) return joinPath(SNAPSHOTS_FOLDER, name);
-  return joinPath(segmentOfTimes(name) === undefined ? WAL_FOLDER : TIMES_FOLDER, name);
+  if (parseSnapshotName(name) !== undefined) return joinPath(SNAPSHOTS_DIRECTORY, name);
+  return joinPath(segmentOfTimes(name) === undefined ? WAL_DIRECTORY : TIMES_DIRECTORY, name);
 }
 
 /**

@@ -6,13 +6,13 @@ import type { SnapshotName } from "./layout.ts";
 import type { LogPart } from "./read-log.ts";
 
 /** A range of entries, `from` and `to` included. The state after each of them can be recovered. */
-export interface Reach {
+export interface RecoverableRange {
   readonly from: number;
   readonly to: number;
 }
 
 /** A state to recover: the state after an entry, or at a revision. */
-export type Point = { readonly index: number } | { readonly revision: number };
+export type RecoveryPoint = { readonly index: number } | { readonly revision: number };
 
 /** A range of entries that are not in the archive, `low` and `high` included. */
 export interface MissingEntries {
@@ -29,12 +29,12 @@ export interface MissingEntries {
 export function reachableRanges(
   parts: readonly LogPart[],
   snapshots: readonly SnapshotName[],
-): Reach[] {
+): RecoverableRange[] {
   const baseIndexes = snapshots.map(({ index }) => index);
   // A log that begins with the first entry needs no snapshot.
   if (parts[0]?.first === 1) baseIndexes.unshift(0);
 
-  const ranges: Reach[] = [];
+  const ranges: RecoverableRange[] = [];
   for (const baseIndex of baseIndexes) {
     const part = parts.find(({ first, last }) => first <= baseIndex + 1 && baseIndex <= last);
     const from = Math.max(1, baseIndex);
@@ -56,7 +56,7 @@ export function reachableRanges(
  */
 export function bestSnapshot(
   snapshots: readonly SnapshotName[],
-  to: Point | undefined,
+  to: RecoveryPoint | undefined,
 ): SnapshotName | undefined {
   if (to === undefined) return snapshots.at(-1);
   if ("index" in to) return snapshots.findLast(({ index }) => index <= to.index);

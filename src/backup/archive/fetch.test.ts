@@ -53,7 +53,7 @@ test("a restore command that fails is reported with the file and the way out", a
   );
 });
 
-test("a folder that is not an archive is refused with the form of a backup's URL", async () => {
+test("a directory that is not an archive is rejected with the form of a backup's URL", async () => {
   const { disk } = new WalFixture();
   await assert.rejects(
     verifyArchive({ disk } as unknown as VerifyDependencies, "/data", { scratch: "/data" }),

@@ -19,12 +19,12 @@ import {
   listNames,
   maybeReadText,
   parseSnapshotName,
-  PARTIAL_FOLDER,
+  PARTIAL_DIRECTORY,
   segmentOfTimes,
-  SNAPSHOTS_FOLDER,
-  TIMES_FOLDER,
-  UNFINISHED,
-  WAL_FOLDER,
+  SNAPSHOTS_DIRECTORY,
+  TIMES_DIRECTORY,
+  UNFINISHED_SUFFIX,
+  WAL_DIRECTORY,
 } from "./layout.ts";
 import { readState, writeState } from "./state.ts";
 
@@ -38,7 +38,7 @@ const SHOWN_CHARS_MAX = 100;
 export type RunCommand = (path: string, name: string) => Promise<void>;
 
 /** The names of the files that a fetch has dealt with. */
-export interface Fetched {
+export interface FetchedFiles {
   readonly fetched: readonly string[];
   /** The files that were in the directory already. */
   readonly present: readonly string[];
@@ -58,15 +58,20 @@ export async function fetchArchive(
   run: RunCommand,
   from: number | undefined,
   onFile: (done: number, total: number) => void = () => undefined,
-): Promise<Fetched> {
+): Promise<FetchedFiles> {
   await makeFolders(disk, archive);
-  for (const directory of [WAL_FOLDER, TIMES_FOLDER, SNAPSHOTS_FOLDER, PARTIAL_FOLDER]) {
+  for (const directory of [
+    WAL_DIRECTORY,
+    TIMES_DIRECTORY,
+    SNAPSHOTS_DIRECTORY,
+    PARTIAL_DIRECTORY,
+  ]) {
     await disk.makeFolder(joinPath(archive, directory));
   }
 
   // 1. Choose the files. A partial copy from an earlier fetch is always fetched again.
   const listedNames = await fetchList(disk, archive, run);
-  const markerDirectory = joinPath(archive, PARTIAL_FOLDER);
+  const markerDirectory = joinPath(archive, PARTIAL_DIRECTORY);
   const markedNames = new Set(await listNames(disk, markerDirectory));
   const neededNames = new Set(neededFiles(listedNames.map(finishedName), from));
   const wantedNames = listedNames.filter(
@@ -166,11 +171,11 @@ async function fetchTemporary(
   name: string,
 ): Promise<string> {
   const path = pathInArchive(finishedName(name));
-  const temporary = joinPath(archive, path + UNFINISHED);
+  const temporary = joinPath(archive, path + UNFINISHED_SUFFIX);
   // A file that an interrupted command has left must not be taken for this command's result.
   if ((await disk.stat(temporary)) !== undefined) await disk.removeFile(temporary);
   try {
-    await run(path + UNFINISHED, name);
+    await run(path + UNFINISHED_SUFFIX, name);
   } catch (error) {
     throw new ArchiveError(
       "ARCHIVE_FETCH_FAILED",
@@ -202,6 +207,6 @@ async function publish(disk: Disk, temporary: string): Promise<void> {
   } finally {
     await file.close();
   }
-  await disk.rename(temporary, temporary.slice(0, -UNFINISHED.length));
+  await disk.rename(temporary, temporary.slice(0, -UNFINISHED_SUFFIX.length));
   await disk.syncFolder(parentPath(temporary));
 }

@@ -24,15 +24,15 @@ import { DiskError } from "../../base/platform/disk-error.ts";
 import { joinPath } from "../../base/platform/paths.ts";
 import { parseSegmentName, type SegmentName } from "../../storage/wal/segment-names.ts";
 
-export const WAL_FOLDER = "wal";
-export const TIMES_FOLDER = "times";
-export const SNAPSHOTS_FOLDER = "snapshots";
-export const PARTIAL_FOLDER = "partial";
+export const WAL_DIRECTORY = "wal";
+export const TIMES_DIRECTORY = "times";
+export const SNAPSHOTS_DIRECTORY = "snapshots";
+export const PARTIAL_DIRECTORY = "partial";
 export const STATE_FILE = "archive.json";
 export const CARRIED_FILE = "carried.txt";
 
 /** Suffix of a file that is being written. */
-export const UNFINISHED = ".tmp";
+export const UNFINISHED_SUFFIX = ".tmp";
 
 /**
  * A snapshot's file name and its parts: the last entry that the snapshot contains, and the revision
@@ -70,7 +70,7 @@ export function segmentOfTimes(name: string): SegmentName | undefined {
 
 /** Lists the snapshots of an archive, oldest first. A missing directory counts as empty. */
 export async function listSnapshots(disk: Disk, archive: string): Promise<SnapshotName[]> {
-  const names = await listNames(disk, joinPath(archive, SNAPSHOTS_FOLDER));
+  const names = await listNames(disk, joinPath(archive, SNAPSHOTS_DIRECTORY));
   return names
     .map(parseSnapshotName)
     .filter((snapshot) => snapshot !== undefined)
@@ -79,7 +79,7 @@ export async function listSnapshots(disk: Disk, archive: string): Promise<Snapsh
 
 /** Lists the segments that have a file with arrival times, oldest first. */
 export async function listTimes(disk: Disk, archive: string): Promise<SegmentName[]> {
-  const names = await listNames(disk, joinPath(archive, TIMES_FOLDER));
+  const names = await listNames(disk, joinPath(archive, TIMES_DIRECTORY));
   return names
     .map(segmentOfTimes)
     .filter((segment) => segment !== undefined)

@@ -13,7 +13,7 @@ import {
 import type { LogDamage } from "../../storage/wal/history/salvage-history.ts";
 import { listSegments } from "../../storage/wal/segment-files.ts";
 import type { SegmentName } from "../../storage/wal/segment-names.ts";
-import { WAL_FOLDER } from "./layout.ts";
+import { WAL_DIRECTORY } from "./layout.ts";
 
 /** The consecutive entries `first` to `last`. In a part without entries, `last` is `first - 1`. */
 export interface LogPart {
@@ -44,7 +44,7 @@ export async function readArchivedLog(
   archive: string,
   onProgress: (done: number, total: number) => void = () => undefined,
 ): Promise<ArchivedLog> {
-  const walDirectory = joinPath(archive, WAL_FOLDER);
+  const walDirectory = joinPath(archive, WAL_DIRECTORY);
   const segments = await listSegments(disk, walDirectory);
   const reader = new PartsReader();
   for (const [position, segment] of segments.entries()) {

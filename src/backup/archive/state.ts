@@ -5,7 +5,7 @@ import type { Disk } from "../../base/platform/disk.ts";
 import { joinPath } from "../../base/platform/paths.ts";
 import { publishFile } from "../../base/platform/publish.ts";
 import { ArchiveError } from "./errors.ts";
-import { STATE_FILE, UNFINISHED, maybeReadText } from "./layout.ts";
+import { STATE_FILE, UNFINISHED_SUFFIX, maybeReadText } from "./layout.ts";
 
 /**
  * Entries `[low, high)` that are in no segment of the archive. Later states can be recovered only
@@ -50,5 +50,7 @@ export async function readState(disk: Disk, archive: string): Promise<ArchiveSta
 export async function writeState(disk: Disk, archive: string, state: ArchiveState): Promise<void> {
   const path = joinPath(archive, STATE_FILE);
   const text = `${JSON.stringify(state, undefined, 2)}\n`;
-  await publishFile(disk, path + UNFINISHED, path, (file) => file.write([utf8FromText(text)], 0));
+  await publishFile(disk, path + UNFINISHED_SUFFIX, path, (file) =>
+    file.write([utf8FromText(text)], 0),
+  );
 }

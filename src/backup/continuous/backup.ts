@@ -59,7 +59,7 @@ import {
   type StoredMember,
 } from "../service/contract.ts";
 import type { WriteCounts } from "../service/histories.ts";
-import { advertisedBy } from "../service/places.ts";
+import { advertisedBy } from "../service/peer-addresses.ts";
 import { keyIdsOf } from "./codec.ts";
 import type { BackupDependencies } from "./dependencies.ts";
 import { handOver } from "./hand-over.ts";

@@ -15,8 +15,8 @@ import { BackupError } from "../service/errors.ts";
 import type { BackupDependencies } from "./dependencies.ts";
 import type { TimelineRecord } from "./format/records.ts";
 import { Catalog } from "./reading/catalog.ts";
-import { patiently } from "./reading/patient-store.ts";
-import type { RebuildProgress } from "./reading/rebuild.ts";
+import { retryWhileBusy } from "./reading/retrying-store.ts";
+import type { RebuildProgress } from "./reading/progress.ts";
 import { restoreBackup } from "./restore.ts";
 import { commitTimeline, nextTimelineRecord } from "./writing/attach/begin-timeline.ts";
 import { maybeNewestTimeline, type NewestTimeline } from "./writing/attach/newest-timeline.ts";
@@ -65,7 +65,9 @@ export class TwoPhaseRestore {
    * @throws BackupError `BACKUP_OTHER_CLUSTER` if the backup no longer ends at `order.end`
    */
   async prepare(order: RestoreOrder): Promise<PreparedRestore> {
-    const store = patiently(this.#dependencies, (ms, error) => this.#waitForBusyStore(ms, error));
+    const store = retryWhileBusy(this.#dependencies, (ms, error) =>
+      this.#waitForBusyStore(ms, error),
+    );
     const dependencies = { ...this.#dependencies, store };
     const { clock, log, random } = dependencies;
     const { end, name, peerUrls, dataDir } = order;

@@ -88,7 +88,7 @@ export interface SourceStatus {
 }
 
 /** The status that the writer has already dealt with. Another role or a later entry is _news_. */
-export type Handled = Pick<SourceStatus, "role" | "appliedIndex">;
+export type HandledStatus = Pick<SourceStatus, "role" | "appliedIndex">;
 
 /** The response to HashKV for the newest revision. */
 export interface KeysHash {
@@ -114,9 +114,9 @@ export interface BackupSource {
    * Returns the current status. It is called several times a second. With `handled`, it may wait up
    * to a second for news.
    */
-  status(handled?: Handled): Promise<SourceStatus>;
+  status(handled?: HandledStatus): Promise<SourceStatus>;
   /** Whether the role has changed since `handled`, or a later entry was applied. */
-  hasNews?(handled: Handled): boolean;
+  hasNews?(handled: HandledStatus): boolean;
   /**
    * Reads a copy of `db` in parts. A part is valid until the next part is requested. The SHA-256 of
    * the copy may follow as a part of its own.

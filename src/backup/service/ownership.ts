@@ -59,7 +59,7 @@ interface Question {
   /** Whether a leader has answered once already. See `mayComeFromDeposedLeader`. */
   readonly isRepeated?: boolean | undefined;
   /** What made the writer ask. Undefined if the asker is a member that does not serve yet. */
-  readonly view?: View;
+  readonly view?: WriterView;
 }
 
 /**
@@ -85,7 +85,7 @@ export type Finding =
   | "conflict";
 
 /** What a writer has found in the backup storage, in its log, and in the files beside its log. */
-export interface View {
+export interface WriterView {
   readonly finding: Finding;
   /** The tenure of the newest timeline. It is empty if there is no backup. */
   readonly tenure: string;
@@ -112,7 +112,7 @@ export interface View {
 /** The fields of each kind of event. */
 interface Events {
   /** A writer has compared its log with the backup. */
-  look: View;
+  look: WriterView;
   /** A member that does not serve yet wants to force a cluster, or to restore the backup. */
   want: { readonly owner: Addressee };
   /** The process has checked whether its question has an answer. */
@@ -400,7 +400,7 @@ function changedFields(
 }
 
 /** Returns a writer's question. It continues the previous question if the tenure is the same. */
-function questionOfWriter(view: View, previous: Question | undefined): Question {
+function questionOfWriter(view: WriterView, previous: Question | undefined): Question {
   const isNew = previous?.view?.tenure !== view.tenure;
   return { to: view.owner, view, isNew, isRepeated: !isNew && previous.isRepeated };
 }
@@ -410,17 +410,17 @@ function always(): boolean {
 }
 
 /** Whether the backup has no owner that this cluster could displace. */
-function isFree({ finding }: View): boolean {
+function isFree({ finding }: WriterView): boolean {
   return finding === "empty" || finding === "granted";
 }
 
 /** Whether the member may neither ask nor begin a timeline: it is behind, or does not lead. */
-function cannotAct({ finding, isLeader }: View): boolean {
+function cannotAct({ finding, isLeader }: WriterView): boolean {
   return finding === "behind" || !isLeader;
 }
 
 /** Whether a leader in a conflict has an order, and the owner has not answered at the present end. */
-function hasPendingOrder({ isLeader, isOrdered, finding, answered }: View): boolean {
+function hasPendingOrder({ isLeader, isOrdered, finding, answered }: WriterView): boolean {
   return isLeader && isOrdered === true && isConflict(finding) && answered !== "at-this-end";
 }
 
@@ -428,7 +428,7 @@ function hasPendingOrder({ isLeader, isOrdered, finding, answered }: View): bool
  * Whether the member is in a conflict that needs a person. A leader settles two kinds by itself: it
  * may take the backup back, or its log has diverged only after the backup's last request.
  */
-function cannotSettleConflict(view: View, state: Ownership): boolean {
+function cannotSettleConflict(view: WriterView, state: Ownership): boolean {
   const lacksNoRequest = view.finding === "parted" && view.isLeader;
   return isConflict(view.finding) && !mayTakeBack(view, state) && !lacksNoRequest;
 }
@@ -437,7 +437,7 @@ function cannotSettleConflict(view: View, state: Ownership): boolean {
  * Whether the cluster may take back a backup that was its own until the fork. That requires that
  * the backup has no client's write since, so that nothing is lost.
  */
-function mayTakeBack({ counts, isUnchecked }: View, { held }: Ownership): boolean {
+function mayTakeBack({ counts, isUnchecked }: WriterView, { held }: Ownership): boolean {
   if (isUnchecked === true || counts?.backup !== 0) return false;
   if (counts.own === undefined || counts.holder === undefined) return false;
   if (counts.holder !== "restored-here") return true;
@@ -451,7 +451,7 @@ function mayTakeBack({ counts, isUnchecked }: View, { held }: Ownership): boolea
  * Whether this process has written the backup and may take it back. Any other process may belong to
  * a cluster that was given up.
  */
-function isOriginal(view: View, state: Ownership): boolean {
+function isOriginal(view: WriterView, state: Ownership): boolean {
   if (!mayTakeBack(view, state)) return false;
   // At the same addresses, either side may be the original, so only this very tenure counts.
   if (view.counts!.holder === "copied-here") return state.held === view.tenure;
@@ -459,12 +459,12 @@ function isOriginal(view: View, state: Ownership): boolean {
 }
 
 /** Whether this process is the original, and has clients' writes that the backup lacks. */
-function isOriginalWithWrites(view: View, state: Ownership): boolean {
+function isOriginalWithWrites(view: WriterView, state: Ownership): boolean {
   return isOriginal(view, state) && view.counts!.own! > 0;
 }
 
 /** Whether the member must ask the owner before it uploads. Any start may be that of a copy. */
-function isInDoubt(view: View, { held }: Ownership): boolean {
+function isInDoubt(view: WriterView, { held }: Ownership): boolean {
   const { finding, tenure, reachesStart } = view;
   if (isFree(view)) return false;
   if (isConflict(finding) || finding === "restored") return true;
@@ -482,7 +482,7 @@ function isInDoubt(view: View, { held }: Ownership): boolean {
  * not written: it may have another history, and its answer would make the real owner take itself
  * for a copy.
  */
-function mustWait(view: View, state: Ownership): boolean {
+function mustWait(view: WriterView, state: Ownership): boolean {
   if (!cannotAct(view)) return false;
   const holdsBackup = state.phase === "owner" && state.held === view.tenure;
   return isInDoubt(view, state) || (view.isLeader && !holdsBackup);
@@ -492,7 +492,7 @@ function mustWait(view: View, state: Ownership): boolean {
  * Whether the member is in doubt, and has saved an answer of the owner that still counts. If the
  * backup has grown since with entries of this log, the answer came from the member's own cluster.
  */
-function earlierAnswerCounts(view: View, state: Ownership): boolean {
+function earlierAnswerCounts(view: WriterView, state: Ownership): boolean {
   if (view.answered === undefined) return false;
   const logAgrees = view.finding === "proven" || view.finding === "behind";
   const mayBeFromOwnCluster = view.answered === "earlier" && logAgrees;
@@ -503,7 +503,7 @@ function earlierAnswerCounts(view: View, state: Ownership): boolean {
  * Whether a member in doubt runs at other addresses than the owner, and has no order. Asking would
  * prove nothing, because an owner is switched off exactly when its machines are cloned.
  */
-function mayBeCloneOfStoppedOwner(view: View, state: Ownership): boolean {
+function mayBeCloneOfStoppedOwner(view: WriterView, state: Ownership): boolean {
   return view.isElsewhere === true && view.isOrdered !== true && isInDoubt(view, state);
 }
 

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { FolderStore } from "../../backup/continuous/node/folder/folder-store.ts";
+import { DirectoryStore } from "../../backup/continuous/node/directory/directory-store.ts";
 import { serveMetrics } from "./serve-metrics.ts";
 import { checkNoPath, parseClusterId } from "../command-line/flag-values.ts";
 import { runCommand } from "../command-line/dispatch.ts";
@@ -62,7 +62,7 @@ test("no new backup begins in the folder of an older archive, but one that is th
     message: /^Make a new, empty folder, and give --to file:\/\/\/NEW/,
   });
 
-  const store = new FolderStore({ url: pathToFileURL(path).href, path });
+  const store = new DirectoryStore({ url: pathToFileURL(path).href, path });
   t.after(() => store.close());
   const write = (): Promise<boolean> =>
     store.create("log/000001/000000000000001", Uint8Array.of(1));

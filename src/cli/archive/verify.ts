@@ -9,7 +9,7 @@ import { join, resolve } from "node:path";
 import { counted } from "../../base/display/counted.ts";
 import { ArchiveError } from "../../backup/archive/errors.ts";
 import { type ArchiveReport, verifyArchive } from "../../backup/archive/verify.ts";
-import { WAL_FOLDER } from "../../backup/archive/layout.ts";
+import { WAL_DIRECTORY } from "../../backup/archive/layout.ts";
 import { describeWrongKind } from "../../tools/inspect/source-parts.ts";
 import type { Source } from "../../tools/inspect/source.ts";
 import { humanBytes } from "../command-line/go-text.ts";
@@ -58,7 +58,7 @@ function archiveFolderOf(source: Source): string {
   if (source.kind === "archive") return source.folder;
   // An archive of which only the log is left looks like the folder `member`.
   const hasOnlyLog =
-    source.kind === "directory" && source.layout.walDir === join(source.path, WAL_FOLDER);
+    source.kind === "directory" && source.layout.walDir === join(source.path, WAL_DIRECTORY);
   if (source.kind === "unknown" || hasOnlyLog) return source.path;
   const wayOut =
     "give the URL that `walnut archive` was given with --to, or the folder of an archive in the older format";

@@ -31,7 +31,7 @@ export function maybeFetchBackup(
     const { fetchOwnBackup, maybeIdentityIn } = await import("../sources/own-backup.ts");
     const { url } = parseBackupUrl(mustBackupUrlIn(dir, "set it there and restart the members"));
     const { timeline, warnings, reach } = await fetchOwnBackup(platform, url, flags, {
-      folder,
+      directory: folder,
       need: { kind: "newest", log: "uncompacted" },
       onProgress: ({ phase, done, total }) => onProgress(PHASE_TITLES[phase], done, total),
       client,

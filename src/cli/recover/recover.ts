@@ -12,7 +12,7 @@ import { ReplayError } from "../../recovery/replay/errors.ts";
 import { appendDigest, recover, type Recovered } from "../../recovery/replay/recover.ts";
 import type { ReplayProgress, ReplayTarget } from "../../recovery/replay/replay.ts";
 import { Catalog } from "../../backup/continuous/reading/catalog.ts";
-import type { BackupPoint } from "../../backup/continuous/reading/rebuild.ts";
+import type { BackupPoint } from "../../backup/continuous/reading/backup-point.ts";
 import { recoverPoint as recoverBackupPoint } from "../../backup/continuous/reading/recover-point.ts";
 import { checkBackupFlags, replaySources, type ReplayFlags } from "../sources/sources.ts";
 import { entryUpTo, revisionInstead } from "../sources/entry-up-to.ts";

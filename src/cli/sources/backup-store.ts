@@ -1,7 +1,7 @@
 /** Opens a backup for a command. Loaded only when a URL is given. */
 import type { BackupDependencies } from "../../backup/continuous/dependencies.ts";
-import { patiently } from "../../backup/continuous/reading/patient-store.ts";
-import type { RebuildProgress } from "../../backup/continuous/reading/rebuild.ts";
+import { retryWhileBusy } from "../../backup/continuous/reading/retrying-store.ts";
+import type { RebuildProgress } from "../../backup/continuous/reading/progress.ts";
 import { openBackupDependencies } from "../../backup/continuous/node/dependencies.ts";
 import { formatDuration } from "../../base/go/go-values.ts";
 import { note } from "../print/print.ts";
@@ -28,7 +28,7 @@ export async function withStore<Value>(
   };
   try {
     // Work with a signal has a time limit of its own, or a page that waits for it.
-    const store = signal === undefined ? patiently(d, waitForStore) : d.store;
+    const store = signal === undefined ? retryWhileBusy(d, waitForStore) : d.store;
     return await work({ ...d, ...platform, store });
   } finally {
     signal?.removeEventListener("abort", close);

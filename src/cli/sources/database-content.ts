@@ -5,9 +5,9 @@
 import { open } from "node:fs/promises";
 import {
   listSnapshots,
-  SNAPSHOTS_FOLDER,
+  SNAPSHOTS_DIRECTORY,
   STATE_FILE,
-  TIMES_FOLDER,
+  TIMES_DIRECTORY,
 } from "../../backup/archive/layout.ts";
 import type { Disk } from "../../base/platform/disk.ts";
 import { MAGIC, PAGE_HEADER_BYTES } from "../../storage/bolt/format/format.ts";
@@ -39,7 +39,12 @@ export async function holdsDatabase(disk: Disk, source: Source): Promise<boolean
 /** An archive that has received nothing yet has no database, but it has no other files either. */
 async function isRealArchive(disk: Disk, folder: string): Promise<boolean> {
   if ((await listSnapshots(disk, folder)).length > 0) return true;
-  const ownNames: readonly string[] = [STATE_FILE, SNAPSHOTS_FOLDER, TIMES_FOLDER, PART_NAMES.wal];
+  const ownNames: readonly string[] = [
+    STATE_FILE,
+    SNAPSHOTS_DIRECTORY,
+    TIMES_DIRECTORY,
+    PART_NAMES.wal,
+  ];
   return (await disk.list(folder)).every(
     ({ name }) => name.startsWith(".") || ownNames.includes(name),
   );

@@ -5,11 +5,15 @@
 import { join } from "node:path";
 import { CodedError } from "../../base/errors.ts";
 import { layoutOfMember } from "../../storage/data-directory/layout.ts";
-import { listSnapshots, SNAPSHOTS_FOLDER } from "../../backup/archive/layout.ts";
+import { listSnapshots, SNAPSHOTS_DIRECTORY } from "../../backup/archive/layout.ts";
 import { Catalog } from "../../backup/continuous/reading/catalog.ts";
 import { rebuildPoint } from "../../backup/continuous/reading/rebuild-point.ts";
-import type { BackupPoint } from "../../backup/continuous/reading/rebuild.ts";
-import { fetchBackup, type Fetched, type Need } from "../../backup/continuous/reading/fetch.ts";
+import type { BackupPoint } from "../../backup/continuous/reading/backup-point.ts";
+import {
+  fetchBackup,
+  type FetchResult,
+  type FetchNeed,
+} from "../../backup/continuous/reading/fetch.ts";
 import type { Source } from "../../tools/inspect/source.ts";
 import { withTemporaryFolder } from "../temporary-folders.ts";
 import type { NodePlatform } from "../command-line/command.ts";
@@ -22,14 +26,14 @@ export function withFetchedLog<Value>(
   platform: NodePlatform,
   url: string,
   flags: BackupFlags,
-  need: Need,
+  need: FetchNeed,
   work: (local: Local) => Promise<Value>,
 ): Promise<Value> {
-  const fetch = (folder: string): Promise<Fetched> =>
+  const fetch = (folder: string): Promise<FetchResult> =>
     withStore(platform, url, flags, async (d) => {
       const catalog = await Catalog.open(d);
       return withPhases((onProgress) =>
-        fetchBackup(d, catalog, { folder, need, timeline: flags.timeline, onProgress }),
+        fetchBackup(d, catalog, { directory: folder, need, timeline: flags.timeline, onProgress }),
       );
     });
   return withFetched(platform, url, fetch, work);
@@ -39,7 +43,7 @@ export function withFetchedLog<Value>(
 export function withFetched<Value>(
   platform: NodePlatform,
   url: string,
-  fetch: (folder: string) => Promise<Fetched & { readonly cluster?: ClusterTip | undefined }>,
+  fetch: (folder: string) => Promise<FetchResult & { readonly cluster?: ClusterTip | undefined }>,
   work: (local: Local) => Promise<Value>,
 ): Promise<Value> {
   return withHiddenFolder(url, async (folder, shown) => {
@@ -49,7 +53,7 @@ export function withFetched<Value>(
     const members =
       snapshot === undefined
         ? { knownMembers: cluster?.members ?? [] }
-        : { membersDb: join(folder, SNAPSHOTS_FOLDER, snapshot.name) };
+        : { membersDb: join(folder, SNAPSHOTS_DIRECTORY, snapshot.name) };
     const source = {
       kind: "archive",
       given: url,

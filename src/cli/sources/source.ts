@@ -249,7 +249,7 @@ export interface Local {
   readonly source: Source;
   readonly folder?: string;
   readonly timeline?: number;
-  /** See `Fetched`. */
+  /** See `FetchResult`. */
   readonly isExcerpt?: boolean;
   /** For the backup of the cluster directory: a member that has answered. */
   readonly endpoint?: string | undefined;

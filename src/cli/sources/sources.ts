@@ -3,8 +3,8 @@
  * loaded only then.
  */
 import { resolve } from "node:path";
-import type { Need } from "../../backup/continuous/reading/fetch.ts";
-import type { BackupPoint } from "../../backup/continuous/reading/rebuild.ts";
+import type { FetchNeed } from "../../backup/continuous/reading/fetch.ts";
+import type { BackupPoint } from "../../backup/continuous/reading/backup-point.ts";
 import {
   SourceError,
   maybeDatabaseFile,
@@ -12,7 +12,7 @@ import {
   noLog,
 } from "../../tools/inspect/source-parts.ts";
 import type { Source } from "../../tools/inspect/source.ts";
-import { SNAPSHOTS_FOLDER } from "../../backup/archive/layout.ts";
+import { SNAPSHOTS_DIRECTORY } from "../../backup/archive/layout.ts";
 import { type Layout, layoutOfMember } from "../../storage/data-directory/layout.ts";
 import type { Disk } from "../../base/platform/disk.ts";
 import { joinPath } from "../../base/platform/paths.ts";
@@ -49,7 +49,7 @@ export async function withLog<Value>(
   platform: NodePlatform,
   source: Source,
   flags: BackupFlags,
-  need: Need,
+  need: FetchNeed,
   work: (local: Local) => Promise<Value>,
 ): Promise<Value> {
   checkBackupFlags([source], flags);
@@ -72,7 +72,7 @@ export async function withCurrentLog<Value>(
   platform: NodePlatform,
   source: Source,
   flags: BackupFlags,
-  need: Need,
+  need: FetchNeed,
   work: (local: Local) => Promise<Value>,
 ): Promise<Value> {
   if (flags.ownBackup === undefined || source.kind !== "backup") {
@@ -162,7 +162,7 @@ async function folderOfDatabases(
 ): Promise<string | undefined> {
   for (const path of layouts.flatMap(({ snapDir, memberDir }) => [
     snapDir,
-    joinPath(memberDir, SNAPSHOTS_FOLDER),
+    joinPath(memberDir, SNAPSHOTS_DIRECTORY),
   ])) {
     if ((await disk.stat(path))?.kind === "folder") return path;
   }

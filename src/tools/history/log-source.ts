@@ -3,7 +3,7 @@
  * directory of its own or is in an archive.
  */
 import { lastArrival, readArrivals } from "../../backup/archive/arrival-times.ts";
-import { listSnapshots, listTimes, SNAPSHOTS_FOLDER } from "../../backup/archive/layout.ts";
+import { listSnapshots, listTimes, SNAPSHOTS_DIRECTORY } from "../../backup/archive/layout.ts";
 import { layoutOfMember } from "../../storage/data-directory/layout.ts";
 import type { FoundLog } from "../inspect/source-parts.ts";
 import type { Disk } from "../../base/platform/disk.ts";
@@ -69,7 +69,7 @@ export async function logSourceOf(disk: Disk, { layout, archive }: FoundLog): Pr
   return {
     ...source,
     ...(hasTimes ? { arrivalsOf: (segment) => readArrivals(disk, archive, segment) } : {}),
-    ...(newest === undefined ? {} : { db: joinPath(archive, SNAPSHOTS_FOLDER, newest.name) }),
-    ...(oldest === undefined ? {} : { base: joinPath(archive, SNAPSHOTS_FOLDER, oldest.name) }),
+    ...(newest === undefined ? {} : { db: joinPath(archive, SNAPSHOTS_DIRECTORY, newest.name) }),
+    ...(oldest === undefined ? {} : { base: joinPath(archive, SNAPSHOTS_DIRECTORY, oldest.name) }),
   };
 }

@@ -2,7 +2,11 @@
  * The part of a source that a command needs: its log, a database, or the member's directory. A
  * source without it is refused with a way out.
  */
-import { listSnapshots, SNAPSHOTS_FOLDER, type SnapshotName } from "../../backup/archive/layout.ts";
+import {
+  listSnapshots,
+  SNAPSHOTS_DIRECTORY,
+  type SnapshotName,
+} from "../../backup/archive/layout.ts";
 import { CodedError } from "../../base/errors.ts";
 import { shellPath, shellWord } from "../../base/display/shell-word.ts";
 import type { Layout } from "../../storage/data-directory/layout.ts";
@@ -118,7 +122,9 @@ export async function maybeDatabaseOf(
   }
   if (source.kind !== "archive") return undefined;
   const archived = (await listSnapshots(disk, source.folder)).at(-1);
-  return archived && { path: joinPath(source.folder, SNAPSHOTS_FOLDER, archived.name), archived };
+  return (
+    archived && { path: joinPath(source.folder, SNAPSHOTS_DIRECTORY, archived.name), archived }
+  );
 }
 
 /**

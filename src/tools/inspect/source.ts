@@ -7,9 +7,9 @@
 import {
   listSnapshots,
   listTimes,
-  SNAPSHOTS_FOLDER,
+  SNAPSHOTS_DIRECTORY,
   STATE_FILE,
-  TIMES_FOLDER,
+  TIMES_DIRECTORY,
 } from "../../backup/archive/layout.ts";
 import { type Layout, layoutOfMember } from "../../storage/data-directory/layout.ts";
 import { locateLayout } from "../../storage/data-directory/locate.ts";
@@ -69,7 +69,7 @@ export async function findSource(disk: Disk, given: string, path: string = given
   if (found === undefined) return { kind: "unknown", given, path, exists: false };
   const layout = await locateLayout(disk, path);
   if (found.kind === "file" && layout === undefined) return { kind: "file", given, path };
-  const isPartOfArchive = [SNAPSHOTS_FOLDER, TIMES_FOLDER].includes(baseName(path));
+  const isPartOfArchive = [SNAPSHOTS_DIRECTORY, TIMES_DIRECTORY].includes(baseName(path));
   const folder = layout?.memberDir ?? (isPartOfArchive ? parentPath(path) : path);
   if (await isArchive(disk, folder, layout)) {
     return { kind: "archive", given, path, folder, layout: layout ?? layoutOfMember(folder) };
@@ -88,10 +88,10 @@ async function isArchive(disk: Disk, folder: string, layout: Layout | undefined)
   try {
     if (layout !== undefined && (await disk.stat(layout.snapDir)) !== undefined) return false;
     if ((await disk.stat(joinPath(folder, STATE_FILE))) !== undefined) return true;
-    if ((await isFolder(SNAPSHOTS_FOLDER)) && (await listSnapshots(disk, folder)).length > 0) {
+    if ((await isFolder(SNAPSHOTS_DIRECTORY)) && (await listSnapshots(disk, folder)).length > 0) {
       return true;
     }
-    return (await isFolder(TIMES_FOLDER)) && (await listTimes(disk, folder)).length > 0;
+    return (await isFolder(TIMES_DIRECTORY)) && (await listTimes(disk, folder)).length > 0;
   } catch (error) {
     // The command reports what it cannot read.
     if (error instanceof DiskError && error.code === "DISK_DENIED") return false;

@@ -8,7 +8,7 @@ import { inspect } from "node:util";
 import { until } from "../../../src/base/test-support/until.ts";
 import { gibibytes, mebibytes } from "../../../src/base/units.ts";
 import { mergedKey, snapshotKey } from "../../../src/backup/continuous/format/keys.ts";
-import { patiently } from "../../../src/backup/continuous/reading/patient-store.ts";
+import { retryWhileBusy } from "../../../src/backup/continuous/reading/retrying-store.ts";
 import { partBytesFor } from "../../../src/backup/continuous/node/s3/multipart.ts";
 import { freePort } from "../../support/ports.ts";
 import { TEST_CREDENTIALS } from "../../support/s3-environment.ts";
@@ -463,7 +463,7 @@ test("a restore waits for a busy store, but not for ever, and not for one that r
     count <= 7 ? refusal(503, "SlowDown") : page(["prod/a/1"]);
   const mock = await mockStore(t, (_request, count) => answer(count));
   const pauses: number[] = [];
-  const store = patiently(mock, (ms) => Promise.resolve(void pauses.push(ms)));
+  const store = retryWhileBusy(mock, (ms) => Promise.resolve(void pauses.push(ms)));
   assert.deepEqual([await keysIn(store, "a/"), pauses], [["a/1"], [500, 1000]]);
   answer = () => refusal(403, "AccessDenied");
   await fails(store.read("a/1"), "BACKUP_DENIED");
@@ -486,7 +486,7 @@ test("a listing ends although the store allows only a few requests between two p
       ),
     );
   });
-  const store = patiently(mock, () => {
+  const store = retryWhileBusy(mock, () => {
     allowed = 6;
     return Promise.resolve();
   });

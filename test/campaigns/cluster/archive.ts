@@ -12,7 +12,11 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { nodePlatform } from "../../../src/base/platform/node/exports.ts";
-import { listSnapshots, SNAPSHOTS_FOLDER, WAL_FOLDER } from "../../../src/backup/archive/layout.ts";
+import {
+  listSnapshots,
+  SNAPSHOTS_DIRECTORY,
+  WAL_DIRECTORY,
+} from "../../../src/backup/archive/layout.ts";
 import { Catalog } from "../../../src/backup/continuous/reading/catalog.ts";
 import { fetchBackup } from "../../../src/backup/continuous/reading/fetch.ts";
 import { openBackupDependencies } from "../../../src/backup/continuous/node/dependencies.ts";
@@ -155,13 +159,15 @@ async function checkArchive(
   mkdirSync(folder);
   const d = await openBackupDependencies({ url: archive }, platform);
   const need = { kind: "log", from: undefined, to: undefined, isReplayed: true } as const;
-  await fetchBackup(d, await Catalog.open(d), { folder, need }).finally(() => d.store.close());
+  await fetchBackup(d, await Catalog.open(d), { directory: folder, need }).finally(() =>
+    d.store.close(),
+  );
   const [base] = await listSnapshots(platform.disk, folder);
   let found = 0;
   let entries = 0;
   const { revision } = await replay(platform, {
-    walDir: join(folder, WAL_FOLDER),
-    base: join(folder, SNAPSHOTS_FOLDER, base!.name),
+    walDir: join(folder, WAL_DIRECTORY),
+    base: join(folder, SNAPSHOTS_DIRECTORY, base!.name),
     database: join(testServers.folder, "recovered.db"),
     onEntry: (applied) => {
       const { revision } = applied;

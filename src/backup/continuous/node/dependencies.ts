@@ -10,7 +10,7 @@ import type { BackupDependencies } from "../dependencies.ts";
 import type { ObjectStore } from "../object-store.ts";
 import { openCodec } from "./codec/codec.ts";
 import { recipientsToWriteFor } from "./codec/recipients.ts";
-import { FolderStore } from "./folder/folder-store.ts";
+import { DirectoryStore } from "./directory/directory-store.ts";
 import { parseBackupUrl, type BackupLocation } from "./url.ts";
 
 /** Where a backup is, and its keys. */
@@ -72,7 +72,7 @@ export async function recipientsIdOf(identityFile: string): Promise<string> {
 }
 
 async function openStore(location: BackupLocation): Promise<ObjectStore> {
-  if (location.kind === "file") return new FolderStore(location);
+  if (location.kind === "file") return new DirectoryStore(location);
   const { S3Store } = await import("./s3/s3-store.ts");
   return new S3Store(location);
 }

@@ -29,7 +29,7 @@ import {
 import { KEY_ADVICE, timeText, verifyAdvice } from "./advice.ts";
 import { snapshotsBefore, type BackupPoint } from "./backup-point.ts";
 import { downloadSnapshot } from "./download.ts";
-import { listNamed, missing, withUrl } from "./objects.ts";
+import { listNamed, missingObjectError, withUrl } from "./objects.ts";
 import type { ProgressListener } from "./progress.ts";
 import type { Timeline } from "./timeline.ts";
 
@@ -41,7 +41,7 @@ export interface BaseOptions {
   /** The snapshots to try, in this order. By default, those before the point, newest first. */
   readonly candidates?: readonly SnapshotName[];
   /** Called for each snapshot that is skipped for its page checksum. It may throw to end the work. */
-  readonly onWrongSum?: (error: BackupError) => void;
+  readonly onChecksumMismatch?: (error: BackupError) => void;
   /** Returns the advice for the error if the timeline has no usable snapshot at all. */
   readonly adviceWithoutSnapshot?: () => Promise<string>;
   readonly onProgress?: ProgressListener | undefined;
@@ -127,7 +127,7 @@ export async function downloadBase(
         `${name} in ${url} has a wrong sum (BOLT_PAGE_SUM): the disk of a member has lost a write`,
       );
       policy.onSkipped();
-      options.onWrongSum?.(mismatch);
+      options.onChecksumMismatch?.(mismatch);
       skipped.push(mismatch);
     } catch (error) {
       if (!isUnreadable(error)) throw error;
@@ -156,11 +156,13 @@ export async function noSnapshotError(
 ): Promise<BackupError> {
   const prefix = prefixOf("snapshots", timeline.number);
   const objects = await listNamed(store, prefix, maybeSnapshotName);
-  const orphan = objects.findLast(({ name }) => name.shortTimelineId === shortIdOf(timeline.record.id));
+  const orphan = objects.findLast(
+    ({ name }) => name.shortTimelineId === shortIdOf(timeline.record.id),
+  );
   const { detail } =
     orphan === undefined
       ? damaged(`${store.url}/${prefix} has no snapshot`)
-      : missing(store, manifestKey(timeline.number, orphan.name));
+      : missingObjectError(store, manifestKey(timeline.number, orphan.name));
   return damaged(timeline.fault === undefined ? detail : `${timeline.fault.detail}, and ${detail}`);
 }
 

@@ -23,8 +23,8 @@ import { UNKNOWN_CLUSTER, type Position } from "../format/records.ts";
 import { newestPointAdvice, timeText, verifyAdvice } from "./advice.ts";
 import type { BackupPoint } from "./backup-point.ts";
 import { unpackSnapshot } from "./download.ts";
-import { missing } from "./objects.ts";
-import type { Chosen, Opened } from "./opened.ts";
+import { missingObjectError } from "./objects.ts";
+import type { ChosenTimeline, OpenedTimeline } from "./opened-timeline.ts";
 import { listManifests, readRecordCopies } from "./timeline-record.ts";
 import { headOrFault, noBackupError, Timeline } from "./timeline.ts";
 import { maybeChosenDespiteClock } from "./wrong-clocks.ts";
@@ -35,7 +35,7 @@ type DatedEntry = Pick<Position, "index" | "at">;
 /** The timelines of a backup. The newest timeline and its end are fixed when the catalog is opened. */
 export class Catalog {
   /** The timeline with the newest state. */
-  readonly newest: Opened;
+  readonly newest: OpenedTimeline;
   /**
    * The end of the backup as a writer sees it. It differs from the end of `newest` if the last
    * timeline has only a snapshot, and neither a record nor a frame.
@@ -45,7 +45,7 @@ export class Catalog {
   /** The result of `numbers`, which is listed once. */
   #numbers: Promise<number[]> | undefined;
 
-  private constructor(dependencies: BackupDependencies, newest: Opened, end: BackupEnd) {
+  private constructor(dependencies: BackupDependencies, newest: OpenedTimeline, end: BackupEnd) {
     this.#dependencies = dependencies;
     this.newest = newest;
     this.end = end;
@@ -86,7 +86,7 @@ export class Catalog {
    *
    * @throws BackupError, with `BACKUP_NOT_FOUND` if the backup has no such timeline
    */
-  async timeline(number: number): Promise<Opened> {
+  async timeline(number: number): Promise<OpenedTimeline> {
     if (number === this.newest.timeline.number) return this.newest;
     const numbers = await this.numbers();
     if (!numbers.includes(number)) {
@@ -106,7 +106,10 @@ export class Catalog {
    *
    * @throws BackupError
    */
-  async choose(number: number | undefined, point: BackupPoint | undefined): Promise<Chosen> {
+  async choose(
+    number: number | undefined,
+    point: BackupPoint | undefined,
+  ): Promise<ChosenTimeline> {
     let chosen = await this.#maybeChooseDespiteClock(number, point);
     if (chosen === undefined) {
       chosen =
@@ -169,7 +172,7 @@ export class Catalog {
   }
 
   /** Opens the timelines with numbers up to `lastNumber`, newest first. */
-  async *#timelinesBackFrom(lastNumber: number): AsyncGenerator<Opened> {
+  async *#timelinesBackFrom(lastNumber: number): AsyncGenerator<OpenedTimeline> {
     const newestNumber = this.newest.timeline.number;
     if (lastNumber === newestNumber) yield this.newest;
 
@@ -182,15 +185,15 @@ export class Catalog {
   async #maybeChooseDespiteClock(
     number: number | undefined,
     point: BackupPoint | undefined,
-  ): Promise<Chosen | undefined> {
+  ): Promise<ChosenTimeline | undefined> {
     if (point === undefined || !("time" in point)) return undefined;
     const numbers = number === undefined ? await this.numbers() : [number];
-    const timelines: Opened[] = [];
+    const timelines: OpenedTimeline[] = [];
     for (const candidate of numbers) timelines.push(await this.timeline(candidate));
     return maybeChosenDespiteClock(this.#dependencies, timelines, point.time);
   }
 
-  async #chooseByPoint(point: BackupPoint | undefined): Promise<Chosen> {
+  async #chooseByPoint(point: BackupPoint | undefined): Promise<ChosenTimeline> {
     if (point !== undefined && "time" in point) return this.#chooseByTime(point.time);
     if (point === undefined || !("index" in point)) return { ...this.newest, warnings: [] };
 
@@ -210,7 +213,7 @@ export class Catalog {
   }
 
   /** Chooses the newest timeline that had begun by a time. */
-  async #chooseByTime(time: number): Promise<Chosen> {
+  async #chooseByTime(time: number): Promise<ChosenTimeline> {
     let laterTimeline: Timeline | undefined;
     for await (const opened of this.#timelinesBackFrom(this.newest.timeline.number)) {
       const { start, clusterId } = opened.timeline.record;
@@ -256,7 +259,10 @@ export class Catalog {
  * Returns the position of a timeline's last frame, or the timeline's start if that frame cannot be
  * read. Returns undefined if the start is unknown, too.
  */
-export async function maybeEndPosition({ timeline, end }: Opened): Promise<Position | undefined> {
+export async function maybeEndPosition({
+  timeline,
+  end,
+}: OpenedTimeline): Promise<Position | undefined> {
   const head = await headOrFault(timeline, end);
   const position = head instanceof BackupError ? timeline.record.start : head.position;
   const isUnknown = timeline.record.clusterId === UNKNOWN_CLUSTER && position.index === 0;
@@ -269,8 +275,8 @@ export async function maybeEndPosition({ timeline, end }: Opened): Promise<Posit
  */
 async function maybeUnrecordedTimeline(
   dependencies: BackupDependencies,
-  previous: Opened | undefined,
-): Promise<Opened | undefined> {
+  previous: OpenedTimeline | undefined,
+): Promise<OpenedTimeline | undefined> {
   const number = (previous?.timeline.number ?? 0) + 1;
   const snapshots = await listManifests(dependencies, number);
   if (snapshots.length === 0) return undefined;
@@ -282,7 +288,7 @@ async function maybeUnrecordedTimeline(
   const successor = previousHead instanceof BackupError ? undefined : previousHead?.successor;
   for await (const record of readRecordCopies(dependencies, number, snapshots)) {
     if (previous !== undefined && record.clusterId !== successor) continue;
-    const fault = missing(dependencies.store, timelineKey(number));
+    const fault = missingObjectError(dependencies.store, timelineKey(number));
     const timeline = new Timeline(dependencies, record, fault);
     return { timeline, end: await timeline.end() };
   }
@@ -294,7 +300,7 @@ async function maybeUnrecordedTimeline(
  * cluster may have gone on without a backup then, unless the next timeline began with a restore.
  */
 async function gapWarnings(
-  opened: Opened,
+  opened: OpenedTimeline,
   laterTimeline: Timeline | undefined,
   time: number,
 ): Promise<string[]> {
@@ -313,7 +319,7 @@ async function gapWarnings(
  */
 async function maybeNewestRestorable(
   dependencies: BackupDependencies,
-  { timeline, end }: Opened,
+  { timeline, end }: OpenedTimeline,
 ): Promise<DatedEntry | undefined> {
   const snapshots = await timeline.snapshots();
   for (const snapshot of snapshots.reverse()) {

@@ -13,7 +13,7 @@ import { dependenciesOf } from "../test-support/fixture.ts";
 import { fakeCodec, MemoryStore } from "../test-support/memory-store.ts";
 import { keysOf, makeSample, type Objects } from "../test-support/sample.ts";
 import { Catalog } from "./catalog.ts";
-import { fetchBackup, type Fetched, type Need } from "./fetch.ts";
+import { fetchBackup, type FetchResult, type FetchNeed } from "./fetch.ts";
 import { rebuildPoint } from "./rebuild-point.ts";
 import { verifyBackup, type BackupReport } from "./verify.ts";
 
@@ -62,11 +62,11 @@ async function reading<Value>(
 }
 
 function fetched(
-  need: Need,
+  need: FetchNeed,
   stored = objects,
-): Promise<Fetched & { entries: number[]; files: number[]; reads: Reads }> {
+): Promise<FetchResult & { entries: number[]; files: number[]; reads: Reads }> {
   return reading(async (d, catalog) => {
-    const result = await fetchBackup(d, catalog, { folder: "/fetched", need });
+    const result = await fetchBackup(d, catalog, { directory: "/fetched", need });
     const entries: number[] = [];
     for await (const record of scanWal(d, "/fetched/wal")) {
       assert.notEqual(record.kind, "damage");

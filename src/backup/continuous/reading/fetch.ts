@@ -10,7 +10,7 @@
 import { joinPath } from "../../../base/platform/paths.ts";
 import { replay } from "../../../recovery/replay/replay.ts";
 import { readDatabasePoint } from "../../../storage/data-directory/database-facts.ts";
-import { snapshotName, SNAPSHOTS_FOLDER, WAL_FOLDER } from "../../archive/layout.ts";
+import { snapshotName, SNAPSHOTS_DIRECTORY, WAL_DIRECTORY } from "../../archive/layout.ts";
 import { isUnreadable } from "../../service/errors.ts";
 import type { BackupDependencies } from "../dependencies.ts";
 import type { SnapshotName } from "../format/keys.ts";
@@ -20,13 +20,13 @@ import { snapshotsBefore, type BackupPoint } from "./backup-point.ts";
 import { downloadBase, preferIntactSnapshots, skippedSnapshotWarning } from "./base-snapshot.ts";
 import { maybeEndPosition, type Catalog } from "./catalog.ts";
 import { LogFiles } from "./log-files.ts";
-import type { Opened } from "./opened.ts";
+import type { OpenedTimeline } from "./opened-timeline.ts";
 import { logProgress, type ProgressListener } from "./progress.ts";
 import type { Cursor } from "./timeline.ts";
 import { seekForward, walkFrames, type LogGap } from "./walk.ts";
 
 /** What a command needs of a backup. */
-export type Need = LogNeed | NewestNeed;
+export type FetchNeed = LogNeed | NewestNeed;
 
 /** The entries between two points. An undefined point means that end of the timeline. */
 interface LogNeed {
@@ -49,8 +49,8 @@ interface NewestNeed {
 
 export interface FetchOptions {
   /** An empty directory for the files. */
-  readonly folder: string;
-  readonly need: Need;
+  readonly directory: string;
+  readonly need: FetchNeed;
   /**
    * The number of the timeline to read. By default it is the timeline that was current at a time in
    * `need`, or the newest timeline.
@@ -60,7 +60,7 @@ export interface FetchOptions {
 }
 
 /** The result of a fetch. */
-export interface Fetched {
+export interface FetchResult {
   /** The number of the timeline that was read. */
   readonly timeline: number;
   /** Sentences about damage, and about other timelines that matter. */
@@ -75,7 +75,7 @@ export interface Fetched {
 }
 
 /**
- * Fetches what a command needs into `options.folder`.
+ * Fetches what a command needs into `options.directory`.
  *
  * @throws BackupError, DiskError
  */
@@ -83,13 +83,13 @@ export async function fetchBackup(
   dependencies: BackupDependencies,
   catalog: Catalog,
   options: FetchOptions,
-): Promise<Fetched> {
-  const { need, folder } = options;
+): Promise<FetchResult> {
+  const { need, directory } = options;
   const { from, to } = need.kind === "log" ? need : { from: undefined, to: undefined };
   const chosen = await catalog.choose(options.timeline, from ?? to);
   const snapshots = await chosen.timeline.snapshots();
   const fetcher = new Fetcher(dependencies, catalog, chosen, snapshots, options);
-  await dependencies.disk.makeFolder(joinPath(folder, SNAPSHOTS_FOLDER));
+  await dependencies.disk.makeFolder(joinPath(directory, SNAPSHOTS_DIRECTORY));
 
   // The catalog checks the order of the times only when it is given a time. If only `to` is a time,
   // it must be asked again.
@@ -117,7 +117,7 @@ export async function fetchBackup(
   };
 }
 
-/** Does one fetch from one timeline. Its public fields collect the result; see `Fetched`. */
+/** Does one fetch from one timeline. Its public fields collect the result; see `FetchResult`. */
 class Fetcher {
   readonly warnings: string[] = [];
   hasGap = false;
@@ -125,7 +125,7 @@ class Fetcher {
 
   readonly #dependencies: BackupDependencies;
   readonly #catalog: Catalog;
-  readonly #opened: Opened;
+  readonly #opened: OpenedTimeline;
   /** The timeline's snapshots, oldest first. */
   readonly #snapshots: readonly SnapshotName[];
   readonly #options: FetchOptions;
@@ -138,7 +138,7 @@ class Fetcher {
   constructor(
     dependencies: BackupDependencies,
     catalog: Catalog,
-    opened: Opened,
+    opened: OpenedTimeline,
     snapshots: readonly SnapshotName[],
     options: FetchOptions,
   ) {
@@ -179,7 +179,7 @@ class Fetcher {
 
   async fetchNewest({ log }: NewestNeed): Promise<void> {
     const { disk } = this.#dependencies;
-    const { folder, onProgress } = this.#options;
+    const { directory, onProgress } = this.#options;
     const oldestSnapshot = this.#snapshots[0];
     this.#wantsEarlierEntries = log === "all";
 
@@ -194,9 +194,9 @@ class Fetcher {
     await this.#fetchLog(beforeCompaction ?? oldestSnapshot!, base, undefined);
 
     // 2. Replay the log on that snapshot, up to the newest state.
-    const database = joinPath(folder, "newest.db");
+    const database = joinPath(directory, "newest.db");
     const newest = await replay(this.#dependencies, {
-      walDir: joinPath(folder, WAL_FOLDER),
+      walDir: joinPath(directory, WAL_DIRECTORY),
       base: this.#pathOf(base),
       database,
       onProgress: ({ bytesDone: done, bytesTotal: total }) =>
@@ -242,15 +242,19 @@ class Fetcher {
 
   /** Returns the path of a snapshot in the local directory. */
   #pathOf({ index, revision }: Pick<SnapshotName, "index" | "revision">): string {
-    return joinPath(this.#options.folder, SNAPSHOTS_FOLDER, snapshotName(index, revision).name);
+    return joinPath(
+      this.#options.directory,
+      SNAPSHOTS_DIRECTORY,
+      snapshotName(index, revision).name,
+    );
   }
 
   /** Fetches the first usable snapshot among the candidates, and returns it. */
   async #fetchSnapshot(candidates: readonly SnapshotName[]): Promise<SnapshotName> {
     const dependencies = this.#dependencies;
     const { timeline } = this.#opened;
-    const { folder, onProgress } = this.#options;
-    const database = joinPath(folder, "base.db");
+    const { directory, onProgress } = this.#options;
+    const database = joinPath(directory, "base.db");
     const adviceWithoutSnapshot = (): Promise<string> =>
       this.#catalog.adviceBefore(timeline.number);
     const options = { database, candidates, onProgress, adviceWithoutSnapshot };
@@ -291,10 +295,10 @@ class Fetcher {
     to: BackupPoint | undefined,
   ): Promise<void> {
     const { timeline, end } = this.#opened;
-    const { folder, onProgress } = this.#options;
+    const { directory, onProgress } = this.#options;
     const { clusterId } = timeline.record;
     const numericClusterId = clusterId === UNKNOWN_CLUSTER ? 0n : BigInt(`0x${clusterId}`);
-    const files = new LogFiles(this.#dependencies.disk, folder, numericClusterId);
+    const files = new LogFiles(this.#dependencies.disk, directory, numericClusterId);
     const gaps: LogGap[] = [];
     let lastFrameAt: number | undefined;
     try {

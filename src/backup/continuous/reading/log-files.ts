@@ -12,7 +12,7 @@ import { mebibytes } from "../../../base/units.ts";
 import { RecordEncoder } from "../../../storage/wal/format/encoder.ts";
 import { segmentName } from "../../../storage/wal/segment-names.ts";
 import { formatArrival } from "../../archive/arrival-times.ts";
-import { TIMES_FOLDER, timesName, WAL_FOLDER } from "../../archive/layout.ts";
+import { TIMES_DIRECTORY, timesName, WAL_DIRECTORY } from "../../archive/layout.ts";
 import type { FrameHeader } from "../format/records.ts";
 
 /** Segments are smaller than a member's, because readers hold the times of one segment in memory. */
@@ -54,7 +54,7 @@ export class LogFiles {
    * @param at the time by which that entry had arrived, if it is known
    */
   async begin(index: number, at: number | undefined): Promise<void> {
-    for (const directory of [WAL_FOLDER, TIMES_FOLDER]) {
+    for (const directory of [WAL_DIRECTORY, TIMES_DIRECTORY]) {
       await this.#disk.makeFolder(joinPath(this.#archive, directory));
     }
     await this.#beginSegment(index + 1);
@@ -95,7 +95,7 @@ export class LogFiles {
     }
 
     if (segment.timesText === "") return;
-    const timesPath = joinPath(this.#archive, TIMES_FOLDER, timesName(segment));
+    const timesPath = joinPath(this.#archive, TIMES_DIRECTORY, timesName(segment));
     const timesFile = await this.#disk.open(timesPath, "create");
     try {
       await timesFile.write([utf8FromText(segment.timesText)], 0);
@@ -119,7 +119,7 @@ export class LogFiles {
     await this.close();
     this.#lastSequence++;
     const name = segmentName(this.#lastSequence, firstIndex);
-    const file = await this.#disk.open(joinPath(this.#archive, WAL_FOLDER, name), "create");
+    const file = await this.#disk.open(joinPath(this.#archive, WAL_DIRECTORY, name), "create");
     this.#segment = { name, file, writtenBytes: 0, timesText: "" };
     this.#encoder.crcRecord();
     this.#encoder.metadata(this.#metadata);

@@ -29,7 +29,7 @@ export function withUrl<Thrown>(
 }
 
 /** Returns the error for an object that must exist, and does not. */
-export function missing(store: ObjectStore, key: string): BackupError {
+export function missingObjectError(store: ObjectStore, key: string): BackupError {
   return new BackupError("BACKUP_DAMAGED", `${store.url}/${key} is missing`);
 }
 

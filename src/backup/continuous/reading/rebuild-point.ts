@@ -8,7 +8,7 @@ import { timeText } from "./advice.ts";
 import type { BackupPoint } from "./backup-point.ts";
 import { skippedSnapshotWarning } from "./base-snapshot.ts";
 import type { Catalog } from "./catalog.ts";
-import { rebuild, type RebuildOptions, type Rebuilt } from "./rebuild.ts";
+import { rebuild, type RebuildOptions, type RebuiltState } from "./rebuild.ts";
 import { headOrFault } from "./timeline.ts";
 
 export interface PointOptions extends Pick<
@@ -22,7 +22,7 @@ export interface PointOptions extends Pick<
   readonly timeline?: number | undefined;
 }
 
-export interface RebuiltPoint extends Rebuilt {
+export interface RebuiltPoint extends RebuiltState {
   /** The number of the timeline that was read. */
   readonly timeline: number;
   /** Sentences about damage that has not prevented the rebuild, and about the choice of the point. */
@@ -105,7 +105,7 @@ async function withAdviceOnOtherTimelines<Value>(
 }
 
 /** Whether a rebuild has reached its point. A time after the last entry means the last entry. */
-function isReached(point: BackupPoint | undefined, { index, revision }: Rebuilt): boolean {
+function isReached(point: BackupPoint | undefined, { index, revision }: RebuiltState): boolean {
   if (point === undefined || "time" in point) return true;
   return "index" in point ? index >= point.index : revision >= point.revision;
 }

@@ -101,7 +101,7 @@ test("several members that are restored at different times get the same revision
   await fixture.stop();
 });
 
-test("snapshots with a wrong sum are passed over for an intact one, even if the loss is accepted", async (t) => {
+test("snapshots with a wrong page checksum are passed over for an intact one, even if the loss is accepted", async (t) => {
   const fixture = await afterLostWrite(t);
   await fixture.assertComplete();
   for (const acceptLoss of [false, true]) {
@@ -121,7 +121,7 @@ const LOSSES = {
       .slice(0, 3),
 };
 for (const [lost, keysOf] of Object.entries(LOSSES)) {
-  test(`without ${lost}, a wrong sum is restored only if the loss is accepted`, async (t) => {
+  test(`without ${lost}, a wrong page checksum is restored only if the loss is accepted`, async (t) => {
     const fixture = await afterLostWrite(t);
     await fixture.until(fixture.backup.unfollow());
     for (const key of keysOf(fixture)) fixture.store.objects.delete(key);
@@ -137,7 +137,7 @@ for (const [lost, keysOf] of Object.entries(LOSSES)) {
   });
 }
 
-test("a rehearsal fails for a wrong sum, although the keys are right", async (t) => {
+test("a rehearsal fails for a wrong page checksum, although the keys are right", async (t) => {
   const fixture = await afterLostWrite(t, { rehearsalMs: 5000 });
   await fixture.pass(10);
   assert.equal(fixture.backup.state.rehearsal?.outcome, "failed");

@@ -24,10 +24,6 @@ import {
 import { logProgress } from "./progress.ts";
 import type { Timeline } from "./timeline.ts";
 
-export type { BackupPoint } from "./backup-point.ts"; // TEMPORARY
-export type { RebuildProgress } from "./progress.ts"; // TEMPORARY
-export { noSnapshotError as noSnapshot } from "./base-snapshot.ts"; // TEMPORARY
-
 export interface RebuildOptions extends BaseOptions {
   /** The last frame to read. If it comes before the point, the rebuild ends there. */
   readonly end: BackupEnd;
@@ -46,7 +42,7 @@ export interface RebuildOptions extends BaseOptions {
 }
 
 /** The state that a rebuild has reached, and the snapshot from which it began. */
-export interface Rebuilt extends Omit<BaseSnapshot, "newest"> {
+export interface RebuiltState extends Omit<BaseSnapshot, "newest"> {
   /** The last applied entry. */
   readonly index: number;
   readonly term: number;
@@ -75,7 +71,7 @@ export async function rebuild(
   dependencies: BackupDependencies,
   timeline: Timeline,
   givenOptions: RebuildOptions,
-): Promise<Rebuilt> {
+): Promise<RebuiltState> {
   const { index, acceptLoss } = givenOptions;
   const options = index === undefined ? givenOptions : { ...givenOptions, point: { index } };
   return preferIntactSnapshots(dependencies, acceptLoss === true, async (policy) => {
@@ -89,13 +85,13 @@ async function replayOnBase(
   timeline: Timeline,
   base: BaseSnapshot,
   options: RebuildOptions,
-): Promise<Rebuilt> {
+): Promise<RebuiltState> {
   const { snapshot, skipped, findings } = base;
   await dropDigest(dependencies, options.database);
   const machine = await StateMachine.open(dependencies, options.database);
   const reached: ReachedTime = { at: snapshot.at };
 
-  const finish = async (): Promise<Rebuilt> => {
+  const finish = async (): Promise<RebuiltState> => {
     machine.saveProgress();
     await options.onEnd?.(machine);
     const { index, term, revision, tables } = machine;

@@ -8,7 +8,7 @@ import type { SnapshotName } from "../format/keys.ts";
 import type { TimelineRecord } from "../format/records.ts";
 import { noSnapshotError } from "./base-snapshot.ts";
 import { checkSnapshot, unpackSnapshot, type DownloadListener } from "./download.ts";
-import type { Opened } from "./opened.ts";
+import type { OpenedTimeline } from "./opened-timeline.ts";
 import { logProgress, type ProgressListener } from "./progress.ts";
 import { asFrameRange, type StoredFrame } from "./timeline.ts";
 import { walkFrames } from "./walk.ts";
@@ -61,7 +61,7 @@ interface LogPart {
  */
 export async function checkTimeline(
   dependencies: BackupDependencies,
-  opened: Opened,
+  opened: OpenedTimeline,
   onProgress: ProgressListener | undefined,
 ): Promise<TimelineReport> {
   for (;;) {
@@ -79,7 +79,7 @@ export async function checkTimeline(
 /** One pass over the objects of a timeline. */
 class TimelineCheck {
   readonly #dependencies: BackupDependencies;
-  readonly #opened: Opened;
+  readonly #opened: OpenedTimeline;
   readonly #onProgress: ProgressListener | undefined;
 
   /** The sentences about damage. A set, because the same object can be read twice. */
@@ -92,7 +92,7 @@ class TimelineCheck {
 
   constructor(
     dependencies: BackupDependencies,
-    opened: Opened,
+    opened: OpenedTimeline,
     onProgress: ProgressListener | undefined,
   ) {
     this.#dependencies = dependencies;

@@ -26,7 +26,13 @@ import {
   type FrameHeader,
   type TimelineRecord,
 } from "../format/records.ts";
-import { listNamed, maybeRecord, missing, undefinedIfUnreadable, withUrl } from "./objects.ts";
+import {
+  listNamed,
+  maybeRecord,
+  missingObjectError,
+  undefinedIfUnreadable,
+  withUrl,
+} from "./objects.ts";
 
 type Dependencies = Pick<BackupDependencies, "store" | "sha256">;
 
@@ -55,7 +61,9 @@ export async function findRecord(dependencies: Dependencies, number: number): Pr
 
   // 1. Usually a manifest confirms the stored record.
   if (isReadable) {
-    const ownSnapshots = snapshots.filter(({ shortTimelineId }) => shortTimelineId === shortIdOf(stored.id));
+    const ownSnapshots = snapshots.filter(
+      ({ shortTimelineId }) => shortTimelineId === shortIdOf(stored.id),
+    );
     for await (const copy of readRecordCopies(dependencies, number, ownSnapshots)) {
       if (copy.id === stored.id) return { record: stored };
     }
@@ -130,7 +138,7 @@ async function readStoredRecord(
   const key = timelineKey(number);
   try {
     const record = await maybeRecord(store, key, decodeTimelineRecord);
-    if (record === undefined) return missing(store, key);
+    if (record === undefined) return missingObjectError(store, key);
     if (record.number === number) return record;
     return withUrl(store, key, damaged(`it is that of timeline ${record.number}`));
   } catch (error) {

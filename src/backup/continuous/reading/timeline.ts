@@ -39,7 +39,7 @@ import {
   joinParts,
   listNamed,
   maybeRecord,
-  missing,
+  missingObjectError,
   undefinedIfUnreadable,
   withUrl,
   type NamedObject,
@@ -162,7 +162,7 @@ export class Timeline {
     const { store } = this.#dependencies;
     const key = manifestKey(this.number, name);
     const manifest = await maybeRecord(store, key, decodeManifest);
-    if (manifest === undefined) throw missing(store, key);
+    if (manifest === undefined) throw missingObjectError(store, key);
     if (manifest.timeline.id === this.record.id && manifest.index === name.index) return manifest;
     throw withUrl(store, key, damaged("it belongs to another snapshot"));
   }
@@ -234,7 +234,9 @@ export class Timeline {
     const reachesSnapshot = snapshot.sequence <= afterEnd && snapshot.index <= lastIndex;
     if (reachesSnapshot) return;
     const hasGrown = (await this.end()).sequence > end.sequence;
-    if (!hasGrown) throw missing(this.#dependencies.store, logKey(this.number, afterEnd));
+    if (!hasGrown) {
+      throw missingObjectError(this.#dependencies.store, logKey(this.number, afterEnd));
+    }
   }
 
   /**
@@ -271,7 +273,9 @@ export class Timeline {
    */
   async frame(sequence: number): Promise<StoredFrame> {
     const frame = await this.#maybeSingleFrame(sequence);
-    if (frame === undefined) throw missing(this.#dependencies.store, logKey(this.number, sequence));
+    if (frame === undefined) {
+      throw missingObjectError(this.#dependencies.store, logKey(this.number, sequence));
+    }
     return frame;
   }
 
@@ -390,7 +394,7 @@ export class Timeline {
   }
 
   #errorOfStuckScan({ next, fault }: Scan): BackupError {
-    return fault ?? missing(this.#dependencies.store, logKey(this.number, next));
+    return fault ?? missingObjectError(this.#dependencies.store, logKey(this.number, next));
   }
 
   /** Advances a scan for as long as a merged object has the next frame. */

@@ -11,11 +11,9 @@ import { BackupError } from "../../service/errors.ts";
 import type { BackupDependencies } from "../dependencies.ts";
 import { KEY_ADVICE } from "./advice.ts";
 import type { Catalog } from "./catalog.ts";
-import type { Opened } from "./opened.ts";
+import type { OpenedTimeline } from "./opened-timeline.ts";
 import { rebuild, type RebuildOptions } from "./rebuild.ts";
 import { checkTimeline, type TimelineReport } from "./timeline-check.ts";
-
-export type { TimelineReport } from "./timeline-check.ts"; // TEMPORARY
 
 /** The newest state, as the test restores have made it. */
 export interface TestRestore extends Pick<KeysHash, "hash" | "revision"> {
@@ -77,7 +75,7 @@ export async function verifyBackup(
  */
 async function restoreTwice(
   dependencies: BackupDependencies,
-  { timeline, end }: Opened,
+  { timeline, end }: OpenedTimeline,
   { reachable, snapshots }: TimelineReport,
   options: VerifyOptions,
 ): Promise<TestRestore> {

@@ -42,7 +42,7 @@ for (const days of [-400, 400]) {
         const folder = `/data/fetched-${index}`;
         await f.until(f.d.disk.makeFolder(folder));
         const need = { kind: "log", from: { time }, to: undefined, isReplayed: false } as const;
-        await f.until(fetchBackup(f.d, await Catalog.open(f.d), { folder, need }));
+        await f.until(fetchBackup(f.d, await Catalog.open(f.d), { directory: folder, need }));
         assert.equal(
           await f.until(entryAt(f.d.disk, folder, time, f.running.clock.wallNow())),
           index,

@@ -9,12 +9,12 @@ import { isInOrder, selectByTime } from "../../archive/time-order.ts";
 import { BackupError, isUnreadable } from "../../service/errors.ts";
 import type { BackupDependencies } from "../dependencies.ts";
 import { timeText } from "./advice.ts";
-import type { Chosen, Opened } from "./opened.ts";
+import type { ChosenTimeline, OpenedTimeline } from "./opened-timeline.ts";
 import { headOrFault, type Cursor } from "./timeline.ts";
 
 /** An entry of a timeline, and the time that the clock showed for it. */
 interface DatedEntry {
-  readonly opened: Opened;
+  readonly opened: OpenedTimeline;
   readonly index: number;
   readonly at: number;
 }
@@ -31,9 +31,9 @@ type Landmark = DatedEntry & Cursor;
  */
 export async function maybeChosenDespiteClock(
   { clock, store }: BackupDependencies,
-  timelines: readonly Opened[],
+  timelines: readonly OpenedTimeline[],
   time: number,
-): Promise<Chosen | undefined> {
+): Promise<ChosenTimeline | undefined> {
   const { outline, wasSetBack } = await readOutline(timelines);
   if (!wasSetBack && isInOrder(outline)) return undefined;
 
@@ -69,7 +69,7 @@ function entryText({ opened, index }: DatedEntry): string {
  * was set back between them.
  */
 async function readOutline(
-  timelines: readonly Opened[],
+  timelines: readonly OpenedTimeline[],
 ): Promise<{ outline: Landmark[]; wasSetBack: boolean }> {
   const outline: Landmark[] = [];
   let wasSetBack = false;

@@ -17,7 +17,7 @@ import {
 import { Backup } from "../backup.ts";
 import type { Codec } from "../codec.ts";
 import type { BackupDependencies } from "../dependencies.ts";
-import { rebuild, type Rebuilt } from "../reading/rebuild.ts";
+import { rebuild, type RebuiltState } from "../reading/rebuild.ts";
 import { mustHaveTimeline } from "../reading/timeline.ts";
 import { DEFAULT_TIMING, type BackupTiming } from "../writing/options.ts";
 import { fakeCodec, MemoryStore } from "./memory-store.ts";
@@ -143,7 +143,7 @@ export class BackupFixture {
   async restore(
     index?: number,
     codec = this.d.codec,
-  ): Promise<Rebuilt & { readonly hash: number }> {
+  ): Promise<RebuiltState & { readonly hash: number }> {
     const d = dependenciesOf(this.running, new MemoryStore(this.store.objects), codec);
     const timeline = await mustHaveTimeline(d);
     let hash = 0;

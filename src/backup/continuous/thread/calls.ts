@@ -8,7 +8,7 @@ import type {
   BackupSetup,
   BackupSource,
   BackupState,
-  Handled,
+  HandledStatus,
   KeysHash,
   SourceStatus,
 } from "../../service/contract.ts";
@@ -42,7 +42,7 @@ export interface MemberCalls {
    * @param heapBytes the size of the worker's heap
    */
   report(state: BackupState | undefined, keyIds?: readonly string[], heapBytes?: number): void;
-  status(sourceId: number, handled?: Handled): Promise<SourceStatus>;
+  status(sourceId: number, handled?: HandledStatus): Promise<SourceStatus>;
   hash(sourceId: number): Promise<KeysHash>;
   /** Returns the next part of a snapshot, or undefined at its end. A new ID opens a snapshot. */
   nextPart(sourceId: number, snapshotId: number): Promise<Uint8Array | undefined>;

@@ -7,7 +7,7 @@
  *   snapshot that stayed open would keep `db` from reusing its free pages.
  */
 import type { Clock, Timer } from "../../../base/platform/clock.ts";
-import type { BackupSource, Handled, SourceStatus } from "../../service/contract.ts";
+import type { BackupSource, HandledStatus, SourceStatus } from "../../service/contract.ts";
 
 /** A status waits for news for up to this many checks, at this interval. */
 const NEWS_CHECKS_MAX = 8;
@@ -33,7 +33,7 @@ export class SharedSource {
    * Returns the member's status. With `handled`, it first waits for news, for less than a second,
    * and sets `quietAt` to the last time without any. Only one call at a time may have `handled`.
    */
-  async status(handled?: Handled): Promise<SourceStatus> {
+  async status(handled?: HandledStatus): Promise<SourceStatus> {
     if (handled === undefined) return this.source.status();
 
     let quietAt = 0;

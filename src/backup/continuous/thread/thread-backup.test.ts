@@ -10,7 +10,7 @@ import { NodeClock } from "../../../base/platform/node/clock.ts";
 import { until } from "../../../base/test-support/until.ts";
 import type { BackupSetup, BackupSource } from "../../service/contract.ts";
 import { BackupError } from "../../service/errors.ts";
-import { scratchFolder } from "../node/scratch-folder.ts";
+import { chooseScratchDirectory } from "../node/scratch-directory.ts";
 import { QueuedDisk } from "./queued-disk.ts";
 import { ThreadBackup } from "./thread-backup.ts";
 import { THREAD_CODE } from "./thread-code.ts";
@@ -131,23 +131,28 @@ test("a wrong setting keeps its class and code, and nothing is written", async (
 
 test("the scratch directory is a subdirectory for each owner, with nothing of value in it", () => {
   const { folder, url } = makeSetup();
-  const settings = { url, parent: folder, owner: "a", serverFolders: [`${folder}/data/member`] };
-  const scratch = scratchFolder(settings);
+  const settings = {
+    url,
+    parent: folder,
+    owner: "a",
+    serverDirectories: [`${folder}/data/member`],
+  };
+  const scratch = chooseScratchDirectory(settings);
   assert.match(scratch.slice(folder.length), /^\/walnut-backup-\w+\.tmp$/);
-  assert.notEqual(scratchFolder({ ...settings, owner: "b" }), scratch);
+  assert.notEqual(chooseScratchDirectory({ ...settings, owner: "b" }), scratch);
   writeFileSync(`${folder}/file`, "");
   mkdirSync(scratch);
   symlinkSync(scratch, `${folder}/link`);
   for (const [change, message] of [
     [{ identityFile: `${folder}/link/key` }, /which the backup empties/],
     [{ url: `file://${scratch}/store` }, /which the backup empties/],
-    [{ serverFolders: [scratch] }, /which the backup empties/],
+    [{ serverDirectories: [scratch] }, /which the backup empties/],
     [{ parent: `${folder}/data/member/snap` }, /scratch folder .* is inside/],
     [{ parent: `${folder}/store` }, /scratch folder .* is inside/],
     [{ url: `file://${folder}/data/member/backup` }, /be lost with it/],
     [{ parent: `${folder}/file/below` }, /cannot create a folder/],
   ] as const) {
-    assert.throws(() => scratchFolder({ ...settings, ...change }), {
+    assert.throws(() => chooseScratchDirectory({ ...settings, ...change }), {
       code: "BACKUP_SETTING_INVALID",
       message,
     });

@@ -19,7 +19,7 @@ import { describeError } from "../../../base/errors.ts";
 import type {
   BackupSource,
   BackupState,
-  Handled,
+  HandledStatus,
   SourceStatus,
   UploadRole,
 } from "../../service/contract.ts";
@@ -265,7 +265,7 @@ export class Writer implements LogWriter {
    * Returns what the writer has dealt with, if it is idle. The source may then hold the next poll
    * back until it has news. Returns undefined while there is work to do.
    */
-  #maybeHandled(): Handled | undefined {
+  #maybeHandled(): HandledStatus | undefined {
     if (this.#status === undefined) return undefined;
     const { role, appliedIndex } = this.#status;
     // No entry is news for a follower, because its leader uploads the entries.
@@ -275,7 +275,7 @@ export class Writer implements LogWriter {
   }
 
   /** Reads the member's status, dates its new entries, and reacts to a change of its role. */
-  async #poll(handled?: Handled): Promise<SourceStatus> {
+  async #poll(handled?: HandledStatus): Promise<SourceStatus> {
     const { clock, source } = this.#dependencies;
     const calledAt = Math.floor(clock.wallNow());
     const status = await source.status(handled);

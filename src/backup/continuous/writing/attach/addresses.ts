@@ -7,7 +7,7 @@
  */
 import { majorityOf } from "../../../../base/majority.ts";
 import type { SourceStatus } from "../../../service/contract.ts";
-import { advertisedBy, sharesNoAddress } from "../../../service/places.ts";
+import { advertisedBy, sharesNoAddress } from "../../../service/peer-addresses.ts";
 
 /** The members of a cluster and their URLs. Both a status and a `Position` have these fields. */
 export type Addresses = Pick<SourceStatus, "voters" | "memberIds" | "movedTo" | "peerUrls">;

@@ -23,7 +23,7 @@ import {
   type Ownership,
   type OwnershipEvent,
   step,
-  type View,
+  type WriterView,
 } from "../../../service/ownership.ts";
 import { disputeKey } from "../../format/keys.ts";
 import { encodeRecord, REJECTION_NOTE_FILE } from "../../format/records.ts";
@@ -237,7 +237,7 @@ export class Attacher {
    * For a leader in a conflict, adds to the view whether each side has client writes since the
    * fork. The rules let a cluster take its backup back only if that loses no write.
    */
-  async #withWriteCounts(view: View, { status, newest }: Facts): Promise<View> {
+  async #withWriteCounts(view: WriterView, { status, newest }: Facts): Promise<WriterView> {
     if (!isConflict(view.finding) || !view.isLeader) return view;
     const { timelineId } = newest!.end;
     const { appliedIndex } = status;
@@ -260,7 +260,10 @@ export class Attacher {
    * Records in the bucket that two histories have this timeline's cluster ID. Once the member's log
    * is purged, the conflict would otherwise look like a gap, after which the member may write.
    */
-  async #recordDispute({ finding, owner }: View, { timeline, end }: NewestTimeline): Promise<void> {
+  async #recordDispute(
+    { finding, owner }: WriterView,
+    { timeline, end }: NewestTimeline,
+  ): Promise<void> {
     const hasSameClusterId = owner.needsLeader;
     const isRecorded = this.#disputedTimelineId === end.timelineId;
     if (!isConflict(finding) || !hasSameClusterId || isRecorded) return;
@@ -274,7 +277,7 @@ export class Attacher {
   }
 
   /** Remembers that the owner has answered, so that the rejection also holds while it is down. */
-  #writeRejectionNote({ tenure, owner }: View, { end }: NewestTimeline): Promise<void> {
+  #writeRejectionNote({ tenure, owner }: WriterView, { end }: NewestTimeline): Promise<void> {
     const note = { timelineId: tenure, sequence: end.sequence, clusterId: owner.clusterId };
     return writeNote(this.#dependencies, this.#dependencies.source, note, REJECTION_NOTE_FILE);
   }

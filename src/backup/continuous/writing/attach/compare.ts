@@ -8,7 +8,7 @@ import { mebibytes } from "../../../../base/units.ts";
 import type { BackupComparison, StoredMember } from "../../../service/contract.ts";
 import type { BackupError } from "../../../service/errors.ts";
 import { UNCOUNTED, type WriteCounts } from "../../../service/histories.ts";
-import { advertisedBy } from "../../../service/places.ts";
+import { advertisedBy } from "../../../service/peer-addresses.ts";
 import type { BackupDependencies } from "../../dependencies.ts";
 import { Catalog } from "../../reading/catalog.ts";
 import { undefinedIfUnreadable } from "../../reading/objects.ts";

@@ -1,7 +1,7 @@
 /**
  * Says what the newest timeline means for a member, without I/O. It condenses the facts that the
- * `Attacher` has gathered into a `View`, by which the rules in `backup/service/ownership.ts` decide
- * whether the member may write. The heart of the view is one of these findings:
+ * `Attacher` has gathered into a `WriterView`, by which the rules in `backup/service/ownership.ts`
+ * decide whether the member may write. The heart of the view is one of these findings:
  *
  * | finding    | meaning                                                                  |
  * | ---------- | ------------------------------------------------------------------------ |
@@ -16,7 +16,7 @@
  */
 import type { BackupEnd, SourceStatus } from "../../../service/contract.ts";
 import { relate, type Relation } from "../../../service/histories.ts";
-import { type Finding, isConflict, type View } from "../../../service/ownership.ts";
+import { type Finding, isConflict, type WriterView } from "../../../service/ownership.ts";
 import type { LogMatch } from "../../format/proof.ts";
 import {
   UNKNOWN_CLUSTER,
@@ -70,7 +70,7 @@ type HistoryFacts = Pick<AttachFacts, "newest" | "comparison" | "restoreNote"> &
 };
 
 /** Condenses the facts for the rules of ownership. */
-export function viewOf(facts: AttachFacts): View {
+export function viewOf(facts: AttachFacts): WriterView {
   const { status, newest, rejectionNote, startIndex } = facts;
   const ownerId = newest?.timeline.record.clusterId ?? status.clusterId;
   const view = {
@@ -238,7 +238,7 @@ function whenAnswered(
   rejectionNote: BackupNote | undefined,
   tenure: string,
   end: BackupEnd,
-): View["answered"] {
+): WriterView["answered"] {
   if (rejectionNote?.timelineId !== tenure) return undefined;
   return rejectionNote.sequence === end.sequence ? "at-this-end" : "earlier";
 }

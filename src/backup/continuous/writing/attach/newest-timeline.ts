@@ -2,7 +2,7 @@
 import { BackupError } from "../../../service/errors.ts";
 import type { BackupDependencies } from "../../dependencies.ts";
 import type { Position } from "../../format/records.ts";
-import type { Opened } from "../../reading/opened.ts";
+import type { OpenedTimeline } from "../../reading/opened-timeline.ts";
 import { headOrFault, Timeline } from "../../reading/timeline.ts";
 import type { TimelineTip } from "./finding.ts";
 
@@ -10,7 +10,7 @@ import type { TimelineTip } from "./finding.ts";
  * The timeline with the highest number, as it was when it was read. `end` has the number of its
  * last frame. `head` describes that frame, and is undefined if the frame is lost or damaged.
  */
-export type NewestTimeline = TimelineTip & Opened;
+export type NewestTimeline = TimelineTip & OpenedTimeline;
 
 /**
  * Reads the newest timeline and its last frame. Returns undefined if the bucket has no backup.

@@ -8,8 +8,8 @@ import type { BackupDependencies } from "../../dependencies.ts";
 import { damaged } from "../../format/frame.ts";
 import { logKey, snapshotKey } from "../../format/keys.ts";
 import type { Position } from "../../format/records.ts";
-import { missing, withUrl } from "../../reading/objects.ts";
-import { noSnapshot } from "../../reading/rebuild.ts";
+import { missingObjectError, withUrl } from "../../reading/objects.ts";
+import { noSnapshotError } from "../../reading/base-snapshot.ts";
 import type { Cursor, Timeline } from "../../reading/timeline.ts";
 import type { LastSnapshot } from "./decide-due.ts";
 import { manifestsOf, maybeMissingFrame, type Listing } from "./listing.ts";
@@ -29,18 +29,20 @@ export async function audit(
 ): Promise<LastSnapshot> {
   const { store, codec } = dependencies;
   const name = manifestsOf(listing).at(-1)?.name;
-  if (name === undefined) throw await noSnapshot(dependencies, timeline);
+  if (name === undefined) throw await noSnapshotError(dependencies, timeline);
   const manifest = await timeline.manifest(name);
 
   const key = snapshotKey(timeline.number, name, manifest.isEncrypted);
   const object = listing.snapshots.find((each) => each.key === key);
-  if (object === undefined) throw missing(store, key);
+  if (object === undefined) throw missingObjectError(store, key);
   if (object.bytes !== manifest.bytes) {
     throw withUrl(store, key, damaged(`it has ${object.bytes} bytes instead of ${manifest.bytes}`));
   }
 
   const missingFrame = maybeMissingFrame(listing, name.sequence, lastSequence);
-  if (missingFrame !== undefined) throw missing(store, logKey(timeline.number, missingFrame));
+  if (missingFrame !== undefined) {
+    throw missingObjectError(store, logKey(timeline.number, missingFrame));
+  }
 
   const hasSameRecipients =
     manifest.isEncrypted === codec.encrypts && manifest.recipientsId === codec.recipientsId;

@@ -55,7 +55,7 @@ export async function rehearse(
     database,
     end: await timeline.end(),
     index: appliedIndex,
-    onWrongSum: ({ detail }) => {
+    onChecksumMismatch: ({ detail }) => {
       throw new BackupError(
         "BACKUP_DIFFERS",
         `${detail}. Stop the member that was the leader then, and run \`walnut doctor\` on its data directory`,

@@ -23,7 +23,7 @@ export interface ScratchSettings {
    */
   readonly owner: string | undefined;
   /** The directories with the server's files. */
-  readonly serverFolders: readonly string[];
+  readonly serverDirectories: readonly string[];
 }
 
 /**
@@ -32,14 +32,14 @@ export interface ScratchSettings {
  *
  * @throws BackupError `BACKUP_SETTING_INVALID`
  */
-export function scratchFolder(settings: ScratchSettings): string {
-  const { identityFile, parent, owner, serverFolders } = settings;
+export function chooseScratchDirectory(settings: ScratchSettings): string {
+  const { identityFile, parent, owner, serverDirectories } = settings;
   const scratch = join(resolve(parent), scratchNameOf(owner));
   const location = parseBackupUrl(settings.url);
-  const protectedPaths = [...serverFolders];
+  const protectedPaths = [...serverDirectories];
 
   if (location.kind === "file") {
-    const enclosing = serverFolders.find((directory) => isInside(location.path, directory));
+    const enclosing = serverDirectories.find((directory) => isInside(location.path, directory));
     if (enclosing !== undefined) {
       rejectSetting(
         `the backup at ${location.url} would be inside ${enclosing}, and be lost with it: choose another folder`,

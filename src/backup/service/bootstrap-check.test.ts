@@ -4,7 +4,7 @@ import { SimDisk } from "../../../sim/disk.ts";
 import { machineOf } from "../../server/member/test-support/fixture.ts";
 import type { BackupFinding } from "./contract.ts";
 import { BackupError } from "./errors.ts";
-import { checkNoBackup, type FoundingDependencies } from "./founding.ts";
+import { checkNoBackup, type BootstrapCheckDependencies } from "./bootstrap-check.ts";
 
 type Reply = BackupFinding | BackupError | "hangs";
 
@@ -19,7 +19,7 @@ const DOWN = new BackupError("BACKUP_UNREACHABLE", "no connection");
  */
 async function outcomeOf(
   replies: Reply[],
-  more: Partial<FoundingDependencies> = {},
+  more: Partial<BootstrapCheckDependencies> = {},
 ): Promise<string> {
   const { clock, log } = machineOf(new SimDisk());
   const find = async (): Promise<BackupFinding> => {
@@ -46,7 +46,7 @@ async function outcomeOf(
   return outcome;
 }
 
-test("a cluster is founded when the store has no backup, also if the store starts late", async () => {
+test("a cluster is bootstrapped when the store has no backup, also if the store starts late", async () => {
   assert.equal(await outcomeOf([EMPTY]), "founds");
   assert.equal(await outcomeOf([DOWN, DOWN, EMPTY]), "founds");
 });

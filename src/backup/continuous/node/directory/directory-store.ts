@@ -46,7 +46,7 @@ const NOT_REMOVABLE_CODES = ["ENOTEMPTY", "EEXIST", "ENOENT", "EBUSY"];
 /** Gives a complete file its final path. Returns false if it has left an existing file there. */
 type MoveIntoPlace = (unfinishedPath: string, finalPath: string) => Promise<boolean>;
 
-export class FolderStore implements ObjectStore {
+export class DirectoryStore implements ObjectStore {
   readonly url: string;
   readonly #root: string;
   readonly #files: Files;

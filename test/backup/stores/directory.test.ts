@@ -16,16 +16,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { after, type TestContext } from "node:test";
 import { until } from "../../../src/base/test-support/until.ts";
-import { Files } from "../../../src/backup/continuous/node/folder/files.ts";
-import { FolderStore } from "../../../src/backup/continuous/node/folder/folder-store.ts";
+import { Files } from "../../../src/backup/continuous/node/directory/files.ts";
+import { DirectoryStore } from "../../../src/backup/continuous/node/directory/directory-store.ts";
 import { create, fails, keysIn, operationsOf, testConformance, textOf } from "./conformance.ts";
 
 const top = mkdtempSync(join(tmpdir(), "walnut-folder-store-"));
 after(() => rmSync(top, { recursive: true }));
 
-function open(t: TestContext, name: string, stallMs = 60_000): FolderStore {
+function open(t: TestContext, name: string, stallMs = 60_000): DirectoryStore {
   mkdirSync(join(top, name), { recursive: true });
-  const store = new FolderStore({ url: `file:///${name}`, path: join(top, name) }, stallMs);
+  const store = new DirectoryStore({ url: `file:///${name}`, path: join(top, name) }, stallMs);
   t.after(() => store.close());
   return store;
 }
@@ -37,7 +37,7 @@ const failing = (code: string) => () =>
 
 testConformance("folder", open);
 
-test("a folder that is not there, or no longer, is not empty and is not made", async (t) => {
+test("a directory that is not there, or no longer, is not empty and is not made", async (t) => {
   const [early, late] = [open(t, "gone"), open(t, "gone")];
   await create(late, "a/1");
   rmSync(join(top, "gone"), { recursive: true });
@@ -67,7 +67,7 @@ test("the mount point of a share that was unmounted is not empty; the share may 
   assert.deepEqual(await keysIn(store, ""), ["1"]);
 });
 
-test("only the owner can read the files, and a folder goes with its last file", async (t) => {
+test("only the owner can read the files, and a directory goes with its last file", async (t) => {
   const store = open(t, "modes");
   await create(store, "a/b/1");
   await store.write("a/2", []);
@@ -114,7 +114,7 @@ test("what a crash has left is not listed, and is removed when it is old", async
   assert.deepEqual(readdirSync(join(top, "crashed/.unfinished")), kept);
 });
 
-test("neither a key nor a link leads out of the folder", async (t) => {
+test("neither a key nor a link leads out of the directory", async (t) => {
   const [store, other] = [open(t, "inside"), open(t, "outside")];
   await create(other, "1", "secret");
   symlinkSync(join(top, "outside"), join(top, "inside/a"));
@@ -192,7 +192,7 @@ test("a share that hangs gets one call, from all stores, and is used again when 
   await until(() => keysIn(stores[0]!, "a/").catch(() => false));
 });
 
-test("what root writes belongs to the owner of the backup, or of a folder without one", async (t) => {
+test("what root writes belongs to the owner of the backup, or of a directory without one", async (t) => {
   // Only root can make a folder for another user. Any other user plays both parts, so the calls are
   // counted, too.
   const uid = process.getuid!() || 4242;

@@ -3,13 +3,13 @@ import type { BackupEnd } from "../../service/contract.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** A timeline, and its end when it was opened. A reader stops there, although a writer may go on. */
-export interface Opened {
+export interface OpenedTimeline {
   readonly timeline: Timeline;
   readonly end: BackupEnd;
 }
 
 /** The timeline that the catalog has chosen for a point. */
-export interface Chosen extends Opened {
+export interface ChosenTimeline extends OpenedTimeline {
   /** Sentences about harmless damage, and about the choice of the timeline. */
   readonly warnings: readonly string[];
   /**

@@ -16,7 +16,10 @@ const TOTAL_PAUSE_MS_MAX = 5 * 60_000;
 export type Pause = (ms: number, error: BackupError) => Promise<void>;
 
 /** Returns a store that repeats reads and listings. Its other methods are passed through. */
-export function patiently({ store }: { readonly store: ObjectStore }, pause: Pause): ObjectStore {
+export function retryWhileBusy(
+  { store }: { readonly store: ObjectStore },
+  pause: Pause,
+): ObjectStore {
   return {
     url: store.url,
 

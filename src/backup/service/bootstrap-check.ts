@@ -18,7 +18,7 @@ const WARNING_INTERVAL_MS = 10_000;
 /** How long an unreachable storage is tried. It may be starting together with the member. */
 const UNREACHABLE_MS_MAX = 60_000;
 
-export interface FoundingDependencies extends Pick<Platform, "clock" | "log"> {
+export interface BootstrapCheckDependencies extends Pick<Platform, "clock" | "log"> {
   readonly backup: Pick<BackupService, "url" | "find">;
   /** Whether another initial member runs. The cluster exists then, and this member is only late. */
   readonly othersRun: () => Promise<boolean>;
@@ -36,7 +36,7 @@ type PollResult = BackupFinding | { readonly kind: "failed"; readonly error: Cod
  * @throws MemberError `DATA_DIR_EMPTY` if there is a backup, or if the storage cannot be read
  * @throws the reason of the signal
  */
-export async function checkNoBackup(dependencies: FoundingDependencies): Promise<void> {
+export async function checkNoBackup(dependencies: BootstrapCheckDependencies): Promise<void> {
   const { clock, log, backup } = dependencies;
   const deadline = clock.now() + UNREACHABLE_MS_MAX;
   const warningTimer = clock.every(WARNING_INTERVAL_MS, () =>
@@ -63,7 +63,9 @@ export async function checkNoBackup(dependencies: FoundingDependencies): Promise
  * Asks the storage once whether there is a backup. The request may hang for minutes, and neither a
  * stop nor a cluster that needs this member may wait that long. So both are checked meanwhile.
  */
-async function pollStorage(dependencies: FoundingDependencies): Promise<PollResult | "others-run"> {
+async function pollStorage(
+  dependencies: BootstrapCheckDependencies,
+): Promise<PollResult | "others-run"> {
   const { clock, backup, othersRun, signal } = dependencies;
   const request = backup.find().catch((error: unknown): PollResult => {
     if (!(error instanceof CodedError)) throw error;

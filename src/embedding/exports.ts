@@ -10,11 +10,11 @@ export type {
 } from "./options/types.ts";
 export type { Leader } from "./running-member.ts";
 export type { AutopilotOptions, AutopilotPart, BackupOptions } from "../host/options.ts";
-export type { ClientLimits } from "../host/client-ports.ts";
+export type { ClientLimits } from "../host/client-limits.ts";
 export type { ClientTls, PeerTls, PortTlsOptions } from "../host/tls.ts";
 export type { PeerTimeouts } from "../host/peer-port.ts";
 export type { MemberOptions } from "../server/member/options.ts";
 export type { EtcdVersion } from "../base/versions/server.ts";
-// From their own files, so that the server is loaded only where it runs.
+// These two files do not import the server, so only the thread that runs the member loads it.
 export { MemberError, RequestError } from "../server/member/errors.ts";
 export { VERSION } from "../host/version.ts";

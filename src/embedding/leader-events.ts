@@ -1,7 +1,7 @@
 /**
- * The leader as a program sees it, and the events of its changes.
+ * Tracks the leader for an embedding program, and emits an event for each change.
  *
- * Invariant: `elected` and `deposed` alternate, beginning with `elected`.
+ * The events `elected` and `deposed` alternate, beginning with `elected`.
  */
 import type { EventEmitter } from "node:events";
 import { nextTick, setImmediate } from "../base/platform/node/real-time.ts";
@@ -9,60 +9,65 @@ import type { Leader } from "./running-member.ts";
 
 /** The events of a `Walnut`, with their arguments. */
 export interface WalnutEvents {
-  /** The cluster has another leader, or none that this member knows of. */
+  /** The cluster has a new leader. The argument is undefined if this member knows of no leader. */
   leader: [leader: Leader | undefined];
   /** This member has become the leader. */
   elected: [];
-  /** This member is no longer the leader; also when it stops or fails. */
+  /** This member is no longer the leader. A leader also emits it when it stops or fails. */
   deposed: [];
 }
 
-interface Audience {
+/** The `Walnut` that emits the events. */
+interface LeaderEmitter {
   readonly memberId: bigint;
   readonly emit: EventEmitter<WalnutEvents>["emit"];
 }
 
 export class LeaderEvents {
-  #current: Leader | undefined;
-  #announced: Leader | undefined;
-  #audience: Audience | undefined;
+  #currentLeader: Leader | undefined;
+  /** The leader of the last `leader` event. It lags behind `#currentLeader`. */
+  #emittedLeader: Leader | undefined;
+  /** Undefined until the program has had a chance to add its listeners. */
+  #emitter: LeaderEmitter | undefined;
   #hasEnded = false;
 
-  get current(): Leader | undefined {
-    return this.#current;
+  get currentLeader(): Leader | undefined {
+    return this.#currentLeader;
   }
 
   /**
-   * The first election is over before the program can listen. So it is announced when the program
-   * has had its turn.
+   * Begins to emit events. The first election is over before the start resolves, and so before the
+   * program can add listeners. Its events are therefore put off until the program has run.
    */
-  begin(audience: Audience): void {
+  beginEmitting(emitter: LeaderEmitter): void {
     setImmediate(() => {
-      this.#audience = audience;
-      this.#announce(this.#current);
+      this.#emitter = emitter;
+      this.#emitChange(emitter, this.#currentLeader);
     });
   }
 
-  set(leader: Leader | undefined): void {
+  /** Records the leader that the member reports. */
+  onLeader(leader: Leader | undefined): void {
     if (this.#hasEnded) return;
-    this.#current = leader;
-    // Listeners may throw, or call the member.
-    if (this.#audience !== undefined) nextTick(() => this.#announce(leader));
+    this.#currentLeader = leader;
+    // Listeners may throw or call the member, so they must not run in the middle of its work.
+    const emitter = this.#emitter;
+    if (emitter !== undefined) nextTick(() => this.#emitChange(emitter, leader));
   }
 
-  /** The member stops or has failed. */
+  /** Reports that there is no leader, for good. Call it when the member stops or has failed. */
   end(): void {
-    this.set(undefined);
+    this.onLeader(undefined);
     this.#hasEnded = true;
   }
 
-  #announce(leader: Leader | undefined): void {
-    const audience = this.#audience!;
-    const previous = this.#announced;
-    if (leader?.id === previous?.id) return;
-    this.#announced = leader;
-    if (previous?.id === audience.memberId) audience.emit("deposed");
-    audience.emit("leader", leader);
-    if (leader?.id === audience.memberId) audience.emit("elected");
+  #emitChange(emitter: LeaderEmitter, leader: Leader | undefined): void {
+    const previousLeader = this.#emittedLeader;
+    if (leader?.id === previousLeader?.id) return;
+    this.#emittedLeader = leader;
+
+    if (previousLeader?.id === emitter.memberId) emitter.emit("deposed");
+    emitter.emit("leader", leader);
+    if (leader?.id === emitter.memberId) emitter.emit("elected");
   }
 }

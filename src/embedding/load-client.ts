@@ -1,6 +1,9 @@
 /**
- * In the package this module is replaced with one that loads the client at the first call
- * (`scripts/bundle.ts`), which no import can do at once.
+ * Lets the package load the client's code only when a program first uses `walnut.client`.
+ *
+ * That getter is synchronous, so it cannot use `import()`. The source therefore has a static
+ * import, and the bundler replaces this module with a module that loads the code at the first call
+ * (`scripts/bundle/substitutes-plugin.ts`).
  */
 import * as ownClient from "./own-client.ts";
 

@@ -1,109 +1,126 @@
-/** Starts a member in this thread, which is the program's or a worker. */
+/**
+ * Starts an embedded member in the current thread, which is either the program's thread or a worker
+ * thread.
+ *
+ * An embedded member logs nothing by default. So this file turns three problems that would go
+ * unnoticed into warnings for the program: a start that keeps waiting, a failing backup, and a
+ * member that stays alone although its options list a cluster.
+ */
 import type { Log } from "../base/platform/log.ts";
 import { forwardedLog } from "../base/platform/node/forwarded-log.ts";
 import { MemberServer } from "../host/member-server.ts";
 import type { ServerOptions } from "../host/options.ts";
 import type { ClusterView } from "../server/member/cluster/reconfiguration.ts";
 import type { Member } from "../server/member/member.ts";
-import type { Host, Leader, RunningMember } from "./running-member.ts";
+import type { Leader, ProgramHooks, RunningMember } from "./running-member.ts";
 
-export interface LocalMember extends RunningMember {
-  /** Resolves with the TTL in seconds. */
+interface LocalMember extends RunningMember {
+  /** Renews a lease without a check of permissions. Resolves with its TTL in seconds. */
   renewLease(id: bigint): Promise<number>;
 }
 
-/** @throws as `MemberServer.start` */
-export async function startLocalMember(options: ServerOptions, host: Host): Promise<LocalMember> {
-  // Each reason once. It can change: other members come, and on a slow disk the list of members is
-  // applied late.
-  const warned = new Set<string>();
+/** @throws the errors of `MemberServer.start` */
+export async function startLocalMember(
+  options: ServerOptions,
+  program: ProgramHooks,
+): Promise<LocalMember> {
+  // Each reason for a wait is reported once. The reason can change, because other members come up,
+  // and because a slow disk delays applying the list of members.
+  const reportedWarnings = new Set<string>();
   const warnOnce = (text: string): void => {
-    if (!warned.has(text)) host.warn(text);
-    warned.add(text);
+    if (!reportedWarnings.has(text)) program.warn(text);
+    reportedWarnings.add(text);
   };
+
   const name = options.member?.name ?? "default";
+  const isLogSilent = (options.log ?? "silent") === "silent";
   const server = await MemberServer.start(options, {
-    signal: host.signal,
+    signal: program.signal,
     awaitsPromotion: true,
     onWaiting: (view) => warnOnce(describeWait(name, view)),
     onAutopilotWait: (reason) => warnOnce(`the member ${JSON.stringify(name)} waits: ${reason}`),
-    onMember: followLeaders(host),
-    backupLog: (options.log ?? "silent") === "silent" ? logOfWarnings(host) : undefined,
+    onMember: leaderReporter(program),
+    // Writes never wait for the backup, so only a warning shows a program that it has no backup.
+    backupLog: isLogSilent ? logThatWarnsProgram(program) : undefined,
   });
+
   const { parts: member, clientUrls, clientHttpUrls, metricsUrls } = server;
-  warnIfAlone(options, member, host);
+  warnIfInitialClusterIsIgnored(options, member, program);
   return {
-    facts: {
-      memberId: member.memberId,
-      name: member.name,
-      clientUrls,
-      clientHttpUrls,
-      metricsUrls,
-    },
+    info: { memberId: member.memberId, name: member.name, clientUrls, clientHttpUrls, metricsUrls },
     renewLease: (id) => server.parts.leases.renewUnchecked(id),
     stop: () => server.stop(),
   };
 }
 
-/** Writes never wait for the backup, so without this a program would not notice that it has none. */
-function logOfWarnings(host: Host): Log {
+/** Returns a log that passes warnings and errors to the program, and drops all other lines. */
+function logThatWarnsProgram(program: ProgramHooks): Log {
   return forwardedLog(({ level, message, fields }) => {
     if (level !== "warn" && level !== "error") return;
     const details = Object.entries(fields).map(([name, value]) => `; ${name}: ${String(value)}`);
-    host.warn(message + details.join(""));
+    program.warn(message + details.join(""));
   });
 }
 
-/** Tells the host the leader of the member that serves, if one does. */
-function followLeaders(host: Host): (member: Member | undefined) => void {
-  let serving: Member | undefined;
+/**
+ * Returns an `onMember` hook that reports the serving member's ID and leader to the program. While
+ * autopilot restarts the member, the program has no leader.
+ */
+function leaderReporter(program: ProgramHooks): (member: Member | undefined) => void {
+  let servingMember: Member | undefined;
   return (member) => {
-    serving = member;
-    if (member === undefined) return host.onLeader(undefined);
-    host.onMemberId(member.memberId);
+    servingMember = member;
+    if (member === undefined) {
+      program.onLeader(undefined);
+      return;
+    }
+    program.onMemberId(member.memberId);
     member.leadership.onChange(() => {
-      if (serving === member) host.onLeader(leaderOf(member));
+      if (servingMember === member) program.onLeader(leaderKnownTo(member));
     });
-    host.onLeader(leaderOf(member));
+    program.onLeader(leaderKnownTo(member));
   };
 }
 
-function leaderOf(member: Member): Leader | undefined {
-  const { hasLeader, leader: id } = member.leadership;
+function leaderKnownTo(member: Member): Leader | undefined {
+  const { hasLeader, leader: leaderId } = member.leadership;
   if (!hasLeader) return undefined;
-  return { id, name: member.clusterView().members.find((each) => each.id === id)?.name ?? "" };
+  const listedLeader = member.clusterView().members.find(({ id }) => id === leaderId);
+  return { id: leaderId, name: listedLeader?.name ?? "" };
 }
 
+/** Returns the warning for a start that waits for its cluster. */
 function describeWait(name: string, view: ClusterView): string {
-  const missing = view.members
+  const unreachablePeers = view.members
     .filter(({ id }) => id !== view.localId && view.activeSince(id) === undefined)
     .map((member) => `${JSON.stringify(member.name)} at ${member.peerUrls.join(",")}`)
     .sort();
-  const why =
-    missing.length === 0
+  const reason =
+    unreachablePeers.length === 0
       ? 'it has not caught up with a leader yet; the option log: "info" shows why'
-      : `it needs a majority of the members, and has no connection to ${missing.join(", ")}`;
-  return `the member ${JSON.stringify(name)} still waits for its cluster: ${why}. The option "signal" limits the wait`;
+      : `it needs a majority of the members, and has no connection to ${unreachablePeers.join(", ")}`;
+  return `the member ${JSON.stringify(name)} still waits for its cluster: ${reason}. The option "signal" limits the wait`;
 }
 
-/** Such a member looks healthy, and so do the others, each with keys of its own. */
-function warnIfAlone(
-  { dataDir, member: options, autopilot }: ServerOptions,
+/**
+ * Warns if `initialCluster` lists several members, but the data directory already holds a cluster
+ * of this member alone. This member and the others would look healthy, but have separate keys.
+ */
+function warnIfInitialClusterIsIgnored(
+  { dataDir, member: memberOptions, autopilot }: ServerOptions,
   member: Member,
-  host: Host,
+  program: ProgramHooks,
 ): void {
-  // It adds the others.
-  if (autopilot !== undefined && autopilot.parts?.includes("members") !== false) return;
-  const listed = options?.initialCluster?.size ?? 1;
-  if (
-    listed === 1 ||
-    options?.forceNewCluster === true ||
-    member.clusterView().members.length > 1
-  ) {
-    return;
-  }
-  host.warn(
-    `"initialCluster" lists ${listed} members, but ${JSON.stringify(dataDir)} already holds a cluster of this member alone, which it stays. ` +
+  const autopilotAddsMembers =
+    autopilot !== undefined && (autopilot.parts?.includes("members") ?? true);
+  if (autopilotAddsMembers) return;
+
+  const listedCount = memberOptions?.initialCluster?.size ?? 1;
+  const isMeantToBeAlone = listedCount === 1 || memberOptions?.forceNewCluster === true;
+  if (isMeantToBeAlone || member.clusterView().members.length > 1) return;
+
+  program.warn(
+    `"initialCluster" lists ${listedCount} members, but ${JSON.stringify(dataDir)} already holds a cluster of this member alone, which it stays. ` +
       "The option applies only to an empty data directory; add members with `walnut member add`",
   );
 }

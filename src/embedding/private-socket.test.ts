@@ -1,4 +1,7 @@
-/** Where the folder of the socket is made. `test/embed/private-socket.test.ts` has the member on it. */
+/**
+ * Where the directory of the socket is made. `test/embed/private-socket.test.ts` has the member on
+ * it.
+ */
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -6,15 +9,16 @@ import test from "node:test";
 import { PrivateSocket } from "./private-socket.ts";
 
 test("a parent that is too long, odd or not writable is passed over; without another, the error names the way out", async (t) => {
-  const folder = mkdtempSync(join("/tmp", "parents-")); // not TMPDIR, which may be too long itself
-  t.after(() => rmSync(folder, { recursive: true }));
+  // Not TMPDIR, which may be too long itself.
+  const directory = mkdtempSync(join("/tmp", "parents-"));
+  t.after(() => rmSync(directory, { recursive: true }));
   const [longest, tooLong, odd] = [
-    `${folder}/`.padEnd(73, "a"),
-    `${folder}/`.padEnd(74, "b"),
-    join(folder, "a,b%"),
+    `${directory}/`.padEnd(73, "a"),
+    `${directory}/`.padEnd(74, "b"),
+    join(directory, "a,b%"),
   ];
   for (const path of [longest, tooLong, odd]) mkdirSync(path);
-  const unusable = [tooLong, odd, join(folder, "missing")];
+  const unusable = [tooLong, odd, join(directory, "missing")];
   const { url } = await PrivateSocket.reserve("data", [...unusable, longest]);
   assert.ok(url.startsWith(`unix://${longest}/`), url);
   assert.equal(url.length - "unix://".length, 103);

@@ -1,9 +1,15 @@
 /**
- * Runs a member with its ports inside a Node program.
+ * Runs a member with its ports inside a Node program, as etcd's package `embed` does in a Go
+ * program.
  *
  *     await using walnut = await Walnut.start({ dataDir: "/var/lib/app/etcd" });
  *     await walnut.client.put("greeting", "hello");
  *     console.log(walnut.clientUrls); // a Unix socket, for any etcd client of this user
+ *
+ * By default the member shares the program's thread (`local-member.ts`). A program that blocks its
+ * event loop then also stops the member's heartbeats, which costs a leader its leadership. So with
+ * the option `worker`, the member gets a thread of its own (`worker/`). `Walnut` uses both kinds of
+ * member through the interfaces in `running-member.ts`.
  */
 import { EventEmitter } from "node:events";
 import { describeError } from "../base/errors.ts";
@@ -13,81 +19,82 @@ import type { Etcd } from "../client/etcd.ts";
 import type { ServerOptions } from "../host/options.ts";
 import { LeaderEvents, type WalnutEvents } from "./leader-events.ts";
 import { loadClient } from "./load-client.ts";
-import { readOptions, type ReadOptions } from "./options/read-options.ts";
-import { reject } from "./options/read-values.ts";
+import { type ParsedOptions, readOptions } from "./options/read-options.ts";
+import { rejectOptions } from "./options/read-values.ts";
 import type { WalnutOptions } from "./options/types.ts";
 import { PrivateSocket } from "./private-socket.ts";
-import type { Host, Leader, RunningMember } from "./running-member.ts";
+import type { Leader, ProgramHooks, RunningMember } from "./running-member.ts";
 
 /**
- * A running member with its ports. Listeners that are added right after the start are told the
- * present leader.
+ * A running member with its ports. Listeners that are added right after the start receive an event
+ * for the current leader.
  */
 export class Walnut extends EventEmitter<WalnutEvents> {
   /** The member's ID in its cluster. It changes when autopilot lets the member join again. */
   readonly memberId: bigint;
   readonly name: string;
   /**
-   * The URLs for clients, with the ports that the system chose. Without `listenClientUrls`, that of
-   * a Unix socket, which changes at each start.
+   * The URLs for clients, with the ports that the system chose. Without `listenClientUrls`, the
+   * list has the URL of a Unix socket, which changes at each start.
    */
   readonly clientUrls: readonly string[];
-  /** The URLs for HTTP only; none where HTTP shares the client URLs. */
+  /** The URLs that serve only HTTP. The list is empty if HTTP shares the client URLs. */
   readonly clientHttpUrls: readonly string[];
   /** The additional URLs for metrics. */
   readonly metricsUrls: readonly string[];
-  readonly #options: ReadOptions;
-  readonly #running: RunningMember;
-  readonly #leaders: LeaderEvents;
+  readonly #options: ParsedOptions;
+  readonly #member: RunningMember;
+  readonly #leaderEvents: LeaderEvents;
   #client: Etcd | undefined;
   #stopping: Promise<void> | undefined;
 
-  private constructor(options: ReadOptions, running: RunningMember, leaders: LeaderEvents) {
+  private constructor(options: ParsedOptions, member: RunningMember, leaderEvents: LeaderEvents) {
     super();
-    const { facts } = running;
-    this.memberId = facts.memberId;
-    this.name = facts.name;
-    this.clientUrls = facts.clientUrls;
-    this.clientHttpUrls = facts.clientHttpUrls;
-    this.metricsUrls = facts.metricsUrls;
+    const { info } = member;
+    this.memberId = info.memberId;
+    this.name = info.name;
+    this.clientUrls = info.clientUrls;
+    this.clientHttpUrls = info.clientHttpUrls;
+    this.metricsUrls = info.metricsUrls;
     this.#options = options;
-    this.#running = running;
-    this.#leaders = leaders;
-    leaders.begin(this);
+    this.#member = member;
+    this.#leaderEvents = leaderEvents;
+    leaderEvents.beginEmitting(this);
   }
 
   /**
-   * Starts a member. Resolves when clients are served, which in a cluster needs a majority of the
-   * members. A long wait is reported as a warning of the process.
+   * Starts a member. Resolves when it serves clients, which in a cluster needs a majority of the
+   * members. A long wait is reported as a warning of the process. A start that fails leaves nothing
+   * open.
    *
-   * @throws MemberError, the error of the module that failed, or the reason of `signal`; nothing is
-   *   left open then
+   * @throws MemberError, the error of the module that failed, or the reason of `signal`
    */
   static async start(options: WalnutOptions): Promise<Walnut> {
-    const read = readOptions(options);
-    const { server, signal } = read;
+    const parsedOptions = readOptions(options);
+    const { server, worker, signal } = parsedOptions;
     signal?.throwIfAborted();
-    const leaders = new LeaderEvents();
+
+    const leaderEvents = new LeaderEvents();
     const onFailure = (error: unknown): void => {
-      leaders.end();
-      if (server.onFailure !== undefined) server.onFailure(error);
-      else {
-        warn(
-          `the member has failed and serves no more (handle this with "onFailure"): ${describeError(error)}`,
-        );
-      }
+      leaderEvents.end();
+      if (server.onFailure === undefined) warnOfUnhandledFailure(error);
+      else server.onFailure(error);
     };
-    const start = server.listenClientUrls === undefined ? startOnPrivateSocket : startMember;
+
     let walnut: Walnut | undefined = undefined;
-    const host: Host = {
+    const program: ProgramHooks = {
       signal,
       onMemberId: (memberId) => {
+        // `memberId` is read-only for programs, but must follow a member that joins again.
         if (walnut !== undefined) Object.assign(walnut, { memberId });
       },
-      onLeader: (leader) => leaders.set(leader),
+      onLeader: (leader) => leaderEvents.onLeader(leader),
       warn,
     };
-    walnut = new Walnut(read, await start({ ...server, onFailure }, read.worker, host), leaders);
+
+    const start = server.listenClientUrls === undefined ? startOnPrivateSocket : startMember;
+    const member = await start({ ...server, onFailure }, worker, program);
+    walnut = new Walnut(parsedOptions, member, leaderEvents);
     return walnut;
   }
 
@@ -101,28 +108,27 @@ export class Walnut extends EventEmitter<WalnutEvents> {
   get client(): Etcd {
     if (this.#client !== undefined) return this.#client;
     if (this.clientUrls.length === 0) {
-      reject('walnut.client needs a URL in the option "listenClientUrls"');
+      rejectOptions('walnut.client needs a URL in the option "listenClientUrls"');
     }
-    this.#client = loadClient().openOwnClient(
-      this.#running,
-      this.#options.server.clientTls,
-      this.#options.client,
-    );
+
+    const { server, client: clientOptions } = this.#options;
+    this.#client = loadClient().openOwnClient(this.#member, server.clientTls, clientOptions);
+    // A `stop` that has already begun might not close this client.
     if (this.#stopping !== undefined) void this.#client.close();
     return this.#client;
   }
 
   /**
-   * The leader as far as this member knows; undefined during an election, without a majority, and
-   * after `stop`.
+   * The leader as far as this member knows. It is undefined during an election, without a majority,
+   * and after `stop`.
    */
   get leader(): Leader | undefined {
-    return this.#leaders.current;
+    return this.#leaderEvents.currentLeader;
   }
 
   /**
-   * Whether this member is the leader, as far as it knows. This is no lock: for a moment, a former
-   * leader may still say so.
+   * Whether this member is the leader, as far as it knows. Do not use it as a lock: for a short
+   * time, a former leader may still believe that it leads.
    */
   get isLeader(): boolean {
     return this.leader?.id === this.memberId;
@@ -137,55 +143,73 @@ export class Walnut extends EventEmitter<WalnutEvents> {
     return this.#stopping;
   }
 
-  /** Like `stop`, for `await using`. */
+  /** Calls `stop`, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();
   }
 
   async #stop(): Promise<void> {
-    this.#leaders.end();
-    await nextTurn(); // the program hears of it before another member takes over
+    // The program must receive `deposed` before another member takes over the leadership.
+    this.#leaderEvents.end();
+    await nextTurn();
+
     await this.#client?.close();
-    await this.#running.stop();
+    await this.#member.stop();
   }
 }
 
-/** This thread owns the socket's folder, so that it is removed also after a worker thread has died. */
+/**
+ * Starts a member that serves clients on a `PrivateSocket`. The program's thread owns the socket's
+ * directory, so that the directory is removed even if a worker thread has died.
+ */
 async function startOnPrivateSocket(
   options: ServerOptions,
-  worker: ReadOptions["worker"],
-  host: Host,
+  worker: ParsedOptions["worker"],
+  program: ProgramHooks,
 ): Promise<RunningMember> {
-  // The graver error comes first.
+  // An unsupported system is reported before any problem of the socket, as it is the graver error.
   if (options.platform === undefined) mustSupportDataDirectories(options.dataDir);
+
   const socket = await PrivateSocket.reserve(options.dataDir);
   try {
     await socket.removeLeftovers();
-    const running = await startMember({ ...options, listenClientUrls: [socket.url] }, worker, host);
+    const optionsWithSocket = { ...options, listenClientUrls: [socket.url] };
+    const member = await startMember(optionsWithSocket, worker, program);
     const stop = async (): Promise<void> => {
       try {
-        await running.stop();
+        await member.stop();
       } finally {
         await socket.remove();
       }
     };
-    return { ...running, stop };
+    return { ...member, stop };
   } catch (error) {
     await socket.remove();
     throw error;
   }
 }
 
-/** Loads only what this thread needs: beside a worker, that is not the server. */
+/**
+ * Starts a member in this thread or in a worker thread. The imports are dynamic, so that the
+ * program's thread does not load the server's code if a worker runs the member.
+ */
 async function startMember(
   options: ServerOptions,
-  worker: ReadOptions["worker"],
-  host: Host,
+  worker: ParsedOptions["worker"],
+  program: ProgramHooks,
 ): Promise<RunningMember> {
   if (worker === undefined) {
-    return (await import("./local-member.ts")).startLocalMember(options, host);
+    const { startLocalMember } = await import("./local-member.ts");
+    return startLocalMember(options, program);
   }
-  return (await import("./worker/worker-member.ts")).WorkerMember.start(options, worker, host);
+  const { WorkerMember } = await import("./worker/worker-member.ts");
+  return WorkerMember.start(options, worker, program);
+}
+
+function warnOfUnhandledFailure(error: unknown): void {
+  warn(
+    `the member has failed and serves no more (handle this with "onFailure"): ${describeError(error)}`,
+  );
 }
 
 function warn(text: string): void {

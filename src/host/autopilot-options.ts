@@ -1,14 +1,19 @@
-/** Completes the options of autopilot, and checks that they fit those of the ports. */
+/** Converts the option `autopilot` to the settings that autopilot runs with. */
 import {
   AUTOPILOT_PARTS,
   type AutopilotSettings,
   LEADER_PRIORITY_DEFAULT,
 } from "../autopilot/settings.ts";
+import { throwInvalidOptions } from "./invalid-options.ts";
 import type { AutopilotOptions, ServerOptions } from "./options.ts";
 import { checkPeerPort, checksPeerCertificates } from "./peer-port.ts";
-import { throwInvalidOptions } from "./tls.ts";
 
-/** @throws MemberError `OPTIONS_INVALID` */
+/**
+ * Fills in the defaults, and checks that autopilot has a peer port if it needs to reach other
+ * members.
+ *
+ * @throws MemberError `OPTIONS_INVALID`, TlsError `TLS_INVALID`
+ */
 export function autopilotSettingsOf(
   autopilot: AutopilotOptions,
   options: ServerOptions,
@@ -20,13 +25,15 @@ export function autopilotSettingsOf(
     rootPasswordFile,
   } = autopilot;
   const { listenPeerUrls = [], peerTls, member } = options;
+
   checkPeerPort({ listenPeerUrls, peerTls });
-  const mayHaveOthers = membersFile !== undefined || (member?.initialCluster?.size ?? 1) > 1;
-  if (mayHaveOthers && listenPeerUrls.length === 0) {
+  const mayHavePeers = membersFile !== undefined || (member?.initialCluster?.size ?? 1) > 1;
+  if (mayHavePeers && listenPeerUrls.length === 0) {
     throwInvalidOptions(
       "autopilot cannot reach the other members of the list without a peer port: set --listen-peer-urls (listenPeerUrls)",
     );
   }
+
   return {
     parts,
     leaderPriority,

@@ -1,26 +1,35 @@
-/** The options with which the first member of a copy (`snapshot restore --copy`) starts. No I/O. */
+/**
+ * Keeps a copy of a cluster from disturbing its source.
+ *
+ * `snapshot restore --copy` creates the data directory of a copy. If that directory is started with
+ * the settings of one of the source's members, the copy could contact the source's members, or
+ * write to the source's backup. The host therefore starts such a copy in isolation.
+ */
 import { type CopyOrigin, maybeSourceUrl } from "../storage/data-directory/copy-origin.ts";
 import type { ServerOptions } from "./options.ts";
 
-/** Whether the options are those of a member of the source. */
-export function hasSourceSettings(origin: CopyOrigin, { member }: ServerOptions): boolean {
-  const urls = [
-    member?.initialAdvertisePeerUrls ?? [],
-    ...(member?.initialCluster?.values() ?? []),
-  ].flat();
-  return maybeSourceUrl(origin, urls) !== undefined;
+/** Whether the options advertise or list a peer URL that belongs to a member of the source. */
+export function hasPeerUrlOfSource(origin: CopyOrigin, { member }: ServerOptions): boolean {
+  const advertisedUrls = member?.initialAdvertisePeerUrls ?? [];
+  const listedUrls = [...(member?.initialCluster?.values() ?? [])].flat();
+  return maybeSourceUrl(origin, [...advertisedUrls, ...listedUrls]) !== undefined;
 }
 
-/** Without a peer port, a member can neither reach another member nor be reached. */
-export function isolatedOptions({ backupUrl }: CopyOrigin, options: ServerOptions): ServerOptions {
+/**
+ * Returns the options for an isolated copy. It has no peer port, so it can neither reach another
+ * member nor be reached. Of autopilot, it keeps only the part `space`. It keeps its backup unless
+ * that is the source's backup.
+ */
+export function isolatedOptions(origin: CopyOrigin, options: ServerOptions): ServerOptions {
   const { autopilot, backup } = options;
-  const managesSpace = autopilot !== undefined && autopilot.parts?.includes("space") !== false;
+  const managesSpace = autopilot !== undefined && (autopilot.parts?.includes("space") ?? true);
+  const usesBackupOfSource = backup?.url.replace(/\/+$/, "") === origin.backupUrl;
   return {
     ...options,
     listenPeerUrls: [],
     peerTls: undefined,
     member: { ...options.member, initialCluster: undefined },
     autopilot: managesSpace ? { parts: ["space"] } : undefined,
-    backup: backup?.url.replace(/\/+$/, "") === backupUrl ? undefined : backup,
+    backup: usesBackupOfSource ? undefined : backup,
   };
 }

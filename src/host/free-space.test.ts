@@ -32,14 +32,14 @@ const STARTS: [
   isWarned: boolean,
 ][] = [
   ["a disk below the quota", () => left(1e9), 2e9, true],
-  ["a disk with room for the quota, but not for the log too", () => left(1.55e9), 2e9, true],
+  ["a disk with space for the quota, but not for the log too", () => left(1.55e9), 2e9, true],
   [
-    "a disk with room for the next segments of the log, but not for all that it keeps",
+    "a disk with space for the next segments of the log, but not for all that it keeps",
     () => left(1.7e9),
     2e9,
     true,
   ],
-  ["a disk with room for the rest of the quota, and for the log", () => left(1.85e9), 2e9, false],
+  ["a disk with space for the rest of the quota, and for the log", () => left(1.85e9), 2e9, false],
   ["a small disk that has only the log", (path) => left(path === "/wal" ? 1e9 : 9e9), 2e9, false],
   ["a member without a quota", () => left(1e9), Infinity, false],
   ["a disk that reports nothing", () => left(Infinity), 2e9, false],
@@ -65,7 +65,7 @@ test("a scrape shows the space of each part, and keeps those values while the di
   const scrape = (): Promise<void> =>
     timePassesUntil(
       machine,
-      freeSpace.showIn({ set: (_, value, labels) => shown.set(labels?.["part"], value) }),
+      freeSpace.updateMetric({ set: (_, value, labels) => shown.set(labels?.["part"], value) }),
     );
   await scrape();
   let calls = 0;

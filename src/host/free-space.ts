@@ -1,6 +1,9 @@
 /**
- * Measures the free space for a member's log and `db`, for its metric, its page `/walnut/host` and
- * the warning at its start.
+ * Measures the free space on the disks of a member's WAL and `db`. The figures go into a metric,
+ * the page `/walnut/host`, and a warning at the member's start.
+ *
+ * A measurement may hang with its disk. It must then neither use up Node's thread pool, nor keep a
+ * scrape from returning the other metrics.
  */
 import { dbGrowthBytes, isDiskBelowQuota, SMALL_DISK_ADVICE } from "../base/disk-room.ts";
 import { humanBytes } from "../base/display/human-bytes.ts";
@@ -22,58 +25,71 @@ export const FREE_SPACE_METRICS = {
 /** A scrape waits this long for the disk. The other metrics are needed most when a disk hangs. */
 const SCRAPE_WAIT_MS = 200;
 
-type Folders = Pick<MemberOptions, "dataDir" | "walDir" | "segmentBytes">;
+type FreeSpaceDependencies = Pick<Platform, "disk" | "clock" | "log">;
+type FreeSpaceOptions = Pick<MemberOptions, "dataDir" | "walDir" | "segmentBytes">;
 
 export class FreeSpace {
-  readonly #platform: Pick<Platform, "disk" | "clock" | "log">;
-  readonly #options: Folders;
+  readonly #dependencies: FreeSpaceDependencies;
+  readonly #options: FreeSpaceOptions;
+  /** The running measurement. All callers share it, so a disk that hangs blocks only one thread. */
+  #measurement: Promise<PartSpace[]> | undefined;
   /**
-   * Callers share a measurement, so that a disk that hangs does not take one thread after the
-   * other.
+   * The scrapes' shared wait for the running measurement. After a timeout it stays resolved until
+   * the measurement ends, so a disk that hangs delays only the first scrapes.
    */
-  #measuring: Promise<PartSpace[]> | undefined;
-  /** Scrapes share their wait for it, so that only the first ones are delayed by such a disk. */
-  #showing: Promise<void> | undefined;
+  #scrapeWait: Promise<void> | undefined;
 
-  constructor(platform: Pick<Platform, "disk" | "clock" | "log">, options: Folders) {
-    this.#platform = platform;
+  constructor(dependencies: FreeSpaceDependencies, options: FreeSpaceOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
   }
 
-  /** Leaves out a part whose disk does not report its space. @throws DiskError */
+  /**
+   * Returns the space for the parts `log` (the WAL) and `db`. A part is left out if its disk does
+   * not report its space.
+   *
+   * @throws DiskError
+   */
   measure(): Promise<PartSpace[]> {
-    this.#measuring ??= this.#measureParts().finally(() => {
-      this.#measuring = undefined;
+    this.#measurement ??= this.#measureParts().finally(() => {
+      this.#measurement = undefined;
     });
-    return this.#measuring;
+    return this.#measurement;
   }
 
-  /** Call it before a scrape. If the disk fails or is slow, the metric keeps its last value. */
-  showIn(metrics: Pick<PrometheusMetrics, "set">): Promise<void> {
-    this.#showing ??= new Promise((resolve) => {
-      const timer = this.#platform.clock.after(SCRAPE_WAIT_MS, resolve);
-      void this.#measureOrNone().then((parts) => {
-        for (const { part, freeBytes } of parts) {
-          metrics.set("walnut_disk_free_bytes", freeBytes, { part });
-        }
-        timer.cancel();
-        this.#showing = undefined;
-        resolve();
-      });
+  /**
+   * Updates `walnut_disk_free_bytes`. Call it before a scrape. If the disk fails or is slow, the
+   * metric keeps its last value.
+   */
+  updateMetric(metrics: Pick<PrometheusMetrics, "set">): Promise<void> {
+    if (this.#scrapeWait !== undefined) return this.#scrapeWait;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#scrapeWait = promise;
+
+    const timeout = this.#dependencies.clock.after(SCRAPE_WAIT_MS, resolve);
+    void this.#measureIgnoringErrors().then((parts) => {
+      for (const { part, freeBytes } of parts) {
+        metrics.set("walnut_disk_free_bytes", freeBytes, { part });
+      }
+      timeout.cancel();
+      this.#scrapeWait = undefined;
+      resolve();
     });
-    return this.#showing;
+    return promise;
   }
 
-  /** Never fails, so a start need not wait for it. */
-  async warnIfBelowQuota({
-    quotaBytes,
-    fileBytes,
-  }: Pick<Member["space"], "quotaBytes" | "fileBytes">): Promise<void> {
+  /**
+   * Logs a warning if the disk would be full before `db` reaches its quota. It never rejects, so a
+   * start need not wait for it.
+   */
+  async warnIfBelowQuota(space: Pick<Member["space"], "quotaBytes" | "fileBytes">): Promise<void> {
+    const { quotaBytes, fileBytes } = space;
     const { dataDir, segmentBytes } = this.#options;
-    const { freeBytes = Infinity } =
-      (await this.#measureOrNone()).find(({ part }) => part === "db") ?? {};
+    const parts = await this.#measureIgnoringErrors();
+    const freeBytes = parts.find(({ part }) => part === "db")?.freeBytes ?? Infinity;
     if (!isDiskBelowQuota({ quotaBytes, fileBytes, freeBytes, segmentBytes })) return;
-    this.#platform.log.warn(
+
+    this.#dependencies.log.warn(
       "the disk has too little room for the quota, and the member stops when the disk is full",
       {
         "data-dir": dataDir,
@@ -85,24 +101,27 @@ export class FreeSpace {
     );
   }
 
-  #measureOrNone(): Promise<PartSpace[]> {
-    return this.measure().catch(() => []); // `/walnut/host` shows the error to `doctor`
+  /** Returns no parts if the disk fails. The page `/walnut/host` reports that error to `doctor`. */
+  #measureIgnoringErrors(): Promise<PartSpace[]> {
+    return this.measure().catch(() => []);
   }
 
   async #measureParts(): Promise<PartSpace[]> {
     const { dataDir, walDir, segmentBytes } = this.#options;
     const layout = layoutOf(dataDir, walDir);
+    // `neededBytes` is the space that the part takes when it next grows.
     const parts = [
-      { part: "log", folder: layout.walDir, neededBytes: segmentBytes },
-      { part: "db", folder: layout.snapDir, neededBytes: dbGrowthBytes(segmentBytes) },
+      { part: "log", directory: layout.walDir, neededBytes: segmentBytes },
+      { part: "db", directory: layout.snapDir, neededBytes: dbGrowthBytes(segmentBytes) },
     ];
-    const measured: PartSpace[] = [];
-    for (const { part, folder, neededBytes } of parts) {
-      const space = await this.#platform.disk.space?.(folder);
+
+    const measuredParts: PartSpace[] = [];
+    for (const { part, directory, neededBytes } of parts) {
+      const space = await this.#dependencies.disk.space?.(directory);
       if (space === undefined || space.freeBytes === Infinity) continue;
       const freeBytes = Math.min(space.freeBytes, Number.MAX_SAFE_INTEGER);
-      measured.push({ part, freeBytes, neededBytes, canCreateFiles: space.canCreateFiles });
+      measuredParts.push({ part, freeBytes, neededBytes, canCreateFiles: space.canCreateFiles });
     }
-    return measured;
+    return measuredParts;
   }
 }

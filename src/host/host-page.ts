@@ -1,6 +1,9 @@
 /**
- * `GET /walnut/host`: the member's free disk space, its own peer URLs, the peers that it rejects
- * and damage to `db`, for clients that may read the member list.
+ * `GET /walnut/host` shows what `doctor --endpoints` cannot learn from etcd's API: the member's
+ * free disk space, the peer URLs in its own options, the peers that it rejects, and damage to its
+ * `db`.
+ *
+ * The page is for clients that may read the member list.
  */
 import { describeError } from "../base/errors.ts";
 import { HOST_PATH, type HostPage, type RejectedPeer } from "../base/reports/host-page.ts";
@@ -11,24 +14,29 @@ import type { PageHandler } from "../server/api/strangers.ts";
 import type { MemberServices } from "../server/member/services.ts";
 import type { FreeSpace } from "./free-space.ts";
 
+/** @param peerUrls the peer URLs that the options advertise, or none without a peer port */
 export function hostEndpoint(
   { access, maintenance }: Pick<MemberServices, "access" | "maintenance">,
   freeSpace: FreeSpace,
   peerUrls: readonly string[],
-  rejectedPeers: () => readonly RejectedPeer[],
+  listRejectedPeers: () => readonly RejectedPeer[],
 ): [path: string, PageHandler] {
   const handler = onlyGet(async (request, isStranger: boolean) => {
     if (!(await isUser(access, request, isStranger))) {
       return plainAnswer(401, "this page needs a user");
     }
-    // The member list does not have the callers' addresses.
+
+    // The addresses of rejected peers are not in the member list, so only root may see them.
     const isRoot = (await rejectionUnlessRoot(access, request, isStranger)) === undefined;
-    const rejected = rejectedPeers().map((peer) => (isRoot ? peer : { clusterId: peer.clusterId }));
+    const rejectedPeers = listRejectedPeers().map((peer) =>
+      isRoot ? peer : { clusterId: peer.clusterId },
+    );
+
     try {
       const page: HostPage = {
         peerUrls,
         space: await freeSpace.measure(),
-        rejectedPeers: rejected,
+        rejectedPeers,
         hasWrongSum: maintenance.hasSeenWrongSum,
         hasDamagedPage: maintenance.hasSeenDamagedPage,
       };

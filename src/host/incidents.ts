@@ -1,9 +1,10 @@
 /**
- * The recent events of this process's member: what it needs to record them, and `GET
- * /walnut/events`.
+ * A member records recent events, such as stalls and leader changes, so that an incident can be
+ * explained afterwards (docs/operate/incidents.md). This file gives the member what it needs for
+ * that, and serves the events at `GET /walnut/events`.
  *
- * Invariant: the page is for clients that may read the member list. Users, keys and autopilot's
- * reasons go only to root.
+ * The page is for clients that may read the member list. Only root sees the fields that name users
+ * or keys, and the reasons for autopilot's actions.
  */
 import type { AutopilotAction } from "../base/reports/autopilot-codes.ts";
 import { EVENTS_PATH } from "../base/incidents/events.ts";
@@ -18,12 +19,14 @@ import { EventLog, truncateEventText } from "../server/member/incidents/event-lo
 import type { Recording } from "../server/member/incidents/recorder.ts";
 import type { MemberServices } from "../server/member/services.ts";
 
-/** Close it after the last member has stopped. */
+const ROOT_ONLY_FIELDS = new Set(["client", "reason"]);
+
+/** The events of this process's member. They last across autopilot's restarts of the member. */
 export class HostedEvents implements Recording {
   readonly events: EventLog;
   readonly counters = new NodeThreadCounters();
   readonly ownsProcess: boolean;
-  /** The usage by client on the member that currently serves. */
+  /** The load that each client puts on the newest member. `MemberResources.serve` sets it. */
   usage: ClientUsage | undefined;
   readonly #platform: Platform;
 
@@ -31,38 +34,47 @@ export class HostedEvents implements Recording {
     this.#platform = platform;
     this.ownsProcess = ownsProcess;
     this.events = new EventLog(platform);
-    if (!ownsProcess) return;
-    this.counters.countContinues();
-    // Node's exit waits for a thread that hangs in a write, and no signal handler runs meanwhile.
-    process.once("exit", () => this.events.isHung && process.kill(process.pid, "SIGKILL"));
+    if (ownsProcess) {
+      this.counters.countContinues();
+      process.once("exit", () => this.#killProcessIfWriteHangs());
+    }
   }
 
   maybeBusiestClient(ms: number): string | undefined {
     return this.usage?.maybeBusiestClient(ms);
   }
 
-  /** Routine compactions are left to autopilot's journal. */
-  onAction(action: AutopilotAction, reason: string): void {
+  /** Records an action of autopilot. Compactions are routine, so only its journal has them. */
+  onAutopilotAction(action: AutopilotAction, reason: string): void {
     if (action === "compact") return;
     const at = this.#platform.clock.wallNow();
     this.events.add({ kind: "action", at, term: 0, action, reason: truncateEventText(reason) });
   }
 
-  endpoint({ access }: Pick<MemberServices, "access">): [string, PageHandler] {
-    const page = onlyGet(async (request, isStranger: boolean) => {
+  endpoint({ access }: Pick<MemberServices, "access">): [path: string, PageHandler] {
+    const handler = onlyGet(async (request, isStranger: boolean) => {
       if (!(await isUser(access, request, isStranger))) {
         return plainAnswer(401, "this page needs a user");
       }
       const isRoot = (await rejectionUnlessRoot(access, request, isStranger)) === undefined;
       const body = JSON.stringify(this.events.record(), (name, value: unknown) =>
-        !isRoot && (name === "client" || name === "reason") ? undefined : value,
+        isRoot || !ROOT_ONLY_FIELDS.has(name) ? value : undefined,
       );
       return { status: 200, headers: { "content-type": "application/json" }, body };
     });
-    return [EVENTS_PATH, page];
+    return [EVENTS_PATH, handler];
   }
 
+  /** Call it after the last member has stopped. */
   close(): void {
     this.counters.close();
+  }
+
+  /**
+   * Node's exit waits for a thread that hangs in a write, and no signal handler runs meanwhile. So
+   * if the write of the events hangs, only SIGKILL ends the process.
+   */
+  #killProcessIfWriteHangs(): void {
+    if (this.events.isHung) process.kill(process.pid, "SIGKILL");
   }
 }

@@ -1,35 +1,54 @@
 /**
- * Autopilot's journal for clients: `GET /walnut/autopilot`, and the reason why a member does not
- * serve.
+ * Shows autopilot's journal to clients: on the page `GET /walnut/autopilot`, and as the reason that
+ * the stand-in gives while no member serves.
  *
- * Invariant: names of members, URLs and paths go only to a client that may read the member list.
- * Anybody else gets the fixed words that `/metrics` has, too, and the times. The backup's URL and
- * the errors of its store go only to root.
+ * The journal is needed most while no member runs that could check a client's permissions. So any
+ * client may read it, but what a client sees depends on what is known about it:
+ *
+ * - Anybody sees the timestamps, and the codes that `/metrics` also has as labels.
+ * - A user, that is a client that may read the member list, also sees the reasons. They contain
+ *   names of members, URLs and paths.
+ * - Only root sees the backup's URL and the errors of the backup storage.
  */
+import type { Journal, JournalRow } from "../autopilot/journal.ts";
+import type { AutopilotSettings } from "../autopilot/settings.ts";
 import { shellWord } from "../base/display/shell-word.ts";
 import type { ClientSecurity } from "../net/grpc/handler.ts";
+import type { HttpRequest } from "../net/http/messages.ts";
 import { onlyGet } from "../server/api/http.ts";
 import { isUser, rejectionUnlessRoot } from "../server/api/root-only.ts";
 import type { PageHandler } from "../server/api/strangers.ts";
-import type { Journal, JournalRow } from "../autopilot/journal.ts";
-import type { AutopilotSettings } from "../autopilot/settings.ts";
 import type { Member } from "../server/member/member.ts";
 
 const JOURNAL_PATH = "/walnut/autopilot";
 
-export interface JournalPageOptions {
+/** Matches a hidden URL in a command that a sentence quotes. The group is the rest of the command. */
+const HIDDEN_URL_IN_QUOTED_COMMAND =
+  /(?<=`walnut (?:snapshot restore|archive hand-over) )\w+:\/\/…([^`]*`)/g;
+/** Matches a hidden URL in a text that is only a command. The group is the rest of the command. */
+const HIDDEN_URL_IN_BARE_COMMAND = /(?<=^walnut archive hand-over )\w+:\/\/…(.*)/;
+const URL_PLACEHOLDER_NOTE = "URL is the member's --backup-url";
+
+interface JournalPageOptions {
+  /** The member's name. */
   readonly name: string;
   readonly settings: AutopilotSettings;
-  /** Whether the common name of a client's certificate is a user. */
+  /** Whether the common name of a client's certificate is its user name. */
   readonly clientCertAuth: boolean;
   readonly backupUrl: string | undefined;
+}
+
+/** What a client may see. The header of this file describes the levels. */
+interface Permissions {
+  readonly isUser: boolean;
+  readonly isRoot: boolean;
 }
 
 export class JournalPage {
   readonly #options: JournalPageOptions;
   readonly #journal: Journal;
-  /** The newest member that has read its data. */
-  #booted: Member | undefined;
+  /** The newest member that has read its data. It shows whether authentication is enabled. */
+  #bootedMember: Member | undefined;
 
   constructor(options: JournalPageOptions, journal: Journal) {
     this.#options = options;
@@ -37,111 +56,135 @@ export class JournalPage {
   }
 
   onBooted(member: Member): void {
-    this.#booted = member;
+    this.#bootedMember = member;
   }
 
-  /** @param member undefined while none serves */
+  /**
+   * Returns the page by its path.
+   *
+   * @param member the member that serves the page, or undefined if the stand-in serves it
+   */
   endpoints(member: Member | undefined): ReadonlyMap<string, PageHandler> {
-    return new Map([
-      [
-        JOURNAL_PATH,
-        onlyGet(async (request, isStranger: boolean) => {
-          const mayRead =
-            member === undefined
-              ? this.#mayReadNow(request.security, isStranger)
-              : await isUser(member.access, request, isStranger);
-          const isRoot =
-            member === undefined
-              ? this.#isRootNow(request.security)
-              : (await rejectionUnlessRoot(member.access, request, isStranger)) === undefined;
-          const body = JSON.stringify(
-            this.#content(member !== undefined, mayRead),
-            (_, value: unknown) =>
-              isRoot || typeof value !== "string" ? value : this.#withoutStore(value),
-          );
-          return { status: 200, headers: { "content-type": "application/json" }, body };
-        }),
-      ],
-    ]);
+    const handler = onlyGet(async (request, isStranger: boolean) => {
+      const permissions =
+        member === undefined
+          ? this.#permissionsWithoutMember(request.security, isStranger)
+          : await permissionsFromMember(member, request, isStranger);
+
+      const content = this.#content(member !== undefined, permissions.isUser);
+      const body = JSON.stringify(content, (_name, value: unknown) => {
+        if (permissions.isRoot || typeof value !== "string") return value;
+        return this.#hideBackupDetails(value);
+      });
+      return { status: 200, headers: { "content-type": "application/json" }, body };
+    });
+    return new Map([[JOURNAL_PATH, handler]]);
   }
 
-  /** Why no member serves. */
+  /**
+   * Says why no member serves, in the detail that this client may see. If autopilot waits for
+   * several things, a wait that needs a person comes first.
+   */
   reason(security: ClientSecurity | undefined, isStranger: boolean): string {
     const { waits } = this.#journal.content();
     const wait = waits.find(({ needsPerson }) => needsPerson) ?? waits[0];
     if (wait === undefined) return "the member is starting or stopping";
-    const reason = this.#mayReadNow(security, isStranger) ? wait.reason : "its log has the reason";
-    return `the member waits (${wait.name}): ${this.#isRootNow(security) ? reason : this.#withoutStore(reason)}`;
+
+    const permissions = this.#permissionsWithoutMember(security, isStranger);
+    const reason = permissions.isUser ? wait.reason : "its log has the reason";
+    const shownReason = permissions.isRoot ? reason : this.#hideBackupDetails(reason);
+    return `the member waits (${wait.name}): ${shownReason}`;
   }
 
-  /**
-   * Drops the store's errors, and all but the scheme of each backup's URL. A command gets a
-   * placeholder for the URL.
-   */
-  #withoutStore(text: string): string {
+  /** Removes from a text what only root may see. */
+  #hideBackupDetails(text: string): string {
     const { waits } = this.#journal.content();
-    const urls = [this.#options.backupUrl ?? [], ...waits.map((wait) => wait.backupUrls ?? [])];
     let shown = text;
+
+    // 1. Replace the errors of the backup storage.
     for (const { storeError } of waits) {
       if (storeError) shown = shown.replaceAll(storeError, "the member's log has the error");
     }
-    // The longest goes first, as it may begin with another.
-    for (const url of urls.flat().sort((a, b) => b.length - a.length)) {
-      for (const form of [shellWord(url), url]) {
-        shown = shown.replaceAll(form, `${url.split(":")[0]}://…`);
-      }
+
+    // 2. Cut each backup URL down to its scheme, also the URLs that other members have reported.
+    //    The longest URL goes first, because it may begin with a shorter URL.
+    const { backupUrl } = this.#options;
+    const ownUrls = backupUrl === undefined ? [] : [backupUrl];
+    const urls = [...ownUrls, ...waits.flatMap((wait) => wait.backupUrls ?? [])];
+    for (const url of urls.toSorted((first, second) => second.length - first.length)) {
+      const hiddenUrl = `${url.split(":")[0]}://…`;
+      shown = shown.replaceAll(shellWord(url), hiddenUrl).replaceAll(url, hiddenUrl);
     }
-    const note = "URL is the member's --backup-url";
+
+    // 3. In a command, put a placeholder for the cut URL, and say how to fill it in.
     return shown
-      .replaceAll(
-        /(?<=`walnut (?:snapshot restore|archive hand-over) )\w+:\/\/…([^`]*`)/g,
-        `URL$1 (${note})`,
-      )
-      .replace(/(?<=^walnut archive hand-over )\w+:\/\/…(.*)/, `URL$1 # ${note}`);
+      .replaceAll(HIDDEN_URL_IN_QUOTED_COMMAND, `URL$1 (${URL_PLACEHOLDER_NOTE})`)
+      .replace(HIDDEN_URL_IN_BARE_COMMAND, `URL$1 # ${URL_PLACEHOLDER_NOTE}`);
   }
 
-  #content(isServing: boolean, mayRead: boolean): object {
+  /** Returns the fields of the page. A hidden field is undefined, so the JSON leaves it out. */
+  #content(isServing: boolean, showsDetails: boolean): object {
     const { name, settings } = this.#options;
     const { actions, waits } = this.#journal.content();
-    const shown = (row: JournalRow): object => ({
+    const rowFields = (row: JournalRow): object => ({
       ...row,
       at: new Date(row.at).toISOString(),
-      reason: mayRead ? row.reason : undefined,
+      reason: showsDetails ? row.reason : undefined,
     });
+    const hiddenWaitFields = showsDetails
+      ? {}
+      : { situation: undefined, brief: undefined, unreached: undefined };
+
     return {
-      name: mayRead ? name : undefined,
+      name: showsDetails ? name : undefined,
       parts: settings.parts,
       isServing,
-      actions: actions.map(shown),
+      actions: actions.map(rowFields),
       waits: waits.map((wait) => ({
-        ...shown(wait),
+        ...rowFields(wait),
+        // These two fields only tell `#hideBackupDetails` what to hide.
         backupUrls: undefined,
         storeError: undefined,
-        ...(!mayRead && { situation: undefined, brief: undefined, unreached: undefined }),
+        ...hiddenWaitFields,
         choices: wait.choices?.map(({ kind, command, effect, when, loses, losesNothing }) =>
-          mayRead ? { kind, command, effect, when, loses, losesNothing } : { kind },
+          showsDetails ? { kind, command, effect, when, loses, losesNothing } : { kind },
         ),
       })),
     };
   }
 
-  /**
-   * Without a member no token can be checked, and without data it is unknown whether authentication
-   * is on. It is taken to be on if this member is set up to join such a cluster.
-   */
-  #mayReadNow(security: ClientSecurity | undefined, isStranger: boolean): boolean {
-    const { settings, clientCertAuth } = this.#options;
-    if (isStranger) return false;
-    if (clientCertAuth && security?.commonName !== undefined) return true;
-    const couldJoin = settings.checksPeerCertificates || settings.rootPasswordFile !== undefined;
-    return !couldJoin && this.#booted?.steering.isAuthEnabled !== true;
+  /** Judges a client by its certificate, because no token can be checked without a member. */
+  #permissionsWithoutMember(
+    security: ClientSecurity | undefined,
+    isStranger: boolean,
+  ): Permissions {
+    const certificateUser = this.#options.clientCertAuth ? security?.commonName : undefined;
+    return {
+      isUser: !isStranger && (certificateUser !== undefined || !this.#mayUseAuthentication()),
+      // Until the log is applied, neither the roles nor the state of authentication are certain. So
+      // only the name "root" counts.
+      isRoot: certificateUser === "root",
+    };
   }
 
   /**
-   * Until the log is applied, the roles are unknown, and so is whether authentication is on. So
-   * only the name counts.
+   * Whether authentication may be enabled in the cluster. A member without data cannot know that.
+   * So it is assumed if this member has what it needs to join such a cluster.
    */
-  #isRootNow(security: ClientSecurity | undefined): boolean {
-    return this.#options.clientCertAuth && security?.commonName === "root";
+  #mayUseAuthentication(): boolean {
+    const { checksPeerCertificates, rootPasswordFile } = this.#options.settings;
+    const canJoinWithAuthentication = checksPeerCertificates || rootPasswordFile !== undefined;
+    return canJoinWithAuthentication || this.#bootedMember?.steering.isAuthEnabled === true;
   }
+}
+
+async function permissionsFromMember(
+  { access }: Member,
+  request: HttpRequest,
+  isStranger: boolean,
+): Promise<Permissions> {
+  return {
+    isUser: await isUser(access, request, isStranger),
+    isRoot: (await rejectionUnlessRoot(access, request, isStranger)) === undefined,
+  };
 }

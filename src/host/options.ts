@@ -1,4 +1,8 @@
-/** The options of a member in this process. */
+/**
+ * The options of `MemberServer.start`, the counterpart of etcd's `embed.Config`. The `walnut`
+ * command builds them from its flags, and `Walnut.start` from the options that a program has
+ * written.
+ */
 import type { Optional } from "../base/input/optional.ts";
 import type { ClientHttpOptions } from "../server/api/client-port.ts";
 import type { AutopilotPart } from "../autopilot/settings.ts";
@@ -9,7 +13,7 @@ import type { Platform } from "../base/platform/platform.ts";
 import type { NodePlatformOptions } from "../base/platform/node/node-platform.ts";
 import type { MemberOptions } from "../server/member/options.ts";
 import type { BootProgress } from "../server/member/start/booted.ts";
-import type { ClientLimits } from "./client-ports.ts";
+import type { ClientLimits } from "./client-limits.ts";
 import type { PeerTimeouts } from "./peer-port.ts";
 import type { ClientTls, PeerTls } from "./tls.ts";
 
@@ -19,11 +23,11 @@ export type { BackupOptions } from "../backup/service/contract.ts";
 
 /** What autopilot looks after, and how (docs/operate/autopilot.md). */
 export interface AutopilotOptions {
-  /** All by default. */
+  /** The parts of autopilot to turn on; all parts by default. */
   readonly parts?: readonly AutopilotPart[] | undefined;
   /**
-   * A whole number, 0 or more; 1 by default. A leader hands over to a working voter with a higher
-   * one.
+   * A leader transfers its leadership to a working voter with a higher priority. It is a whole
+   * number, 0 or more; 1 by default.
    */
   readonly leaderPriority?: number | undefined;
   /**
@@ -32,8 +36,8 @@ export interface AutopilotOptions {
    */
   readonly membersFile?: string | undefined;
   /**
-   * Path of a file with the password of root. A member needs it to join where authentication is on
-   * and members have no certificates.
+   * Path of a file with the password of root. A member needs it to join a cluster in which
+   * authentication is enabled and members have no certificates.
    */
   readonly rootPasswordFile?: string | undefined;
 }
@@ -51,18 +55,18 @@ export interface ServerOptions {
   readonly listenClientHttpUrls?: readonly string[];
   /** Additional URLs to listen on for metrics and health. */
   readonly listenMetricsUrls?: readonly string[];
-  /** TLS for clients: for https and unixs URLs. */
+  /** TLS options for the client URLs with the scheme https or unixs. */
   readonly clientTls?: ClientTls | undefined;
   /** Limits of client connections. */
   readonly clientLimits?: ClientLimits | undefined;
-  /** Client URLs to advertise; those that the member listens on by default. */
+  /** Client URLs to advertise; by default the URLs that the member listens on. */
   readonly advertiseClientUrls?: readonly string[];
   /**
-   * URLs to listen on for other members, `http://HOST:PORT` or `https://HOST:PORT`; no peer port by
-   * default.
+   * URLs to listen on for other members, `http://HOST:PORT` or `https://HOST:PORT`. By default the
+   * member has no peer port.
    */
   readonly listenPeerUrls?: readonly string[];
-  /** TLS between members: for https peer URLs. */
+  /** TLS options for connections between members, for peer URLs with the scheme https. */
   readonly peerTls?: PeerTls | undefined;
   /** Timeouts of connections between members. */
   readonly peerTimeouts?: PeerTimeouts | undefined;
@@ -97,7 +101,7 @@ export interface ServerOptions {
     | undefined;
   /**
    * Do not sync files to the disk: acknowledged writes are lost in a power failure (etcd's
-   * `--unsafe-no-fsync`). For tests.
+   * `--unsafe-no-fsync`). It is meant for tests.
    */
   readonly unsafeNoFsync?: boolean | undefined;
   /**
@@ -120,16 +124,16 @@ export interface ServerOptions {
    * `--warning-unary-request-duration`); 300 by default.
    */
   readonly slowCallMs?: number | undefined;
-  /** Replaces Node's disk, clock, network and random numbers. For tests. */
+  /** Replaces Node's disk, clock, network and random numbers. It is meant for tests. */
   readonly platform?: Platform | undefined;
   /**
-   * Include metrics of the whole process, such as its memory. For a process that only runs the
-   * member.
+   * Include metrics of the whole process, such as its memory. It is meant for a process that runs
+   * nothing but the member.
    */
   readonly processMetrics?: boolean | undefined;
   /** Include the duration of every call in the metrics (etcd's `--metrics extensive`). */
   readonly extensiveMetrics?: boolean | undefined;
-  /** Called during a long start. */
+  /** Called with the progress of a long start. */
   readonly onBootProgress?: ((progress: BootProgress) => void) | undefined;
   /**
    * Called when the member has failed, because of a disk error or a bug. It acknowledges no further

@@ -1,114 +1,107 @@
 /**
- * Connects autopilot to real ports. Each start of the member has a new peer port, new tokens and
- * new metrics, like a new process. The client ports stay bound all the time, so that no probe fails
- * and no other program takes a port that the system chose.
+ * Connects autopilot to real ports.
  *
- * Invariant: the client ports are served either by the member or by the stand-in.
+ * Autopilot may stop the member and start it again within one process, for example to repair its
+ * data directory. Each start, called a run, gets a new peer port, new tokens and new metrics, as a
+ * new process would.
+ *
+ * The client ports stay bound across runs, so that no liveness probe fails and no other program
+ * takes a port that the system chose. While no member serves, a stand-in serves these ports
+ * (`server/api/stand-in.ts`). It rejects all calls, and tells clients why the member waits. So from
+ * `start` to `stop`, the client ports are always served, either by the member or by the stand-in.
  */
-import type { Timer } from "../base/platform/clock.ts";
-import type { Log } from "../base/platform/log.ts";
-import type { Platform } from "../base/platform/platform.ts";
-import { serverVersionOf } from "../base/versions/server.ts";
-import type { SharedPort } from "../net/grpc/port.ts";
 import { Autopilot } from "../autopilot/autopilot.ts";
 import { Journal } from "../autopilot/journal.ts";
 import type { Ports } from "../autopilot/run.ts";
 import type { AutopilotSettings } from "../autopilot/settings.ts";
-import type { MemberOptions } from "../server/member/options.ts";
+import type { Timer } from "../base/platform/clock.ts";
+import type { Platform } from "../base/platform/platform.ts";
+import { serverVersionOf } from "../base/versions/server.ts";
+import type { SharedPort } from "../net/grpc/port.ts";
 import type { Member, MemberHooks } from "../server/member/member.ts";
-import { type StartControl, WAITING_ELECTIONS } from "../server/member/start-hooks.ts";
+import type { MemberOptions } from "../server/member/options.ts";
+import { WAITING_ELECTIONS } from "../server/member/start-hooks.ts";
 import type { HostedBackup } from "./backup.ts";
+import type { HostControl } from "./host-control.ts";
 import { JournalPage } from "./journal-page.ts";
-import { GRACE_MS, stopServing } from "./stop-serving.ts";
-import type { DescribeFolder } from "../base/reports/security-page.ts";
 import type { MemberResources } from "./member-resources.ts";
+import { STOP_GRACE_MS, stopServing } from "./stop-serving.ts";
 
-/** For a caller that follows the member through its starts. */
-export interface PilotControl extends StartControl {
-  /**
-   * Called when a member has read its data, before it changes anything in the cluster. An error
-   * ends the start.
-   */
-  readonly checkMember?: ((member: Member) => void) | undefined;
-  /** The present state of the cluster directory, which root may read. */
-  readonly describeFolder?: DescribeFolder | undefined;
-  /** Called directly before a member begins to serve, and with undefined when it stops. */
-  readonly onMember?: (member: Member | undefined) => void;
-  /** Called at intervals while autopilot keeps the member from serving. */
-  readonly onAutopilotWait?: (reason: string) => void;
-  /**
-   * Whether a learner counts as waiting until it is promoted, also without the part `members`. For
-   * a program that has no other member to turn to.
-   */
-  readonly awaitsPromotion?: boolean;
-  /** Where the backup logs; in the member's log by default. */
-  readonly backupLog?: Log | undefined;
-  /** Whether the process runs nothing but this member, which may then handle its signals. */
-  readonly ownsProcess?: boolean;
-}
-
-export interface PilotedDependencies {
+interface PilotedServerDependencies {
   readonly platform: Platform;
-  readonly control: PilotControl;
+  readonly control: HostControl;
   readonly backup: HostedBackup | undefined;
+  /** Called when autopilot has given up, after the client ports have been closed. */
   readonly onFailure: ((error: unknown) => void) | undefined;
 }
 
-export class PilotedServer {
-  readonly #d: PilotedDependencies;
-  readonly #options: MemberOptions;
-  readonly #journal: Journal;
-  readonly #page: JournalPage;
-  readonly #autopilot: Autopilot;
-  readonly #parts: AutopilotSettings["parts"];
-  #resources: MemberResources;
-  #standIn: { readonly ports: readonly SharedPort[]; readonly reports: Timer } | undefined;
-  #closing: Promise<unknown> | undefined;
+interface StandIn {
+  readonly ports: readonly SharedPort[];
+  /** Calls `HostControl.onAutopilotWait` at intervals. */
+  readonly waitReportTimer: Timer;
+}
 
+export class PilotedServer {
+  readonly #dependencies: PilotedServerDependencies;
+  readonly #memberOptions: MemberOptions;
+  readonly #autopilotParts: AutopilotSettings["parts"];
+  readonly #journal: Journal;
+  readonly #journalPage: JournalPage;
+  readonly #autopilot: Autopilot;
+
+  /** The resources of the newest run. */
+  #resources: MemberResources;
+  /** Undefined while a member serves the client ports. */
+  #standIn: StandIn | undefined;
+  #closingClientPorts: Promise<unknown> | undefined;
+
+  /** @param resources the resources for the first run */
   constructor(
     settings: AutopilotSettings,
     resources: MemberResources,
-    dependencies: PilotedDependencies,
+    dependencies: PilotedServerDependencies,
   ) {
-    const { platform } = dependencies;
-    const options = resources.memberOptions();
-    this.#d = dependencies;
-    this.#options = options;
-    this.#parts = settings.parts;
+    const { platform, backup } = dependencies;
+    const memberOptions = resources.memberOptions();
+    this.#dependencies = dependencies;
+    this.#memberOptions = memberOptions;
+    this.#autopilotParts = settings.parts;
     this.#resources = resources;
     this.#journal = new Journal(platform, (action, reason) =>
-      resources.events?.onAction(action, reason),
+      resources.events?.onAutopilotAction(action, reason),
     );
-    this.#page = new JournalPage(
-      { ...options, settings, backupUrl: dependencies.backup?.service.url },
+    this.#journalPage = new JournalPage(
+      { ...memberOptions, settings, backupUrl: backup?.service.url },
       this.#journal,
     );
-    this.#autopilot = new Autopilot(settings, options, {
+    this.#autopilot = new Autopilot(settings, memberOptions, {
       platform,
       journal: this.#journal,
       loadDoctor: async () => (await import("../autopilot/repair/examine.ts")).autopilotDoctor,
-      backup: dependencies.backup?.service,
-      reopen: () => this.#reopen(),
+      backup: backup?.service,
+      reopen: () => this.#prepareNextRun(),
       onFailure: (error) => void this.#fail(error),
     });
   }
 
   /**
-   * Resolves when a member serves. @throws as `Autopilot.start`, or the reason of the signal;
-   * nothing is left open then
+   * Resolves when a member serves. A start that fails leaves no port open.
+   *
+   * @throws the errors of `Autopilot.start`, or the reason of `HostControl.signal`
    */
   async start(): Promise<void> {
-    const { signal } = this.#d.control;
-    // The start reports the outcome.
+    const { signal } = this.#dependencies.control;
+    // The `catch` block below reports the outcome of a canceled start, so this error is not needed.
     const cancel = (): void => void this.#autopilot.stop().catch(() => undefined);
     signal?.addEventListener("abort", cancel);
     try {
-      const started = this.#autopilot.start(this.#portsOfRun());
+      const started = this.#autopilot.start(this.#prepareRun());
       if (signal?.aborted === true) cancel();
       await started;
       signal?.throwIfAborted();
     } catch (error) {
-      await this.stop().catch(() => undefined); // the first failure is the one to report
+      // If the stop fails too, the failure of the start is still the error to report.
+      await this.stop().catch(() => undefined);
       signal?.throwIfAborted();
       throw error;
     } finally {
@@ -116,6 +109,7 @@ export class PilotedServer {
     }
   }
 
+  /** Stops autopilot and its member, and closes the client ports. */
   async stop(): Promise<void> {
     try {
       await this.#autopilot.stop();
@@ -126,107 +120,144 @@ export class PilotedServer {
 
   async #fail(cause: unknown): Promise<void> {
     await this.#closeClientPorts();
-    this.#d.onFailure?.(cause);
+    this.#dependencies.onFailure?.(cause);
   }
 
-  async #reopen(): Promise<Ports> {
-    this.#resources = await this.#resources.next();
-    return this.#portsOfRun();
+  async #prepareNextRun(): Promise<Ports> {
+    this.#resources = await this.#resources.openForNextRun();
+    return this.#prepareRun();
   }
 
-  #portsOfRun(): Ports {
+  /**
+   * Sets up the metrics of the newest resources, and starts the stand-in. Returns the interface
+   * through which autopilot starts, serves and stops the member of this run.
+   */
+  #prepareRun(): Ports {
     const resources = this.#resources;
     const { metrics } = resources;
-    const { backup } = this.#d;
-    const { onMember } = this.#d.control;
-    let served: readonly SharedPort[] = [];
-    for (const part of this.#parts) metrics.set("walnut_autopilot_needs_person", 0, { part });
+    for (const part of this.#autopilotParts) {
+      metrics.set("walnut_autopilot_needs_person", 0, { part });
+    }
     metrics.beforeScrape(() => this.#journal.writeTo(metrics));
-    backup?.showIn(metrics);
-    this.#beginStandIn();
+    this.#dependencies.backup?.addMetricsTo(metrics);
+    this.#startStandIn();
+
+    let servedPorts: readonly SharedPort[] = [];
     return {
       transport: resources.peers,
       startMember: (options, hooks) => this.#startMember(options, hooks),
       serve: (member) => {
-        const pages = new Map([
-          ...this.#page.endpoints(member),
-          ...(backup?.endpoints(member) ?? []),
-        ]);
-        onMember?.(member);
-        served = resources.serve(member, undefined, pages, this.#d.control.describeFolder);
-        void this.#endStandIn();
+        servedPorts = this.#serve(resources, member);
       },
-      close: async (member) => {
-        try {
-          if (member === undefined) return;
-          onMember?.(undefined);
-          await stopServing(member, served, () => this.#beginStandIn());
-        } finally {
-          await resources.disconnect();
-        }
-      },
+      close: (member) => this.#endRun(resources, member, servedPorts),
     };
   }
 
   async #startMember(options: MemberOptions, hooks: MemberHooks): Promise<Member> {
-    const { platform, control } = this.#d;
-    const { onWaiting, initialRootPassword, awaitsPromotion = false } = control;
-    const member = await this.#resources.startMember(platform, options, undefined, {
-      ...hooks,
-      initialRootPassword,
-      settingWarnings: control.settingWarnings,
-      ...(onWaiting === undefined ? {} : { onWaiting }),
-      onBooted: async (booted) => {
-        control.checkMember?.(booted);
-        this.#page.onBooted(booted);
-        await hooks.onBooted?.(booted);
+    const { control } = this.#dependencies;
+    const { onWaiting, initialRootPassword, settingWarnings, awaitsPromotion = false } = control;
+    const member = await this.#resources.startMember({
+      overrides: options,
+      hooks: {
+        ...hooks,
+        initialRootPassword,
+        settingWarnings,
+        ...(onWaiting === undefined ? {} : { onWaiting }),
+        onBooted: async (bootedMember) => {
+          control.checkMember?.(bootedMember);
+          this.#journalPage.onBooted(bootedMember);
+          await hooks.onBooted?.(bootedMember);
+        },
       },
     });
-    // Clients of etcd 3.5 give up at a learner, but go on to another member at the stand-in.
-    if (awaitsPromotion || this.#parts.includes("members")) await this.#untilVoter(member, hooks);
+
+    // The stand-in keeps the ports while the member is a learner. Clients of etcd 3.5 give up when
+    // a learner rejects their call, but try another member when the stand-in rejects it.
+    const servesOnlyAsVoter = awaitsPromotion || this.#autopilotParts.includes("members");
+    if (servesOnlyAsVoter) await this.#waitUntilVoter(member, hooks);
     return member;
   }
 
-  /** @throws the cause of the run's end; the member is stopped then */
-  async #untilVoter(member: Member, { signal }: MemberHooks): Promise<void> {
-    const { clock } = this.#d.platform;
-    const hasEnded = (): boolean => signal?.aborted === true;
-    while (member.cluster.isLearner() && !hasEnded()) {
-      await new Promise<void>((resolve) => void clock.after(this.#options.heartbeatMs, resolve));
+  /** If the run ends before the promotion, this stops the member and throws the cause of that end. */
+  async #waitUntilVoter(member: Member, { signal }: MemberHooks): Promise<void> {
+    const { clock } = this.#dependencies.platform;
+    const { heartbeatMs } = this.#memberOptions;
+    const hasRunEnded = (): boolean => signal?.aborted === true;
+    while (member.cluster.isLearner() && !hasRunEnded()) {
+      await new Promise<void>((resolve) => void clock.after(heartbeatMs, resolve));
     }
-    if (!hasEnded()) return;
+    if (!hasRunEnded()) return;
     await member.stop();
     signal?.throwIfAborted();
   }
 
-  #beginStandIn(): void {
+  /** Hands the client ports over from the stand-in to the member. */
+  #serve(resources: MemberResources, member: Member): SharedPort[] {
+    const { backup, control } = this.#dependencies;
+    const monitoringEndpoints = new Map([
+      ...this.#journalPage.endpoints(member),
+      ...(backup?.endpoints(member) ?? []),
+    ]);
+    control.onMember?.(member);
+    const ports = resources.serve(member, {
+      monitoringEndpoints,
+      describeFolder: control.describeFolder,
+    });
+    void this.#stopStandIn();
+    return ports;
+  }
+
+  /**
+   * Hands the client ports back to the stand-in, stops the member, and closes the run's peer port.
+   *
+   * @param member undefined if the run has not started a member
+   */
+  async #endRun(
+    resources: MemberResources,
+    member: Member | undefined,
+    servedPorts: readonly SharedPort[],
+  ): Promise<void> {
+    try {
+      if (member === undefined) return;
+      this.#dependencies.control.onMember?.(undefined);
+      await stopServing(member, servedPorts, () => this.#startStandIn());
+    } finally {
+      await resources.closePeerPort();
+    }
+  }
+
+  /** Lets the stand-in take all new connections to the client ports, unless it does so already. */
+  #startStandIn(): void {
     if (this.#standIn !== undefined) return;
-    const { clock } = this.#d.platform;
-    const { emulate, electionMs } = this.#options;
-    const ports = this.#resources.ports.standIn({
+    const { clock } = this.#dependencies.platform;
+    const { emulate, electionMs } = this.#memberOptions;
+    const ports = this.#resources.ports.serveStandIn({
       clock,
-      reason: (security, isStranger) => this.#page.reason(security, isStranger),
+      reason: (security, isStranger) => this.#journalPage.reason(security, isStranger),
       metricsPage: () => this.#resources.metrics.exposition(serverVersionOf(emulate, undefined)),
-      monitoringEndpoints: this.#page.endpoints(undefined),
+      monitoringEndpoints: this.#journalPage.endpoints(undefined),
     });
-    const reports = clock.every(WAITING_ELECTIONS * electionMs, () => {
-      for (const { reason } of this.#journal.content().waits) {
-        this.#d.control.onAutopilotWait?.(reason);
-      }
-    });
-    this.#standIn = { ports, reports };
+    const waitReportTimer = clock.every(WAITING_ELECTIONS * electionMs, () => this.#reportWaits());
+    this.#standIn = { ports, waitReportTimer };
+  }
+
+  #reportWaits(): void {
+    for (const { reason } of this.#journal.content().waits) {
+      this.#dependencies.control.onAutopilotWait?.(reason);
+    }
   }
 
   /** Stops the stand-in, and tells its clients to connect again. */
-  async #endStandIn(): Promise<void> {
+  async #stopStandIn(): Promise<void> {
     const standIn = this.#standIn;
+    if (standIn === undefined) return;
     this.#standIn = undefined;
-    standIn?.reports.cancel();
-    await Promise.all(standIn?.ports.map((port) => port.stop(GRACE_MS)) ?? []);
+    standIn.waitReportTimer.cancel();
+    await Promise.all(standIn.ports.map((port) => port.stop(STOP_GRACE_MS)));
   }
 
   #closeClientPorts(): Promise<unknown> {
-    this.#closing ??= Promise.all([this.#resources.ports.close(), this.#endStandIn()]);
-    return this.#closing;
+    this.#closingClientPorts ??= Promise.all([this.#resources.ports.close(), this.#stopStandIn()]);
+    return this.#closingClientPorts;
   }
 }

@@ -1,13 +1,14 @@
 /**
- * Reports, in the log and on a page for root, which ports are open to the network and which
- * certificates are in use.
+ * Reports how a member's ports are protected. The log gets a warning for each kind of port that
+ * anybody on the network can use. `GET /walnut/security` shows the same to root, together with the
+ * CAs that the ports trust and the certificates that are in use.
  */
 import type { Log } from "../base/platform/log.ts";
 import {
-  isOnNetwork,
-  SECURITY_PATH,
   type DescribeFolder,
+  isOnNetwork,
   type PortCertificates,
+  SECURITY_PATH,
   type SecurityPage,
   type UsedCertificate,
 } from "../base/reports/security-page.ts";
@@ -16,80 +17,103 @@ import { onlyGet } from "../server/api/http.ts";
 import { rejectionUnlessRoot } from "../server/api/root-only.ts";
 import type { PageHandler } from "../server/api/strangers.ts";
 import type { MemberServices } from "../server/member/services.ts";
-import { requiresCertificates, type PortTlsOptions } from "./tls.ts";
+import { type PortTlsOptions, requiresCertificates } from "./tls.ts";
 
-/** The client ports or the peer ports of a member. */
-export interface ListeningPort {
+type PortKind = "client" | "peer";
+
+/** All ports of one kind. They share their TLS options and their loaded certificates. */
+interface ListeningPort {
   readonly urls: readonly string[];
   readonly options: PortTlsOptions | undefined;
   readonly tls: Tls | undefined;
 }
 
-const WAYS_OUT = {
+export type ListeningPorts = Readonly<Record<PortKind, ListeningPort>>;
+
+const ADVICE_BY_PORT_KIND = {
   client: "require client certificates or enable authentication",
   peer: "require certificates of members, or let only members through a firewall",
 } as const;
 
 const NO_CERTIFICATES: PortCertificates = { authorities: [], inUse: [], revoked: [] };
 
-/** Call it for the client port only while authentication is disabled. */
-export function warnIfOpen(kind: "client" | "peer", port: ListeningPort, log: Log): void {
-  const urls = openUrls(port);
+/** Matches the subject that `walnut certificate` gives a user's certificate. The group is the user. */
+const USER_SUBJECT = /^(?:CN|O)=([\w.@-]+)$/;
+
+/**
+ * Logs a warning if other hosts can use the port without a certificate. Authentication protects the
+ * client port too, so call this for the client port only while authentication is disabled.
+ */
+export function warnIfUnprotected(kind: PortKind, port: ListeningPort, log: Log): void {
+  const urls = unprotectedUrls(port);
   if (urls.length === 0) return;
   log.warn(
     `the ${kind} port is open to the network: anybody who can reach it can read and change all keys`,
     {
       urls: urls.join(","),
-      advice: `${WAYS_OUT[kind]}; \`walnut init\` sets up a secure cluster`,
+      advice: `${ADVICE_BY_PORT_KIND[kind]}; \`walnut init\` sets up a secure cluster`,
     },
   );
 }
 
-/** `GET /walnut/security`, for the client ports. */
+/** @param describeFolder undefined unless the member was started with a cluster directory */
 export function securityEndpoint(
-  { access, auth }: MemberServices,
-  ports: () => Readonly<Record<"client" | "peer", ListeningPort>>,
-  describeFolder?: DescribeFolder,
+  member: MemberServices,
+  listeningPorts: () => ListeningPorts,
+  describeFolder: DescribeFolder | undefined,
 ): [path: string, PageHandler] {
-  const certificates = ({ tls }: ListeningPort): PortCertificates =>
-    tls?.connections.report() ?? NO_CERTIFICATES;
-  // `walnut certificate` puts the user into the subject. But a client with a password may be
-  // another user than its certificate names.
-  const isWithdrawn = ({ subject, authorityId, tokenUsers = [] }: UsedCertificate): boolean => {
-    const user = /^(?:CN|O)=([\w.@-]+)$/.exec(subject)?.[1];
-    if (!access.isEnabled || authorityId === null || user === undefined) return false;
-    return [user, ...tokenUsers].every((name) => access.hasUser?.(name) === false);
-  };
   const handler = onlyGet(async (request, isStranger: boolean) => {
-    const refusal = await rejectionUnlessRoot(access, request, isStranger);
-    if (refusal !== undefined) return refusal;
-    const { client, peer } = ports();
-    const { inUse, ...others } = certificates(client);
-    const page: SecurityPage = {
-      isAuthEnabled: access.isEnabled,
-      plainClientUrls: client.urls.filter((url) => url.startsWith("http:")),
-      client: {
-        ...others,
-        inUse: inUse.filter((used) => !isWithdrawn(used)),
-        openUrls: access.isEnabled ? [] : openUrls(client),
-      },
-      peer: { ...certificates(peer), openUrls: openUrls(peer) },
-      denied: access.denied?.recent(),
-      folder: await describeFolder?.(
-        async (password) => (await auth.hasOtherPassword?.("root", password)) === true,
-      ),
-    };
-    return {
-      status: 200,
-      headers: { "content-type": "application/json" },
-      body: JSON.stringify(page),
-    };
+    const rejection = await rejectionUnlessRoot(member.access, request, isStranger);
+    if (rejection !== undefined) return rejection;
+    const body = JSON.stringify(await pageContent(member, listeningPorts(), describeFolder));
+    return { status: 200, headers: { "content-type": "application/json" }, body };
   });
   return [SECURITY_PATH, handler];
 }
 
-function openUrls({ urls, options = {} }: ListeningPort): string[] {
-  return urls.filter(
-    (url) => isOnNetwork(url) && !(url.startsWith("https:") && requiresCertificates(options)),
-  );
+async function pageContent(
+  { access, auth }: MemberServices,
+  { client, peer }: ListeningPorts,
+  describeFolder: DescribeFolder | undefined,
+): Promise<SecurityPage> {
+  const rootHasOtherPassword = async (password: string): Promise<boolean> =>
+    (await auth.hasOtherPassword?.("root", password)) === true;
+  const { inUse, ...clientCertificates } = certificatesOf(client);
+  return {
+    isAuthEnabled: access.isEnabled,
+    plainClientUrls: client.urls.filter((url) => url.startsWith("http:")),
+    client: {
+      ...clientCertificates,
+      inUse: inUse.filter((certificate) => !belongsToDeletedUsers(certificate, access)),
+      openUrls: access.isEnabled ? [] : unprotectedUrls(client),
+    },
+    peer: { ...certificatesOf(peer), openUrls: unprotectedUrls(peer) },
+    denied: access.denied?.recent(),
+    folder: await describeFolder?.(rootHasOtherPassword),
+  };
+}
+
+function certificatesOf({ tls }: ListeningPort): PortCertificates {
+  return tls?.connections.report() ?? NO_CERTIFICATES;
+}
+
+/**
+ * Whether none of the users of a certificate exists, so that it no longer counts as in use. Its
+ * subject names one user. But a client that sends a password may be a different user, so the users
+ * whose tokens came with the certificate count too.
+ */
+function belongsToDeletedUsers(
+  { subject, authorityId, tokenUsers = [] }: UsedCertificate,
+  access: MemberServices["access"],
+): boolean {
+  const subjectUser = USER_SUBJECT.exec(subject)?.[1];
+  if (!access.isEnabled || authorityId === null || subjectUser === undefined) return false;
+  return [subjectUser, ...tokenUsers].every((name) => access.hasUser?.(name) === false);
+}
+
+/** Returns the URLs that other hosts can connect to without a known certificate. */
+function unprotectedUrls({ urls, options = {} }: ListeningPort): string[] {
+  const needsCertificate = (url: string): boolean =>
+    url.startsWith("https:") && requiresCertificates(options);
+  return urls.filter((url) => isOnNetwork(url) && !needsCertificate(url));
 }

@@ -24,19 +24,24 @@ export const SETTING_METRICS = {
   },
 } as const;
 
-/** @param ports is called at each scrape, so that renewed certificates are shown */
-export function showSettings(
+/**
+ * Sets the metrics of `SETTING_METRICS`.
+ *
+ * @param portsByKind is called at each scrape, so that renewed certificates are shown
+ */
+export function addSettingMetrics(
   metrics: PrometheusMetrics,
   { electionMs, heartbeatMs }: MemberOptions,
-  ports: () => Readonly<Record<string, { readonly tls: Tls | undefined }>>,
+  portsByKind: () => Readonly<Record<string, { readonly tls: Tls | undefined }>>,
 ): void {
   metrics.set("walnut_build_info", 1, { version: VERSION });
   metrics.set("walnut_election_timeout_seconds", electionMs / 1000);
   metrics.set("walnut_heartbeat_interval_seconds", heartbeatMs / 1000);
   metrics.beforeScrape(() => {
-    for (const [port, { tls }] of Object.entries(ports())) {
+    for (const [port, { tls }] of Object.entries(portsByKind())) {
       for (const { use, from, until } of tls?.lives() ?? []) {
-        // etcd's gateway connects with it, but Walnut's does not.
+        // etcd's JSON gateway connects with the client port's client certificate. Walnut's gateway
+        // does not, so that certificate's dates do not matter.
         if (port === "client" && use === "client") continue;
         metrics.set("walnut_certificate_start_timestamp_seconds", from / 1000, { port, use });
         metrics.set("walnut_certificate_expiry_timestamp_seconds", until / 1000, { port, use });

@@ -1,55 +1,62 @@
 /**
- * Lets a leader look at its store when someone asks for the state of the backup, so that "ok" never
- * rests on an old look.
+ * Checks, on request, that the backup storage still has what the leader has uploaded.
+ *
+ * The leader's last upload may be long ago, and the backup may have been deleted since. So the page
+ * `/walnut/backup` does not call a backup intact from memory: it asks the storage.
  */
 import type { BackupService } from "../backup/service/contract.ts";
 import { CodedError } from "../base/errors.ts";
 import type { Clock } from "../base/platform/clock.ts";
 
-/** The page answers without the result after this time, which is well within a command's timeout. */
+/** The longest wait for a result. It is well within the timeout of a command that reads the page. */
 const WAIT_MS_MAX = 2500;
-/** A result is used again for this long, because each look costs some requests. */
-const FRESH_MS = 2000;
+/** A result is reused for this long, because each check costs several requests to the storage. */
+const RESULT_REUSE_MS = 2000;
 
-/** Whether the store has the newest state that this member has uploaded. */
-export type Stored = "yes" | "no" | "unknown";
+/** Whether the backup storage has the newest state that this member has uploaded. */
+type StorageCheckResult = "yes" | "no" | "unknown";
 
-export class StoreLook {
+export class BackupStorageCheck {
   readonly #backup: Pick<BackupService, "isStillStored">;
   readonly #clock: Clock;
-  #last: Promise<Stored> | undefined;
-  /** Infinity while the look is under way. */
-  #endedAt = -Infinity;
+  /** The newest check, which may still be running. Callers share it. */
+  #newestCheck: Promise<StorageCheckResult> | undefined;
+  #isChecking = false;
+  #lastCheckEndedAt = 0;
 
   constructor(backup: Pick<BackupService, "isStillStored">, clock: Clock) {
     this.#backup = backup;
     this.#clock = clock;
   }
 
-  async result(): Promise<Stored> {
-    if (this.#last === undefined || this.#clock.now() - this.#endedAt >= FRESH_MS) {
-      this.#last = this.#look();
-    }
-    const { promise: givenUp, resolve: giveUp } = Promise.withResolvers<Stored>();
-    const timer = this.#clock.after(WAIT_MS_MAX, () => giveUp("unknown"));
+  /** Resolves with a fresh result, or with `unknown` if the storage fails or is slow. */
+  async result(): Promise<StorageCheckResult> {
+    const isOutdated =
+      !this.#isChecking && this.#clock.now() - this.#lastCheckEndedAt >= RESULT_REUSE_MS;
+    if (this.#newestCheck === undefined || isOutdated) this.#newestCheck = this.#check();
+
+    const timeout = Promise.withResolvers<StorageCheckResult>();
+    const timer = this.#clock.after(WAIT_MS_MAX, () => timeout.resolve("unknown"));
     try {
-      return await Promise.race([this.#last, givenUp]);
+      return await Promise.race([this.#newestCheck, timeout.promise]);
     } finally {
       timer.cancel();
     }
   }
 
-  async #look(): Promise<Stored> {
-    this.#endedAt = Infinity;
+  async #check(): Promise<StorageCheckResult> {
+    this.#isChecking = true;
     try {
       const isStored = await this.#backup.isStillStored();
       if (isStored === undefined) return "unknown";
       return isStored ? "yes" : "no";
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
-      return "unknown"; // the writer reports a store that fails
+      // The backup's writer reports a failing storage, so this error can be dropped.
+      return "unknown";
     } finally {
-      this.#endedAt = this.#clock.now();
+      this.#isChecking = false;
+      this.#lastCheckEndedAt = this.#clock.now();
     }
   }
 }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkClientPorts, type ClientPortsOptions } from "./client-ports.ts";
+import { checkClientPorts } from "./client-port-checks.ts";
+import type { ClientPortsOptions } from "./client-port-plan.ts";
 import { checkPeerPort } from "./peer-port.ts";
 import type { PortTlsOptions } from "./tls.ts";
 

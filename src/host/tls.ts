@@ -1,56 +1,53 @@
 /**
- * The TLS options of a port, for a program and for the server's flags, and the checks before
- * anything is opened.
+ * The TLS options of a port, and the checks that need no I/O. The client ports and the peer port
+ * take the same options. They are the counterpart of etcd's `transport.TLSInfo`.
+ *
+ * A port gets its certificate in one of three ways:
+ *
+ * - It reads the certificate from `certFile` and `keyFile`, as in etcd.
+ * - With `auto`, it generates a self-signed certificate, as with etcd's `--auto-tls`.
+ * - With `caKeyFile`, it issues the certificate itself, with the key of the cluster's certificate
+ *   authority (CA). etcd has no such option.
  */
 import { isIP } from "node:net";
-import { dirname, join } from "node:path";
-import { wallNow } from "../base/platform/node/real-time.ts";
-import { PEM_FILE, readLimitedFile } from "../base/platform/node/limited-file.ts";
-import { hostOfUrl, REVOKED_CLIENTS_FILE } from "../base/reports/security-page.ts";
-import { issue, MEMBER_NAME, readAuthorities } from "../net/tls/authority.ts";
-import { autoTls } from "../net/tls/auto-tls.ts";
 import { cipherList } from "../net/tls/cipher-suites.ts";
-import { RevocationsFile } from "../net/tls/revocations-file.ts";
-import { type TlsSettings, type TlsVersion, versionsProblem } from "../net/tls/settings.ts";
-import type { Pair } from "../net/tls/x509/pair.ts";
-import type { Platform } from "../base/platform/platform.ts";
-import { MemberError } from "../server/member/errors.ts";
-import { makeDirectoryWithParents } from "../server/member/start/steps/directories.ts";
+import { type TlsVersion, versionsProblem } from "../net/tls/settings.ts";
+import { throwInvalidOptions } from "./invalid-options.ts";
 
 /** TLS options of a port. Files are paths of PEM files. */
 export interface PortTlsOptions {
   readonly certFile?: string | undefined;
   readonly keyFile?: string | undefined;
-  /** Client certificate for connections to other members; that of the port by default. */
+  /** Client certificate for connections to other members; `certFile` by default. */
   readonly clientCertFile?: string | undefined;
   readonly clientKeyFile?: string | undefined;
   /**
-   * CA certificates that the certificates of the other side are verified against; the system's by
-   * default. If set, a client certificate is required.
+   * CA certificates that the other side's certificate is verified against; the system's CAs by
+   * default. If it is set, a client certificate is required.
    */
   readonly trustedCaFile?: string | undefined;
   /**
-   * Instead of `certFile` and `keyFile`: the key of an authority in `trustedCaFile`, with which the
-   * member issues its own certificate at each start and daily.
+   * The key of a CA in `trustedCaFile`, with which the member issues its own certificate at each
+   * start and daily. It replaces `certFile` and `keyFile`.
    */
   readonly caKeyFile?: string | undefined;
   /**
-   * Host names and addresses for that certificate, in addition to those of the port's URLs and
-   * localhost.
+   * Further host names and addresses for the certificate that is issued with `caKeyFile`. It always
+   * contains localhost and the hosts of the port's URLs.
    */
   readonly certificateHosts?: readonly string[] | undefined;
   /** Whether a client certificate is required. It needs `trustedCaFile`, or a list of allowed names. */
   readonly clientCertAuth?: boolean | undefined;
-  /** A list of revoked certificates, PEM or DER. */
+  /** A list of revoked certificates, in PEM or DER. */
   readonly crlFile?: string | undefined;
   /**
-   * Common names allowed in the other side's certificate; any if empty. Excludes
-   * `allowedHostnames`.
+   * Common names that the other side's certificate may have. An empty list allows any name. It
+   * cannot be combined with `allowedHostnames`.
    */
   readonly allowedCommonNames?: readonly string[] | undefined;
   /**
-   * Host names or addresses, one of which the other side's certificate must be valid for; any if
-   * empty.
+   * The other side's certificate must be valid for one of these host names or addresses. An empty
+   * list allows any host.
    */
   readonly allowedHostnames?: readonly string[] | undefined;
   /**
@@ -60,9 +57,9 @@ export interface PortTlsOptions {
   readonly auto?: boolean | undefined;
   /** Validity period of the generated certificate in years; 1 by default. */
   readonly selfSignedValidityYears?: number | undefined;
-  /** Cipher suites for TLS 1.2, by Go's names; Go's default set if empty. */
+  /** Cipher suites for TLS 1.2, by Go's names. An empty list selects Go's default set. */
   readonly cipherSuites?: readonly string[] | undefined;
-  /** TLS1.2 by default. */
+  /** The lowest version of TLS to accept; TLS1.2 by default. */
   readonly minVersion?: TlsVersion | undefined;
   readonly maxVersion?: TlsVersion | undefined;
 }
@@ -84,229 +81,87 @@ export interface PeerTls extends PortTlsOptions {
   readonly serverName?: string | undefined;
 }
 
-/** The options that a server's flags give. */
+/** The TLS options that the flags of the `walnut` command can set. */
 export interface ServerFlagsTls extends PeerTls {
   /** The cluster directory. Its revocation list applies even if flags replace its other files. */
   readonly clusterDir?: string | undefined;
 }
 
-/** The settings for connections to other members. */
-export function peerTrustSettings({ trustedCaFile, serverName }: PeerTls = {}): Pick<
-  TlsSettings,
-  "trustedAuthority" | "serverName"
-> {
-  return {
-    ...(trustedCaFile === undefined ? {} : { trustedAuthority: { path: trustedCaFile } }),
-    ...(serverName === undefined ? {} : { serverName }),
-  };
-}
+/**
+ * How the names of a port's TLS flags begin: `--cert-file` for clients, `--peer-cert-file` for
+ * peers.
+ */
+export type TlsFlagPrefix = "--" | "--peer-";
 
-/** Whether the port uses a generated certificate. Files take precedence. */
-export function usesGeneratedCertificate({
-  auto,
-  certFile,
-  keyFile,
-  caKeyFile,
-}: PortTlsOptions): boolean {
-  return auto === true && (certFile ?? keyFile ?? caKeyFile) === undefined;
+/** Matches a host name, which may begin with the wildcard `*.`. */
+const HOST_NAME = /^(\*\.)?[\w-]+(\.[\w-]+)*\.?$/;
+
+/** Whether the port uses a self-signed certificate. Given files take precedence over `auto`. */
+export function usesGeneratedCertificate(tls: PortTlsOptions): boolean {
+  const hasFile = (tls.certFile ?? tls.keyFile ?? tls.caKeyFile) !== undefined;
+  return tls.auto === true && !hasFile;
 }
 
 /**
- * Whether TLS admits only certificates of the cluster's authority, or of allowed names: the
- * system's authorities sign for anybody.
+ * Whether TLS admits only known clients: their certificates must come from the cluster's CA, or
+ * have an allowed name. `clientCertAuth` alone is not enough, because it would then trust the
+ * system's CAs, which sign for anybody.
  */
 export function requiresCertificates(tls: PortTlsOptions): boolean {
-  const {
-    certFile,
-    caKeyFile,
-    trustedCaFile,
-    clientCertAuth,
-    allowedCommonNames = [],
-    allowedHostnames = [],
-  } = tls;
-  const allowsFew =
-    clientCertAuth === true && allowedCommonNames.length + allowedHostnames.length > 0;
-  return (certFile ?? caKeyFile) !== undefined && (trustedCaFile !== undefined || allowsFew);
+  const { allowedCommonNames = [], allowedHostnames = [] } = tls;
+  const hasOwnCertificate = (tls.certFile ?? tls.caKeyFile) !== undefined;
+  const hasAllowedNames = allowedCommonNames.length + allowedHostnames.length > 0;
+  const admitsOnlyAllowedNames = tls.clientCertAuth === true && hasAllowedNames;
+  return hasOwnCertificate && (tls.trustedCaFile !== undefined || admitsOnlyAllowedNames);
 }
 
 /**
- * A client certificate with which a program reaches its own member, if that issues certificates. @throws
- * TlsError, or the error of a file
- */
-export function maybeIssueOwnClient({
-  trustedCaFile,
-  caKeyFile,
-}: PortTlsOptions): Pair | undefined {
-  if (trustedCaFile === undefined || caKeyFile === undefined) return undefined;
-  const [certificates, keys] = [trustedCaFile, caKeyFile].map((name) => ({
-    name,
-    bytes: readLimitedFile(name, PEM_FILE),
-  }));
-  return issue(
-    readAuthorities(certificates!, keys!).signer,
-    { commonName: MEMBER_NAME, uses: ["client"] },
-    wallNow(),
-  );
-}
-
-/**
- * Converts the options to settings. A certificate is generated where the options ask for one.
+ * Checks the options that are rejected even if no URL uses TLS: the TLS versions, cipher suites and
+ * validity period, as in etcd, and the options that belong to `caKeyFile`.
  *
- * @param own `hosts` are those of the listen URLs
- * @throws TlsError, DiskError
- */
-export async function tlsSettings(
-  tls: ServerFlagsTls,
-  own: {
-    readonly dataDir: string;
-    readonly port: "client" | "peer";
-    readonly hosts: readonly string[];
-    readonly advertiseUrls: readonly string[] | undefined;
-  },
-  platform: Platform,
-): Promise<TlsSettings> {
-  const { minVersion, maxVersion } = tls;
-  const common = {
-    cipherSuites: tls.cipherSuites ?? [],
-    ...(minVersion === undefined ? {} : { minVersion }),
-    ...(maxVersion === undefined ? {} : { maxVersion }),
-  };
-  if (usesGeneratedCertificate(tls)) {
-    await makeDirectoryWithParents(platform.disk, own.dataDir);
-    // etcd ignores the other options, too: a self-signed certificate identifies nobody.
-    return {
-      ...common,
-      ...(await autoTls({ ...own, validityYears: tls.selfSignedValidityYears }, platform)),
-    };
-  }
-  const file = <Name extends string>(
-    name: Name,
-    path: string | undefined,
-  ): Partial<Record<Name, { path: string }>> =>
-    path === undefined ? {} : ({ [name]: { path } } as Record<Name, { path: string }>);
-  const advertised = own.advertiseUrls?.flatMap((url) => hostOfUrl(url) ?? []) ?? [];
-  const hosts = [
-    ...advertised,
-    ...own.hosts,
-    ...(tls.certificateHosts ?? []),
-    tls.serverName ?? "",
-  ];
-  return {
-    ...common,
-    ...(tls.caKeyFile === undefined ? {} : { issuing: { key: { path: tls.caKeyFile }, hosts } }),
-    served: { port: own.port, hosts: servedHosts(tls, own.advertiseUrls ?? []) },
-    ...file("certificate", tls.certFile),
-    ...file("key", tls.keyFile),
-    ...file("clientCertificate", tls.clientCertFile),
-    ...file("clientKey", tls.clientKeyFile),
-    ...peerTrustSettings(tls),
-    ...file("revocationList", tls.crlFile),
-    ...(own.port === "client" && { optionalRevocationList: revocationPaths(tls) }),
-    clientCertificateRequired: tls.clientCertAuth ?? false,
-    allowedNames: tls.allowedCommonNames ?? [],
-    allowedHostnames: tls.allowedHostnames ?? [],
-    anyClientAddress: tls.anyClientAddress ?? false,
-  };
-}
-
-/**
- * Adds the records in the data directory, with which an older copy of the port's files revives
- * neither a revoked certificate nor a removed authority.
- *
- * @throws DiskError
- */
-export async function withWithdrawalRecords(
-  settings: TlsSettings,
-  port: "client" | "peer",
-  dataDir: string,
-  platform: Platform,
-): Promise<TlsSettings> {
-  const makeFolder = (path: string): Promise<void> => makeDirectoryWithParents(platform.disk, path);
-  const dependencies = { ...platform, makeFolder };
-  const hasLists = (settings.optionalRevocationList ?? []).length > 0;
-  return {
-    ...settings,
-    ...(hasLists && {
-      knownRevocations: await RevocationsFile.open(dataDir, "revoked-serials", dependencies),
-    }),
-    ...(settings.trustedAuthority && {
-      removedAuthorities: await RevocationsFile.open(
-        dataDir,
-        `removed-${port}-authorities`,
-        dependencies,
-      ),
-    }),
-  };
-}
-
-/** The chart has no cluster directory, and keeps the list beside the authority's key. */
-function revocationPaths({ clusterDir, caKeyFile, trustedCaFile }: ServerFlagsTls): string[] {
-  const folders = [clusterDir, ...[caKeyFile, trustedCaFile].map((file) => file && dirname(file))];
-  return [
-    ...new Set(
-      folders.flatMap((folder) => (folder === undefined ? [] : join(folder, REVOKED_CLIENTS_FILE))),
-    ),
-  ];
-}
-
-/** The hosts under which others verify the certificate of a port. */
-function servedHosts(
-  { serverName, caKeyFile, certificateHosts = [] }: PeerTls,
-  advertiseUrls: readonly string[],
-): string[] {
-  const advertised = advertiseUrls
-    .filter((url) => url.startsWith("https:"))
-    .flatMap((url) => hostOfUrl(url) ?? []);
-  const verified = serverName === undefined ? advertised : [serverName];
-  const hosts = [...verified, ...(caKeyFile === undefined ? [] : certificateHosts)];
-  return [...new Set(hosts)].filter((host) => !["", "0.0.0.0", "::"].includes(host));
-}
-
-/** Reports invalid options. @throws MemberError `OPTIONS_INVALID` */
-export function throwInvalidOptions(detail: string): never {
-  throw new MemberError("OPTIONS_INVALID", detail);
-}
-
-/**
- * Rejects TLS versions, cipher suites and validity periods that etcd rejects at startup, even for
- * ports without TLS.
- *
- * @param prefix of the port's flags
  * @throws MemberError `OPTIONS_INVALID`, TlsError `TLS_INVALID`
  */
-export function checkTlsOptions(tls: PortTlsOptions, prefix: "--" | "--peer-"): void {
-  if (tls.caKeyFile !== undefined) checkIssuing(tls, prefix);
-  const why = versionsProblem(tls);
-  if (why !== undefined) {
-    throwInvalidOptions(`${why}: check --tls-min-version, --tls-max-version and --cipher-suites`);
+export function checkTlsOptions(tls: PortTlsOptions, prefix: TlsFlagPrefix): void {
+  if (tls.caKeyFile !== undefined) checkCaKeyOptions(tls, prefix);
+
+  const problem = versionsProblem(tls);
+  if (problem !== undefined) {
+    throwInvalidOptions(
+      `${problem}: check --tls-min-version, --tls-max-version and --cipher-suites`,
+    );
   }
+  // This throws if a cipher suite is unknown.
   cipherList(tls.cipherSuites ?? []);
+
   if (usesGeneratedCertificate(tls) && (tls.selfSignedValidityYears ?? 1) <= 0) {
     throwInvalidOptions("--self-signed-cert-validity must be greater than 0 (years)");
   }
 }
 
-function checkIssuing(tls: PortTlsOptions, prefix: string): void {
+/** Checks the options of a port that issues its own certificate. */
+function checkCaKeyOptions(tls: PortTlsOptions, prefix: TlsFlagPrefix): void {
   const flag = `${prefix}ca-key-file`;
   if (tls.trustedCaFile === undefined) {
     throwInvalidOptions(
       `${flag} needs ${prefix}trusted-ca-file, with the certificate of that authority`,
     );
   }
-  if ((tls.certFile ?? tls.keyFile ?? tls.clientCertFile ?? tls.clientKeyFile) !== undefined) {
-    const others = ["cert-file", "key-file", "client-cert-file", "client-key-file"].map(
-      (name) => prefix + name,
-    );
+
+  const givenFile = tls.certFile ?? tls.keyFile ?? tls.clientCertFile ?? tls.clientKeyFile;
+  if (givenFile !== undefined) {
+    const names = ["cert-file", "key-file", "client-cert-file", "client-key-file"];
+    const fileFlags = names.map((name) => prefix + name).join(", ");
     throwInvalidOptions(
-      `with ${flag} the member issues its own certificates: remove that flag, or ${others.join(", ")}`,
+      `with ${flag} the member issues its own certificates: remove that flag, or ${fileFlags}`,
     );
   }
-  const bad = tls.certificateHosts?.find(
-    (host) => isIP(host) === 0 && !/^(\*\.)?[\w-]+(\.[\w-]+)*\.?$/.test(host),
+
+  const invalidHost = tls.certificateHosts?.find(
+    (host) => isIP(host) === 0 && !HOST_NAME.test(host),
   );
-  if (bad !== undefined) {
+  if (invalidHost !== undefined) {
     throwInvalidOptions(
-      `--certificate-hosts: "${bad}" is not a host name or an address: write it without a scheme or a port`,
+      `--certificate-hosts: "${invalidHost}" is not a host name or an address: write it without a scheme or a port`,
     );
   }
 }

@@ -1,17 +1,32 @@
-/** Misspelt names of options. */
+/** Rejects unknown names of options, so that a misspelt option does not make a test pass by mistake. */
 import { closestWord } from "../base/display/closest-word.ts";
 
-/** The text for an unknown option, with the nearest one that exists. */
-export function unknownOption(where: string, name: string, known: readonly string[]): string {
-  const meant = closestWord(name, known);
+/**
+ * Returns the error message for an unknown option. It suggests a similar name, or else lists all
+ * names.
+ *
+ * @param context begins the message, and names the function that was called
+ */
+export function unknownOptionMessage(
+  context: string,
+  name: string,
+  knownNames: readonly string[],
+): string {
+  const suggestion = closestWord(name, knownNames);
   const advice =
-    meant === undefined ? `the options are ${known.join(", ")}` : `did you mean "${meant}"?`;
-  return `${where}: unknown option "${name}"; ${advice}`;
+    suggestion === undefined
+      ? `the options are ${knownNames.join(", ")}`
+      : `did you mean "${suggestion}"?`;
+  return `${context}: unknown option "${name}"; ${advice}`;
 }
 
-/** @throws TypeError for a name that is not in `known` */
-export function rejectUnknown(where: string, options: object, known: readonly string[]): void {
-  for (const name of Object.keys(options)) {
-    if (!known.includes(name)) throw new TypeError(unknownOption(where, name, known));
-  }
+/** @throws TypeError if `options` has a property that is not in `knownNames` */
+export function rejectUnknownOptions(
+  context: string,
+  options: object,
+  knownNames: readonly string[],
+): void {
+  const unknownName = Object.keys(options).find((name) => !knownNames.includes(name));
+  if (unknownName === undefined) return;
+  throw new TypeError(unknownOptionMessage(context, unknownName, knownNames));
 }

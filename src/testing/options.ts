@@ -1,9 +1,9 @@
 /** The options of members in memory, with their defaults for tests. */
 import { withoutUndefined } from "../base/input/optional.ts";
-import { OPTIONS, type Table } from "../embedding/options/forms.ts";
+import { WALNUT_OPTIONS, type OptionTable } from "../embedding/options/forms.ts";
 import type { EtcdVersion } from "../base/versions/server.ts";
 import type { ServerOptions } from "../host/options.ts";
-import { rejectUnknown } from "./option-names.ts";
+import { rejectUnknownOptions } from "./option-names.ts";
 
 /**
  * Options of `startEtcd`: those of `Walnut.start` that make sense for a member in memory. All are
@@ -16,8 +16,8 @@ export type StartEtcdOptions = Pick<
   /** The version of etcd to act as; 3.6 by default. */
   readonly emulate?: EtcdVersion | undefined;
   /**
-   * The keys to begin with: an object, or the path of a file or folder that `walnut import` reads.
-   * In an object, text and bytes are stored as they are, and anything else as JSON.
+   * The keys to begin with: an object, or the path of a file or directory that `walnut import`
+   * reads. In an object, text and bytes are stored as they are, and anything else as JSON.
    */
   readonly seed?:
     | Readonly<Record<string, unknown>>
@@ -26,7 +26,8 @@ export type StartEtcdOptions = Pick<
     | undefined;
 };
 
-const NAMES: Readonly<Record<keyof StartEtcdOptions, true>> = {
+/** The names are the keys of a record, so that the compiler checks that none is missing. */
+const OPTION_NAMES: Readonly<Record<keyof StartEtcdOptions, true>> = {
   listenClientUrls: true,
   clientLimits: true,
   auth: true,
@@ -37,17 +38,17 @@ const NAMES: Readonly<Record<keyof StartEtcdOptions, true>> = {
   seed: true,
 };
 
-/** Only a name: nothing is written to the real disk. */
+/** The path of the data directory on the disk in memory. Nothing is written to the real disk. */
 export const DATA_DIR = "/etcd";
-/** A restart reads whole segments, so small ones make `reset` fast. */
+/** A restart reads whole segments, so small segments make `reset` fast. */
 const SEGMENT_BYTES = 64 * 1024;
 /**
- * The lowest cost of bcrypt: passwords of tests need no protection, and each check takes 1 ms
- * instead of 60.
+ * This is bcrypt's lowest cost. Passwords of tests need no protection, and each check takes 1 ms
+ * instead of 60 ms.
  */
 const BCRYPT_COST = 4;
 
-/** The options with these defaults. */
+/** Converts a test's options to options of the server, with the defaults that suit a test. */
 export function withTestDefaults({
   emulate,
   seed: _seed,
@@ -66,17 +67,29 @@ export function withTestDefaults({
   };
 }
 
-/** @throws TypeError for an unknown name, also in `member` and the other groups */
-export function checkNames(where: string, options: object): void {
-  rejectUnknown(where, options, Object.keys(NAMES));
-  checkGroups(where, options, OPTIONS);
+/**
+ * Checks the names of the options, also within `member` and the other groups.
+ *
+ * @param context the name of the function that the test has called
+ * @throws TypeError for an unknown name
+ */
+export function checkOptionNames(context: string, options: object): void {
+  rejectUnknownOptions(context, options, Object.keys(OPTION_NAMES));
+  checkNamesInGroups(context, options, WALNUT_OPTIONS);
 }
 
-function checkGroups(where: string, options: object, table: Table, prefix = ""): void {
+/** Checks the nested objects of `options` against the tables of `Walnut.start`. */
+function checkNamesInGroups(
+  context: string,
+  options: object,
+  table: OptionTable,
+  prefix = "",
+): void {
   for (const [name, form] of Object.entries(table)) {
     const group: unknown = Reflect.get(options, name);
-    if (typeof form !== "object" || typeof group !== "object" || group === null) continue;
-    rejectUnknown(`${where}: ${prefix}${name}`, group, Object.keys(form));
-    checkGroups(where, group, form, `${prefix}${name}.`);
+    const isGivenGroup = typeof form === "object" && typeof group === "object" && group !== null;
+    if (!isGivenGroup) continue;
+    rejectUnknownOptions(`${context}: ${prefix}${name}`, group, Object.keys(form));
+    checkNamesInGroups(context, group, form, `${prefix}${name}.`);
   }
 }

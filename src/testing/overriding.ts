@@ -1,11 +1,14 @@
-/** An object that is `target`, except for the given methods. Assignments reach `target`, too. */
+/**
+ * Returns a proxy that behaves like `target`, except that it has the properties of `overrides`. All
+ * other methods run on `target` itself, and assignments reach `target` too.
+ */
 export function overriding<Target extends object>(
   target: Target,
-  methods: Partial<Target>,
+  overrides: Partial<Target>,
 ): Target {
   return new Proxy(target, {
     get(_target, name) {
-      if (Object.hasOwn(methods, name)) return Reflect.get(methods, name) as unknown;
+      if (Object.hasOwn(overrides, name)) return Reflect.get(overrides, name) as unknown;
       const value: unknown = Reflect.get(target, name, target);
       return typeof value === "function" ? (value.bind(target) as unknown) : value;
     },

@@ -1,6 +1,6 @@
-/** The functions that start servers. */
+/** The functions with which a test starts a single server or a cluster. */
 import { TestCluster } from "./cluster/cluster.ts";
-import { checkNames, type StartEtcdOptions } from "./options.ts";
+import { checkOptionNames, type StartEtcdOptions } from "./options.ts";
 import { TestEtcd } from "./server.ts";
 
 /**
@@ -9,15 +9,15 @@ import { TestEtcd } from "./server.ts";
  * @throws TypeError for an unknown option, MemberError or PortError if it cannot start
  */
 export async function startEtcd(options: StartEtcdOptions = {}): Promise<TestEtcd> {
-  checkNames("startEtcd", options);
+  checkOptionNames("startEtcd", options);
   return TestEtcd.start(options);
 }
 
 /**
- * Starts a cluster in memory, each member on a free port of 127.0.0.1. Resolves when it has a
- * leader.
+ * Starts a cluster in memory, each member on a free port of 127.0.0.1. Resolves when the cluster
+ * has a leader.
  *
- * @param size number of members, from 1 to 7
+ * @param size the number of members, from 1 to 7
  * @throws RangeError for another size, TypeError for an unknown option, MemberError if a member
  *   cannot start
  */
@@ -30,6 +30,6 @@ export async function startCluster(
       `startCluster: ${size} is not a number of members; give 1 to 7, usually 3`,
     );
   }
-  checkNames("startCluster", options);
+  checkOptionNames("startCluster", options);
   return TestCluster.start(size, options);
 }

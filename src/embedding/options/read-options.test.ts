@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { defaultOptions } from "../../server/member/options.ts";
-import { readOptions, type ReadOptions } from "./read-options.ts";
+import { readOptions, type ParsedOptions } from "./read-options.ts";
 import type { InitialCluster, WalnutOptions } from "./types.ts";
 
 const A = "http://10.0.0.1:2380";
 const B = "http://10.0.0.2:2380";
 
-const read = (options: object): ReadOptions => readOptions({ dataDir: "data", ...options });
+const read = (options: object): ParsedOptions => readOptions({ dataDir: "data", ...options });
 
 test("every form of initialCluster, at the top level or in member, gives the same cluster and peer URLs", () => {
   const forms: InitialCluster[] = [

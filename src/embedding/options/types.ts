@@ -22,22 +22,25 @@ export type InitialCluster =
   | Readonly<Record<string, Urls>>
   | ReadonlyMap<string, Urls>;
 
-/** Who a member is in which cluster. These options may stand at the top level or in `member`. */
+/** The options that name a member and its cluster. They may stand at the top level or in `member`. */
 export interface ClusterOptions {
   /** The member's name, as in `initialCluster`; `default` by default. */
   readonly name?: string | undefined;
   /**
-   * The members of a new cluster, this one included; this one alone by default. Ignored once the
-   * data directory has a cluster.
+   * All members of a new cluster, including this member; by default this member alone. It is
+   * ignored once the data directory has a cluster.
    */
   readonly initialCluster?: InitialCluster | undefined;
-  /** `new` (the default) forms a cluster, `existing` joins one to which this member was added. */
+  /**
+   * `new` (the default) bootstraps a cluster. `existing` joins a cluster to which this member was
+   * added.
+   */
   readonly initialClusterState?: MemberOptions["initialClusterState"] | undefined;
   /** Distinguishes clusters with the same members. */
   readonly initialClusterToken?: string | undefined;
   /**
-   * Peer URLs to advertise; by default this member's in `initialCluster`, or those that it listens
-   * on.
+   * Peer URLs to advertise; by default this member's URLs in `initialCluster`, or else the URLs
+   * that it listens on.
    */
   readonly initialAdvertisePeerUrls?: Urls | undefined;
 }
@@ -47,15 +50,16 @@ export interface WorkerOptions {
   /**
    * Milliseconds for which the worker thread renews the leases of `walnut.client` while the
    * program's thread is blocked; 30,000 by default, 0 for never. A program that hangs keeps its
-   * locks for this time and their TTL.
+   * locks for this time plus their TTL.
    */
   readonly blockedMsMax?: number | undefined;
 }
 
-type OtherForms = "dataDir" | "member" | "autopilot" | "backup" | "log" | `${string}Urls`;
+/** The options of the server for which `WalnutOptions` accepts further forms. */
+type RedeclaredOptionName = "dataDir" | "member" | "autopilot" | "backup" | "log" | `${string}Urls`;
 
 /** The options of a member in this process. Only `dataDir` is required. */
-export interface WalnutOptions extends Omit<ServerOptions, OtherForms>, ClusterOptions {
+export interface WalnutOptions extends Omit<ServerOptions, RedeclaredOptionName>, ClusterOptions {
   /**
    * Path or `file:` URL of the data directory, which is created if it is missing. Every member
    * needs its own.
@@ -70,11 +74,11 @@ export interface WalnutOptions extends Omit<ServerOptions, OtherForms>, ClusterO
   readonly listenClientHttpUrls?: Urls | undefined;
   /** Additional URLs to listen on for metrics and health. */
   readonly listenMetricsUrls?: Urls | undefined;
-  /** Client URLs to advertise; those that the member listens on by default. */
+  /** Client URLs to advertise; by default the URLs that the member listens on. */
   readonly advertiseClientUrls?: Urls | undefined;
   /**
-   * URLs to listen on for other members. By default this member's in an `initialCluster` of several
-   * members; otherwise there is no peer port.
+   * URLs to listen on for other members. If `initialCluster` lists several members, the default is
+   * this member's URLs in that list. Otherwise the member has no peer port by default.
    */
   readonly listenPeerUrls?: Urls | undefined;
   /** All other options of the member, as in etcd's flags. */

@@ -1,58 +1,76 @@
 /**
- * The program of a member's thread: starts the member, reports to the program's thread, and stops
- * when it is told to.
+ * The entry point of the worker thread. It starts the member, forwards the member's callbacks to
+ * the program's thread (`worker-member.ts`), and stops the member when that thread says so.
  */
 import { parentPort, workerData } from "node:worker_threads";
 import { NodeClock } from "../../base/platform/node/clock.ts";
 import { forwardedLog } from "../../base/platform/node/forwarded-log.ts";
-import { packError } from "../../base/sent-errors.ts";
+import { packError, type SentError } from "../../base/sent-errors.ts";
 import type { ServerOptions } from "../../host/options.ts";
 import { startLocalMember } from "../local-member.ts";
-import { LeaseCover } from "./lease-cover.ts";
-import type { Assignment, LeaseOrder, Report } from "./messages.ts";
+import { LeaseRenewer } from "./lease-renewer.ts";
+import type { LeaseCommand, WorkerReport, WorkerSetup } from "./messages.ts";
 
 /**
- * Time for the last work, such as the compression of a rotated log. Modules that `NODE_OPTIONS`
- * loads into every thread may never let it end.
+ * After the member has stopped, the thread gets this long to finish its last work, such as
+ * compressing a rotated log. Then it is ended, because a module that `NODE_OPTIONS` loads into
+ * every thread could keep it alive forever.
  */
-const EXIT_MS = 2_000;
+const EXIT_DELAY_MS_MAX = 2_000;
 
-const { options, hasCustomLog, blockedMsMax, leasePort } = workerData as Assignment;
-const port = parentPort!;
+const { options, hasCustomLog, blockedMsMax, leasePort } = workerData as WorkerSetup;
+const programPort = parentPort!;
 const clock = new NodeClock();
-const report = (message: Report): void => port.postMessage(message);
 
-async function run(): Promise<void> {
-  const cancel = new AbortController();
-  const ordered = new Promise((resolve) => port.on("message", resolve)).then(() => cancel.abort());
-  const withCallbacks: ServerOptions = {
+function report(message: WorkerReport): void {
+  programPort.postMessage(message);
+}
+
+/** Starts the member, and resolves when it has stopped on the program's command. */
+async function runMember(): Promise<void> {
+  // The program's thread sends only one kind of message, the `StopCommand`.
+  const startCancellation = new AbortController();
+  const { promise: stopRequested, resolve: requestStop } = Promise.withResolvers<void>();
+  programPort.on("message", () => {
+    startCancellation.abort();
+    requestStop();
+  });
+
+  const optionsWithCallbacks: ServerOptions = {
     ...options,
     ...(hasCustomLog ? { log: { custom: forwardedLog(report) } } : {}),
     onBootProgress: (progress) => report({ kind: "progress", progress }),
     onFailure: (error) => report({ kind: "failure", error: packError(error) }),
   };
-  const member = await startLocalMember(withCallbacks, {
-    signal: cancel.signal,
+  const member = await startLocalMember(optionsWithCallbacks, {
+    signal: startCancellation.signal,
     onMemberId: (id) => report({ kind: "member-id", id }),
     onLeader: (leader) => report({ kind: "leader", leader }),
     warn: (text) => report({ kind: "warning", text }),
   });
-  const cover = new LeaseCover(blockedMsMax, {
+
+  const leaseRenewer = new LeaseRenewer(blockedMsMax, {
     clock,
-    renew: (id) => member.renewLease(id),
+    renew: (leaseId) => member.renewLease(leaseId),
     report: (renewal) => leasePort.postMessage(renewal),
   });
-  leasePort.on("message", (order: LeaseOrder) => cover.onOrder(order));
-  report({ kind: "started", facts: member.facts });
-  await ordered;
+  leasePort.on("message", (command: LeaseCommand) => leaseRenewer.onCommand(command));
+  report({ kind: "started", info: member.info });
+
+  await stopRequested;
   await member.stop();
 }
 
-void run()
-  .then(() => undefined, packError)
-  .then((error) => {
-    report({ kind: "ended", error });
-    port.unref();
-    leasePort.close();
-    clock.after(EXIT_MS, () => process.exit()); // ends only this thread
-  });
+/** Sends the last report, and releases the ports that keep this thread alive. */
+function endThread(error: SentError | undefined): void {
+  report({ kind: "ended", error });
+  programPort.unref();
+  leasePort.close();
+  // In a worker, `process.exit` ends only the thread.
+  clock.after(EXIT_DELAY_MS_MAX, () => process.exit());
+}
+
+void runMember().then(
+  () => endThread(undefined),
+  (error: unknown) => endThread(packError(error)),
+);

@@ -1,51 +1,66 @@
-/** What the program's thread and the member's thread tell each other. */
+/**
+ * The messages between the program's thread and the worker thread that runs the member.
+ *
+ * There are two channels. The worker's own port carries the `StopCommand` and the `WorkerReport`s.
+ * A second channel carries the messages about leases, so that the program's thread can read those
+ * synchronously (`worker-deputy.ts`).
+ */
 import type { MessagePort } from "node:worker_threads";
 import type { LogLine } from "../../base/platform/node/forwarded-log.ts";
 import type { SentError } from "../../base/sent-errors.ts";
 import type { ServerOptions } from "../../host/options.ts";
 import type { BootProgress } from "../../server/member/start/booted.ts";
-import type { Leader, MemberFacts } from "../running-member.ts";
+import type { Leader, MemberInfo } from "../running-member.ts";
 
-/** What a thread is started with. */
-export interface Assignment {
-  /** Without functions: they stay with the program. */
+/** The `workerData` with which the worker thread is started. */
+export interface WorkerSetup {
+  /** The options without their callbacks, because functions cannot be sent to another thread. */
   readonly options: ServerOptions;
+  /** Whether the program has a custom logger, to which the worker must send its log lines. */
   readonly hasCustomLog: boolean;
+  /** See `WorkerOptions.blockedMsMax`. */
   readonly blockedMsMax: number;
-  /** For `LeaseOrder` and `LeaseReport`. */
+  /** The worker's end of the channel for `LeaseCommand` and `RenewalReport`. */
   readonly leasePort: MessagePort;
 }
 
-/** To the member's thread: cancel the start, or stop the member. */
-export type Order = "stop";
+/** Tells the worker to cancel the start, or to stop the member if it has started. */
+export type StopCommand = "stop";
 
-/** To the program's thread. After `ended` the thread exits. */
-export type Report =
-  | { readonly kind: "started"; readonly facts: MemberFacts }
+/** A message from the worker to the program's thread. */
+export type WorkerReport =
+  /** The member serves clients. */
+  | { readonly kind: "started"; readonly info: MemberInfo }
+  /** This kind and the next five each stand for a call of one of the program's callbacks. */
   | { readonly kind: "progress"; readonly progress: BootProgress }
   | { readonly kind: "member-id"; readonly id: bigint }
   | { readonly kind: "leader"; readonly leader: Leader | undefined }
   | { readonly kind: "warning"; readonly text: string }
   | LogLine
   | { readonly kind: "failure"; readonly error: SentError }
+  /** The member has stopped, and the thread will exit. `error` says why a start or stop failed. */
   | { readonly kind: "ended"; readonly error: SentError | undefined };
 
 /**
- * `holding` tells sessions apart, since several may share a lease. `at` is the monotonic time of
- * the program's thread.
+ * A message from the program's thread about a session of `walnut.client`. Sessions have IDs of
+ * their own, because several sessions may share a lease.
  */
-export type LeaseOrder =
+export type LeaseCommand =
+  /** The session has just been granted its lease, or has renewed it, so the program still runs. */
   | {
       readonly kind: "hold";
-      readonly holding: number;
-      readonly id: bigint;
+      readonly sessionId: number;
+      readonly leaseId: bigint;
       readonly ttlSeconds: number;
-      readonly at: number;
+      /** The monotonic time of the program's thread. */
+      readonly sentAt: number;
     }
-  | { readonly kind: "drop"; readonly holding: number };
+  /** The session has ended, so the worker must stop renewing its lease. */
+  | { readonly kind: "drop"; readonly sessionId: number };
 
-/** The lease lasts at least until this monotonic time of the program's thread. */
-export interface LeaseReport {
-  readonly holding: number;
-  readonly until: number;
+/** Tells the program's thread that the worker has renewed the lease of a session. */
+export interface RenewalReport {
+  readonly sessionId: number;
+  /** The lease lasts at least until this monotonic time of the program's thread. */
+  readonly validUntil: number;
 }

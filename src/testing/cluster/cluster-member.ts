@@ -1,6 +1,12 @@
-/** A member of a cluster in memory. Its data and its URLs stay when it stops. */
+/**
+ * A member of a test cluster. Its data and its URLs stay when it stops, so it can be started again.
+ *
+ * Tests use `name`, `url`, `isRunning`, `isLeader`, `start` and `stop`. The other public members of
+ * the class are for `TestCluster`.
+ */
 import { invariant } from "../../base/errors.ts";
-import { platformOf, MemberResources } from "../../host/member-resources.ts";
+import { MemberResources } from "../../host/member-resources.ts";
+import { platformWithLog } from "../../host/platform-with-log.ts";
 import type { HandlerTable } from "../../net/grpc/handler.ts";
 import type { SharedPort } from "../../net/grpc/port.ts";
 import { MemoryDisk } from "../../base/platform/memory/disk.ts";
@@ -15,45 +21,53 @@ import type { Partitions } from "./partitions.ts";
 
 const ANY_PORT = "http://127.0.0.1:0";
 
-interface Running {
+/** The parts that exist while the member serves. */
+interface RunningParts {
   readonly member: Member;
-  readonly current: CurrentMember;
+  readonly currentMember: CurrentMember;
   readonly resources: MemberResources;
   readonly ports: readonly SharedPort[];
+}
+
+/** A call of `TestMember.start` that has not ended. It may be waiting for a majority. */
+interface PendingStart {
+  readonly cancellation: AbortController;
+  /** Resolves when the start has succeeded or failed. */
+  readonly ended: Promise<unknown>;
 }
 
 /** What a member needs of its cluster. */
 export interface ClusterContext {
   readonly options: StartEtcdOptions;
   readonly partitions: Partitions;
-  /** The time of all members; a reset replaces it. */
+  /** Returns the clock of all members. A reset replaces that clock. */
   clock(): MovableClock;
-  /** The handlers of a member, with the faults of the cluster. */
-  wrap(handlers: HandlerTable, member: MemberServices): HandlerTable;
-  /** Moves time until `work` is done and there is a leader, if a majority runs. */
-  elect(work: Promise<void>): Promise<void>;
+  /** Adds the cluster's faults and its tracking of leases to the handlers of a member. */
+  wrapHandlers(handlers: HandlerTable, member: MemberServices): HandlerTable;
+  /** Moves time until `work` is done and, if a majority runs, there is a leader. */
+  fastForwardElection(work: Promise<void>): Promise<void>;
 }
 
 /** A member of a `TestCluster`. */
 export class TestMember {
-  /** `m1`, `m2` and so on. */
+  /** The members are named `m1`, `m2` and so on. */
   readonly name: string;
   readonly #context: ClusterContext;
   readonly #platform: Platform;
   #disk = new MemoryDisk();
+  /** The first `bind` lets the system choose the ports, and later calls bind the same ports. */
   #urls: { readonly client: string; readonly peer: string } = { client: ANY_PORT, peer: ANY_PORT };
   #initialCluster: ReadonlyMap<string, readonly string[]> = new Map();
-  #running: Running | undefined;
-  /** A call of `start` that has not ended; it may wait for a majority. */
-  #starting: { readonly abort: AbortController; readonly ended: Promise<unknown> } | undefined;
+  #running: RunningParts | undefined;
+  #pendingStart: PendingStart | undefined;
 
   constructor(name: string, context: ClusterContext) {
     this.name = name;
     this.#context = context;
-    this.#platform = platformOf(context.options.log, false);
+    this.#platform = platformWithLog(context.options.log, false);
   }
 
-  /** For any etcd client. It stays the same when the member is started again. */
+  /** The URL for any etcd client. It stays the same when the member is started again. */
   get url(): string {
     return this.#urls.client;
   }
@@ -68,6 +82,7 @@ export class TestMember {
     return member !== undefined && member.leadership.leader === member.memberId;
   }
 
+  /** The running member, or undefined if it is stopped or still starting. */
   get running(): { readonly member: Member } | undefined {
     return this.#running;
   }
@@ -76,7 +91,7 @@ export class TestMember {
     return this.#urls.peer;
   }
 
-  /** Binds the ports, whose URL the other members need. */
+  /** Binds the ports, without starting the member. `url` and `peerUrl` are known from then on. */
   async bind(): Promise<MemberResources> {
     const options = withTestDefaults(this.#context.options);
     const member = { ...options.member, name: this.name };
@@ -89,7 +104,10 @@ export class TestMember {
     return resources;
   }
 
-  /** Resolves when the member serves, which needs a majority of the cluster. */
+  /**
+   * Starts the member on the resources from `bind`. Resolves when it serves, which needs a majority
+   * of the cluster.
+   */
   async run(
     resources: MemberResources,
     initialCluster: ReadonlyMap<string, readonly string[]>,
@@ -97,11 +115,12 @@ export class TestMember {
     this.#initialCluster = initialCluster;
     try {
       const member = await this.#startMember(resources);
-      const current = new CurrentMember(member);
-      const ports = resources.serve(current.service, (handlers) =>
-        this.#context.wrap(handlers, current.service),
-      );
-      this.#running = { member, current, resources, ports };
+      const currentMember = new CurrentMember(member);
+      const { services } = currentMember;
+      const ports = resources.serve(services, {
+        wrapHandlers: (handlers) => this.#context.wrapHandlers(handlers, services),
+      });
+      this.#running = { member, currentMember, resources, ports };
     } catch (error) {
       await resources.close();
       throw error;
@@ -110,33 +129,40 @@ export class TestMember {
 
   #startMember(resources: MemberResources): Promise<Member> {
     const context = this.#context;
-    return resources.startMember(
-      { ...this.#platform, disk: this.#disk, clock: context.clock() },
-      { initialCluster: this.#initialCluster },
-      (peers) => context.partitions.apply(this.#urls.peer, peers),
-      { signal: this.#starting?.abort.signal },
-    );
+    return resources.startMember({
+      platform: { ...this.#platform, disk: this.#disk, clock: context.clock() },
+      overrides: { initialCluster: this.#initialCluster },
+      wrapPeers: (peers) => context.partitions.wrapTransport(this.#urls.peer, peers),
+      hooks: { signal: this.#pendingStart?.cancellation.signal },
+    });
   }
 
   /**
-   * Closes the connections to the other members, so that none of its messages reaches the cluster
-   * after a reset.
+   * Cancels a pending start, and closes the connections to the other members. So no message of this
+   * member reaches the cluster after a reset.
    */
   async disconnect(): Promise<void> {
     await this.#cancelStart();
-    await this.#running?.resources.disconnect();
+    await this.#running?.resources.closePeerPort();
   }
 
-  /** After `disconnect`: a member without data takes over the clients. Resolves when it serves. */
+  /**
+   * Replaces the member with a member that has no data, and that takes over the connections of its
+   * clients. Call `disconnect` first. Resolves when the new member serves.
+   */
   async reset(): Promise<void> {
-    const before = this.#running;
+    const previous = this.#running;
     this.#disk = new MemoryDisk();
-    if (before === undefined) return this.run(await this.bind(), this.#initialCluster);
-    await before.resources.reopenPeerPort();
-    const member = await this.#startMember(before.resources);
-    this.#running = { ...before, member };
-    before.current.replace(member, "other");
-    await before.member.stop();
+    if (previous === undefined) {
+      const resources = await this.bind();
+      return this.run(resources, this.#initialCluster);
+    }
+
+    await previous.resources.reopenPeerPort();
+    const member = await this.#startMember(previous.resources);
+    this.#running = { ...previous, member };
+    previous.currentMember.replaceAfterReset(member);
+    await previous.member.stop();
   }
 
   /**
@@ -149,45 +175,49 @@ export class TestMember {
    */
   async start(): Promise<void> {
     invariant(
-      this.#running === undefined && this.#starting === undefined,
+      this.#running === undefined && this.#pendingStart === undefined,
       `${this.name} runs already`,
     );
     const started = this.bind().then((resources) => this.run(resources, this.#initialCluster));
+    // `fastForwardElection` reports a failure of the start, so `ended` can ignore it.
     const ended = started
       .catch(() => undefined)
       .then(() => {
-        this.#starting = undefined;
+        this.#pendingStart = undefined;
       });
-    this.#starting = { abort: new AbortController(), ended };
-    await this.#context.elect(started);
+    this.#pendingStart = { cancellation: new AbortController(), ended };
+    await this.#context.fastForwardElection(started);
   }
 
   async #cancelStart(): Promise<void> {
-    const starting = this.#starting;
-    starting?.abort.abort(
+    const pendingStart = this.#pendingStart;
+    if (pendingStart === undefined) return;
+    pendingStart.cancellation.abort(
       new RequestError("SERVER_STOPPED", `${this.name} was stopped while it waited for a majority`),
     );
-    await starting?.ended;
+    await pendingStart.ended;
   }
 
   /**
    * Stops the member like a crash, without handing over leadership: `await
-   * cluster.members[0].stop()`. Resolves when the others have a leader, if they are a majority.
+   * cluster.members[0].stop()`. Resolves when the other members have a leader, if they are a
+   * majority.
    */
   async stop(): Promise<void> {
-    await this.#context.elect(this.halt());
+    await this.#context.fastForwardElection(this.halt());
   }
 
-  /** Stops it without waiting for the others. */
+  /** Stops the member like `stop`, but does not wait for the other members to elect a leader. */
   async halt(): Promise<void> {
-    if (this.#starting !== undefined) await this.#cancelStart();
+    if (this.#pendingStart !== undefined) await this.#cancelStart();
     const running = this.#running;
     if (running === undefined) return;
     this.#running = undefined;
     running.member.endStreams();
-    // First its connections, so that it finds nobody to hand its leadership to.
+
+    // Close the connections first, so that the member finds nobody to hand its leadership to.
     await Promise.all([
-      running.resources.disconnect(),
+      running.resources.closePeerPort(),
       ...running.ports.map((port) => port.stop(0)),
     ]);
     await running.member.stop();

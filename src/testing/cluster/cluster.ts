@@ -1,40 +1,43 @@
 /**
- * A cluster in memory: real members, which elect a leader and replicate over real ports. Their time
- * can be moved, and they can fail.
+ * A cluster for tests. Its members are real: they elect a leader, and replicate over real ports. As
+ * in `TestEtcd`, their files are in memory, and faults can be injected into their calls. A test can
+ * also stop members and partition the network.
  *
- * Invariant: time moves only in steps that leave the members enough turns to hear from each other,
- * so that no leader is lost by it.
+ * All members share one `MovableClock`. Time moves only in steps, between which the members can
+ * hear from each other, so that moving time never costs the cluster its leader.
  */
 import { maybeMajority } from "../../base/majority.ts";
 import { invariant } from "../../base/errors.ts";
 import { Etcd } from "../../client/etcd.ts";
-import { keepingAlive } from "../../host/member-resources.ts";
+import { keepingProcessAlive } from "../../host/keep-process-alive.ts";
 import type { Member } from "../../server/member/member.ts";
-import { Changes } from "../changes.ts";
+import { OperationQueue } from "../operation-queue.ts";
 import { expireLease, type LeaseTarget } from "../leases/end-leases.ts";
 import { LeaseHolders } from "../leases/lease-holders.ts";
 import { leaderOf, pause, untilCaughtUp } from "../time/settle.ts";
-import { advanceAll, type Timed } from "../time/advance.ts";
+import { advanceTime, type TimedServers } from "../time/advance.ts";
 import { MovableClock } from "../time/clock.ts";
 import { type ClusterContext, TestMember } from "./cluster-member.ts";
 import { FaultyCalls } from "../faults/faults.ts";
-import { holdNextTick } from "../next-tick.ts";
+import { pinNextTick } from "../next-tick.ts";
 import type { StartEtcdOptions } from "../options.ts";
 import { readSeed, type Seed, writeSeed } from "../seed.ts";
 import { Partitions } from "./partitions.ts";
 
-/** etcd's heartbeat interval, by which time moves during an election. */
+/** During an election, time moves in steps of etcd's default heartbeat interval. */
 const HEARTBEAT_MS = 100;
-/** Real time for messages between two heartbeats of an election. */
-const EXCHANGE_MS = 2;
+/** The real time that the members get to exchange messages after each of those steps. */
+const MESSAGE_EXCHANGE_MS = 2;
 
 /** A running cluster in memory. Create it with `startCluster`. */
 export class TestCluster extends FaultyCalls {
   readonly members: readonly TestMember[];
-  readonly #releaseNextTick = holdNextTick();
-  readonly #changes = new Changes("the cluster was stopped: start another with startCluster()");
+  readonly #releaseNextTick = pinNextTick();
+  readonly #operations = new OperationQueue(
+    "the cluster was stopped: start another with startCluster()",
+  );
   readonly #partitions = new Partitions();
-  readonly #holders = new LeaseHolders();
+  readonly #leaseHolders = new LeaseHolders();
   readonly #seed: Seed;
   #clock = new MovableClock();
   #client: Etcd | undefined;
@@ -44,19 +47,20 @@ export class TestCluster extends FaultyCalls {
     this.#seed = seed;
     const context: ClusterContext = {
       options,
-      wrap: (handlers, member) => this.#holders.wrap(this.faults.wrap(handlers), member),
+      wrapHandlers: (handlers, member) =>
+        this.#leaseHolders.wrap(this.faults.wrap(handlers), member),
       partitions: this.#partitions,
       clock: () => this.#clock,
-      elect: (work) => this.#elect(work),
+      fastForwardElection: (work) => this.#fastForwardElection(work),
     };
     this.members = Array.from({ length: size }, (_, i) => new TestMember(`m${i + 1}`, context));
   }
 
-  /** Use `startCluster`. */
+  /** Starts a cluster. Tests call `startCluster` instead. */
   static async start(size: number, options: StartEtcdOptions): Promise<TestCluster> {
     const cluster = new TestCluster(size, options, await readSeed(options.seed));
     try {
-      await keepingAlive(() => cluster.#start());
+      await keepingProcessAlive(() => cluster.#start());
       return cluster;
     } catch (error) {
       await cluster.stop();
@@ -66,10 +70,12 @@ export class TestCluster extends FaultyCalls {
 
   async #start(): Promise<void> {
     const { members } = this;
-    const bound = await Promise.all(members.map((member) => member.bind()));
+    // Bind all ports first, because each member must know the other members' peer URLs.
+    const resources = await Promise.all(members.map((member) => member.bind()));
     const initialCluster = new Map(members.map(({ name, peerUrl }) => [name, [peerUrl]]));
-    const running = members.map((member, i) => member.run(bound[i]!, initialCluster));
-    await this.#elect(Promise.all(running));
+
+    const starts = members.map((member, i) => member.run(resources[i]!, initialCluster));
+    await this.#fastForwardElection(Promise.all(starts));
     await this.#writeSeed();
     this.#client = new Etcd(this.urls);
   }
@@ -77,7 +83,7 @@ export class TestCluster extends FaultyCalls {
   async #writeSeed(): Promise<void> {
     if (this.#seed.length === 0) return;
     await writeSeed(this.leader.running!.member, this.#seed);
-    await untilCaughtUp(this.#running);
+    await untilCaughtUp(this.#runningMembers);
   }
 
   /** The URLs of all members, for any etcd client. */
@@ -92,8 +98,9 @@ export class TestCluster extends FaultyCalls {
   }
 
   /**
-   * The leader. @throws InvariantError if there is none, because too few members run or reach each
-   * other
+   * The member that leads the cluster.
+   *
+   * @throws InvariantError if there is no leader, because too few members run or reach each other
    */
   get leader(): TestMember {
     const leader = this.members.find(({ isLeader }) => isLeader);
@@ -105,8 +112,9 @@ export class TestCluster extends FaultyCalls {
   }
 
   /**
-   * Stops the leader like a crash, and resolves when the others have elected a new one: `const lost
-   * = await cluster.loseLeader()`. Start it again with `await lost.start()`.
+   * Stops the leader like a crash: `const lost = await cluster.loseLeader()`. Resolves when the
+   * other members have elected a new leader. Start the stopped member again with `await
+   * lost.start()`.
    */
   async loseLeader(): Promise<TestMember> {
     const lost = this.leader;
@@ -120,30 +128,30 @@ export class TestCluster extends FaultyCalls {
    * @throws RangeError if `ms` is not a time in milliseconds
    */
   advance(ms: number): Promise<void> {
-    return this.#changes.run(() => advanceAll(this.#timed, ms));
+    return this.#operations.run(() => advanceTime(this.#timedServers, ms));
   }
 
   /**
    * Ends one lease as if it had expired: `await cluster.expireLease(lock)`. See
    * `TestEtcd.expireLease`.
    *
-   * @throws RangeError if there is no such lease, TypeError for anything that does not name one,
-   *   RequestError `SERVER_NO_LEADER`
+   * @throws RangeError if there is no such lease, TypeError for anything that does not name a
+   *   lease, RequestError `SERVER_NO_LEADER`
    */
   expireLease(lease: LeaseTarget): Promise<void> {
-    return this.#changes.run(() => expireLease(this.#timed, lease));
+    return this.#operations.run(() => expireLease(this.#timedServers, lease));
   }
 
   /**
    * Cuts members off from the others: `await cluster.partition(cluster.leader)`. Each argument is a
-   * member or a group of members that still reach each other; the rest is one more group. Clients
-   * reach all of them. It replaces an earlier partition.
+   * member or a group of members that still reach each other; the remaining members are one more
+   * group. Clients reach all members. It replaces an earlier partition.
    *
    * Resolves when a group with a majority has a leader, and the other members know that they have
-   * none.
+   * no leader.
    *
-   * @throws TypeError without a member, for one that is named twice, and for anything that is not a
-   *   member of this cluster
+   * @throws TypeError without a member, for a member that is named twice, and for anything that is
+   *   not a member of this cluster
    */
   async partition(...groups: readonly (TestMember | readonly TestMember[])[]): Promise<void> {
     const named = groups.flat();
@@ -152,11 +160,13 @@ export class TestCluster extends FaultyCalls {
         "partition: give members of this cluster, such as cluster.leader or cluster.members[0]",
       );
     }
-    const twice = named.find((member, i) => named.indexOf(member) !== i);
-    if (twice !== undefined) {
-      throw new TypeError(`partition: ${twice.name} is named twice; put it in one group`);
+    const repeated = named.find((member, i) => named.indexOf(member) !== i);
+    if (repeated !== undefined) {
+      throw new TypeError(`partition: ${repeated.name} is named twice; put it in one group`);
     }
-    await this.#regroup(groups.map((group) => [group].flat().map(({ peerUrl }) => peerUrl)));
+
+    const peerUrlGroups = groups.map((group) => [group].flat().map(({ peerUrl }) => peerUrl));
+    await this.#setPartition(peerUrlGroups);
   }
 
   /**
@@ -164,7 +174,7 @@ export class TestCluster extends FaultyCalls {
    * and have its data, if they are a majority.
    */
   heal(): Promise<void> {
-    return this.#regroup([]);
+    return this.#setPartition([]);
   }
 
   /**
@@ -173,17 +183,24 @@ export class TestCluster extends FaultyCalls {
    * the leader may be another member.
    */
   reset(): Promise<void> {
-    return this.#changes.run(async () => {
+    return this.#operations.run(async () => {
+      // 1. End all faults, and let the clients' pending requests arrive. A `Registration` learns of
+      //    the reset through its watch, so that watch must exist by then.
       this.faults.endAll();
-      this.#partitions.set([]);
-      await this.#holders.awaitRenewals(); // a registration ends only if its watch has arrived
+      this.#partitions.setGroups([]);
+      await this.#leaseHolders.awaitRenewals();
+
+      // 2. Cut the old members off, so that none of their messages reaches the new members.
       await Promise.all(this.members.map((member) => member.disconnect()));
-      // The time of the old members ends here, so that they do not end their streams for lack of a
-      // leader.
-      const before = this.#clock;
+
+      // 3. Start the new members on a new clock. The old clock is not moved any more, so that the
+      //    old members do not end their clients' streams for lack of a leader.
+      const previousClock = this.#clock;
       this.#clock = new MovableClock();
-      await this.#elect(Promise.all(this.members.map((member) => member.reset())));
-      before.close();
+      await this.#fastForwardElection(Promise.all(this.members.map((member) => member.reset())));
+      previousClock.close();
+
+      // 4. The new members have no data, so write the seed again.
       await this.#writeSeed();
     });
   }
@@ -193,7 +210,7 @@ export class TestCluster extends FaultyCalls {
    * first.
    */
   stop(): Promise<void> {
-    return this.#changes.stop(async () => {
+    return this.#operations.stop(async () => {
       await this.#client?.close();
       this.faults.endAll();
       await Promise.all(this.members.map((member) => member.halt()));
@@ -202,78 +219,97 @@ export class TestCluster extends FaultyCalls {
     });
   }
 
-  /** Like `stop`, for `await using`. */
+  /** Calls `stop`, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();
   }
 
-  get #timed(): Timed {
+  get #timedServers(): TimedServers {
     return {
       clock: this.#clock,
       delays: this.faults.delays,
-      holders: this.#holders,
+      holders: this.#leaseHolders,
       majority: () => this.#majority,
     };
   }
 
-  get #running(): Member[] {
+  get #runningMembers(): Member[] {
     return this.members.flatMap(({ running }) => running?.member ?? []);
   }
 
-  /** The running members that reach each other, if they are a majority; otherwise none. */
+  /**
+   * The running members that reach each other, if they are a majority of the cluster. Otherwise the
+   * list is empty.
+   */
   get #majority(): Member[] {
-    const groups = this.members.map((one) =>
+    const groups = this.members.map((member) =>
       this.members
-        .filter((other) => this.#partitions.connects(one.peerUrl, other.peerUrl))
+        .filter((peer) => this.#partitions.areConnected(member.peerUrl, peer.peerUrl))
         .flatMap(({ running }) => running?.member ?? []),
     );
     return maybeMajority(groups, this.members.length) ?? [];
   }
 
-  #regroup(peerUrls: readonly (readonly string[])[]): Promise<void> {
-    return this.#changes.run(async () => {
-      this.#partitions.set(peerUrls);
-      await this.#elect(Promise.resolve(), () => {
-        const majority = this.#majority;
-        return this.#running.every(
-          (member) => majority.includes(member) || !member.leadership.hasLeader,
-        );
-      });
-      await this.#elect(untilCaughtUp(this.#majority));
+  /**
+   * Whether all members of the majority follow the same leader, which is a member of the majority.
+   * It is also true without a majority, because then there is no election to wait for.
+   */
+  get #isElectionSettled(): boolean {
+    const majority = this.#majority;
+    const leaderId = leaderOf(majority)?.memberId;
+    return majority.every(({ leadership }) => leadership.leader === leaderId);
+  }
+
+  /** Whether all running members outside the majority have noticed that they have no leader. */
+  get #isMinorityLeaderless(): boolean {
+    const majority = this.#majority;
+    return this.#runningMembers.every(
+      (member) => majority.includes(member) || !member.leadership.hasLeader,
+    );
+  }
+
+  /** Divides the network into groups of peer URLs, and waits until all members have adapted to it. */
+  #setPartition(groups: readonly (readonly string[])[]): Promise<void> {
+    return this.#operations.run(async () => {
+      this.#partitions.setGroups(groups);
+      await this.#fastForwardElection(Promise.resolve(), () => this.#isMinorityLeaderless);
+      await this.#fastForwardElection(untilCaughtUp(this.#majority));
     });
   }
 
   /**
-   * Elections take a second or two by the clock of the members, so it runs faster until there is a
-   * leader, and `isReached`. Leases do not age meanwhile.
+   * Moves the clock forward until `work` has resolved, the majority has a leader, and
+   * `isGoalReached` returns true. An election takes a second or two by the members' clock, which a
+   * test should not have to wait for. Leases do not age meanwhile.
+   *
+   * @throws the error of `work`, as soon as it has failed
    */
-  async #elect(work: Promise<unknown>, isReached = (): boolean => true): Promise<void> {
-    const state = { isDone: false, hasFailed: false };
+  async #fastForwardElection(
+    work: Promise<unknown>,
+    isGoalReached = (): boolean => true,
+  ): Promise<void> {
+    let workState: "pending" | "done" | "failed" = "pending";
     work.then(
       () => {
-        state.isDone = true;
+        workState = "done";
       },
       () => {
-        state.hasFailed = true;
+        // The `await` at the end of this method throws the error.
+        workState = "failed";
       },
-    ); // the error is thrown below
-    const releases = this.#running.map(({ leases }) => leases.control.holdClock());
-    while (!state.hasFailed && !(state.isDone && this.#isLed && isReached())) {
-      this.#clock.move(HEARTBEAT_MS);
-      await pause(EXCHANGE_MS);
-    }
-    for (const release of releases) release();
-    this.#clock.settle();
-    await work;
-  }
+    );
+    const isOver = (): boolean => {
+      if (workState === "failed") return true;
+      return workState === "done" && this.#isElectionSettled && isGoalReached();
+    };
 
-  /**
-   * Whether all members of the majority know the same leader, one of them. Without a majority there
-   * is nothing to wait for.
-   */
-  get #isLed(): boolean {
-    const majority = this.#majority;
-    const leader = leaderOf(majority)?.memberId;
-    return majority.every(({ leadership }) => leadership.leader === leader);
+    const leaseClockReleases = this.#runningMembers.map(({ leases }) => leases.control.holdClock());
+    while (!isOver()) {
+      this.#clock.move(HEARTBEAT_MS);
+      await pause(MESSAGE_EXCHANGE_MS);
+    }
+    for (const release of leaseClockReleases) release();
+    this.#clock.rescheduleRealTimers();
+    await work;
   }
 }

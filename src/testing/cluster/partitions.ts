@@ -1,67 +1,77 @@
 /**
- * Which members of a cluster cannot reach each other. Their messages are dropped and their requests
- * get no answer, while their connections stay open, as when a network loses all packets. Clients
- * reach every member.
+ * Simulates a network partition between the members of a test cluster.
+ *
+ * The members are divided into groups. Messages between groups are dropped, and requests get no
+ * response, but the connections stay open, as when a network loses all packets. Clients still reach
+ * every member.
  */
 import type { Peers, PeerTransport } from "../../storage/membership/peer-transport.ts";
 
 export class Partitions {
-  /** The group of each member, by its peer URL. Those without an entry form one more group. */
-  #groups = new Map<string, number>();
+  /** The number of each member's group. The members without an entry form one more group. */
+  #groupByPeerUrl = new Map<string, number>();
 
-  /** Replaces the groups; none ends the partition. @param groups peer URLs */
-  set(groups: readonly (readonly string[])[]): void {
-    this.#groups = new Map(
+  /** Replaces the groups, each of which is a list of peer URLs. An empty list ends the partition. */
+  setGroups(groups: readonly (readonly string[])[]): void {
+    this.#groupByPeerUrl = new Map(
       groups.flatMap((urls, group) => urls.map((url) => [url, group] as const)),
     );
   }
 
   /** Whether the members with these peer URLs reach each other. */
-  connects(one: string, other: string): boolean {
-    return this.#groups.get(one) === this.#groups.get(other);
+  areConnected(firstUrl: string, secondUrl: string): boolean {
+    return this.#groupByPeerUrl.get(firstUrl) === this.#groupByPeerUrl.get(secondUrl);
   }
 
-  /** The transport of the member at `ownUrl`, which sends nothing to other groups. */
-  apply(ownUrl: string, transport: PeerTransport): PeerTransport {
-    const reaches = (urls: readonly string[]): boolean =>
-      urls.every((url) => this.connects(ownUrl, url));
-    const guarded =
-      <Rest extends unknown[], Answer>(
-        request: (urls: readonly string[], ...rest: Rest) => Promise<Answer>,
-      ) =>
-      (urls: readonly string[], ...rest: Rest): Promise<Answer | undefined> => {
-        const reached = urls.filter((url) => this.connects(ownUrl, url));
-        return reached.length === 0 ? Promise.resolve(undefined) : request(reached, ...rest);
-      };
+  /** Wraps the transport of the member at `ownUrl`, so that it sends nothing to other groups. */
+  wrapTransport(ownUrl: string, transport: PeerTransport): PeerTransport {
+    const isReachable = (url: string): boolean => this.areConnected(ownUrl, url);
     return {
-      connect: (local, receiver) => onlyReached(transport.connect(local, receiver), reaches),
-      fetchCluster: guarded(transport.fetchCluster.bind(transport)),
-      fetchVersions: guarded(transport.fetchVersions.bind(transport)),
-      fetchHashKv: guarded(transport.fetchHashKv.bind(transport)),
-      promote: guarded(transport.promote.bind(transport)),
-      renewLease: guarded(transport.renewLease.bind(transport)),
-      leaseTimeToLive: guarded(transport.leaseTimeToLive.bind(transport)),
+      connect: (local, receiver) => limitPeers(transport.connect(local, receiver), isReachable),
+      fetchCluster: limitRequest(transport.fetchCluster.bind(transport), isReachable),
+      fetchVersions: limitRequest(transport.fetchVersions.bind(transport), isReachable),
+      fetchHashKv: limitRequest(transport.fetchHashKv.bind(transport), isReachable),
+      promote: limitRequest(transport.promote.bind(transport), isReachable),
+      renewLease: limitRequest(transport.renewLease.bind(transport), isReachable),
+      leaseTimeToLive: limitRequest(transport.leaseTimeToLive.bind(transport), isReachable),
       close: () => transport.close(),
     };
   }
 }
 
-function onlyReached(peers: Peers, reaches: (urls: readonly string[]) => boolean): Peers {
-  const urlsOf = new Map<bigint, readonly string[]>();
-  const isReached = (id: bigint): boolean => reaches(urlsOf.get(id) ?? []);
+/**
+ * Limits a request of the transport to the URLs that are reachable. If there is none, the request
+ * resolves with undefined, as if no peer had responded.
+ */
+function limitRequest<Rest extends unknown[], Result>(
+  request: (urls: readonly string[], ...rest: Rest) => Promise<Result>,
+  isReachable: (url: string) => boolean,
+): (urls: readonly string[], ...rest: Rest) => Promise<Result | undefined> {
+  return (urls, ...rest) => {
+    const reachableUrls = urls.filter(isReachable);
+    if (reachableUrls.length === 0) return Promise.resolve(undefined);
+    return request(reachableUrls, ...rest);
+  };
+}
+
+/** Wraps a member's connections, so that it drops its raft messages to unreachable members. */
+function limitPeers(peers: Peers, isReachable: (url: string) => boolean): Peers {
+  const urlsByMemberId = new Map<bigint, readonly string[]>();
+  const isMemberReachable = (id: bigint): boolean =>
+    (urlsByMemberId.get(id) ?? []).every(isReachable);
   return {
-    send: (messages) => peers.send(messages.filter(({ to }) => isReached(to))),
-    // A snapshot is sent only to a member that has just answered, so it counts as already on its
-    // way.
+    send: (messages) => peers.send(messages.filter(({ to }) => isMemberReachable(to))),
+    // A snapshot is sent only to a member that has just responded, so it counts as having been on
+    // its way before the partition began.
     sendSnapshot: (message, database) => peers.sendSnapshot(message, database),
     add: (id, urls) => {
-      urlsOf.set(id, urls);
+      urlsByMemberId.set(id, urls);
       peers.add(id, urls);
     },
     remove: (id) => peers.remove(id),
-    activeSince: (id) => (isReached(id) ? peers.activeSince(id) : undefined),
+    activeSince: (id) => (isMemberReachable(id) ? peers.activeSince(id) : undefined),
     askTokens: async (id, question) =>
-      isReached(id) ? peers.askTokens?.(id, question) : undefined,
+      isMemberReachable(id) ? peers.askTokens?.(id, question) : undefined,
     stop: () => peers.stop(),
   };
 }

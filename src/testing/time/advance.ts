@@ -1,10 +1,12 @@
 /**
- * Moves the time of members forward in steps, and lets them finish their work after each: leases
- * expire, sampled revisions are compacted, and followers hear from their leader, in the order in
- * which it would happen.
+ * Implements `advance`, which moves the time of a server or a cluster forward.
  *
- * Invariant: leases and delays age by exactly the time that was asked for, however long the steps
- * take in real time.
+ * One long jump would cost a cluster its leader, and would run everything at once. So time moves in
+ * steps, and the members finish their work after each step. Leases then expire, revisions are
+ * compacted, and followers hear from their leader in the order in which this would really happen.
+ *
+ * The leases' own clock is stopped meanwhile. So leases and delays age by exactly the requested
+ * time, however long the steps take in real time.
  */
 import { endLeases, type LeaseServers } from "../leases/end-leases.ts";
 import type { MovableClock } from "./clock.ts";
@@ -12,47 +14,53 @@ import type { Delays } from "./delays.ts";
 import { exchangeHeartbeats, leaderOf, untilIdle } from "./settle.ts";
 
 /**
- * A step; longer ones for times above `STEPS_MAX` steps. Timers that run more often run once per
- * step.
+ * The length of a step, unless that would need more than `STEPS_MAX` steps. A timer with a shorter
+ * interval runs only once per step.
  */
 const STEP_MS = 1_000;
 const STEPS_MAX = 300;
 
-/** A server or a cluster. */
-export interface Timed extends LeaseServers {
+/** The parts of a server or a cluster that depend on time. */
+export interface TimedServers extends LeaseServers {
   readonly clock: MovableClock;
   readonly delays: Delays;
 }
 
-/** @throws RangeError if `ms` is not a time */
-export async function advanceAll(timed: Timed, ms: number): Promise<void> {
-  if (!(ms >= 0 && ms < Infinity)) {
+/** @throws RangeError if `ms` is negative or not a finite number */
+export async function advanceTime(servers: TimedServers, ms: number): Promise<void> {
+  const isDuration = ms >= 0 && ms < Infinity;
+  if (!isDuration) {
     throw new RangeError(`advance: ${ms} is not a time in milliseconds; give 0 or more`);
   }
-  const releases = timed.majority().map(({ leases }) => leases.control.holdClock());
+
+  const leaseClockReleases = servers.majority().map(({ leases }) => leases.control.holdClock());
   try {
-    await timed.holders.awaitRenewals();
-    await moveInSteps(timed, ms);
+    await servers.holders.awaitRenewals();
+    await moveInSteps(servers, ms);
   } finally {
-    for (const release of releases) release();
-    timed.clock.settle();
+    for (const release of leaseClockReleases) release();
+    servers.clock.rescheduleRealTimers();
   }
 }
 
-async function moveInSteps(timed: Timed, ms: number): Promise<void> {
-  const leases = leaderOf(timed.majority())?.leases.control.beginSkip();
+async function moveInSteps(servers: TimedServers, ms: number): Promise<void> {
+  // Only the leader keeps the time of leases, so without a leader no lease expires.
+  const leaseTime = leaderOf(servers.majority())?.leases.control.beginSkip();
   const stepMsMax = Math.max(STEP_MS, Math.ceil(ms / STEPS_MAX));
   try {
-    for (let left = ms; left > 0; left -= stepMsMax) {
-      const stepMs = Math.min(left, stepMsMax);
-      const hasRunTimers = timed.clock.move(stepMs);
-      const expired = leases?.skip(stepMs) ?? [];
-      timed.delays.skip(stepMs);
-      if (hasRunTimers) await exchangeHeartbeats(timed.majority());
-      if (expired.length > 0) await endLeases(timed, expired);
-      await untilIdle(timed.majority());
+    for (let remainingMs = ms; remainingMs > 0; remainingMs -= stepMsMax) {
+      // 1. Move the time of the members, of the leases and of the delayed calls.
+      const stepMs = Math.min(remainingMs, stepMsMax);
+      const hasRunTimers = servers.clock.move(stepMs);
+      const expiredLeaseIds = leaseTime?.skip(stepMs) ?? [];
+      servers.delays.skip(stepMs);
+
+      // 2. Let the members finish the work that this has caused.
+      if (hasRunTimers) await exchangeHeartbeats(servers.majority());
+      if (expiredLeaseIds.length > 0) await endLeases(servers, expiredLeaseIds);
+      await untilIdle(servers.majority());
     }
   } finally {
-    leases?.end();
+    leaseTime?.end();
   }
 }

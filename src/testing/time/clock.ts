@@ -1,21 +1,25 @@
 /**
- * Real time that can be moved forward. Timers keep their order: what is due first runs first.
+ * The clock of a test server. It runs in real time, and can also be moved forward.
  *
- * Invariant: `now` never goes back, and a timer never runs before its time.
+ * Each timer is backed by a real timer, and runs when either real time or a move reaches it. Timers
+ * keep their order, no timer runs before its time, and `now` never goes back.
  */
 import type { Timer } from "../../base/platform/clock.ts";
 import { NodeClock } from "../../base/platform/node/clock.ts";
 
-interface Pending {
+interface PendingTimer {
+  /** The time by this clock, including all moves. */
   readonly dueAt: number;
   readonly run: () => void;
+  /** Whether the timer keeps the process alive, as in `Clock.after`. */
   readonly holds: "process" | undefined;
-  real: Timer | undefined;
+  realTimer: Timer | undefined;
 }
 
 export class MovableClock extends NodeClock {
+  /** The sum of all moves. */
   #aheadMs = 0;
-  readonly #pending = new Set<Pending>();
+  readonly #pendingTimers = new Set<PendingTimer>();
 
   override now(): number {
     return super.now() + this.#aheadMs;
@@ -26,59 +30,61 @@ export class MovableClock extends NodeClock {
   }
 
   override after(delayMs: number, run: () => void, holds?: "process"): Timer {
-    const timer: Pending = {
-      dueAt: this.now() + Math.max(0, delayMs),
-      run,
-      holds,
-      real: undefined,
-    };
-    this.#pending.add(timer);
-    this.#arm(timer);
+    const dueAt = this.now() + Math.max(0, delayMs);
+    const timer: PendingTimer = { dueAt, run, holds, realTimer: undefined };
+    this.#pendingTimers.add(timer);
+    this.#startRealTimer(timer);
     return {
       cancel: () => {
-        timer.real?.cancel();
-        this.#pending.delete(timer);
+        timer.realTimer?.cancel();
+        this.#pendingTimers.delete(timer);
       },
     };
   }
 
   /**
-   * Moves time forward, and runs each timer that is due by then. `every` runs once, however many
-   * times it has missed. @returns whether any was due
+   * Moves time forward, and runs each timer that is due by then. A timer of `every` runs once,
+   * however many intervals it has missed. Returns whether any timer was due.
    */
   move(ms: number): boolean {
     this.#aheadMs += ms;
     const now = this.now();
-    const due = [...this.#pending]
+    const dueTimers = [...this.#pendingTimers]
       .filter(({ dueAt }) => dueAt <= now)
-      .sort((one, other) => one.dueAt - other.dueAt);
-    for (const timer of due) {
-      if (!this.#pending.delete(timer)) continue; // canceled by one before it
-      timer.real?.cancel();
+      .sort((first, second) => first.dueAt - second.dueAt);
+
+    for (const timer of dueTimers) {
+      // An earlier timer may have canceled this timer.
+      const wasPending = this.#pendingTimers.delete(timer);
+      if (!wasPending) continue;
+      timer.realTimer?.cancel();
       timer.run();
     }
-    return due.length > 0;
+    return dueTimers.length > 0;
   }
 
-  /** Sets the real timers for the time that is left. Call it after the last `move`. */
-  settle(): void {
-    for (const timer of this.#pending) {
-      timer.real?.cancel();
-      this.#arm(timer);
+  /**
+   * Restarts the real timers with the time that is left. A move does not adjust them, so call this
+   * after the last of a series of moves.
+   */
+  rescheduleRealTimers(): void {
+    for (const timer of this.#pendingTimers) {
+      timer.realTimer?.cancel();
+      this.#startRealTimer(timer);
     }
   }
 
-  /** Cancels all timers: those of a stopped member would keep it in memory until they are due. */
+  /** Cancels all timers. They would keep a stopped member in memory until they are due. */
   close(): void {
-    for (const { real } of this.#pending) real?.cancel();
-    this.#pending.clear();
+    for (const { realTimer } of this.#pendingTimers) realTimer?.cancel();
+    this.#pendingTimers.clear();
   }
 
-  #arm(timer: Pending): void {
+  #startRealTimer(timer: PendingTimer): void {
     const run = (): void => {
-      this.#pending.delete(timer);
+      this.#pendingTimers.delete(timer);
       timer.run();
     };
-    timer.real = super.after(timer.dueAt - this.now(), run, timer.holds);
+    timer.realTimer = super.after(timer.dueAt - this.now(), run, timer.holds);
   }
 }

@@ -2,30 +2,36 @@
 import { nextTurn, setTimeout } from "../../base/platform/node/real-time.ts";
 import type { Member } from "../../server/member/member.ts";
 
-/** Turns of the event loop without any change after which a member is idle. */
-const QUIET_TURNS = 4;
-/** Rounds of messages after which the followers have heard from their leader, and it from them. */
+/** Members count as idle when this many event loop iterations in a row have seen the same state. */
+const IDLE_ITERATIONS = 4;
+/** After this many rounds of messages, the leader and its followers have heard from each other. */
 const HEARTBEAT_ROUNDS = 3;
 
-/** Resolves after some real time, in which sockets were read. */
+/** Resolves after `ms` of real time, during which the event loop has read its sockets. */
 export function pause(ms: number): Promise<void> {
   return new Promise((resolve) => void setTimeout(resolve, ms));
 }
 
-/** Resolves when the members have applied everything that they have proposed. */
+/**
+ * Resolves when the members have stopped making progress, which means that they have applied what
+ * they have proposed. With no members, it only lets a few event loop iterations pass.
+ */
 export async function untilIdle(members: readonly Member[]): Promise<void> {
-  let seen = "";
-  for (let quiet = 0; quiet < QUIET_TURNS; quiet++) {
+  let previousProgress = "";
+  let iterationsWithSameProgress = 0;
+  while (iterationsWithSameProgress < IDLE_ITERATIONS) {
     await nextTurn();
-    const state = members.map(stateOf).join(" ");
-    if (state !== seen) quiet = 0;
-    seen = state;
+    const progress = members.map(progressOf).join(" ");
+    if (progress === previousProgress) iterationsWithSameProgress++;
+    else iterationsWithSameProgress = 1;
+    previousProgress = progress;
   }
 }
 
 /**
- * Resolves when the followers have heard from their leader, which they must before more time
- * passes.
+ * Resolves when the followers have heard from their leader. They must do so before more time
+ * passes, or they would start an election. Each linearizable read makes the leader send
+ * heartbeats.
  */
 export async function exchangeHeartbeats(majority: readonly Member[]): Promise<void> {
   if (majority.length === 1) return;
@@ -34,7 +40,7 @@ export async function exchangeHeartbeats(majority: readonly Member[]): Promise<v
   }
 }
 
-/** Resolves when each member has applied what is committed by now. */
+/** Resolves when each member has applied all entries that are committed by now. */
 export async function untilCaughtUp(majority: readonly Member[]): Promise<void> {
   if (majority.length > 1) await Promise.all(majority.map(({ reads }) => reads.linearizable()));
 }
@@ -43,7 +49,8 @@ export function leaderOf(members: readonly Member[]): Member | undefined {
   return members.find(({ leadership }) => leadership.isLeader);
 }
 
-function stateOf(member: Member): string {
+/** Returns a text that changes whenever the member writes, applies or compacts something. */
+function progressOf(member: Member): string {
   const { appliedIndex, durableIndex, compactRevision } = member.observe();
   return `${appliedIndex}/${durableIndex}/${compactRevision}`;
 }

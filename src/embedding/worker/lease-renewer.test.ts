@@ -3,17 +3,17 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { CodedError } from "../../base/errors.ts";
 import { nextTurn } from "../../base/platform/node/real-time.ts";
-import { LeaseCover } from "./lease-cover.ts";
+import { LeaseRenewer } from "./lease-renewer.ts";
 
 class TestError extends CodedError<string> {}
 
-/** A cover with a limit of 5 s for one lease of 3 s. The program's clock is 100 s ahead. */
-function fixture(answer: (now: number) => Promise<number> = () => Promise.resolve(3)) {
+/** A renewer with a limit of 5 s for one lease of 3 s. The program's clock is 100 s ahead. */
+function fixture(respond: (now: number) => Promise<number> = () => Promise.resolve(3)) {
   let now = 0;
   const timers = new Set<{ at: number; run: () => void }>();
   const renewals: number[] = [];
   const promised: number[] = [];
-  const cover = new LeaseCover(5_000, {
+  const renewer = new LeaseRenewer(5_000, {
     clock: {
       now: () => now,
       after: (ms, run) => {
@@ -24,12 +24,18 @@ function fixture(answer: (now: number) => Promise<number> = () => Promise.resolv
     },
     renew: () => {
       renewals.push(now);
-      return answer(now);
+      return respond(now);
     },
-    report: ({ until }) => promised.push(until - 100_000),
+    report: ({ validUntil }) => promised.push(validUntil - 100_000),
   });
   const hold = (): void =>
-    cover.onOrder({ kind: "hold", holding: 1, id: 7n, ttlSeconds: 3, at: now + 100_000 });
+    renewer.onCommand({
+      kind: "hold",
+      sessionId: 1,
+      leaseId: 7n,
+      ttlSeconds: 3,
+      sentAt: now + 100_000,
+    });
   const runUntil = async (end: number): Promise<void> => {
     while (now < end) {
       now += 100;
@@ -38,7 +44,7 @@ function fixture(answer: (now: number) => Promise<number> = () => Promise.resolv
     }
   };
   hold();
-  return { cover, hold, runUntil, renewals, promised };
+  return { renewer, hold, runUntil, renewals, promised };
 }
 
 test("a silent program's lease is renewed up to the limit, and again when the program is back", async () => {
@@ -54,16 +60,16 @@ test("a silent program's lease is renewed up to the limit, and again when the pr
 });
 
 test("a slow renewal counts from its start, and none follows when the lease was dropped meanwhile", async () => {
-  let answer: ((ttl: number) => void) | undefined;
-  const { cover, runUntil, renewals, promised } = fixture(
+  let respond: ((ttl: number) => void) | undefined;
+  const { renewer, runUntil, renewals, promised } = fixture(
     () =>
       new Promise((resolve) => {
-        answer = resolve;
+        respond = resolve;
       }),
   );
   await runUntil(2_500);
-  cover.onOrder({ kind: "drop", holding: 1 });
-  answer!(3);
+  renewer.onCommand({ kind: "drop", sessionId: 1 });
+  respond!(3);
   await runUntil(6_000);
   assert.deepEqual([renewals, promised], [[1_000], [4_000]]);
 });

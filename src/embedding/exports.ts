@@ -10,9 +10,9 @@ export type {
 } from "./options/types.ts";
 export type { Leader } from "./running-member.ts";
 export type { AutopilotOptions, AutopilotPart, BackupOptions } from "../host/options.ts";
-export type { ClientLimits } from "../host/client-limits.ts";
-export type { ClientTls, PeerTls, PortTlsOptions } from "../host/tls.ts";
-export type { PeerTimeouts } from "../host/peer-port.ts";
+export type { ClientLimits } from "../host/ports/client-limits.ts";
+export type { ClientTls, PeerTls, PortTlsOptions } from "../host/ports/tls.ts";
+export type { PeerTimeouts } from "../host/ports/peer-port.ts";
 export type { MemberOptions } from "../server/member/options.ts";
 export type { EtcdVersion } from "../base/versions/server.ts";
 // These two files do not import the server, so only the thread that runs the member loads it.

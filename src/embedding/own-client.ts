@@ -6,8 +6,8 @@ import { withoutUndefined } from "../base/input/optional.ts";
 import { PEM_FILE, readLimitedFile } from "../base/platform/node/limited-file.ts";
 import { Etcd, type EtcdOptions, type EtcdTls } from "../client/etcd.ts";
 import { leaseDeputies } from "../client/sessions/lease-deputy.ts";
-import { maybeIssueOwnClientCertificate } from "../host/tls-settings.ts";
-import type { ClientTls } from "../host/tls.ts";
+import { maybeIssueOwnClientCertificate } from "../host/ports/tls-settings.ts";
+import type { ClientTls } from "../host/ports/tls.ts";
 import type { RunningMember } from "./running-member.ts";
 
 /**

@@ -6,7 +6,7 @@ import {
 } from "../autopilot/settings.ts";
 import { throwInvalidOptions } from "./invalid-options.ts";
 import type { AutopilotOptions, ServerOptions } from "./options.ts";
-import { checkPeerPort, checksPeerCertificates } from "./peer-port.ts";
+import { checkPeerPort, checksPeerCertificates } from "./ports/peer-port.ts";
 
 /**
  * Fills in the defaults, and checks that autopilot has a peer port if it needs to reach other

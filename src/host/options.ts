@@ -13,9 +13,9 @@ import type { Platform } from "../base/platform/platform.ts";
 import type { NodePlatformOptions } from "../base/platform/node/node-platform.ts";
 import type { MemberOptions } from "../server/member/options.ts";
 import type { BootProgress } from "../server/member/start/booted.ts";
-import type { ClientLimits } from "./client-limits.ts";
-import type { PeerTimeouts } from "./peer-port.ts";
-import type { ClientTls, PeerTls } from "./tls.ts";
+import type { ClientLimits } from "./ports/client-limits.ts";
+import type { PeerTimeouts } from "./ports/peer-port.ts";
+import type { ClientTls, PeerTls } from "./ports/tls.ts";
 
 // The options of an embedded member name these types, and `embedding` may not import their areas.
 export type { AutopilotPart } from "../autopilot/settings.ts";

@@ -21,9 +21,9 @@ import type { SharedPort } from "../net/grpc/port.ts";
 import type { Member, MemberHooks } from "../server/member/member.ts";
 import type { MemberOptions } from "../server/member/options.ts";
 import { WAITING_ELECTIONS } from "../server/member/start-hooks.ts";
-import type { HostedBackup } from "./backup.ts";
+import type { HostedBackup } from "./hosted-backup.ts";
 import type { HostControl } from "./host-control.ts";
-import { JournalPage } from "./journal-page.ts";
+import { JournalPage } from "./monitoring/journal-page.ts";
 import type { MemberResources } from "./member-resources.ts";
 import { STOP_GRACE_MS, stopServing } from "./stop-serving.ts";
 

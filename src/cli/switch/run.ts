@@ -8,7 +8,7 @@
 import { existsSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import { CodedError, describeError } from "../../base/errors.ts";
-import { usesGeneratedCertificate } from "../../host/tls.ts";
+import { usesGeneratedCertificate } from "../../host/ports/tls.ts";
 import { ClusterView } from "../../tools/doctor/cluster/cluster-view.ts";
 import { singleClient } from "../../tools/doctor/cluster/gather/endpoint-probe.ts";
 import { gatherFacts } from "../../tools/doctor/cluster/gather/gather.ts";

@@ -11,12 +11,12 @@
  * an https URL, the first byte of each connection shows whether it uses TLS. URLs of different
  * lists must not overlap.
  */
-import { includesAddress, listeningHost } from "../base/addresses/addresses.ts";
-import type { Optional } from "../base/input/optional.ts";
-import type { Address } from "../base/platform/address.ts";
-import type { ClientHttpOptions, ClientTraffic } from "../server/api/client-port.ts";
+import { includesAddress, listeningHost } from "../../base/addresses/addresses.ts";
+import type { Optional } from "../../base/input/optional.ts";
+import type { Address } from "../../base/platform/address.ts";
+import type { ClientHttpOptions, ClientTraffic } from "../../server/api/client-port.ts";
 import type { ClientLimits } from "./client-limits.ts";
-import { throwInvalidOptions } from "./invalid-options.ts";
+import { throwInvalidOptions } from "../invalid-options.ts";
 import type { ClientTls } from "./tls.ts";
 
 /** Where clients are served, and how. */

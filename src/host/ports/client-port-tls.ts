@@ -1,9 +1,9 @@
 /** Loads the TLS of the client ports and of the metrics ports, which share their options. */
-import type { Log } from "../base/platform/log.ts";
-import type { Platform } from "../base/platform/platform.ts";
-import type { PortTls } from "../net/grpc/port.ts";
-import { loadTls, type Tls } from "../net/tls/load-tls.ts";
-import { logRejectedConnection } from "../net/tls/server-tls.ts";
+import type { Log } from "../../base/platform/log.ts";
+import type { Platform } from "../../base/platform/platform.ts";
+import type { PortTls } from "../../net/grpc/port.ts";
+import { loadTls, type Tls } from "../../net/tls/load-tls.ts";
+import { logRejectedConnection } from "../../net/tls/server-tls.ts";
 import {
   type ClientPortsOptions,
   hasTlsUrl,

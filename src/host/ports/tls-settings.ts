@@ -3,16 +3,16 @@
  * which it loads the port's certificates, and a client certificate for the member's own program.
  */
 import { dirname, join } from "node:path";
-import { PEM_FILE, readLimitedFile } from "../base/platform/node/limited-file.ts";
-import { wallNow } from "../base/platform/node/real-time.ts";
-import type { Platform } from "../base/platform/platform.ts";
-import { hostOfUrl, REVOKED_CLIENTS_FILE } from "../base/reports/security-page.ts";
-import { issue, MEMBER_NAME, readAuthorities } from "../net/tls/authority.ts";
-import { autoTls } from "../net/tls/auto-tls.ts";
-import { RevocationsFile } from "../net/tls/revocations-file.ts";
-import type { TlsSettings } from "../net/tls/settings.ts";
-import type { Pair } from "../net/tls/x509/pair.ts";
-import { makeDirectoryWithParents } from "../server/member/start/steps/directories.ts";
+import { PEM_FILE, readLimitedFile } from "../../base/platform/node/limited-file.ts";
+import { wallNow } from "../../base/platform/node/real-time.ts";
+import type { Platform } from "../../base/platform/platform.ts";
+import { hostOfUrl, REVOKED_CLIENTS_FILE } from "../../base/reports/security-page.ts";
+import { issue, MEMBER_NAME, readAuthorities } from "../../net/tls/authority.ts";
+import { autoTls } from "../../net/tls/auto-tls.ts";
+import { RevocationsFile } from "../../net/tls/revocations-file.ts";
+import type { TlsSettings } from "../../net/tls/settings.ts";
+import type { Pair } from "../../net/tls/x509/pair.ts";
+import { makeDirectoryWithParents } from "../../server/member/start/steps/directories.ts";
 import {
   type PeerTls,
   type PortTlsOptions,
@@ -103,16 +103,18 @@ export async function withWithdrawalRecords(
   platform: Platform,
 ): Promise<TlsSettings> {
   const makeFolder = (path: string): Promise<void> => makeDirectoryWithParents(platform.disk, path);
-  const openRecord = (name: string): Promise<RevocationsFile> =>
-    RevocationsFile.open(dataDir, name, { ...platform, makeFolder });
+  const dependencies = { ...platform, makeFolder };
 
   let result = settings;
   const hasOptionalLists = (settings.optionalRevocationList ?? []).length > 0;
   if (hasOptionalLists) {
-    result = { ...result, knownRevocations: await openRecord("revoked-serials") };
+    const knownRevocations = await RevocationsFile.open(dataDir, "revoked-serials", dependencies);
+    result = { ...result, knownRevocations };
   }
   if (settings.trustedAuthority !== undefined) {
-    result = { ...result, removedAuthorities: await openRecord(`removed-${port}-authorities`) };
+    const name = `removed-${port}-authorities` as const;
+    const removedAuthorities = await RevocationsFile.open(dataDir, name, dependencies);
+    result = { ...result, removedAuthorities };
   }
   return result;
 }

@@ -10,15 +10,15 @@
  *   names of members, URLs and paths.
  * - Only root sees the backup's URL and the errors of the backup storage.
  */
-import type { Journal, JournalRow } from "../autopilot/journal.ts";
-import type { AutopilotSettings } from "../autopilot/settings.ts";
-import { shellWord } from "../base/display/shell-word.ts";
-import type { ClientSecurity } from "../net/grpc/handler.ts";
-import type { HttpRequest } from "../net/http/messages.ts";
-import { onlyGet } from "../server/api/http.ts";
-import { isUser, rejectionUnlessRoot } from "../server/api/root-only.ts";
-import type { PageHandler } from "../server/api/strangers.ts";
-import type { Member } from "../server/member/member.ts";
+import type { Journal, JournalRow } from "../../autopilot/journal.ts";
+import type { AutopilotSettings } from "../../autopilot/settings.ts";
+import { shellWord } from "../../base/display/shell-word.ts";
+import type { ClientSecurity } from "../../net/grpc/handler.ts";
+import type { HttpRequest } from "../../net/http/messages.ts";
+import { onlyGet } from "../../server/api/http.ts";
+import { isUser, rejectionUnlessRoot } from "../../server/api/root-only.ts";
+import type { PageHandler } from "../../server/api/strangers.ts";
+import type { Member } from "../../server/member/member.ts";
 
 const JOURNAL_PATH = "/walnut/autopilot";
 

@@ -4,18 +4,18 @@
  * The ports are bound before the member starts. Connections wait until the ports are served, either
  * by the member or by autopilot's stand-in.
  */
-import type { Address } from "../base/platform/address.ts";
-import type { Log } from "../base/platform/log.ts";
-import type { Platform } from "../base/platform/platform.ts";
-import { BoundPort, type PortTls, type SharedPort } from "../net/grpc/port.ts";
-import type { Tls } from "../net/tls/load-tls.ts";
+import type { Address } from "../../base/platform/address.ts";
+import type { Log } from "../../base/platform/log.ts";
+import type { Platform } from "../../base/platform/platform.ts";
+import { BoundPort, type PortTls, type SharedPort } from "../../net/grpc/port.ts";
+import type { Tls } from "../../net/tls/load-tls.ts";
 import {
   type ClientPortDependencies,
   type ServablePort,
   serveClientPort,
   serveMetricsPort,
-} from "../server/api/client-port.ts";
-import { serveStandIn, type StandInDependencies } from "../server/api/stand-in.ts";
+} from "../../server/api/client-port.ts";
+import { serveStandIn, type StandInDependencies } from "../../server/api/stand-in.ts";
 import { connectionLimits, grpcLimitsOf } from "./client-limits.ts";
 import {
   type ClientPortsOptions,

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { Journal } from "../autopilot/journal.ts";
-import type { AutopilotSettings } from "../autopilot/settings.ts";
-import { backupSettingsWait } from "../autopilot/restore/agreement.ts";
-import { failureWait } from "../autopilot/restore/decide-restore.ts";
-import { restoreCommand } from "../backup/service/restore-command.ts";
-import { nodePlatform } from "../base/platform/node/node-platform.ts";
-import { shellWord } from "../base/display/shell-word.ts";
+import { Journal } from "../../autopilot/journal.ts";
+import type { AutopilotSettings } from "../../autopilot/settings.ts";
+import { backupSettingsWait } from "../../autopilot/restore/agreement.ts";
+import { failureWait } from "../../autopilot/restore/decide-restore.ts";
+import { restoreCommand } from "../../backup/service/restore-command.ts";
+import { nodePlatform } from "../../base/platform/node/node-platform.ts";
+import { shellWord } from "../../base/display/shell-word.ts";
 import { JournalPage } from "./journal-page.ts";
 
 test("only root sees the URLs of this member's and the others' backups, however they are written", () => {

@@ -4,9 +4,9 @@
  * The leader's last upload may be long ago, and the backup may have been deleted since. So the page
  * `/walnut/backup` does not call a backup intact from memory: it asks the storage.
  */
-import type { BackupService } from "../backup/service/contract.ts";
-import { CodedError } from "../base/errors.ts";
-import type { Clock } from "../base/platform/clock.ts";
+import type { BackupService } from "../../backup/service/contract.ts";
+import { CodedError } from "../../base/errors.ts";
+import type { Clock } from "../../base/platform/clock.ts";
 
 /** The longest wait for a result. It is well within the timeout of a command that reads the page. */
 const WAIT_MS_MAX = 2500;

@@ -6,18 +6,18 @@
  * The page is for clients that may read the member list. Only root sees the fields that name users
  * or keys, and the reasons for autopilot's actions.
  */
-import type { AutopilotAction } from "../base/reports/autopilot-codes.ts";
-import { EVENTS_PATH } from "../base/incidents/events.ts";
-import type { Platform } from "../base/platform/platform.ts";
-import { NodeThreadCounters } from "../base/platform/node/thread-counters.ts";
-import { plainAnswer } from "../net/http/messages.ts";
-import { onlyGet } from "../server/api/http.ts";
-import { isUser, rejectionUnlessRoot } from "../server/api/root-only.ts";
-import type { PageHandler } from "../server/api/strangers.ts";
-import type { ClientUsage } from "../server/api/usage/client-usage.ts";
-import { EventLog, truncateEventText } from "../server/member/incidents/event-log.ts";
-import type { Recording } from "../server/member/incidents/recorder.ts";
-import type { MemberServices } from "../server/member/services.ts";
+import type { AutopilotAction } from "../../base/reports/autopilot-codes.ts";
+import { EVENTS_PATH } from "../../base/incidents/events.ts";
+import type { Platform } from "../../base/platform/platform.ts";
+import { NodeThreadCounters } from "../../base/platform/node/thread-counters.ts";
+import { plainAnswer } from "../../net/http/messages.ts";
+import { onlyGet } from "../../server/api/http.ts";
+import { isUser, rejectionUnlessRoot } from "../../server/api/root-only.ts";
+import type { PageHandler } from "../../server/api/strangers.ts";
+import type { ClientUsage } from "../../server/api/usage/client-usage.ts";
+import { EventLog, truncateEventText } from "../../server/member/incidents/event-log.ts";
+import type { Recording } from "../../server/member/incidents/recorder.ts";
+import type { MemberServices } from "../../server/member/services.ts";
 
 const ROOT_ONLY_FIELDS = new Set(["client", "reason"]);
 

@@ -5,14 +5,14 @@
  * A measurement may hang with its disk. It must then neither use up Node's thread pool, nor keep a
  * scrape from returning the other metrics.
  */
-import { dbGrowthBytes, isDiskBelowQuota, SMALL_DISK_ADVICE } from "../base/disk-room.ts";
-import { humanBytes } from "../base/display/human-bytes.ts";
-import type { Platform } from "../base/platform/platform.ts";
-import type { PartSpace } from "../base/reports/host-page.ts";
-import type { PrometheusMetrics } from "../server/api/metrics.ts";
-import type { Member } from "../server/member/member.ts";
-import type { MemberOptions } from "../server/member/options.ts";
-import { layoutOf } from "../storage/data-directory/layout.ts";
+import { dbGrowthBytes, isDiskBelowQuota, SMALL_DISK_ADVICE } from "../../base/disk-room.ts";
+import { humanBytes } from "../../base/display/human-bytes.ts";
+import type { Platform } from "../../base/platform/platform.ts";
+import type { PartSpace } from "../../base/reports/host-page.ts";
+import type { PrometheusMetrics } from "../../server/api/metrics.ts";
+import type { Member } from "../../server/member/member.ts";
+import type { MemberOptions } from "../../server/member/options.ts";
+import { layoutOf } from "../../storage/data-directory/layout.ts";
 
 export const FREE_SPACE_METRICS = {
   walnut_disk_free_bytes: {

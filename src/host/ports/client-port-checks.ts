@@ -1,5 +1,5 @@
 /** Checks the options of the client ports, before any port is bound or any file is read. */
-import { http2CipherProblem } from "../net/tls/cipher-suites.ts";
+import { http2CipherProblem } from "../../net/tls/cipher-suites.ts";
 import { checkClientAdmission, type Listener } from "./admission-checks.ts";
 import {
   type ClientPortsOptions,
@@ -8,7 +8,7 @@ import {
   planClientPorts,
   type PlannedPort,
 } from "./client-port-plan.ts";
-import { throwInvalidOptions } from "./invalid-options.ts";
+import { throwInvalidOptions } from "../invalid-options.ts";
 import { checkTlsOptions, type ClientTls, usesGeneratedCertificate } from "./tls.ts";
 
 /**

@@ -2,15 +2,15 @@
  * `GET /walnut/backup` shows the state of the member's backup as JSON. Any client may read the
  * page, but only root sees the backup's URL and the detailed reasons of its problems.
  */
-import type { BackupService } from "../backup/service/contract.ts";
-import { lagMsOf } from "../backup/service/metrics.ts";
-import type { Clock } from "../base/platform/clock.ts";
-import { DAY_MS } from "../base/units.ts";
-import { onlyGet } from "../server/api/http.ts";
-import { isUser, rejectionUnlessRoot } from "../server/api/root-only.ts";
-import type { PageHandler } from "../server/api/strangers.ts";
-import type { Member } from "../server/member/member.ts";
-import { BackupStorageCheck } from "./store-look.ts";
+import type { BackupService } from "../../backup/service/contract.ts";
+import { lagMsOf } from "../../backup/service/metrics.ts";
+import type { Clock } from "../../base/platform/clock.ts";
+import { DAY_MS } from "../../base/units.ts";
+import { onlyGet } from "../../server/api/http.ts";
+import { isUser, rejectionUnlessRoot } from "../../server/api/root-only.ts";
+import type { PageHandler } from "../../server/api/strangers.ts";
+import type { Member } from "../../server/member/member.ts";
+import { BackupStorageCheck } from "./backup-storage-check.ts";
 
 const BACKUP_PATH = "/walnut/backup";
 /** How long the page shows an automatic restore. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { silentLog } from "../base/platform/log.ts";
+import { silentLog } from "../../base/platform/log.ts";
 import { checksPeerCertificates, checkPeerPort, chooseLocalAddress } from "./peer-port.ts";
 import type { PeerTls } from "./tls.ts";
 

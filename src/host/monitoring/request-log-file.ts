@@ -11,10 +11,10 @@
  */
 import { constants } from "node:fs";
 import { type FileHandle, open, stat } from "node:fs/promises";
-import { describeError } from "../base/errors.ts";
-import type { Clock } from "../base/platform/clock.ts";
-import type { RequestLog } from "../server/api/usage/call-account.ts";
-import { throwInvalidOptions } from "./invalid-options.ts";
+import { describeError } from "../../base/errors.ts";
+import type { Clock } from "../../base/platform/clock.ts";
+import type { RequestLog } from "../../server/api/usage/call-account.ts";
+import { throwInvalidOptions } from "../invalid-options.ts";
 
 /** New lines are dropped while this many characters wait to be written. */
 const QUEUED_LENGTH_MAX = 4 * 1024 * 1024;

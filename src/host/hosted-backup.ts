@@ -17,7 +17,7 @@ import type { PrometheusMetrics } from "../server/api/metrics.ts";
 import type { PageHandler } from "../server/api/strangers.ts";
 import type { Member } from "../server/member/member.ts";
 import { defaultOptions, type MemberOptions } from "../server/member/options.ts";
-import { backupEndpoint } from "./backup-page.ts";
+import { backupEndpoint } from "./monitoring/backup-page.ts";
 import { throwInvalidOptions } from "./invalid-options.ts";
 import type { ServerOptions } from "./options.ts";
 

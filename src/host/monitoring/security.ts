@@ -3,7 +3,7 @@
  * anybody on the network can use. `GET /walnut/security` shows the same to root, together with the
  * CAs that the ports trust and the certificates that are in use.
  */
-import type { Log } from "../base/platform/log.ts";
+import type { Log } from "../../base/platform/log.ts";
 import {
   type DescribeFolder,
   isOnNetwork,
@@ -11,13 +11,13 @@ import {
   SECURITY_PATH,
   type SecurityPage,
   type UsedCertificate,
-} from "../base/reports/security-page.ts";
-import type { Tls } from "../net/tls/load-tls.ts";
-import { onlyGet } from "../server/api/http.ts";
-import { rejectionUnlessRoot } from "../server/api/root-only.ts";
-import type { PageHandler } from "../server/api/strangers.ts";
-import type { MemberServices } from "../server/member/services.ts";
-import { type PortTlsOptions, requiresCertificates } from "./tls.ts";
+} from "../../base/reports/security-page.ts";
+import type { Tls } from "../../net/tls/load-tls.ts";
+import { onlyGet } from "../../server/api/http.ts";
+import { rejectionUnlessRoot } from "../../server/api/root-only.ts";
+import type { PageHandler } from "../../server/api/strangers.ts";
+import type { MemberServices } from "../../server/member/services.ts";
+import { type PortTlsOptions, requiresCertificates } from "../ports/tls.ts";
 
 type PortKind = "client" | "peer";
 

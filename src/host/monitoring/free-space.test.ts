@@ -1,9 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SimDisk } from "../../sim/disk.ts";
-import { diskErrorOf } from "../base/platform/disk-error.ts";
-import type { DiskSpace } from "../base/platform/disk.ts";
-import { machineOf, timePassesUntil, type Machine } from "../server/member/test-support/fixture.ts";
+import { SimDisk } from "../../../sim/disk.ts";
+import { diskErrorOf } from "../../base/platform/disk-error.ts";
+import type { DiskSpace } from "../../base/platform/disk.ts";
+import {
+  machineOf,
+  timePassesUntil,
+  type Machine,
+} from "../../server/member/test-support/fixture.ts";
 import { FreeSpace } from "./free-space.ts";
 
 const left = (freeBytes: number): Promise<DiskSpace> =>

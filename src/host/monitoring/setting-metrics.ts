@@ -1,8 +1,8 @@
 /** The metrics that show how a member is set up: its version, its timeouts and its certificates. */
-import type { Tls } from "../net/tls/load-tls.ts";
-import type { PrometheusMetrics } from "../server/api/metrics.ts";
-import type { MemberOptions } from "../server/member/options.ts";
-import { VERSION } from "./version.ts";
+import type { Tls } from "../../net/tls/load-tls.ts";
+import type { PrometheusMetrics } from "../../server/api/metrics.ts";
+import type { MemberOptions } from "../../server/member/options.ts";
+import { VERSION } from "../version.ts";
 
 export const SETTING_METRICS = {
   walnut_build_info: {

@@ -5,13 +5,13 @@
  *
  * The page is for clients that may read the member list.
  */
-import { describeError } from "../base/errors.ts";
-import { HOST_PATH, type HostPage, type RejectedPeer } from "../base/reports/host-page.ts";
-import { plainAnswer } from "../net/http/messages.ts";
-import { onlyGet } from "../server/api/http.ts";
-import { isUser, rejectionUnlessRoot } from "../server/api/root-only.ts";
-import type { PageHandler } from "../server/api/strangers.ts";
-import type { MemberServices } from "../server/member/services.ts";
+import { describeError } from "../../base/errors.ts";
+import { HOST_PATH, type HostPage, type RejectedPeer } from "../../base/reports/host-page.ts";
+import { plainAnswer } from "../../net/http/messages.ts";
+import { onlyGet } from "../../server/api/http.ts";
+import { isUser, rejectionUnlessRoot } from "../../server/api/root-only.ts";
+import type { PageHandler } from "../../server/api/strangers.ts";
+import type { MemberServices } from "../../server/member/services.ts";
 import type { FreeSpace } from "./free-space.ts";
 
 /** @param peerUrls the peer URLs that the options advertise, or none without a peer port */

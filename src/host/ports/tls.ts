@@ -10,9 +10,9 @@
  *   authority (CA). etcd has no such option.
  */
 import { isIP } from "node:net";
-import { cipherList } from "../net/tls/cipher-suites.ts";
-import { type TlsVersion, versionsProblem } from "../net/tls/settings.ts";
-import { throwInvalidOptions } from "./invalid-options.ts";
+import { cipherList } from "../../net/tls/cipher-suites.ts";
+import { type TlsVersion, versionsProblem } from "../../net/tls/settings.ts";
+import { throwInvalidOptions } from "../invalid-options.ts";
 
 /** TLS options of a port. Files are paths of PEM files. */
 export interface PortTlsOptions {

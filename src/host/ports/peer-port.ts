@@ -3,18 +3,18 @@
  * speaks etcd's peer protocol on it.
  */
 import { isIP } from "node:net";
-import type { Optional } from "../base/input/optional.ts";
-import { PEER_REQUESTS_BYTES_MAX, REQUEST_OVERHEAD_BYTES } from "../base/limits.ts";
-import type { Log } from "../base/platform/log.ts";
-import type { Platform } from "../base/platform/platform.ts";
-import { loadClientTls, loadTls, type Tls } from "../net/tls/load-tls.ts";
-import type { TlsSettings } from "../net/tls/settings.ts";
-import type { MemberOptions } from "../server/member/options.ts";
-import { HttpPeers } from "../server/peer/http-peers.ts";
-import type { PeerMetrics } from "../server/peer/metrics.ts";
-import { isPeerUrl, peerAddress } from "../server/peer/urls.ts";
+import type { Optional } from "../../base/input/optional.ts";
+import { PEER_REQUESTS_BYTES_MAX, REQUEST_OVERHEAD_BYTES } from "../../base/limits.ts";
+import type { Log } from "../../base/platform/log.ts";
+import type { Platform } from "../../base/platform/platform.ts";
+import { loadClientTls, loadTls, type Tls } from "../../net/tls/load-tls.ts";
+import type { TlsSettings } from "../../net/tls/settings.ts";
+import type { MemberOptions } from "../../server/member/options.ts";
+import { HttpPeers } from "../../server/peer/http-peers.ts";
+import type { PeerMetrics } from "../../server/peer/metrics.ts";
+import { isPeerUrl, peerAddress } from "../../server/peer/urls.ts";
 import { checkPeerAdmission } from "./admission-checks.ts";
-import { throwInvalidOptions } from "./invalid-options.ts";
+import { throwInvalidOptions } from "../invalid-options.ts";
 import { peerTrustSettings, tlsSettings, withWithdrawalRecords } from "./tls-settings.ts";
 import {
   checkTlsOptions,

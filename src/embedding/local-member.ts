@@ -120,7 +120,7 @@ function warnIfInitialClusterIsIgnored(
   if (isMeantToBeAlone || member.clusterView().members.length > 1) return;
 
   program.warn(
-    `"initialCluster" lists ${listedCount} members, but ${JSON.stringify(dataDir)} already holds a cluster of this member alone, which it stays. ` +
+    `"initialCluster" lists ${listedCount} members, but ${JSON.stringify(dataDir)} already holds a cluster of this member alone, so the member stays alone. ` +
       "The option applies only to an empty data directory; add members with `walnut member add`",
   );
 }

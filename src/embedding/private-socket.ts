@@ -59,8 +59,8 @@ export class PrivateSocket {
       }
     }
     return rejectOptions(
-      `cannot make a folder for the member's socket (${failures.join("; ")}): ` +
-        'set TMPDIR to a writable folder with a short path, or give the option "listenClientUrls"',
+      `cannot create a directory for the member's socket (${failures.join("; ")}): ` +
+        'set TMPDIR to a writable directory with a short path, or give the option "listenClientUrls"',
     );
   }
 

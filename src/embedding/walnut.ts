@@ -208,7 +208,7 @@ async function startMember(
 
 function warnOfUnhandledFailure(error: unknown): void {
   warn(
-    `the member has failed and serves no more (handle this with "onFailure"): ${describeError(error)}`,
+    `the member has failed and no longer serves clients (handle this with "onFailure"): ${describeError(error)}`,
   );
 }
 

@@ -90,7 +90,7 @@ export class FreeSpace {
     if (!isDiskBelowQuota({ quotaBytes, fileBytes, freeBytes, segmentBytes })) return;
 
     this.#dependencies.log.warn(
-      "the disk has too little room for the quota, and the member stops when the disk is full",
+      "the disk has too little free space for the quota, and the member stops when the disk is full",
       {
         "data-dir": dataDir,
         free: humanBytes(freeBytes),

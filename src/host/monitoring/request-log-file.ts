@@ -53,7 +53,7 @@ export class RequestLogFile implements RequestLog {
   static async open(path: string, clock: Clock): Promise<RequestLogFile> {
     const file = await openForAppending(path).catch((error: unknown) =>
       throwInvalidOptions(
-        `--request-log: ${path} cannot be written (${describeError(error)}); give a file in a folder that exists, or a named pipe`,
+        `--request-log: ${path} cannot be written (${describeError(error)}); give a file in a directory that exists, or a named pipe`,
       ),
     );
     return new RequestLogFile(path, file, clock);

@@ -176,7 +176,7 @@ export class TestMember {
   async start(): Promise<void> {
     invariant(
       this.#running === undefined && this.#pendingStart === undefined,
-      `${this.name} runs already`,
+      `${this.name} is already running`,
     );
     const started = this.bind().then((resources) => this.run(resources, this.#initialCluster));
     // `fastForwardElection` reports a failure of the start, so `ended` can ignore it.

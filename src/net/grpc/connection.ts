@@ -21,7 +21,8 @@
  */
 import type { Duplex } from "node:stream";
 import { plainBytes } from "../../base/binary/bytes.ts";
-import { Http2Connection, type Http2Listener } from "../http2/connection.ts";
+import { Http2Connection } from "../http2/connection.ts";
+import type { Http2Listener } from "../http2/listener.ts";
 import { type FieldBlock, OutgoingFields } from "../http2/fields.ts";
 import { ErrorCode } from "../http2/frames.ts";
 import type { BodyInParts, BodyOnDemand, Http2Stream } from "../http2/stream.ts";

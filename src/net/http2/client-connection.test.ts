@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import * as fc from "fast-check";
-import { Http2Connection, type Http2Listener } from "./connection.ts";
+import { Http2Connection } from "./connection.ts";
+import type { Http2Listener } from "./listener.ts";
 import { OutgoingFields } from "./fields.ts";
 import { ErrorCode, Flag, FrameType, SettingId } from "./frames.ts";
 import { HTTP2_LIMITS } from "./limits.ts";

@@ -1,35 +1,36 @@
 /**
- * The client side of an HTTP/2 connection (RFC 9113) as a state machine, like `connection.ts` for
- * servers: the input is the server's bytes, the output is calls of a listener and bytes for the
- * server. It has no socket, timer or clock.
+ * The client side of an HTTP/2 connection (RFC 9113).
+ *
+ * Like the server side in `connection.ts`, it is a state machine without a socket, timer or clock.
+ * Its owner passes the server's bytes to `receive`, which calls the `Http2ClientListener`. After
+ * that, and after sending, the owner calls `pump` and writes the result of `takeOutput`.
  *
  * Invariants:
  *
- * - A protocol violation of the server ends the connection (`fault`) or the stream; nothing is
- *   thrown.
- * - Each opened stream ends once for its user: with the last frame of a complete answer, by
- *   `reset`, or by `onEarlyEnd`.
- * - Streams are opened only after the server's SETTINGS, up to its limit, and never after a GOAWAY.
- * - Memory: one incomplete frame, one field block, and a window of data for each stream.
+ * - A protocol violation of the server never throws. It ends the connection (`fault`) or the
+ *   stream.
+ * - For the owner, each stream ends exactly once: with the last frame of a complete response, by a
+ *   call of `reset`, or with `onEarlyEnd`.
+ * - Streams are opened only while `canOpen`: after the server's SETTINGS, up to its limit of
+ *   streams, and never after a GOAWAY.
+ * - The memory is bounded: one incomplete frame, one incomplete field block, and one window of data
+ *   for each stream.
  */
 import { NumberTable } from "../../base/collections/number-table.ts";
-import { answerHeadFlaw, answerTrailersFlaw } from "./answer-rules.ts";
-import { BlockReader } from "./block-reader.ts";
-import type { Http2ClientListener, EarlyEnd } from "./client-listener.ts";
+import type { EarlyEnd, Http2ClientListener } from "./client-listener.ts";
+import { ConnectionWindow } from "./connection-window.ts";
 import type { FieldBlock, OutgoingFields } from "./fields.ts";
 import {
-  frameFlaw,
+  findFrameFault,
+  findSettingFault,
   type Http2Fault,
-  LARGE_WINDOW,
   leadingBytes,
   paddingBytes,
-  SETTING_BYTES,
-  settingAt,
-  settingFlaw,
+  WINDOW_TOO_LARGE,
 } from "./frame-rules.ts";
 import {
   DEFAULT_FRAME_BYTES_MAX,
-  DEFAULT_WINDOW_BYTES,
+  DEFAULT_HEADER_TABLE_BYTES,
   ErrorCode,
   Flag,
   FRAME_HEADER_BYTES,
@@ -41,115 +42,167 @@ import {
   uint31At,
   WINDOW_BYTES_MAX,
 } from "./frames.ts";
-import { HpackError } from "./hpack-decoder.ts";
+import { HpackDecoder, HpackError } from "./hpack-decoder.ts";
 import type { Http2ClientLimits } from "./limits.ts";
+import { PartialBlock } from "./partial-block.ts";
 import { PartialFrame } from "./partial-frame.ts";
-import { goawayPayload, settingsPayload } from "./payloads.ts";
+import {
+  GOAWAY_FIXED_BYTES,
+  goawayPayload,
+  SETTING_BYTES,
+  settingAt,
+  settingsPayload,
+} from "./payloads.ts";
 import { RecentResets } from "./recent-resets.ts";
-import { type Allocate, Sender } from "./sender.ts";
-import { describeStranger } from "./server-greeting.ts";
+import { findResponseHeadersFlaw, findResponseTrailersFlaw } from "./response-rules.ts";
+import { type Allocate, allocateNewBuffer, isOutputEnded, Sender } from "./sender.ts";
+import { describeWrongProtocol } from "./server-greeting.ts";
 import { Http2Stream } from "./stream.ts";
 
-/** Adds what only streams of a client have. */
+/** More acknowledgements than this between two calls of `takeOutput` are a PING or SETTINGS flood. */
+const UNSENT_ACKNOWLEDGEMENTS_MAX = 10_000;
+
+/**
+ * A field block may have this many frames, and one more for each `BYTES_PER_BLOCK_FRAME` of its
+ * size. That stops a flood of empty CONTINUATION frames.
+ */
+const BLOCK_FRAMES_ALLOWED = 64;
+const BYTES_PER_BLOCK_FRAME = 1_024;
+
+/** The debug data of a GOAWAY is truncated to this size. */
+const GOAWAY_TEXT_BYTES_MAX = 256;
+
+const WRONG_CONTENT_LENGTH = "the content differs from the content-length";
+const NO_BYTES = new Uint8Array(0);
+
 class ClientStream<User> extends Http2Stream<User> {
-  hasHead = false;
+  /** Whether the response's headers have arrived, so that the next field block is its trailers. */
+  hasResponseHeaders = false;
 }
 
-/** Acknowledgements that the server has not read; more are a flood of PING or SETTINGS. */
-const ACKNOWLEDGEMENTS_MAX = 10_000;
-
-const newBytes: Allocate = (bytesMin) => new Uint8Array(bytesMin);
-
+/** `User` is the type of the data that the connection's owner attaches to each stream. */
 export class Http2ClientConnection<User> {
   readonly #limits: Http2ClientLimits;
   readonly #listener: Http2ClientListener<User>;
   readonly #sender: Sender<User>;
-  readonly #blocks: BlockReader;
-  readonly #partial = new PartialFrame();
+  readonly #decoder: HpackDecoder;
+  readonly #receiveWindow: ConnectionWindow;
+  readonly #partialFrame = new PartialFrame();
+  readonly #partialBlock: PartialBlock;
+
+  /** The open streams, by ID. */
   readonly #streams = new NumberTable<ClientStream<User>>();
-  #nextId = 1;
-  #hasSettings = false;
+  readonly #recentResets = new RecentResets();
+  #nextStreamId = 1;
+
+  #hasServerSettings = false;
+  /** The server's SETTINGS_MAX_CONCURRENT_STREAMS. */
   #streamsMax = Number.POSITIVE_INFINITY;
-  #unreadAcknowledgements = 0;
-  #receiveWindow = DEFAULT_WINDOW_BYTES;
-  /** Received bytes that were not added to the window again. */
-  #receivedBytes = 0;
-  readonly #resets = new RecentResets();
-  /** The last stream that the server processes, from its GOAWAY. */
+  /** The number of PING and SETTINGS acknowledgements in the output. */
+  #unsentAcknowledgements = 0;
+
+  /**
+   * The headers and the trailers that passed their checks last. A server repeats them, and the
+   * decoder then returns the same object, which needs no second check.
+   */
+  #lastValidHeaders: FieldBlock | undefined;
+  #lastValidTrailers: FieldBlock | undefined;
+
+  /** The last stream that the server processes, from its GOAWAY. Undefined before a GOAWAY. */
   #lastServedId: number | undefined;
   #fault: Http2Fault | undefined;
-  #closed = false;
-  /** The blocks that were checked last: servers repeat them. */
-  #validHead: FieldBlock | undefined;
-  #validTrailers: FieldBlock | undefined;
+  #isClosed = false;
 
-  /** @param allocate provides output buffers, which `takeOutput` returns */
+  /**
+   * Creates a connection, with the preface and the client's SETTINGS in its output.
+   *
+   * @param allocate provides the buffers that `takeOutput` returns
+   */
   constructor(
     limits: Http2ClientLimits,
     listener: Http2ClientListener<User>,
-    allocate: Allocate = newBytes,
+    allocate: Allocate = allocateNewBuffer,
   ) {
     this.#limits = limits;
     this.#listener = listener;
-    this.#blocks = new BlockReader(limits);
-    const events = {
-      onSent: (stream: Http2Stream<User>) => {
-        if (stream.remoteEnded) this.#close(stream);
+    this.#partialBlock = new PartialBlock(limits.headerBlockBytesMax);
+    this.#decoder = new HpackDecoder({
+      tableBytesMax: DEFAULT_HEADER_TABLE_BYTES,
+      listBytesMax: limits.headerListBytesMax,
+      fieldsMax: limits.headerFieldsMax,
+    });
+    this.#sender = new Sender<User>(
+      limits,
+      {
+        onSent: (stream) => this.#onRequestSent(stream),
+        onDrained: (stream) => listener.onDrain(stream),
       },
-      onDrained: (stream: Http2Stream<User>) => listener.onDrain(stream),
-    };
-    this.#sender = new Sender(limits, events, allocate);
-    this.#greet();
+      allocate,
+    );
+    this.#receiveWindow = new ConnectionWindow(limits.connectionWindowBytes, this.#sender);
+
+    this.#sender.writeBytes(PREFACE);
+    this.#sendSettings();
+    this.#receiveWindow.open();
   }
 
+  // ---- State.
+
+  /** The number of open streams. */
   get streamCount(): number {
     return this.#streams.size;
   }
+
   /**
-   * Set when the connection has ended because of an error: GOAWAY is in the output, and further
-   * input is ignored.
+   * Why the connection has ended, or undefined if it has not. Once it has ended, all input is
+   * ignored. After `fail` or a protocol violation, GOAWAY is in the output.
    */
   get fault(): Http2Fault | undefined {
     return this.#fault;
   }
-  /** Whether the server's SETTINGS were received. */
+
+  /** Whether the server's SETTINGS have arrived. */
   get isEstablished(): boolean {
-    return this.#hasSettings;
+    return this.#hasServerSettings;
   }
+
   /** Whether the server accepts another stream now. */
   get canOpen(): boolean {
     return this.isOpenForStreams && this.#streams.size < this.#streamsMax;
   }
-  /** Whether streams can be opened, now or when others have ended. */
+
+  /** Whether the server accepts another stream, either now or when an open stream has ended. */
   get isOpenForStreams(): boolean {
-    return this.#hasSettings && !this.#isEnding && this.#nextId <= STREAM_ID_MAX;
+    const isEnding = this.#lastServedId !== undefined || this.#fault !== undefined;
+    return this.#hasServerSettings && !isEnding && this.#nextStreamId <= STREAM_ID_MAX;
   }
-  get #isEnding(): boolean {
-    return this.#lastServedId !== undefined || this.#fault !== undefined;
-  }
+
+  /** Whether a stream waits for `pump`. A stream that waits for its own window does not count. */
   get hasQueue(): boolean {
-    return this.#sender.hasRing;
+    return this.#sender.hasScheduledStreams;
   }
+
+  /** The number of bytes that `takeOutput` would return. */
   get outputBytes(): number {
     return this.#sender.outputBytes;
   }
 
   // ---- Output.
 
-  /** Moves queued data to the output, as far as windows and the output limit allow. */
+  /** Moves queued data to the output, as far as the server's windows and `outputMarkBytes` allow. */
   pump(): void {
     this.#sender.pump();
   }
 
-  /** Returns the bytes to write. The caller owns the buffer. */
+  /** Removes and returns the bytes to write to the socket. The caller owns the buffer. */
   takeOutput(): Uint8Array {
-    this.#unreadAcknowledgements = 0;
-    return this.#sender.take();
+    this.#unsentAcknowledgements = 0;
+    return this.#sender.takeOutput();
   }
 
   /**
-   * Sends a request with one message. Only while `canOpen`. `prefix` is copied, `body` must not
-   * change.
+   * Sends a whole request with one message. Call it only while `canOpen`. The message consists of
+   * `prefix`, which is copied, and `body`, which must not change afterwards.
    */
   request(
     user: User,
@@ -158,146 +211,170 @@ export class Http2ClientConnection<User> {
     body: Uint8Array,
   ): Http2Stream<User> {
     const stream = this.open(user, head);
-    this.#sender.sendOnly(stream, prefix, body);
+    this.#sender.sendAndEndRequest(stream, prefix, body);
     return stream;
   }
 
-  /** Starts a request whose content follows. Only while `canOpen`. */
+  /** Starts a request whose messages follow with `send`. Call it only while `canOpen`. */
   open(user: User, head: OutgoingFields): Http2Stream<User> {
     const stream = new ClientStream<User>(
-      this.#nextId,
+      this.#nextStreamId,
       this.#limits.streamWindowBytes,
       this.#sender.initialWindow,
     );
-    this.#nextId += 2;
+    this.#nextStreamId += 2;
     stream.user = user;
     this.#streams.add(stream.id, stream);
-    this.#sender.open(stream, head);
+    this.#sender.sendRequestHeaders(stream, head);
     return stream;
   }
 
-  /** `prefix` is copied, `body` must not change. False if the queue is full: wait for `onDrain`. */
+  /**
+   * Sends one message of a request. `prefix` is copied, and `body` must not change afterwards.
+   *
+   * @returns false if the request has ended, or if its queue is now full. In the second case the
+   *   message is queued, and the caller should wait for `onDrain`.
+   */
   send(stream: Http2Stream<User>, prefix: Uint8Array, body: Uint8Array): boolean {
-    return this.#hasEnded(stream) ? false : this.#sender.send(stream, prefix, body);
+    if (isOutputEnded(stream)) return false;
+    return this.#sender.send(stream, prefix, body);
   }
 
-  /** Ends a request. */
+  /** Ends a request after its queued messages. */
   end(stream: Http2Stream<User>): void {
-    if (!this.#hasEnded(stream)) this.#sender.end(stream);
-  }
-
-  #hasEnded(stream: Http2Stream<User>): boolean {
-    return stream.closed || stream.localEnded || stream.queuedTrailers !== undefined;
-  }
-
-  /** Ends a stream whose answer is complete: the server needs the rest of the request no longer. */
-  conclude(stream: Http2Stream<User>): void {
-    if (stream.hasQueue) this.reset(stream, ErrorCode.noError);
-    else this.end(stream);
-  }
-
-  /** Resets a stream. `onEarlyEnd` is not called. */
-  reset(stream: Http2Stream<User>, code: ErrorCode): void {
-    if (stream.closed) return;
-    if (!stream.remoteEnded) this.#resets.add(stream.id);
-    this.#sender.controlNumber(FrameType.rstStream, stream.id, code);
-    this.#close(stream);
+    if (!isOutputEnded(stream)) this.#sender.endRequest(stream);
   }
 
   /**
-   * Enlarges the server's window for a stream again, once half of it is used. @param unreadBytes
-   * data that the user has received but not consumed; negative for data that it awaits in any case
+   * Ends a stream whose response is complete. The server no longer needs the rest of the request,
+   * so queued messages are discarded with a reset.
+   */
+  conclude(stream: Http2Stream<User>): void {
+    if (stream.hasQueue) {
+      this.reset(stream, ErrorCode.noError);
+    } else {
+      this.end(stream);
+    }
+  }
+
+  /** Resets a stream, and discards its queue. `onEarlyEnd` is not called. */
+  reset(stream: Http2Stream<User>, code: ErrorCode): void {
+    if (stream.closed) return;
+    if (!stream.remoteEnded) this.#recentResets.add(stream.id);
+    this.#sender.writeNumberFrame(FrameType.rstStream, stream.id, code);
+    this.#closeStream(stream);
+  }
+
+  /**
+   * Lets the server send more on a stream, so that its window and the unread data together make
+   * `streamWindowBytes`. An increment of less than half of that size is not worth a frame.
+   *
+   * @param unreadBytes the data that the owner has received but not consumed. A negative number
+   *   stands for data that the owner awaits in any case, and enlarges the window.
    */
   refill(stream: Http2Stream<User>, unreadBytes: number): void {
     if (stream.closed || stream.remoteEnded) return;
-    const more =
-      Math.min(WINDOW_BYTES_MAX, this.#limits.streamWindowBytes - unreadBytes) -
-      stream.receiveWindow;
-    if (more * 2 < this.#limits.streamWindowBytes) return;
-    stream.receiveWindow += more;
-    this.#sender.controlNumber(FrameType.windowUpdate, stream.id, more);
+    const { streamWindowBytes } = this.#limits;
+    const targetWindow = Math.min(WINDOW_BYTES_MAX, streamWindowBytes - unreadBytes);
+    const increment = targetWindow - stream.receiveWindow;
+    if (increment * 2 < streamWindowBytes) return;
+
+    stream.receiveWindow += increment;
+    this.#sender.writeNumberFrame(FrameType.windowUpdate, stream.id, increment);
   }
 
+  /** Sends a PING with a payload of eight bytes. `onPong` reports its acknowledgement. */
   ping(payload: Uint8Array): void {
-    this.#sender.control(FrameType.ping, Flag.none, 0, payload);
+    this.#sender.writeFrame(FrameType.ping, Flag.none, 0, payload);
   }
 
   /**
-   * Ends the connection: adds GOAWAY to the output and ignores further input. Streams are ended by
-   * `close`.
+   * Ends the connection: adds GOAWAY to the output, and ignores further input. `text` is only for
+   * `fault`, and is not sent. The streams stay open until `close` is called.
    */
   fail(code: ErrorCode, text: string): void {
     if (this.#fault !== undefined) return;
     this.#fault = { code, text };
-    this.#sender.control(FrameType.goaway, Flag.none, 0, goawayPayload(0, code, ""));
+    this.#sender.writeFrame(FrameType.goaway, Flag.none, 0, goawayPayload(0, code, ""));
   }
 
-  /** Reports the end of the connection to all streams, when the socket is closed or about to be. */
+  /**
+   * Ends all streams as `lost`, and discards the output. Call it when the socket is closed, or is
+   * about to be.
+   */
   close(): void {
-    if (this.#closed) return;
-    this.#closed = true;
+    if (this.#isClosed) return;
+    this.#isClosed = true;
     this.#fault ??= { code: ErrorCode.noError, text: "the connection is closed" };
+
     for (const stream of this.#streams.values()) {
       if (!stream.closed) this.#endEarly(stream, { kind: "lost" });
     }
     this.#sender.clear();
-    this.#partial.clear();
+    this.#partialFrame.clear();
   }
 
-  /** Sends the preface and this side's SETTINGS, and enlarges the connection's window. */
-  #greet(): void {
-    const { streamWindowBytes, headerListBytesMax, connectionWindowBytes } = this.#limits;
+  #sendSettings(): void {
     const payload = settingsPayload([
       [SettingId.enablePush, 0],
-      [SettingId.initialWindowSize, streamWindowBytes],
-      [SettingId.maxHeaderListSize, headerListBytesMax],
+      [SettingId.initialWindowSize, this.#limits.streamWindowBytes],
+      [SettingId.maxHeaderListSize, this.#limits.headerListBytesMax],
     ]);
-    this.#sender.raw(PREFACE);
-    this.#sender.control(FrameType.settings, Flag.none, 0, payload);
-    const more = connectionWindowBytes - DEFAULT_WINDOW_BYTES;
-    if (more <= 0) return;
-    this.#receiveWindow += more;
-    this.#sender.controlNumber(FrameType.windowUpdate, 0, more);
+    this.#sender.writeFrame(FrameType.settings, Flag.none, 0, payload);
   }
 
-  // ---- Reading frames.
+  // ---- Splitting the input into frames.
 
+  /** Processes bytes from the server, which may begin and end anywhere in a frame. */
   receive(bytes: Uint8Array): void {
     if (this.#fault !== undefined) return;
+
     let at = 0;
-    if (!this.#partial.isEmpty) at = this.#completePartial(bytes);
+    if (!this.#partialFrame.isEmpty) at = this.#continuePartialFrame(bytes);
+
+    // Read the complete frames in place, without a copy.
     while (this.#fault === undefined && bytes.length - at >= FRAME_HEADER_BYTES) {
       const length = frameLengthAt(bytes, at);
-      if (!this.#checkLength(bytes, at, length)) return;
+      if (!this.#checkFrameLength(bytes, at, length)) return;
       const end = at + FRAME_HEADER_BYTES + length;
       if (end > bytes.length) break;
       this.#readFrame(bytes, at, length);
       at = end;
     }
-    if (this.#fault === undefined && at < bytes.length) this.#partial.keep(bytes, at);
+
+    if (this.#fault === undefined && at < bytes.length) this.#partialFrame.begin(bytes, at);
   }
 
-  /** Continues an incomplete frame; returns the position after it. */
-  #completePartial(bytes: Uint8Array): number {
-    const at = this.#partial.add(bytes, 0);
-    if (!this.#checkLength(this.#partial.start, 0, this.#partial.length)) return bytes.length;
-    const frame = this.#partial.take();
+  /** Adds input to the incomplete frame, and reads it if it is complete. Returns the next offset. */
+  #continuePartialFrame(bytes: Uint8Array): number {
+    const next = this.#partialFrame.append(bytes, 0);
+    const { receivedBytes, payloadLength } = this.#partialFrame;
+    if (!this.#checkFrameLength(receivedBytes, 0, payloadLength)) return bytes.length;
+
+    const frame = this.#partialFrame.maybeTake();
     if (frame !== undefined) this.#readFrame(frame, 0, frame.length - FRAME_HEADER_BYTES);
-    return at;
+    return next;
   }
 
-  #checkLength(bytes: Uint8Array, at: number, length: number): boolean {
+  /**
+   * Ends the connection and returns false if the payload of the frame at `at` is too large. The
+   * first bytes of other protocols read as such a length, so this check also detects them.
+   */
+  #checkFrameLength(bytes: Uint8Array, at: number, length: number): boolean {
     if (length <= DEFAULT_FRAME_BYTES_MAX) return true;
-    const text = this.#hasSettings
+    const text = this.#hasServerSettings
       ? `a frame of ${length} bytes, the limit is ${DEFAULT_FRAME_BYTES_MAX}`
-      : describeStranger(bytes, at);
+      : describeWrongProtocol(bytes, at);
     this.fail(ErrorCode.frameSizeError, text);
     return false;
   }
 
+  /** Reads the complete frame at `at`, whose payload has `length` bytes. */
   #readFrame(bytes: Uint8Array, at: number, length: number): void {
-    const flaw = frameFlaw(bytes, at, length, this.#blocks.streamId, this.#hasSettings);
-    if (flaw !== undefined) return this.fail(flaw.code, flaw.text);
+    const blockStreamId = this.#partialBlock.streamId;
+    const fault = findFrameFault(bytes, at, length, blockStreamId, this.#hasServerSettings);
+    if (fault !== undefined) return this.fail(fault.code, fault.text);
+
     const type = bytes[at + 3]!;
     const flags = bytes[at + 4]!;
     const streamId = uint31At(bytes, at + 5);
@@ -323,44 +400,67 @@ export class Http2ClientConnection<User> {
       case FrameType.pushPromise:
         return this.fail(ErrorCode.protocolError, "PUSH_PROMISE, which was disabled");
       default:
-      // Section 5.5: ignore unknown types, like priorities.
+      // PRIORITY is ignored, and so are frames of unknown types (section 5.5).
     }
   }
 
-  // ---- Field blocks.
+  // ---- Headers and trailers.
 
-  #readHeaders(bytes: Uint8Array, from: number, to: number, flags: number, streamId: number): void {
+  #readHeaders(
+    bytes: Uint8Array,
+    payloadStart: number,
+    payloadEnd: number,
+    flags: number,
+    streamId: number,
+  ): void {
     if (!this.#wasOpened(streamId)) {
       return this.fail(ErrorCode.protocolError, `HEADERS on stream ${streamId}`);
     }
-    const start = from + leadingBytes(FrameType.headers, flags);
-    const end = to - paddingBytes(flags, bytes, from);
+
+    const start = payloadStart + leadingBytes(FrameType.headers, flags);
+    const end = payloadEnd - paddingBytes(flags, bytes, payloadStart);
     const endsStream = (flags & Flag.endStream) !== 0;
     if ((flags & Flag.endHeaders) !== 0) {
-      return this.#readBlock(streamId, endsStream, bytes, start, end);
+      return this.#readBlock(streamId, bytes, start, end, endsStream);
     }
-    this.#blocks.begin(streamId, endsStream);
-    this.#appendBlock(bytes, start, end);
+
+    this.#partialBlock.begin(streamId, endsStream);
+    this.#appendToBlock(bytes, start, end);
   }
 
   #readContinuation(bytes: Uint8Array, start: number, end: number, flags: number): void {
-    const { streamId, endsStream } = this.#blocks;
-    this.#appendBlock(bytes, start, end);
-    if (this.#fault === undefined && (flags & Flag.endHeaders) !== 0) {
-      this.#readBlock(streamId, endsStream);
+    this.#appendToBlock(bytes, start, end);
+    if (this.#fault !== undefined || (flags & Flag.endHeaders) === 0) return;
+
+    const { streamId, endsStream } = this.#partialBlock;
+    const block = this.#partialBlock.take();
+    this.#readBlock(streamId, block, 0, block.length, endsStream);
+  }
+
+  #appendToBlock(bytes: Uint8Array, start: number, end: number): void {
+    const exceededLimit = this.#partialBlock.append(bytes, start, end);
+    if (exceededLimit !== undefined) return this.fail(ErrorCode.enhanceYourCalm, exceededLimit);
+
+    const { frameCount, size } = this.#partialBlock;
+    if (frameCount > BLOCK_FRAMES_ALLOWED + size / BYTES_PER_BLOCK_FRAME) {
+      this.fail(ErrorCode.enhanceYourCalm, "too many CONTINUATION frames");
     }
   }
 
-  #appendBlock(bytes: Uint8Array, start: number, end: number): void {
-    const excess = this.#blocks.append(bytes, start, end);
-    if (excess !== undefined) this.fail(ErrorCode.enhanceYourCalm, excess);
-  }
-
-  /** Without `bytes`, the block is the collected one. */
-  #readBlock(streamId: number, endsStream: boolean, bytes?: Uint8Array, start = 0, end = 0): void {
+  /**
+   * Reads a complete field block. The block is decoded even if its stream is closed, because it may
+   * change the HPACK table on which later blocks depend.
+   */
+  #readBlock(
+    streamId: number,
+    bytes: Uint8Array,
+    start: number,
+    end: number,
+    endsStream: boolean,
+  ): void {
     let fields: FieldBlock;
     try {
-      fields = bytes === undefined ? this.#blocks.finish() : this.#blocks.decode(bytes, start, end);
+      fields = this.#decoder.decode(bytes, start, end);
     } catch (error) {
       if (!(error instanceof HpackError)) throw error;
       return this.fail(ErrorCode.compressionError, error.detail);
@@ -368,119 +468,141 @@ export class Http2ClientConnection<User> {
     if (fields.abandoned) {
       return this.fail(ErrorCode.enhanceYourCalm, "a field list far above the limit");
     }
+
     const stream = this.#streams.get(streamId);
-    if (stream === undefined) return this.#readStray(streamId, "HEADERS");
+    if (stream === undefined) return this.#readFrameOnClosedStream(streamId, "HEADERS");
     if (stream.remoteEnded) {
-      return this.#reject(stream, ErrorCode.streamClosed, "HEADERS after the end of the answer");
+      const text = "HEADERS after the end of the answer";
+      return this.#failStream(stream, ErrorCode.streamClosed, text);
     }
     if (fields.overLimit) {
-      return this.#reject(stream, ErrorCode.enhanceYourCalm, "headers larger than the limit");
+      return this.#failStream(stream, ErrorCode.enhanceYourCalm, "headers larger than the limit");
     }
-    if (stream.hasHead) this.#readTrailers(stream, fields, endsStream);
-    else this.#readHead(stream, fields, endsStream);
+
+    if (stream.hasResponseHeaders) {
+      this.#readTrailers(stream, fields, endsStream);
+    } else {
+      this.#readResponseHeaders(stream, fields, endsStream);
+    }
   }
 
-  #readHead(stream: ClientStream<User>, fields: FieldBlock, ended: boolean): void {
-    if (fields !== this.#validHead) {
-      const flaw = answerHeadFlaw(fields);
+  #readResponseHeaders(stream: ClientStream<User>, fields: FieldBlock, ended: boolean): void {
+    if (fields !== this.#lastValidHeaders) {
+      const flaw = findResponseHeadersFlaw(fields);
       if (flaw !== undefined) {
-        return this.#reject(stream, ErrorCode.protocolError, `invalid headers: ${flaw}`);
+        return this.#failStream(stream, ErrorCode.protocolError, `invalid headers: ${flaw}`);
       }
-      if (fields.values[0]!.startsWith("1")) {
-        if (ended) {
-          this.#reject(stream, ErrorCode.protocolError, "an informational answer ends the stream");
-        }
-        return;
+
+      // An informational response (1xx) is skipped. The final response must follow it.
+      const isInformational = fields.values[0]!.startsWith("1");
+      if (isInformational && ended) {
+        const text = "an informational answer ends the stream";
+        return this.#failStream(stream, ErrorCode.protocolError, text);
       }
-      this.#validHead = fields;
+      if (isInformational) return;
+      this.#lastValidHeaders = fields;
     }
     if (ended && fields.contentLength > 0) {
-      return this.#reject(stream, ErrorCode.protocolError, WRONG_LENGTH);
+      return this.#failStream(stream, ErrorCode.protocolError, WRONG_CONTENT_LENGTH);
     }
-    stream.hasHead = true;
+
+    stream.hasResponseHeaders = true;
     stream.contentLeft = fields.contentLength;
-    this.#noteEnd(stream, ended);
+    if (ended) this.#onResponseEnded(stream);
     this.#listener.onAnswer(stream, fields, ended);
   }
 
   #readTrailers(stream: ClientStream<User>, fields: FieldBlock, ended: boolean): void {
     if (!ended) {
-      return this.#reject(stream, ErrorCode.protocolError, "trailers that do not end the stream");
+      const text = "trailers that do not end the stream";
+      return this.#failStream(stream, ErrorCode.protocolError, text);
     }
-    if (fields !== this.#validTrailers) {
-      const flaw = answerTrailersFlaw(fields);
+    if (fields !== this.#lastValidTrailers) {
+      const flaw = findResponseTrailersFlaw(fields);
       if (flaw !== undefined) {
-        return this.#reject(stream, ErrorCode.protocolError, `invalid trailers: ${flaw}`);
+        return this.#failStream(stream, ErrorCode.protocolError, `invalid trailers: ${flaw}`);
       }
-      this.#validTrailers = fields;
+      this.#lastValidTrailers = fields;
     }
-    if (stream.contentLeft > 0) return this.#reject(stream, ErrorCode.protocolError, WRONG_LENGTH);
-    this.#noteEnd(stream, true);
+    if (stream.contentLeft > 0) {
+      return this.#failStream(stream, ErrorCode.protocolError, WRONG_CONTENT_LENGTH);
+    }
+
+    this.#onResponseEnded(stream);
     this.#listener.onTrailers(stream, fields);
   }
 
-  // ---- Other frames.
+  // ---- Data.
 
-  #readData(bytes: Uint8Array, from: number, to: number, flags: number, streamId: number): void {
+  #readData(
+    bytes: Uint8Array,
+    payloadStart: number,
+    payloadEnd: number,
+    flags: number,
+    streamId: number,
+  ): void {
     if (!this.#wasOpened(streamId)) {
       return this.fail(ErrorCode.protocolError, `DATA on stream ${streamId}`);
     }
-    const start = from + leadingBytes(FrameType.data, flags);
-    const end = to - paddingBytes(flags, bytes, from);
-    // Section 6.9.1: padding counts, and ignored data counts for the connection.
-    const size = to - from;
-    if (size > this.#receiveWindow) {
+    const start = payloadStart + leadingBytes(FrameType.data, flags);
+    const end = payloadEnd - paddingBytes(flags, bytes, payloadStart);
+    const payloadBytes = payloadEnd - payloadStart;
+    const ended = (flags & Flag.endStream) !== 0;
+
+    // 1. Count the frame in the connection's window. Padding counts, too, and so does a frame that
+    //    is ignored (section 6.9.1).
+    if (!this.#receiveWindow.consume(payloadBytes)) {
       return this.fail(ErrorCode.flowControlError, "DATA exceeds the connection's window");
     }
-    this.#receiveWindow -= size;
-    this.#receivedBytes += size;
-    if (this.#receivedBytes * 2 >= this.#limits.connectionWindowBytes) this.#refillConnection();
 
+    // 2. Check that the stream expects this much data.
     const stream = this.#streams.get(streamId);
-    if (stream === undefined) return this.#readStray(streamId, "DATA");
+    if (stream === undefined) return this.#readFrameOnClosedStream(streamId, "DATA");
     if (stream.remoteEnded) {
-      return this.#reject(stream, ErrorCode.streamClosed, "DATA after the end of the answer");
+      return this.#failStream(stream, ErrorCode.streamClosed, "DATA after the end of the answer");
     }
-    if (!stream.hasHead) {
-      return this.#reject(stream, ErrorCode.protocolError, "DATA before the headers");
+    if (!stream.hasResponseHeaders) {
+      return this.#failStream(stream, ErrorCode.protocolError, "DATA before the headers");
     }
-    if (size > stream.receiveWindow) {
-      return this.#reject(stream, ErrorCode.flowControlError, "DATA exceeds the window");
+    if (payloadBytes > stream.receiveWindow) {
+      return this.#failStream(stream, ErrorCode.flowControlError, "DATA exceeds the window");
     }
-    stream.receiveWindow -= size;
-    const ended = (flags & Flag.endStream) !== 0;
+    stream.receiveWindow -= payloadBytes;
+
+    // 3. Compare the content with the content-length, if the response has one.
     if (stream.contentLeft >= 0) {
       stream.contentLeft -= end - start;
-      if (stream.contentLeft < 0 || (ended && stream.contentLeft > 0)) {
-        return this.#reject(stream, ErrorCode.protocolError, WRONG_LENGTH);
+      const hasWrongLength = stream.contentLeft < 0 || (ended && stream.contentLeft > 0);
+      if (hasWrongLength) {
+        return this.#failStream(stream, ErrorCode.protocolError, WRONG_CONTENT_LENGTH);
       }
     }
-    this.#noteEnd(stream, ended);
+
+    if (ended) this.#onResponseEnded(stream);
     this.#listener.onData(stream, bytes, start, end, ended);
   }
 
-  #refillConnection(): void {
-    this.#sender.controlNumber(FrameType.windowUpdate, 0, this.#receivedBytes);
-    this.#receiveWindow += this.#receivedBytes;
-    this.#receivedBytes = 0;
-  }
+  // ---- Control frames.
 
   #readWindowUpdate(increment: number, streamId: number): void {
     if (streamId === 0) {
       if (increment === 0) return this.fail(ErrorCode.protocolError, "WINDOW_UPDATE by 0");
-      if (!this.#sender.growWindow(increment, WINDOW_BYTES_MAX)) {
-        this.fail(ErrorCode.flowControlError, LARGE_WINDOW);
+      if (!this.#sender.growConnectionWindow(increment)) {
+        this.fail(ErrorCode.flowControlError, WINDOW_TOO_LARGE);
       }
       return;
     }
+
     if (!this.#wasOpened(streamId)) {
       return this.fail(ErrorCode.protocolError, `WINDOW_UPDATE on stream ${streamId}`);
     }
     const stream = this.#streams.get(streamId);
     if (stream === undefined) return;
-    if (increment === 0) return this.#reject(stream, ErrorCode.protocolError, "WINDOW_UPDATE by 0");
-    if (!this.#sender.growStreamWindow(stream, increment, WINDOW_BYTES_MAX)) {
-      this.#reject(stream, ErrorCode.flowControlError, LARGE_WINDOW);
+    if (increment === 0) {
+      return this.#failStream(stream, ErrorCode.protocolError, "WINDOW_UPDATE by 0");
+    }
+    if (!this.#sender.growStreamWindow(stream, increment)) {
+      this.#failStream(stream, ErrorCode.flowControlError, WINDOW_TOO_LARGE);
     }
   }
 
@@ -490,13 +612,14 @@ export class Http2ClientConnection<User> {
     }
     const stream = this.#streams.get(streamId);
     if (stream === undefined) return;
-    // Section 8.1: after a complete answer, a reset only ends the request.
-    if (stream.remoteEnded) this.#close(stream);
-    else {
-      this.#endEarly(
-        stream,
-        code === ErrorCode.refusedStream ? { kind: "refused" } : { kind: "reset", code },
-      );
+
+    if (stream.remoteEnded) {
+      // Section 8.1: after a complete response, a reset only ends the request.
+      this.#closeStream(stream);
+    } else if (code === ErrorCode.refusedStream) {
+      this.#endEarly(stream, { kind: "refused" });
+    } else {
+      this.#endEarly(stream, { kind: "reset", code });
     }
   }
 
@@ -505,99 +628,104 @@ export class Http2ClientConnection<User> {
     this.#acknowledge(FrameType.ping, bytes.subarray(start, end));
   }
 
-  #acknowledge(type: number, payload: Uint8Array): void {
-    if (++this.#unreadAcknowledgements > ACKNOWLEDGEMENTS_MAX) {
-      return this.fail(ErrorCode.enhanceYourCalm, "acknowledgements are not being read");
-    }
-    this.#sender.control(type, Flag.ack, 0, payload);
-  }
-
   #readSettings(bytes: Uint8Array, start: number, end: number, flags: number): void {
     if ((flags & Flag.ack) !== 0) return;
-    let window = this.#sender.initialWindow;
-    for (let at = start; at < end && this.#fault === undefined; at += SETTING_BYTES) {
+
+    let initialWindow = this.#sender.initialWindow;
+    for (let at = start; at < end; at += SETTING_BYTES) {
       const { id, value } = settingAt(bytes, at);
-      this.#applySetting(id, value);
-      if (id === SettingId.initialWindowSize) window = value;
+      const fault = findSettingFault("server", id, value);
+      if (fault !== undefined) return this.fail(fault.code, fault.text);
+      if (id === SettingId.headerTableSize) this.#sender.limitTable(value);
+      if (id === SettingId.maxConcurrentStreams) this.#streamsMax = value;
+      if (id === SettingId.initialWindowSize) initialWindow = value;
     }
-    if (this.#fault !== undefined) return;
-    // Once for a frame, because it changes every stream.
-    if (!this.#sender.setInitialWindow(window, this.#streams.values(), WINDOW_BYTES_MAX)) {
-      return this.fail(ErrorCode.flowControlError, LARGE_WINDOW);
+
+    // A new initial window changes every stream, so only the frame's last value is applied.
+    if (!this.#sender.setInitialWindow(initialWindow, this.#streams.values())) {
+      return this.fail(ErrorCode.flowControlError, WINDOW_TOO_LARGE);
     }
-    this.#hasSettings = true;
+    this.#hasServerSettings = true;
     this.#acknowledge(FrameType.settings, NO_BYTES);
     this.#listener.onSettings();
   }
 
-  #applySetting(id: number, value: number): void {
-    const flaw = settingFlaw("server", id, value);
-    if (flaw !== undefined) this.fail(flaw.code, flaw.text);
-    else if (id === SettingId.headerTableSize) this.#sender.limitTable(value);
-    else if (id === SettingId.maxConcurrentStreams) this.#streamsMax = value;
+  /** Acknowledges a PING or SETTINGS frame, or ends the connection if too many have piled up. */
+  #acknowledge(type: number, payload: Uint8Array): void {
+    this.#unsentAcknowledgements++;
+    if (this.#unsentAcknowledgements > UNSENT_ACKNOWLEDGEMENTS_MAX) {
+      return this.fail(ErrorCode.enhanceYourCalm, "acknowledgements are not being read");
+    }
+    this.#sender.writeFrame(type, Flag.ack, 0, payload);
   }
 
-  /** Section 6.8: streams after the last one in the frame were not processed; the others continue. */
+  /**
+   * A GOAWAY names the last stream that the server processes (section 6.8). The streams up to that
+   * stream continue, and the later streams end as `refused`.
+   */
   #readGoaway(bytes: Uint8Array, start: number, end: number): void {
-    const lastId = uint31At(bytes, start);
-    if (lastId > (this.#lastServedId ?? STREAM_ID_MAX)) {
+    const lastServedId = uint31At(bytes, start);
+    if (lastServedId > (this.#lastServedId ?? STREAM_ID_MAX)) {
       return this.fail(ErrorCode.protocolError, "a GOAWAY with a later stream than the one before");
     }
-    this.#lastServedId = lastId;
-    const text = String.fromCharCode(
-      ...bytes.subarray(start + 8, Math.min(end, start + 8 + FAREWELL_BYTES_MAX)),
-    );
+    this.#lastServedId = lastServedId;
+
+    const textStart = start + GOAWAY_FIXED_BYTES;
+    const textEnd = Math.min(end, textStart + GOAWAY_TEXT_BYTES_MAX);
+    const text = String.fromCharCode(...bytes.subarray(textStart, textEnd));
     this.#listener.onGoaway({
       code: uint31At(bytes, start + 4),
       text: text.replace(/[^\x20-\x7e]/g, "?"),
     });
+
     for (const stream of this.#streams.values()) {
-      if (stream.id > lastId && !stream.closed) this.#endEarly(stream, { kind: "refused" });
+      if (stream.id > lastServedId && !stream.closed) this.#endEarly(stream, { kind: "refused" });
     }
   }
 
-  // ---- Ends of streams.
+  // ---- The end of a stream.
 
-  #noteEnd(stream: ClientStream<User>, ended: boolean): void {
-    if (!ended) return;
+  #onRequestSent(stream: Http2Stream<User>): void {
+    if (stream.remoteEnded) this.#closeStream(stream);
+  }
+
+  #onResponseEnded(stream: ClientStream<User>): void {
     stream.remoteEnded = true;
-    if (stream.localEnded) this.#close(stream);
+    if (stream.localEnded) this.#closeStream(stream);
   }
 
-  /** Resets a stream because of an error of the server (section 5.4.2). */
-  #reject(stream: ClientStream<User>, code: ErrorCode, text: string): void {
-    const wasComplete = stream.remoteEnded;
+  /** Resets a stream on which the server has violated the protocol (section 5.4.2). */
+  #failStream(stream: ClientStream<User>, code: ErrorCode, text: string): void {
+    const isResponseComplete = stream.remoteEnded;
     this.reset(stream, code);
-    if (!wasComplete) this.#listener.onEarlyEnd(stream, { kind: "invalid", text });
+    if (!isResponseComplete) this.#listener.onEarlyEnd(stream, { kind: "invalid", text });
   }
 
+  /** Closes a stream without a reset, and reports `end` unless the response is complete. */
   #endEarly(stream: ClientStream<User>, end: EarlyEnd): void {
-    const wasComplete = stream.remoteEnded;
-    this.#close(stream);
-    if (!wasComplete) this.#listener.onEarlyEnd(stream, end);
+    const isResponseComplete = stream.remoteEnded;
+    this.#closeStream(stream);
+    if (!isResponseComplete) this.#listener.onEarlyEnd(stream, end);
   }
 
-  #close(stream: Http2Stream<User>): void {
+  #closeStream(stream: Http2Stream<User>): void {
     if (stream.closed) return;
     stream.closed = true;
-    this.#sender.drop(stream);
+    this.#sender.discardQueue(stream);
     this.#streams.delete(stream.id);
   }
 
+  /** Returns whether this client has opened the stream. It uses odd IDs, in ascending order. */
   #wasOpened(streamId: number): boolean {
-    return (streamId & 1) === 1 && streamId < this.#nextId;
+    return (streamId & 1) === 1 && streamId < this.#nextStreamId;
   }
 
   /**
-   * A frame on a closed stream: sent before the server knew of its reset, or an error (section
-   * 5.1).
+   * Ignores a frame that the server may have sent before it learned of the stream's reset. Any
+   * other frame on a closed stream ends the connection (section 5.1).
    */
-  #readStray(streamId: number, what: string): void {
-    if (this.#resets.has(streamId)) return;
-    this.fail(ErrorCode.streamClosed, `${what} on stream ${streamId}, which is closed`);
+  #readFrameOnClosedStream(streamId: number, frameName: string): void {
+    if (this.#recentResets.mayHaveHad(streamId)) return;
+    this.fail(ErrorCode.streamClosed, `${frameName} on stream ${streamId}, which is closed`);
   }
 }
-
-const NO_BYTES = new Uint8Array(0);
-const FAREWELL_BYTES_MAX = 256;
-const WRONG_LENGTH = "the content differs from the content-length";

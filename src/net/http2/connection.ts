@@ -1,35 +1,44 @@
 /**
- * The server side of an HTTP/2 connection (RFC 9113) as a state machine: the input is the client's
- * bytes, the output is calls of a listener and bytes for the client. It has no socket, timer or
- * clock: the time is passed with the input.
+ * The server side of an HTTP/2 connection (RFC 9113).
  *
- * The listener is called while the input is processed, and can answer immediately: the answer is
- * then in the output when `receive` returns.
+ * Walnut has its own HTTP/2, because `node:http2` needs many times more CPU time for a call. A
+ * connection is a state machine without a socket, timer or clock. Its owner drives it in a loop:
+ *
+ * 1. It passes the client's bytes and the time to `receive`, which calls the `Http2Listener`.
+ * 2. It responds with `answer`, or with `respond`, `send` and `finish`. If the listener does so at
+ *    once, the response is in the output when `receive` returns.
+ * 3. It calls `pump`, and writes the result of `takeOutput` to the socket.
+ *
+ * This file reads frames and keeps the state of the streams. The `Sender` writes frames, the
+ * `HpackDecoder` decodes headers, and the `FloodGuard` counts frames that do no useful work.
  *
  * Invariants:
  *
- * - A protocol violation ends the connection with GOAWAY or the stream with RST_STREAM, as required
- *   by the RFC; nothing is thrown.
- * - Each stream reported by `onRequest` is closed once: by the ends of both directions, by `reset`,
- *   or by `onReset`.
- * - Memory: one incomplete frame, one field block, and the limits in `limits.ts` for each stream.
- *   Large field lists use the shared `HeaderMemory` of all connections.
- * - Only content uses up a stream's window, so the listener sees every event that can close it.
- * - Priorities are ignored (section 5.3). Server push is not used.
+ * - A protocol violation never throws. It ends the connection with GOAWAY, or the stream with
+ *   RST_STREAM, as the RFC requires.
+ * - Each stream that `onRequest` has reported is closed exactly once: when both directions have
+ *   ended, by a call of `reset`, or with `onReset`.
+ * - The memory is bounded: one incomplete frame, one incomplete field block, and for each stream
+ *   the limits of `limits.ts`. Large field lists count in a `HeaderMemory` that all connections of
+ *   a server share.
+ * - Only content uses up a stream's window, because padding is granted again at once. So the
+ *   listener sees every event that can close the window.
+ *
+ * The connection ignores priorities (section 5.3), and never uses server push.
  */
-import { requireFields } from "../../base/input/required-fields.ts";
-import { HeaderMemory } from "../../base/header-memory.ts";
 import { NumberTable } from "../../base/collections/number-table.ts";
+import { HeaderMemory } from "../../base/header-memory.ts";
+import { requireFields } from "../../base/input/required-fields.ts";
+import { ConnectionWindow } from "./connection-window.ts";
 import type { FieldBlock, OutgoingFields } from "./fields.ts";
+import { ControlCost, FloodGuard } from "./flood-guard.ts";
 import {
-  frameFlaw,
+  findFrameFault,
+  findSettingFault,
   type Http2Fault,
-  LARGE_WINDOW,
   leadingBytes,
   paddingBytes,
-  SETTING_BYTES,
-  settingAt,
-  settingFlaw,
+  WINDOW_TOO_LARGE,
 } from "./frame-rules.ts";
 import {
   DEFAULT_FRAME_BYTES_MAX,
@@ -43,276 +52,258 @@ import {
   SettingId,
   STREAM_ID_MAX,
   uint31At,
-  WINDOW_BYTES_MAX,
 } from "./frames.ts";
 import { HpackDecoder, HpackError } from "./hpack-decoder.ts";
-import { HTTP2_LIMITS, BLOCK_BYTES_FREE, Budget, ControlCost, type Http2Limits } from "./limits.ts";
-import { LINES_FREE, LINES_PER_CONTROL, LIST_BYTES_FREE, STREAMS_PER_BURST } from "./limits.ts";
+import { HTTP2_LIMITS, type Http2Limits } from "./limits.ts";
+import { type Http2Listener, REQUIRED_LISTENER_METHODS } from "./listener.ts";
+import { PartialBlock } from "./partial-block.ts";
 import { PartialFrame } from "./partial-frame.ts";
-import { goawayPayload, settingsPayload } from "./payloads.ts";
-import { type Allocate, type QueueSize, Sender } from "./sender.ts";
+import { goawayPayload, SETTING_BYTES, settingAt, settingsPayload } from "./payloads.ts";
+import type { QueueSize } from "./queue-sizes.ts";
+import { RecentResets } from "./recent-resets.ts";
+import { type Allocate, allocateNewBuffer, isOutputEnded, Sender } from "./sender.ts";
 import { type BodyInParts, type BodyOnDemand, Http2Stream } from "./stream.ts";
 
-/** Receives the events of a connection. */
-export interface Http2Listener<User> {
-  /**
-   * Whether to serve a request that violates rules which a server may ignore: `FieldBlock.breach`,
-   * or a content-length that differs from the content. By default, none is served.
-   */
-  toleratesBreach?(fields: FieldBlock): boolean;
-  /** Whether other work must run before more input is processed; by default, all of it is processed. */
-  mustPause?(): boolean;
-  /**
-   * A limit makes further requests wait or fail: that of concurrent streams, or the memory for
-   * large field lists.
-   */
-  onLimit?(limit: "streams" | "fields"): void;
-  /** Called when the valid headers of a request were received. `ended`: there is no content. */
-  onRequest(stream: Http2Stream<User>, fields: FieldBlock, ended: boolean): void;
-  /** Content: `[start, end)` of `bytes`, which are not reused. May be empty. */
-  onData(
-    stream: Http2Stream<User>,
-    bytes: Uint8Array,
-    start: number,
-    end: number,
-    ended: boolean,
-  ): void;
-  /** The request ended with trailers. */
-  onTrailers(stream: Http2Stream<User>, fields: FieldBlock): void;
-  /**
-   * The stream ended early: reset by the client or because of its error, or the connection has
-   * ended.
-   */
-  onReset(stream: Http2Stream<User>): void;
-  /** The stream's queue has space again after `send` has returned false. */
-  onDrain(stream: Http2Stream<User>): void;
-  onPing(): void;
-  onPong(payload: Uint8Array): void;
-}
-
-const LISTENER_METHODS = [
-  "onRequest",
-  "onData",
-  "onTrailers",
-  "onReset",
-  "onDrain",
-  "onPing",
-  "onPong",
-] as const;
 const LIMIT_NAMES = Object.keys(HTTP2_LIMITS) as (keyof Http2Limits)[];
 
 /**
- * Number of remembered streams that the server reset while the client was still sending: late
- * frames on them are ignored.
- */
-const RESETS_REMEMBERED = 256;
-
-/**
- * Additional CONTINUATION frames are allowed for each this many bytes of a block; full frames have
- * four times as many.
+ * A field block may have one CONTINUATION frame for each this many bytes, beyond
+ * `continuationsMax`. A full frame has four times as many bytes.
  */
 const BYTES_PER_CONTINUATION = 4_096;
 
-/**
- * A field list above the limit in SETTINGS costs as much as this many resets: decoding it is
- * expensive, and no regular client sends one twice.
- */
-const OVER_LIMIT_COST = 20;
+/** A field list up to this size is not counted in the shared `HeaderMemory`. */
+const UNCOUNTED_LIST_BYTES = 16_384;
+
+/** A request with more than this many fields is charged to the budget for control frames. */
+const UNCHARGED_FIELDS = 256;
+/** This many further fields cost as much as one control frame. */
+const FIELDS_PER_CONTROL_FRAME = 32;
 
 /**
- * Frames that are processed between two checks of `mustPause`: a frame that opens a stream takes up
- * to 50 us.
+ * A field list above the limit in the server's SETTINGS costs as much as this many resets. Decoding
+ * it is expensive, and no regular client sends such a list twice.
  */
-const FRAMES_PER_CHECK = 32;
-/** The same for streams that end with their connection, which takes some 3 us each. */
-const CLOSES_PER_CHECK = 1_024;
+const OVERSIZED_LIST_COST = 20;
 
 /**
- * A stream that is canceled at least this long after its request is no rapid reset: the client has
- * given up waiting.
+ * `receive` calls `mustPause` after this many frames. A frame that opens a stream takes up to 50
+ * µs.
+ */
+const FRAMES_PER_PAUSE_CHECK = 32;
+/** `closeUntil` calls `mustPause` after this many streams. Closing a stream takes about 3 µs. */
+const CLOSES_PER_PAUSE_CHECK = 1_024;
+
+/**
+ * If a client cancels a stream more than this long after its request, it has given up waiting, and
+ * the reset is not charged as a rapid reset.
  */
 const RAPID_RESET_SECONDS = 1;
 
 const NO_BYTES = new Uint8Array(0);
 
-const newBytes: Allocate = (bytesMin) => new Uint8Array(bytesMin);
-
 /**
- * The server side of a connection. `User` is the type of the data that its user attaches to each
- * stream.
+ * The server side of a connection. `User` is the type of the data that the connection's owner
+ * attaches to each stream.
  */
 export class Http2Connection<User> {
   readonly #limits: Http2Limits;
   readonly #listener: Http2Listener<User>;
+  readonly #fieldMemory: HeaderMemory;
   readonly #sender: Sender<User>;
   readonly #decoder: HpackDecoder;
-  readonly #streams = new NumberTable<Http2Stream<User>>();
-  readonly #resets: Budget;
-  readonly #controls: Budget;
-  /** Number of sent DATA frames when the last PING arrived. */
-  #dataFramesAtPing = 0;
-  /** Number of sent DATA frames that were already refunded. */
-  #dataFramesSeen = 0;
+  readonly #floodGuard: FloodGuard;
+  readonly #receiveWindow: ConnectionWindow;
+  /** The time that was passed with the latest input. */
   #now: number;
 
-  /** Received bytes of the preface, and whether SETTINGS were received. */
+  /** How many bytes of the client's preface have arrived. */
   #prefaceBytes = 0;
-  #hasSettings = false;
+  #hasClientSettings = false;
   #settingsAcknowledged = false;
-  /** An incomplete frame or frame header. */
-  readonly #partial = new PartialFrame();
+
+  readonly #partialFrame = new PartialFrame();
+  readonly #partialBlock: PartialBlock;
+  /** When the incomplete field block began, or else the incomplete frame. */
   #partialSince = 0;
 
-  /** A field block that continues in CONTINUATION frames; the stream is 0 if there is none. */
-  #blockStream = 0;
-  #blockEndsStream = false;
-  #block: Uint8Array = NO_BYTES;
-  #blockBytes = 0;
-  #blockFrames = 0;
-
+  /** The open streams, by ID. */
+  readonly #streams = new NumberTable<Http2Stream<User>>();
+  readonly #recentResets = new RecentResets();
+  /** The highest stream ID that the client has used, even if that stream was not served. */
   #lastStreamId = 0;
-  #receiveWindow = DEFAULT_WINDOW_BYTES;
-  /** Received bytes that were not added to the window again. */
-  #receivedBytes = 0;
-  /** Until it has read our SETTINGS, a client may use the default window. */
+  /** The number of closed streams whose work is still running. See `hold`. */
+  #heldStreamCount = 0;
+  /**
+   * The receive window of a new stream. It is at least the protocol's default until the client has
+   * acknowledged the server's SETTINGS, because the client may not know of a smaller window.
+   */
   #initialReceiveWindow: number;
-  /** Closed streams with work that is still running. */
-  #heldStreams = 0;
-  /** The number of streams for which the budgets are sized. */
-  #budgetedStreams = STREAMS_PER_BURST;
 
-  readonly #recentResets: number[] = [];
-  #recentResetsNext = 0;
-  /** Later streams are ignored; undefined before the last GOAWAY. */
+  /** The stream ID in the GOAWAY of `refuseStreams`. Undefined until that method is called. */
   #lastServedId: number | undefined;
   #clientHasSentGoaway = false;
   #fault: Http2Fault | undefined;
-  /** The streams that are still to be told of the end of the connection, oldest last. */
-  #closing: Http2Stream<User>[] | undefined;
-
-  readonly #fieldMemory: HeaderMemory;
+  /** The streams that `closeUntil` has yet to close, with the oldest stream last. */
+  #streamsToClose: Http2Stream<User>[] | undefined;
 
   /**
-   * @param allocate provides output buffers, which `takeOutput` returns; by default, new ones are
-   *   created
-   * @param fieldMemory shared by all connections of the server
+   * Creates a connection, with the server's SETTINGS in its output.
+   *
+   * @param now the time in milliseconds, on the same clock as for `receive`
+   * @param allocate provides the buffers that `takeOutput` returns. By default, each buffer is new.
+   * @param fieldMemory limits the large field lists of all connections that share it
    */
   constructor(
     limits: Http2Limits,
     listener: Http2Listener<User>,
     now: number,
-    allocate: Allocate = newBytes,
+    allocate: Allocate = allocateNewBuffer,
     fieldMemory: HeaderMemory = new HeaderMemory(),
   ) {
     requireFields("Http2Connection: the limits (see HTTP2_LIMITS)", limits, LIMIT_NAMES);
-    requireFields("Http2Connection: the listener", listener, LISTENER_METHODS);
+    requireFields("Http2Connection: the listener", listener, REQUIRED_LISTENER_METHODS);
     this.#limits = limits;
     this.#listener = listener;
     this.#fieldMemory = fieldMemory;
     this.#now = now;
     this.#initialReceiveWindow = Math.max(DEFAULT_WINDOW_BYTES, limits.streamWindowBytes);
-    this.#resets = new Budget(limits.resetsBurst, limits.resetsPerSecond, now);
-    this.#controls = new Budget(limits.controlsBurst, limits.controlsPerSecond, now);
+    this.#floodGuard = new FloodGuard(limits, now);
+    this.#partialBlock = new PartialBlock(limits.headerBlockBytesMax, fieldMemory);
     this.#decoder = new HpackDecoder({
       tableBytesMax: limits.headerTableBytes,
       listBytesMax: limits.headerListBytesMax,
       fieldsMax: limits.headerFieldsMax,
     });
-    const events = {
-      onSent: (stream: Http2Stream<User>) => this.#onSent(stream),
-      onDrained: (stream: Http2Stream<User>) => listener.onDrain(stream),
-      onLost: (stream: Http2Stream<User>) => {
-        this.reset(stream, ErrorCode.internalError);
-        listener.onReset(stream);
+    this.#sender = new Sender<User>(
+      limits,
+      {
+        onSent: (stream) => this.#onResponseSent(stream),
+        onDrained: (stream) => listener.onDrain(stream),
+        onBodyFailed: (stream) => this.#onBodyFailed(stream),
       },
-    };
-    this.#sender = new Sender(limits, events, allocate);
+      allocate,
+    );
+    this.#receiveWindow = new ConnectionWindow(limits.connectionWindowBytes, this.#sender);
+
     this.#sendSettings();
+    this.#receiveWindow.open();
   }
 
-  /** Number of open streams. */
+  // ---- State.
+
+  /** The number of open streams. */
   get streamCount(): number {
     return this.#streams.size;
   }
-  /** The open streams, in any order. */
+
+  /** Returns the open streams, in any order. */
   streams(): readonly Http2Stream<User>[] {
     return this.#streams.unorderedValues();
   }
-  /** Set when the connection has ended: GOAWAY is in the output, and further input is ignored. */
+
+  /**
+   * Why the connection has ended, or undefined if it has not. Once it has ended, all input is
+   * ignored. After `fail` or a protocol violation, GOAWAY is in the output.
+   */
   get fault(): Http2Fault | undefined {
     return this.#fault;
   }
-  /** Whether the client's preface and SETTINGS were received. */
+
+  /** Whether the client's preface and SETTINGS have arrived. */
   get isEstablished(): boolean {
-    return this.#hasSettings;
+    return this.#hasClientSettings;
   }
+
+  /** Whether the client has acknowledged the server's SETTINGS. */
   get settingsAcknowledged(): boolean {
     return this.#settingsAcknowledged;
   }
-  /** Whether a request was received. */
+
+  /** Whether any request has arrived. */
   get hasServed(): boolean {
     return this.#lastStreamId > 0;
   }
+
   /**
-   * Since when a frame or field block is incomplete, in the time passed to `receive`; undefined if
-   * none is.
+   * Since when a frame or a field block has been incomplete, in the time that is passed to
+   * `receive`. Undefined if nothing is incomplete.
    */
   get partialSince(): number | undefined {
-    return !this.#partial.isEmpty || this.#blockStream !== 0 ? this.#partialSince : undefined;
+    const isIncomplete = !this.#partialFrame.isEmpty || this.#partialBlock.streamId !== 0;
+    return isIncomplete ? this.#partialSince : undefined;
   }
-  /** Size of the data in the queues of all streams. */
+
+  /** The size of the data in the queues of all streams. */
   get queued(): Readonly<QueueSize> {
-    return this.#sender.queued;
+    return this.#sender.queueSizes.total;
   }
-  /** The same for the streams of one group. */
+
+  /** Returns the size of the data in the queues of the streams with this `Http2Stream.group`. */
   queuedOf(group: string): Readonly<QueueSize> {
-    return this.#sender.queuedOf(group);
+    return this.#sender.queueSizes.ofGroup(group);
   }
+
   /** The same as `queued.bytes`. */
   get queuedBytes(): number {
     return this.queued.bytes;
   }
+
   /** The same as `queuedOf(group).bytes`. */
   queuedBytesOf(group: string): number {
     return this.queuedOf(group).bytes;
   }
-  /** Whether a stream has queued output. */
+
+  /** Whether a stream waits for `pump`. A stream that waits for its own window does not count. */
   get hasQueue(): boolean {
-    return this.#sender.hasRing;
+    return this.#sender.hasScheduledStreams;
   }
+
+  /** The number of bytes that `takeOutput` would return. */
   get outputBytes(): number {
     return this.#sender.outputBytes;
   }
+
+  /** The number of DATA frames that the connection has sent. */
   get dataFramesSent(): number {
-    return this.#sender.dataFrames;
+    return this.#sender.dataFramesSent;
   }
-  /** Number of sent HEADERS and DATA frames: grpc-go resets its ping count after one. */
+
+  /** The number of sent HEADERS and DATA frames. grpc-go resets its ping count after either. */
   get answerFramesSent(): number {
-    return this.#sender.dataFrames + this.#sender.fieldFrames;
+    return this.#sender.dataFramesSent + this.#sender.headersFramesSent;
   }
-  /** Whether the connection can be closed: one side has sent GOAWAY, and no stream is open. */
+
+  /**
+   * Whether the connection can be closed without loss: no stream is open, and either
+   * `refuseStreams` was called or the client has sent GOAWAY.
+   */
   get isDrained(): boolean {
-    return (
-      (this.#lastServedId !== undefined || this.#clientHasSentGoaway) && this.#streams.size === 0
-    );
+    const isShuttingDown = this.#lastServedId !== undefined || this.#clientHasSentGoaway;
+    return isShuttingDown && this.#streams.size === 0;
   }
-  /** Size of the client's dynamic table, for tests. */
+
+  /** The size of the dynamic HPACK table for the client's headers. Only tests read it. */
   get tableBytes(): number {
     return this.#decoder.tableBytes;
   }
 
-  // ---- Output.
+  // ---- Output. Whatever is sent on a stream after its end is discarded.
 
-  /** Moves queued data to the output, as far as windows and the output limit allow. */
+  /** Moves queued data to the output, as far as the client's windows and `outputMarkBytes` allow. */
   pump(): void {
     this.#sender.pump();
   }
 
-  /** Returns the bytes to write. The caller owns the buffer. */
+  /** Removes and returns the bytes to write to the socket. The caller owns the buffer. */
   takeOutput(): Uint8Array {
-    return this.#sender.take();
+    return this.#sender.takeOutput();
   }
 
+  /**
+   * Sends a whole response: headers, one message and trailers. The message consists of `prefix`,
+   * which is copied, and `body`, which must not change afterwards.
+   */
   answer(
     stream: Http2Stream<User>,
     head: OutgoingFields,
@@ -320,10 +311,10 @@ export class Http2Connection<User> {
     body: Uint8Array,
     trailers: OutgoingFields,
   ): void {
-    if (!this.#hasEnded(stream)) this.#sender.answer(stream, head, prefix, body, trailers);
+    if (!isOutputEnded(stream)) this.#sender.sendResponse(stream, head, prefix, body, trailers);
   }
 
-  /** Sends a whole answer, with a message that is generated while it is sent. */
+  /** Sends a whole response whose message is generated while it is sent. */
   answerInParts(
     stream: Http2Stream<User>,
     head: OutgoingFields,
@@ -336,202 +327,217 @@ export class Http2Connection<User> {
     this.finish(stream, trailers);
   }
 
-  /**
-   * Queues a message that is generated while it is sent. Only `finish` may follow it before
-   * `onDrain`.
-   */
-  sendInParts(stream: Http2Stream<User>, prefix: Uint8Array, body: BodyInParts): void {
-    if (!this.#hasEnded(stream)) this.#sender.sendInParts(stream, prefix, body);
-  }
-
+  /** Starts a response with its headers. */
   respond(stream: Http2Stream<User>, head: OutgoingFields): void {
-    if (!this.#hasEnded(stream)) this.#sender.respond(stream, head);
+    if (!isOutputEnded(stream)) this.#sender.sendResponseHeaders(stream, head);
   }
 
-  /** `prefix` is copied, `body` must not change. False if the queue is full: wait for `onDrain`. */
+  /**
+   * Sends one message of a response. `prefix` is copied, and `body` must not change afterwards.
+   *
+   * @returns false if the stream has ended, or if its queue is now full. In the second case the
+   *   message is queued, and the caller should wait for `onDrain`.
+   */
   send(stream: Http2Stream<User>, prefix: Uint8Array, body: Uint8Array): boolean {
-    if (this.#hasEnded(stream)) return false;
+    if (isOutputEnded(stream)) return false;
     return this.#sender.send(stream, prefix, body);
   }
 
   /**
-   * Queues data that is read when the client's window has room for it. Wait for `onDrain`
-   * afterwards.
+   * Queues a message that is generated while it is sent. Until `onDrain` is called, only `finish`
+   * may follow.
    */
-  sendOnDemand(stream: Http2Stream<User>, body: BodyOnDemand): void {
-    if (this.#hasEnded(stream)) body.release();
-    else this.#sender.sendOnDemand(stream, body);
+  sendInParts(stream: Http2Stream<User>, prefix: Uint8Array, body: BodyInParts): void {
+    if (!isOutputEnded(stream)) this.#sender.sendInParts(stream, prefix, body);
   }
 
-  /** Continues a stream whose data on demand was missing. */
+  /**
+   * Queues data that is read only when the client's window allows sending it. The caller should
+   * wait for `onDrain` afterwards.
+   */
+  sendOnDemand(stream: Http2Stream<User>, body: BodyOnDemand): void {
+    if (isOutputEnded(stream)) {
+      body.release();
+    } else {
+      this.#sender.sendOnDemand(stream, body);
+    }
+  }
+
+  /** Continues a stream that has stopped because its `BodyOnDemand` had no data yet. */
   resume(stream: Http2Stream<User>): void {
     this.#sender.resume(stream);
   }
 
+  /** Ends a response. `fields` are its trailers, or if nothing was sent, headers and trailers. */
+  finish(stream: Http2Stream<User>, fields: OutgoingFields): void {
+    if (!isOutputEnded(stream)) this.#sender.finish(stream, fields);
+  }
+
   /**
-   * Call it at regular intervals. Returns the streams with queued data whose window was closed
-   * since the last call.
+   * Returns the streams that the client does not read: they have queued data in memory, and their
+   * windows have stayed closed since the previous call. Call it at regular intervals.
    */
   sweepQueues(): Http2Stream<User>[] {
-    const unread: Http2Stream<User>[] = [];
-    if (this.queued.bytes === 0) return unread;
+    const unreadStreams: Http2Stream<User>[] = [];
+    if (this.queued.bytes === 0) return unreadStreams;
+
     for (const stream of this.streams()) {
       if (stream.heldBytes === 0) continue;
       this.#sender.sweep(stream);
-      if (stream.isUnread) unread.push(stream);
+      if (stream.isUnread) unreadStreams.push(stream);
     }
-    return unread;
+    return unreadStreams;
   }
 
-  /** Ends an answer with trailers, or with headers and trailers in one block if nothing was sent. */
-  finish(stream: Http2Stream<User>, fields: OutgoingFields): void {
-    if (!this.#hasEnded(stream)) this.#sender.finish(stream, fields);
-  }
-
-  #hasEnded(stream: Http2Stream<User>): boolean {
-    return stream.closed || stream.localEnded || stream.queuedTrailers !== undefined;
-  }
-
-  /** Resets a stream. `onReset` is not called. */
+  /** Resets a stream, and discards its queue. `onReset` is not called. */
   reset(stream: Http2Stream<User>, code: ErrorCode): void {
     if (stream.closed) return;
-    if (!stream.remoteEnded) this.#rememberReset(stream.id);
-    this.#sender.controlNumber(FrameType.rstStream, stream.id, code);
-    this.#close(stream);
+    if (!stream.remoteEnded) this.#recentResets.add(stream.id);
+    this.#sender.writeNumberFrame(FrameType.rstStream, stream.id, code);
+    this.#closeStream(stream);
   }
 
-  /** Increases the client's window for a stream. */
+  /** Allows the client to send this many more bytes on a stream, with a WINDOW_UPDATE. */
   allow(stream: Http2Stream<User>, bytes: number): void {
     if (stream.closed || stream.remoteEnded || bytes <= 0) return;
     stream.receiveWindow += bytes;
-    this.#sender.controlNumber(FrameType.windowUpdate, stream.id, bytes);
+    this.#sender.writeNumberFrame(FrameType.windowUpdate, stream.id, bytes);
   }
 
   /**
-   * Counts work that continues for a closed stream, and its memory, so that resets do not free
-   * capacity (rapid reset).
+   * Keeps counting a closed stream towards `streamsMax` until `release`, because its work is still
+   * running. Otherwise a client could start any amount of work by resetting its streams. If
+   * `stream` is given, the memory of its fields keeps counting, too.
    */
   hold(stream?: Http2Stream<User>): void {
-    this.#heldStreams++;
+    this.#heldStreamCount++;
     if (stream !== undefined) this.#fieldMemory.reserveAnyway(stream.fieldBytes);
   }
+
+  /** Ends a `hold`. It must get the same argument. */
   release(stream?: Http2Stream<User>): void {
-    this.#heldStreams--;
+    this.#heldStreamCount--;
     if (stream !== undefined) this.#fieldMemory.release(stream.fieldBytes);
   }
 
+  /** Sends a PING with a payload of eight bytes. `onPong` reports its acknowledgement. */
   ping(payload: Uint8Array): void {
-    this.#sender.control(FrameType.ping, Flag.none, 0, payload);
+    this.#sender.writeFrame(FrameType.ping, Flag.none, 0, payload);
   }
+
+  #sendSettings(): void {
+    const payload = settingsPayload([
+      [SettingId.maxConcurrentStreams, this.#limits.streamsMax],
+      [SettingId.initialWindowSize, this.#limits.streamWindowBytes],
+      [SettingId.maxHeaderListSize, this.#limits.headerListBytesMax],
+      [SettingId.headerTableSize, this.#limits.headerTableBytes],
+    ]);
+    this.#sender.writeFrame(FrameType.settings, Flag.none, 0, payload);
+  }
+
+  // ---- The end of the connection.
 
   /**
-   * The first of two GOAWAYs (section 6.8): new streams are still served, because they may have
-   * been sent already.
+   * Sends the first of the two GOAWAYs of a graceful shutdown (section 6.8). New streams are still
+   * served, because the client may have sent them already.
    */
   announceShutdown(): void {
-    if (this.#lastServedId === undefined) this.#goaway(STREAM_ID_MAX, ErrorCode.noError, "");
+    if (this.#lastServedId === undefined) this.#sendGoaway(STREAM_ID_MAX, ErrorCode.noError, "");
   }
 
-  /** The second GOAWAY: streams after the last received one are not served. */
+  /** Sends the second GOAWAY of a graceful shutdown. Streams that arrive later are ignored. */
   refuseStreams(): void {
     if (this.#lastServedId !== undefined) return;
     this.#lastServedId = this.#lastStreamId;
-    this.#goaway(this.#lastStreamId, ErrorCode.noError, "");
+    this.#sendGoaway(this.#lastStreamId, ErrorCode.noError, "");
   }
 
   /**
-   * Ends the connection: adds GOAWAY to the output and ignores further input. Streams are ended by
-   * `close`.
+   * Ends the connection: adds GOAWAY to the output, and ignores further input. The streams stay
+   * open until `close` is called.
    */
   fail(code: ErrorCode, text: string): void {
     if (this.#fault !== undefined) return;
     this.#fault = { code, text };
-    this.#goaway(this.#lastStreamId, code, text);
+    this.#sendGoaway(this.#lastStreamId, code, text);
   }
 
-  /** Reports the end of the connection to all streams, when the socket is closed or about to be. */
+  /**
+   * Closes all streams with `onReset`, and discards the output. Call it when the socket is closed,
+   * or is about to be.
+   */
   close(): void {
     this.closeUntil(() => false);
   }
 
   /**
-   * The same in parts, because there may be very many streams. Returns false if it has paused: call
-   * it again.
+   * Like `close`, but pauses when `mustPause` returns true, because there may be very many streams.
+   *
+   * @returns false if it has paused, and must be called again
    */
   closeUntil(mustPause: () => boolean): boolean {
     this.#fault ??= { code: ErrorCode.noError, text: "the connection is closed" };
-    this.#closing ??= this.#streams.values().reverse();
-    const closing = this.#closing;
-    for (let count = 1; closing.length > 0; count++) {
-      if (count % CLOSES_PER_CHECK === 0 && mustPause()) return false;
-      const stream = closing.pop()!;
-      if (stream.closed) continue; // closed by the listener in an earlier call
-      this.#close(stream);
+    this.#streamsToClose ??= this.#streams.values().reverse();
+
+    const streams = this.#streamsToClose;
+    for (let count = 1; streams.length > 0; count++) {
+      if (count % CLOSES_PER_PAUSE_CHECK === 0 && mustPause()) return false;
+      const stream = streams.pop()!;
+      // The listener may have closed the stream since the list was made.
+      if (stream.closed) continue;
+      this.#closeStream(stream);
       this.#listener.onReset(stream);
     }
+
     this.#sender.clear();
-    this.#partial.clear();
-    this.#takeBlock();
+    this.#partialFrame.clear();
+    this.#partialBlock.clear();
     return true;
   }
 
-  #goaway(lastId: number, code: ErrorCode, text: string): void {
-    this.#sender.control(FrameType.goaway, Flag.none, 0, goawayPayload(lastId, code, text));
+  #sendGoaway(lastStreamId: number, code: ErrorCode, text: string): void {
+    const payload = goawayPayload(lastStreamId, code, text);
+    this.#sender.writeFrame(FrameType.goaway, Flag.none, 0, payload);
   }
 
-  /** Sends the server's SETTINGS, and enlarges the connection's window. */
-  #sendSettings(): void {
-    const {
-      streamsMax,
-      streamWindowBytes,
-      headerListBytesMax,
-      headerTableBytes,
-      connectionWindowBytes,
-    } = this.#limits;
-    const payload = settingsPayload([
-      [SettingId.maxConcurrentStreams, streamsMax],
-      [SettingId.initialWindowSize, streamWindowBytes],
-      [SettingId.maxHeaderListSize, headerListBytesMax],
-      [SettingId.headerTableSize, headerTableBytes],
-    ]);
-    this.#sender.control(FrameType.settings, Flag.none, 0, payload);
-    const more = connectionWindowBytes - DEFAULT_WINDOW_BYTES;
-    if (more <= 0) return;
-    this.#receiveWindow += more;
-    this.#sender.controlNumber(FrameType.windowUpdate, 0, more);
-  }
-
-  // ---- Reading frames.
+  // ---- Splitting the input into frames.
 
   /**
-   * Processes input. `now` in milliseconds; it must not decrease.
+   * Processes bytes from the client, which may begin and end anywhere in a frame.
    *
-   * @returns the number of processed bytes: fewer than all when the listener requested a pause; the
-   *   rest must be passed again
+   * @param now the time in milliseconds, which must not decrease
+   * @returns the number of processed bytes. It is less than `bytes.length` if the listener has
+   *   requested a pause, and the caller must then pass the rest again.
    */
   receive(bytes: Uint8Array, now: number): number {
     if (this.#fault !== undefined) return bytes.length;
     this.#now = now;
+
+    // Continue what the previous input has left incomplete.
     let at = 0;
     if (this.#prefaceBytes < PREFACE.length) at = this.#readPreface(bytes);
-    if (!this.#partial.isEmpty) at = this.#completePartial(bytes, at);
-    for (
-      let frames = 1;
-      this.#fault === undefined && bytes.length - at >= FRAME_HEADER_BYTES;
-      frames++
-    ) {
-      if (frames % FRAMES_PER_CHECK === 0 && this.#listener.mustPause?.() === true) return at;
+    if (!this.#partialFrame.isEmpty) at = this.#continuePartialFrame(bytes, at);
+
+    // Read the complete frames in place, without a copy.
+    let frameCount = 0;
+    while (this.#fault === undefined && bytes.length - at >= FRAME_HEADER_BYTES) {
+      frameCount++;
+      const mayPause = frameCount % FRAMES_PER_PAUSE_CHECK === 0;
+      if (mayPause && this.#listener.mustPause?.() === true) return at;
+
       const length = frameLengthAt(bytes, at);
-      if (!this.#checkLength(length)) return bytes.length;
+      if (!this.#checkFrameLength(length)) return bytes.length;
       const end = at + FRAME_HEADER_BYTES + length;
       if (end > bytes.length) break;
       this.#readFrame(bytes, at, length);
       at = end;
     }
-    if (this.#fault === undefined && at < bytes.length) this.#keepPartial(bytes, at);
+
+    if (this.#fault === undefined && at < bytes.length) this.#beginPartialFrame(bytes, at);
     return bytes.length;
   }
 
+  /** Checks the next bytes of the preface. Returns the offset after them. */
   #readPreface(bytes: Uint8Array): number {
     let at = 0;
     while (at < bytes.length && this.#prefaceBytes < PREFACE.length) {
@@ -545,7 +551,8 @@ export class Http2Connection<User> {
     return at;
   }
 
-  #checkLength(length: number): boolean {
+  /** Ends the connection and returns false if a frame's payload is too large. */
+  #checkFrameLength(length: number): boolean {
     if (length <= DEFAULT_FRAME_BYTES_MAX) return true;
     this.fail(
       ErrorCode.frameSizeError,
@@ -554,23 +561,26 @@ export class Http2Connection<User> {
     return false;
   }
 
-  #keepPartial(bytes: Uint8Array, at: number): void {
-    this.#partial.keep(bytes, at);
-    if (this.#blockStream === 0) this.#partialSince = this.#now;
+  #beginPartialFrame(bytes: Uint8Array, at: number): void {
+    this.#partialFrame.begin(bytes, at);
+    if (this.#partialBlock.streamId === 0) this.#partialSince = this.#now;
   }
 
-  /** Continues an incomplete frame; returns the position after it. */
-  #completePartial(bytes: Uint8Array, from: number): number {
-    const at = this.#partial.add(bytes, from);
-    if (!this.#checkLength(this.#partial.length)) return bytes.length;
-    const frame = this.#partial.take();
+  /** Adds input to the incomplete frame, and reads it if it is complete. Returns the next offset. */
+  #continuePartialFrame(bytes: Uint8Array, at: number): number {
+    const next = this.#partialFrame.append(bytes, at);
+    if (!this.#checkFrameLength(this.#partialFrame.payloadLength)) return bytes.length;
+    const frame = this.#partialFrame.maybeTake();
     if (frame !== undefined) this.#readFrame(frame, 0, frame.length - FRAME_HEADER_BYTES);
-    return at;
+    return next;
   }
 
+  /** Reads the complete frame at `at`, whose payload has `length` bytes. */
   #readFrame(bytes: Uint8Array, at: number, length: number): void {
-    const flaw = frameFlaw(bytes, at, length, this.#blockStream, this.#hasSettings);
-    if (flaw !== undefined) return this.fail(flaw.code, flaw.text);
+    const blockStreamId = this.#partialBlock.streamId;
+    const fault = findFrameFault(bytes, at, length, blockStreamId, this.#hasClientSettings);
+    if (fault !== undefined) return this.fail(fault.code, fault.text);
+
     const type = bytes[at + 3]!;
     const flags = bytes[at + 4]!;
     const streamId = uint31At(bytes, at + 5);
@@ -596,101 +606,80 @@ export class Http2Connection<User> {
       case FrameType.pushPromise:
         return this.fail(ErrorCode.protocolError, "PUSH_PROMISE from a client");
       default:
-        // Section 5.5: ignore unknown types, like priorities.
-        return this.#spendControl(ControlCost.other);
+        // PRIORITY is ignored, and so are frames of unknown types (section 5.5).
+        return this.#chargeControl(ControlCost.other);
     }
   }
 
-  #spendControl(cost: number): void {
-    // The client must acknowledge sent data with WINDOW_UPDATEs.
-    this.#controls.refund((this.#sender.dataFrames - this.#dataFramesSeen) * 2);
-    this.#dataFramesSeen = this.#sender.dataFrames;
-    if (!this.#controls.spend(cost, this.#now)) {
+  /**
+   * Charges the budget for control frames. Ends the connection if the budget is exhausted, or if
+   * the client lets the server's control frames pile up unread.
+   */
+  #chargeControl(cost: number): void {
+    if (!this.#floodGuard.spendControl(cost, this.#sender.dataFramesSent, this.#now)) {
       this.fail(ErrorCode.enhanceYourCalm, "too many control frames");
-    } else if (
-      this.#sender.outputBytes >
-      this.#limits.outputBytesMax * (this.#budgetedStreams / STREAMS_PER_BURST)
-    ) {
+    } else if (this.#sender.outputBytes > this.#floodGuard.outputBytesMax) {
       this.fail(ErrorCode.enhanceYourCalm, "answers to control frames are not being read");
     }
   }
 
-  #spendReset(cost = 1): void {
-    if (!this.#resets.spend(cost, this.#now)) {
+  /** Charges the budget for reset streams. Ends the connection if the budget is exhausted. */
+  #chargeReset(cost = 1): void {
+    if (!this.#floodGuard.spendReset(cost, this.#now)) {
       this.fail(ErrorCode.enhanceYourCalm, "too many reset streams");
     }
   }
 
-  // ---- Field blocks.
+  // ---- Headers and trailers.
 
-  #readHeaders(bytes: Uint8Array, from: number, to: number, flags: number, streamId: number): void {
-    if ((streamId & 1) === 0) {
+  #readHeaders(
+    bytes: Uint8Array,
+    payloadStart: number,
+    payloadEnd: number,
+    flags: number,
+    streamId: number,
+  ): void {
+    const isClientStreamId = (streamId & 1) === 1;
+    if (!isClientStreamId) {
       return this.fail(ErrorCode.protocolError, `HEADERS on stream ${streamId}`);
     }
-    const start = from + leadingBytes(FrameType.headers, flags);
-    const end = to - paddingBytes(flags, bytes, from);
+
+    const start = payloadStart + leadingBytes(FrameType.headers, flags);
+    const end = payloadEnd - paddingBytes(flags, bytes, payloadStart);
     const endsStream = (flags & Flag.endStream) !== 0;
     if ((flags & Flag.endHeaders) !== 0) {
       return this.#readBlock(streamId, bytes, start, end, endsStream);
     }
-    this.#blockStream = streamId;
-    this.#blockEndsStream = endsStream;
-    this.#blockFrames = 0;
-    this.#blockBytes = 0;
+
+    this.#partialBlock.begin(streamId, endsStream);
     this.#partialSince = this.#now;
-    this.#appendBlock(bytes, start, end);
+    this.#appendToBlock(bytes, start, end);
   }
 
   #readContinuation(bytes: Uint8Array, start: number, end: number, flags: number): void {
-    this.#blockFrames++;
-    if (
-      this.#blockFrames >
-      this.#limits.continuationsMax + this.#blockBytes / BYTES_PER_CONTINUATION
-    ) {
+    const { streamId, endsStream, size, frameCount } = this.#partialBlock;
+    // `frameCount` includes the HEADERS frame but not this frame, so it equals the number of
+    // CONTINUATION frames with this frame.
+    if (frameCount > this.#limits.continuationsMax + size / BYTES_PER_CONTINUATION) {
       return this.fail(ErrorCode.enhanceYourCalm, "too many CONTINUATION frames");
     }
-    this.#appendBlock(bytes, start, end);
+
+    this.#appendToBlock(bytes, start, end);
     if (this.#fault !== undefined || (flags & Flag.endHeaders) === 0) return;
-    const size = this.#blockBytes;
-    const streamId = this.#blockStream;
-    this.#readBlock(streamId, this.#takeBlock(), 0, size, this.#blockEndsStream);
+
+    const block = this.#partialBlock.take();
+    this.#readBlock(streamId, block, 0, block.length, endsStream);
   }
 
-  /** Removes and returns the current field block. */
-  #takeBlock(): Uint8Array {
-    const block = this.#block;
-    this.#fieldMemory.release(Math.max(0, block.length - BLOCK_BYTES_FREE));
-    this.#blockStream = 0;
-    this.#block = NO_BYTES;
-    this.#blockBytes = 0;
-    return block;
+  #appendToBlock(bytes: Uint8Array, start: number, end: number): void {
+    const exceededLimit = this.#partialBlock.append(bytes, start, end);
+    if (exceededLimit !== undefined) this.fail(ErrorCode.enhanceYourCalm, exceededLimit);
   }
 
-  #appendBlock(bytes: Uint8Array, start: number, end: number): void {
-    const size = this.#blockBytes + end - start;
-    if (size > this.#limits.headerBlockBytesMax) {
-      return this.fail(
-        ErrorCode.enhanceYourCalm,
-        `a field block larger than ${this.#limits.headerBlockBytesMax} bytes`,
-      );
-    }
-    if (size > this.#block.length) {
-      const room = Math.min(this.#limits.headerBlockBytesMax, Math.max(1024, size * 2));
-      if (
-        !this.#fieldMemory.reserve(
-          Math.max(0, room - Math.max(this.#block.length, BLOCK_BYTES_FREE)),
-        )
-      ) {
-        return this.fail(ErrorCode.enhanceYourCalm, "too many large field blocks");
-      }
-      const grown = new Uint8Array(room);
-      grown.set(this.#block.subarray(0, this.#blockBytes));
-      this.#block = grown;
-    }
-    this.#block.set(bytes.subarray(start, end), this.#blockBytes);
-    this.#blockBytes = size;
-  }
-
+  /**
+   * Reads a complete field block. The block is decoded even if its stream is then ignored, because
+   * it may change the HPACK table on which later blocks depend.
+   */
   #readBlock(
     streamId: number,
     bytes: Uint8Array,
@@ -708,37 +697,54 @@ export class Http2Connection<User> {
     if (fields.abandoned) {
       return this.fail(ErrorCode.enhanceYourCalm, "a field list far above the limit");
     }
-    if (streamId > this.#lastStreamId) this.#begin(streamId, fields, endsStream);
-    else this.#readTrailers(streamId, fields, endsStream);
+
+    if (streamId > this.#lastStreamId) {
+      this.#readRequest(streamId, fields, endsStream);
+    } else {
+      this.#readTrailers(streamId, fields, endsStream);
+    }
   }
 
-  #begin(streamId: number, fields: FieldBlock, ended: boolean): void {
+  /** Opens a stream for the headers of a new request, or rejects the request. */
+  #readRequest(streamId: number, fields: FieldBlock, ended: boolean): void {
     this.#lastStreamId = streamId;
-    if (this.#lastServedId !== undefined) return; // Section 6.8: ignored after the last GOAWAY.
+    // Section 6.8: new streams are ignored after the last GOAWAY.
+    if (this.#lastServedId !== undefined) return;
+
+    // 1. Check the size of the headers.
     if (fields.overLimit) {
-      return this.#refuse(streamId, ended, ErrorCode.enhanceYourCalm, OVER_LIMIT_COST);
+      return this.#rejectRequest(streamId, ended, ErrorCode.enhanceYourCalm, OVERSIZED_LIST_COST);
     }
-    if (fields.names.length > LINES_FREE) {
-      this.#spendControl((fields.names.length - LINES_FREE) / LINES_PER_CONTROL);
+    if (fields.names.length > UNCHARGED_FIELDS) {
+      this.#chargeControl((fields.names.length - UNCHARGED_FIELDS) / FIELDS_PER_CONTROL_FRAME);
       if (this.#fault !== undefined) return;
     }
+
+    // 2. Check that the headers are a valid request.
     if (fields.malformation !== undefined) {
-      return this.#refuse(streamId, ended, ErrorCode.protocolError);
+      return this.#rejectRequest(streamId, ended, ErrorCode.protocolError);
     }
     const isTolerant = this.#listener.toleratesBreach?.(fields) ?? false;
-    if (!isTolerant && (fields.breach !== undefined || (ended && fields.contentLength > 0))) {
-      return this.#refuse(streamId, ended, ErrorCode.protocolError);
+    if (!isTolerant) {
+      const lacksContent = ended && fields.contentLength > 0;
+      if (fields.breach !== undefined || lacksContent) {
+        return this.#rejectRequest(streamId, ended, ErrorCode.protocolError);
+      }
     }
-    const room = this.#limits.streamsMax - this.#streams.size - this.#heldStreams;
-    // A client that obeys the limit sends nothing beyond it, so the last stream is the only sign
-    // that it waits.
-    if (room <= 1) this.#listener.onLimit?.("streams");
-    if (room <= 0) return this.#refuse(streamId, ended, ErrorCode.refusedStream);
-    const fieldBytes = fields.listBytes > LIST_BYTES_FREE ? fields.heldBytes : 0;
+
+    // 3. Check that the server has capacity. A client that obeys the limit of streams sends nothing
+    //    beyond it, so the use of the last slot is the only evidence that requests are waiting.
+    const freeSlots = this.#limits.streamsMax - this.#streams.size - this.#heldStreamCount;
+    if (freeSlots <= 1) this.#listener.onLimit?.("streams");
+    if (freeSlots <= 0) return this.#rejectRequest(streamId, ended, ErrorCode.refusedStream);
+
+    const fieldBytes = fields.listBytes > UNCOUNTED_LIST_BYTES ? fields.heldBytes : 0;
     if (!this.#fieldMemory.reserve(fieldBytes)) {
       this.#listener.onLimit?.("fields");
-      return this.#refuse(streamId, ended, ErrorCode.refusedStream);
+      return this.#rejectRequest(streamId, ended, ErrorCode.refusedStream);
     }
+
+    // 4. Open the stream.
     const stream = new Http2Stream<User>(
       streamId,
       this.#initialReceiveWindow,
@@ -749,232 +755,237 @@ export class Http2Connection<User> {
     stream.remoteEnded = ended;
     stream.openedAt = Math.floor(this.#now / 1000);
     this.#streams.add(streamId, stream);
-    if (this.#streams.size > this.#budgetedStreams) this.#growBudgets();
+    this.#floodGuard.onStreamOpened(this.#streams.size);
     this.#listener.onRequest(stream, fields, ended);
   }
 
-  #growBudgets(): void {
-    this.#budgetedStreams++;
-    this.#resets.grow(this.#limits.resetsBurst / STREAMS_PER_BURST);
-    this.#controls.grow(this.#limits.controlsBurst / STREAMS_PER_BURST);
-  }
-
-  /** Resets a stream that was not reported to the listener. */
-  #refuse(streamId: number, ended: boolean, code: ErrorCode, cost = 1): void {
-    if (!ended) this.#rememberReset(streamId);
-    this.#sender.controlNumber(FrameType.rstStream, streamId, code);
-    this.#spendReset(cost);
+  /** Resets a new stream without reporting it to the listener. */
+  #rejectRequest(streamId: number, ended: boolean, code: ErrorCode, cost = 1): void {
+    if (!ended) this.#recentResets.add(streamId);
+    this.#sender.writeNumberFrame(FrameType.rstStream, streamId, code);
+    this.#chargeReset(cost);
   }
 
   #readTrailers(streamId: number, fields: FieldBlock, endsStream: boolean): void {
     const stream = this.#streams.get(streamId);
     if (stream === undefined) {
-      if (this.#isExpected(streamId)) return;
+      if (this.#ignoresLateFrames(streamId)) return;
       return this.fail(ErrorCode.streamClosed, `HEADERS on stream ${streamId}, which is closed`);
     }
-    if (stream.remoteEnded) return this.#streamError(stream, ErrorCode.streamClosed);
-    if (
-      !endsStream ||
-      fields.overLimit ||
-      fields.trailersFlaw !== undefined ||
-      stream.contentLeft > 0
-    ) {
-      return this.#streamError(stream, ErrorCode.protocolError);
-    }
+    if (stream.remoteEnded) return this.#failStream(stream, ErrorCode.streamClosed);
+
+    const isValid = endsStream && !fields.overLimit && fields.trailersFlaw === undefined;
+    const lacksContent = stream.contentLeft > 0;
+    if (!isValid || lacksContent) return this.#failStream(stream, ErrorCode.protocolError);
+
     stream.remoteEnded = true;
-    if (stream.localEnded) this.#close(stream);
-    else this.#listener.onTrailers(stream, fields);
+    if (stream.localEnded) {
+      this.#closeStream(stream);
+    } else {
+      this.#listener.onTrailers(stream, fields);
+    }
   }
 
-  // ---- Other frames.
+  // ---- Data.
 
-  #readData(bytes: Uint8Array, from: number, to: number, flags: number, streamId: number): void {
-    const start = from + leadingBytes(FrameType.data, flags);
-    const end = to - paddingBytes(flags, bytes, from);
-    // Section 6.9.1: padding counts, and ignored data counts for the connection.
-    const size = to - from;
-    if (size > this.#receiveWindow) {
+  #readData(
+    bytes: Uint8Array,
+    payloadStart: number,
+    payloadEnd: number,
+    flags: number,
+    streamId: number,
+  ): void {
+    const start = payloadStart + leadingBytes(FrameType.data, flags);
+    const end = payloadEnd - paddingBytes(flags, bytes, payloadStart);
+    const payloadBytes = payloadEnd - payloadStart;
+    const contentBytes = end - start;
+    const ended = (flags & Flag.endStream) !== 0;
+
+    // 1. Count the frame in both windows. Padding counts, too, and a frame that is ignored still
+    //    counts for the connection (section 6.9.1).
+    if (!this.#receiveWindow.consume(payloadBytes)) {
       return this.fail(ErrorCode.flowControlError, "DATA exceeds the connection's window");
     }
-    this.#receiveWindow -= size;
-    this.#receivedBytes += size;
-    if (this.#receivedBytes * 2 >= this.#limits.connectionWindowBytes) this.#allowConnection();
-
     const stream = this.#streams.get(streamId);
-    if (stream === undefined) return this.#readStrayData(streamId);
-    if (stream.remoteEnded) return this.#streamError(stream, ErrorCode.streamClosed);
-    if (size > stream.receiveWindow) return this.#streamError(stream, ErrorCode.flowControlError);
-    stream.receiveWindow -= size;
-    const ended = (flags & Flag.endStream) !== 0;
-    const content = end - start;
-    if (stream.contentLeft >= 0) {
-      stream.contentLeft -= content;
-      if (stream.contentLeft < 0 || (ended && stream.contentLeft > 0)) {
-        return this.#streamError(stream, ErrorCode.protocolError);
-      }
+    if (stream === undefined) return this.#readDataWithoutStream(streamId);
+    if (stream.remoteEnded) return this.#failStream(stream, ErrorCode.streamClosed);
+    if (payloadBytes > stream.receiveWindow) {
+      return this.#failStream(stream, ErrorCode.flowControlError);
     }
-    if (content === 0 && !ended) this.#spendControl(ControlCost.other);
+    stream.receiveWindow -= payloadBytes;
+
+    // 2. Compare the content with the content-length, if the request has one.
+    if (stream.contentLeft >= 0) {
+      stream.contentLeft -= contentBytes;
+      const hasWrongLength = stream.contentLeft < 0 || (ended && stream.contentLeft > 0);
+      if (hasWrongLength) return this.#failStream(stream, ErrorCode.protocolError);
+    }
+    if (contentBytes === 0 && !ended) this.#chargeControl(ControlCost.other);
     if (ended) stream.remoteEnded = true;
+
+    // 3. Discard the content if the response is already complete.
     if (stream.localEnded) {
-      if (ended) this.#close(stream);
+      if (ended) this.#closeStream(stream);
       return;
     }
-    if (content < size) {
-      this.allow(stream, size - content);
-      this.#spendControl(0); // padding is free while the client reads these updates
+
+    // 4. Grant the padding again, since the listener sees only the content. Padding is free as long
+    //    as the client reads these WINDOW_UPDATEs, which a charge of 0 checks.
+    if (contentBytes < payloadBytes) {
+      this.allow(stream, payloadBytes - contentBytes);
+      this.#chargeControl(0);
     }
     this.#listener.onData(stream, bytes, start, end, ended);
   }
 
-  #readStrayData(streamId: number): void {
-    if (streamId > this.#lastStreamId || (streamId & 1) === 0) {
-      return this.fail(
-        ErrorCode.protocolError,
-        `DATA on stream ${streamId}, which was never opened`,
-      );
-    }
-    if (this.#isExpected(streamId)) return;
-    this.#sender.controlNumber(FrameType.rstStream, streamId, ErrorCode.streamClosed);
-    this.#rememberReset(streamId);
-    this.#spendReset();
+  /** Handles a DATA frame on a stream that is closed, or that was never opened. */
+  #readDataWithoutStream(streamId: number): void {
+    if (this.#wasNeverOpened(streamId)) return this.#failForUnopenedStream(streamId, "DATA");
+    if (this.#ignoresLateFrames(streamId)) return;
+
+    this.#sender.writeNumberFrame(FrameType.rstStream, streamId, ErrorCode.streamClosed);
+    this.#recentResets.add(streamId);
+    this.#chargeReset();
   }
 
-  #allowConnection(): void {
-    this.#sender.controlNumber(FrameType.windowUpdate, 0, this.#receivedBytes);
-    this.#receiveWindow += this.#receivedBytes;
-    this.#receivedBytes = 0;
-  }
+  // ---- Control frames.
 
   #readWindowUpdate(increment: number, streamId: number): void {
-    this.#spendControl(ControlCost.other);
+    this.#chargeControl(ControlCost.other);
     if (streamId === 0) {
       if (increment === 0) return this.fail(ErrorCode.protocolError, "WINDOW_UPDATE by 0");
-      if (!this.#sender.growWindow(increment, WINDOW_BYTES_MAX)) {
-        this.fail(ErrorCode.flowControlError, LARGE_WINDOW);
+      if (!this.#sender.growConnectionWindow(increment)) {
+        this.fail(ErrorCode.flowControlError, WINDOW_TOO_LARGE);
       }
       return;
     }
-    const stream = this.#streams.get(streamId);
-    if (stream === undefined) return this.#checkIdle(streamId, "a WINDOW_UPDATE");
-    if (increment === 0) return this.#streamError(stream, ErrorCode.protocolError);
-    if (!this.#sender.growStreamWindow(stream, increment, WINDOW_BYTES_MAX)) {
-      this.#streamError(stream, ErrorCode.flowControlError);
-    }
-  }
 
-  /** For frames that are valid on closed streams, but not on unopened ones. */
-  #checkIdle(streamId: number, what: string): void {
-    if (streamId > this.#lastStreamId || (streamId & 1) === 0) {
-      this.fail(ErrorCode.protocolError, `${what} on stream ${streamId}, which was never opened`);
+    const stream = this.#streams.get(streamId);
+    if (stream === undefined) {
+      if (this.#wasNeverOpened(streamId)) this.#failForUnopenedStream(streamId, "a WINDOW_UPDATE");
+      return;
+    }
+    if (increment === 0) return this.#failStream(stream, ErrorCode.protocolError);
+    if (!this.#sender.growStreamWindow(stream, increment)) {
+      this.#failStream(stream, ErrorCode.flowControlError);
     }
   }
 
   #readRstStream(streamId: number): void {
     const stream = this.#streams.get(streamId);
     if (stream === undefined) {
-      this.#checkIdle(streamId, "a RST_STREAM");
-      return this.#spendControl(ControlCost.other);
+      if (this.#wasNeverOpened(streamId)) this.#failForUnopenedStream(streamId, "a RST_STREAM");
+      return this.#chargeControl(ControlCost.other);
     }
-    this.#close(stream);
+    this.#closeStream(stream);
     this.#listener.onReset(stream);
-    // Clients may cancel a stream after the answer that they needed, like Go's client after
-    // renewing a lease once.
+
+    // A client may cancel a stream for free after it has waited, or after it has received the
+    // response that it needed. Go's client does the latter when it renews a lease once.
     const hasWaited = Math.floor(this.#now / 1000) - stream.openedAt > RAPID_RESET_SECONDS;
-    if (!stream.hasAnswered && !hasWaited) this.#spendReset();
+    if (!stream.hasAnswered && !hasWaited) this.#chargeReset();
   }
 
   #readPing(bytes: Uint8Array, start: number, end: number, flags: number): void {
-    // grpc-go measures the bandwidth with a ping after each response that it receives.
-    const followsData = this.#sender.dataFrames !== this.#dataFramesAtPing;
-    this.#dataFramesAtPing = this.#sender.dataFrames;
-    this.#spendControl(followsData ? 0 : ControlCost.ping);
+    const cost = this.#floodGuard.recordPing(this.#sender.dataFramesSent);
+    this.#chargeControl(cost);
     if (this.#fault !== undefined) return;
-    if ((flags & Flag.ack) !== 0) return this.#listener.onPong(bytes.subarray(start, end));
-    this.#sender.control(FrameType.ping, Flag.ack, 0, bytes.subarray(start, end));
+
+    const payload = bytes.subarray(start, end);
+    if ((flags & Flag.ack) !== 0) return this.#listener.onPong(payload);
+    this.#sender.writeFrame(FrameType.ping, Flag.ack, 0, payload);
     this.#listener.onPing();
   }
 
   #readSettings(bytes: Uint8Array, start: number, end: number, flags: number): void {
     if ((flags & Flag.ack) !== 0) return this.#readSettingsAck();
-    if ((end - start) / SETTING_BYTES > this.#limits.settingsMax) {
-      return this.fail(
-        ErrorCode.enhanceYourCalm,
-        `more than ${this.#limits.settingsMax} settings in a frame`,
-      );
+    const { settingsMax } = this.#limits;
+    if ((end - start) / SETTING_BYTES > settingsMax) {
+      return this.fail(ErrorCode.enhanceYourCalm, `more than ${settingsMax} settings in a frame`);
     }
-    this.#hasSettings = true;
-    this.#spendControl(ControlCost.settings * (this.#budgetedStreams / STREAMS_PER_BURST));
-    let window = this.#sender.initialWindow;
-    for (let at = start; at < end && this.#fault === undefined; at += SETTING_BYTES) {
-      const { id, value } = settingAt(bytes, at);
-      this.#applySetting(id, value);
-      if (id === SettingId.initialWindowSize) window = value;
-    }
+    this.#hasClientSettings = true;
+    this.#chargeControl(this.#floodGuard.settingsCost);
     if (this.#fault !== undefined) return;
-    // Apply it once for a frame, because it changes every stream: earlier values in the same frame
-    // have no effect.
-    if (!this.#sender.setInitialWindow(window, this.streams(), WINDOW_BYTES_MAX)) {
-      return this.fail(ErrorCode.flowControlError, LARGE_WINDOW);
+
+    // Only two settings matter. The server's output is below any limit on streams or field lists,
+    // and unknown settings are ignored (section 6.5.2).
+    let initialWindow = this.#sender.initialWindow;
+    for (let at = start; at < end; at += SETTING_BYTES) {
+      const { id, value } = settingAt(bytes, at);
+      const fault = findSettingFault("client", id, value);
+      if (fault !== undefined) return this.fail(fault.code, fault.text);
+      if (id === SettingId.headerTableSize) this.#sender.limitTable(value);
+      if (id === SettingId.initialWindowSize) initialWindow = value;
     }
-    this.#sender.control(FrameType.settings, Flag.ack, 0, NO_BYTES);
+
+    // A new initial window changes every stream, so only the frame's last value is applied.
+    if (!this.#sender.setInitialWindow(initialWindow, this.streams())) {
+      return this.fail(ErrorCode.flowControlError, WINDOW_TOO_LARGE);
+    }
+    this.#sender.writeFrame(FrameType.settings, Flag.ack, 0, NO_BYTES);
   }
 
   #readSettingsAck(): void {
-    if (this.#settingsAcknowledged) return this.#spendControl(ControlCost.settings);
+    if (this.#settingsAcknowledged) return this.#chargeControl(ControlCost.settings);
     this.#settingsAcknowledged = true;
-    // Section 6.9.2: the client has shrunk the windows of its open streams, too. Give the
-    // difference back.
-    const lost = this.#initialReceiveWindow - this.#limits.streamWindowBytes;
-    this.#initialReceiveWindow -= lost;
-    for (const stream of this.#streams.values()) {
-      stream.receiveWindow -= lost;
-      this.allow(stream, lost);
-    }
-  }
 
-  #applySetting(id: number, value: number): void {
-    const flaw = settingFlaw("client", id, value);
-    if (flaw !== undefined) this.fail(flaw.code, flaw.text);
-    // Our output is below any limit on streams or lists; unknown settings are ignored (section
-    // 6.5.2).
-    else if (id === SettingId.headerTableSize) this.#sender.limitTable(value);
+    // If the server's initial window is below the default, the client has now shrunk the windows of
+    // its open streams, too (section 6.9.2). Grant those streams the difference again.
+    const shrunkBytes = this.#initialReceiveWindow - this.#limits.streamWindowBytes;
+    this.#initialReceiveWindow -= shrunkBytes;
+    for (const stream of this.#streams.values()) {
+      stream.receiveWindow -= shrunkBytes;
+      this.allow(stream, shrunkBytes);
+    }
   }
 
   #readGoaway(): void {
     this.#clientHasSentGoaway = true;
-    this.#spendControl(ControlCost.settings);
+    this.#chargeControl(ControlCost.settings);
   }
 
-  // ---- Ends of streams.
+  // ---- The end of a stream.
 
-  #onSent(stream: Http2Stream<User>): void {
-    this.#resets.refund(1);
-    this.#controls.refund(ControlCost.other); // the client's reset may cross the end of the answer
-    if (stream.remoteEnded) this.#close(stream);
+  #onResponseSent(stream: Http2Stream<User>): void {
+    this.#floodGuard.onResponseSent();
+    if (stream.remoteEnded) this.#closeStream(stream);
   }
 
-  /** Resets a stream because of an error of the client (section 5.4.2). */
-  #streamError(stream: Http2Stream<User>, code: ErrorCode): void {
+  #onBodyFailed(stream: Http2Stream<User>): void {
+    this.reset(stream, ErrorCode.internalError);
+    this.#listener.onReset(stream);
+  }
+
+  /** Resets a stream on which the client has violated the protocol (section 5.4.2). */
+  #failStream(stream: Http2Stream<User>, code: ErrorCode): void {
     this.reset(stream, code);
     this.#listener.onReset(stream);
-    this.#spendReset();
+    this.#chargeReset();
   }
 
-  #close(stream: Http2Stream<User>): void {
+  #closeStream(stream: Http2Stream<User>): void {
     if (!stream.closed) this.#fieldMemory.release(stream.fieldBytes);
     stream.closed = true;
-    this.#sender.drop(stream);
+    this.#sender.discardQueue(stream);
     this.#streams.delete(stream.id);
   }
 
-  #rememberReset(streamId: number): void {
-    this.#recentResets[this.#recentResetsNext] = streamId;
-    this.#recentResetsNext = (this.#recentResetsNext + 1) % RESETS_REMEMBERED;
+  /** Returns whether a stream is idle (section 5.1). Clients use odd IDs, in ascending order. */
+  #wasNeverOpened(streamId: number): boolean {
+    return streamId > this.#lastStreamId || (streamId & 1) === 0;
   }
 
-  /** Whether late frames on a closed stream are allowed, because the server closed it. */
-  #isExpected(streamId: number): boolean {
+  #failForUnopenedStream(streamId: number, frameName: string): void {
+    const text = `${frameName} on stream ${streamId}, which was never opened`;
+    this.fail(ErrorCode.protocolError, text);
+  }
+
+  /**
+   * Returns whether frames on a closed stream are ignored. That is so if the server has closed the
+   * stream, by a reset or by its last GOAWAY, because the client may not know that yet.
+   */
+  #ignoresLateFrames(streamId: number): boolean {
     if (this.#lastServedId !== undefined && streamId > this.#lastServedId) return true;
-    return this.#recentResets.includes(streamId);
+    return this.#recentResets.has(streamId);
   }
 }

@@ -3,7 +3,7 @@
  * gRPC. The public exports of `walnut/http2`.
  */
 export type { Http2Fault } from "./frame-rules.ts";
-export { Http2Connection, type Http2Listener } from "./connection.ts";
+export { Http2Connection } from "./connection.ts";
 export { FieldBlock, type OutgoingField, OutgoingFields } from "./fields.ts";
 export {
   DEFAULT_FRAME_BYTES_MAX,
@@ -25,4 +25,5 @@ export {
 export { HpackDecoder, type HpackDecoderLimits, HpackError } from "./hpack-decoder.ts";
 export { encodedFieldsBytesMax, HpackEncoder } from "./hpack-encoder.ts";
 export { HTTP2_LIMITS, type Http2Limits } from "./limits.ts";
+export type { Http2Listener } from "./listener.ts";
 export { type BodyInParts, type BodyOnDemand, Http2Stream } from "./stream.ts";

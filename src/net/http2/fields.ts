@@ -1,29 +1,41 @@
 /**
- * Header fields of requests and answers.
+ * The header fields of requests and responses: `FieldBlock` for received fields, and
+ * `OutgoingFields` for fields to send.
  *
- * A `FieldBlock` is the content of one encoded block. It is immutable, because the same object is
- * returned again for the same bytes (`hpack-decoder.ts`); in `memo`, the user of the connection can
- * cache derived data.
+ * gRPC repeats the same few lists of fields for all calls, so both classes are made for reuse. The
+ * decoder returns the same `FieldBlock` for the same bytes (`hpack-decoder.ts`), and a block
+ * remembers the results of its checks. The encoder caches the encoding of `OutgoingFields`.
  *
- * Blocks are validated by RFC 9113, sections 8.2 and 8.3, including the additional rules for
- * requests. Names and values are checked like in Go's HTTP/2: names are tokens, values contain no
- * control characters.
+ * A request is checked by RFC 9113, sections 8.2 and 8.3. Names and values are checked as in Go's
+ * HTTP/2: a name is a token, and a value has no control characters. A flaw is of one of two kinds.
+ * A "malformation" always rejects the request, but a server may ignore a "breach".
  */
 
-/** The decoded headers or trailers of a request, with the results of their checks. */
+/** The approximate memory of a field beyond its size in a list: two strings, and two array slots. */
+const FIELD_OBJECTS_BYTES = 48;
+
+/** The decoded headers or trailers of a request or response, with the results of their checks. */
 export class FieldBlock {
+  /** The names of the fields, in the order of their arrival. */
   readonly names: readonly string[];
+  /** The values of the fields as latin1, at the same indexes as `names`. */
   readonly values: readonly string[];
-  /**
-   * Size as defined for SETTINGS_MAX_HEADER_LIST_SIZE: 32 bytes are added for each field. Above the
-   * limit, the fields were discarded.
-   */
+  /** The size as defined for SETTINGS_MAX_HEADER_LIST_SIZE, with 32 bytes added for each field. */
   readonly listBytes: number;
+  /** Whether the list exceeds a limit of the decoder. `names` and `values` are then empty. */
   readonly overLimit: boolean;
-  /** Whether the rest was not decoded: the connection's table is invalid then. */
+  /**
+   * Whether the decoder has stopped because the list is far above a limit. The connection's HPACK
+   * table is then invalid, and the connection must end.
+   */
   readonly abandoned: boolean;
-  /** For the reader of requests: cached for each block. */
+  /**
+   * A slot in which the connection's owner can cache what it derives from the fields. Nothing else
+   * in a block may be changed, because many requests can share it.
+   */
   memo: unknown = undefined;
+
+  /** The cached results of the two checks. They are null until the check has run. */
   #malformation: string | undefined | null = null;
   #breach: string | undefined | null = null;
   #contentLength: number | undefined;
@@ -42,18 +54,18 @@ export class FieldBlock {
     this.abandoned = abandoned;
   }
 
-  /** The first value of a field. */
+  /** Returns the value of the first field with this name. */
   get(name: string): string | undefined {
-    const at = this.names.indexOf(name);
-    return at === -1 ? undefined : this.values[at];
+    const index = this.names.indexOf(name);
+    return index === -1 ? undefined : this.values[index];
   }
 
-  /** All values of a field. */
+  /** Returns the values of all fields with this name. */
   all(name: string): readonly string[] {
     return this.values.filter((_, i) => this.names[i] === name);
   }
 
-  /** The content-length of a request; -1 if it is missing or invalid (see `requestFlaw`). */
+  /** The content-length, or -1 if it is missing or invalid. An invalid value is also a `breach`. */
   get contentLength(): number {
     if (this.#contentLength === undefined) {
       const text = this.get("content-length");
@@ -62,48 +74,50 @@ export class FieldBlock {
     return this.#contentLength;
   }
 
-  /** Why the fields are not a valid request; undefined if they are. */
+  /** Why the fields are not a valid request, or undefined if they are valid. */
   get requestFlaw(): string | undefined {
     return this.malformation ?? this.breach;
   }
 
   /**
-   * An error that makes the fields unreliable: an invalid character, or misplaced pseudo fields.
-   * Computed once.
+   * The first flaw that makes the fields of a request unreliable: an invalid character, or a pseudo
+   * field that is unknown, repeated or misplaced. Undefined if there is no such flaw.
    */
   get malformation(): string | undefined {
     if (this.#malformation === null) this.#malformation = findMalformation(this.names, this.values);
     return this.#malformation;
   }
 
-  /** A violated rule for requests that a server may ignore. Computed once. */
+  /**
+   * The first flaw of a request that a server may ignore, such as a missing `:scheme` or a field
+   * that only HTTP/1.1 allows. Undefined if there is no such flaw.
+   */
   get breach(): string | undefined {
     if (this.#breach === null) this.#breach = findBreach(this.names, this.values);
     return this.#breach;
   }
 
-  /** Approximate memory use: for short fields, mostly that of the objects. */
+  /** The approximate memory that the block takes. For short fields, the objects take most of it. */
   get heldBytes(): number {
-    return this.listBytes + LINE_OBJECTS_BYTES * this.names.length;
+    return this.listBytes + FIELD_OBJECTS_BYTES * this.names.length;
   }
 
-  /** Why the fields are not valid trailers; undefined if they are. */
+  /** Why the fields are not valid trailers of a request, or undefined if they are valid. */
   get trailersFlaw(): string | undefined {
     if (this.names.some((name) => name.startsWith(":"))) return "a pseudo field in trailers";
-    const flawOf = (name: string, i: number): string | undefined =>
-      findCharacterFlaw(name, this.values[i]!) ?? findLineBreach(name, this.values[i]!);
-    return this.names.map(flawOf).find((flaw) => flaw !== undefined);
+
+    for (const [i, name] of this.names.entries()) {
+      const value = this.values[i]!;
+      const flaw = findCharacterFlaw(name, value) ?? findRegularFieldBreach(name, value);
+      if (flaw !== undefined) return flaw;
+    }
+    return undefined;
   }
 }
 
-/** Two strings, and their entries in two lists. */
-const LINE_OBJECTS_BYTES = 48;
-
-const isContentLength = (text: string): boolean => /^\d{1,15}$/.test(text);
-
 const REQUEST_PSEUDO_FIELDS: readonly string[] = [":method", ":scheme", ":path", ":authority"];
 
-/** Fields that only apply to HTTP/1.1 connections (section 8.2.2). */
+/** The fields that apply only to HTTP/1.1 connections (section 8.2.2). */
 export const CONNECTION_FIELDS: ReadonlySet<string> = new Set([
   "connection",
   "proxy-connection",
@@ -112,57 +126,76 @@ export const CONNECTION_FIELDS: ReadonlySet<string> = new Set([
   "upgrade",
 ]);
 
+/** A field name is a token of RFC 9110, as in Go, without capital letters (section 8.2.1). */
+const FIELD_NAME = /^[!#$%&'*+\-.^_`|~0-9a-z]+$/;
+
+/**
+ * Matches any control character except tab. Section 8.2.1 forbids only NUL, line feed and carriage
+ * return in a value, but Go rejects the other control characters, too.
+ */
+const CONTROL_CHARACTER = /[^\t\x20-\x7e\x80-\xff]/;
+
+const TAB = 0x09;
+const SPACE = 0x20;
+const DELETE = 0x7f;
+
 function findMalformation(names: readonly string[], values: readonly string[]): string | undefined {
-  let seen = 0;
-  let regular = false;
+  // This mask has one bit for each entry of `REQUEST_PSEUDO_FIELDS`.
+  let seenPseudoFields = 0;
+  let hasSeenRegularField = false;
+
   for (let i = 0; i < names.length; i++) {
     const name = names[i]!;
     if (!name.startsWith(":")) {
-      regular = true;
+      hasSeenRegularField = true;
       const flaw = findCharacterFlaw(name, values[i]!);
       if (flaw !== undefined) return flaw;
       continue;
     }
-    const known = REQUEST_PSEUDO_FIELDS.indexOf(name);
-    if (known === -1) return `${name} is not a pseudo field of a request`;
-    if (regular) return `${name} after a regular field`;
-    if ((seen & (1 << known)) !== 0) return `${name} twice`;
-    seen |= 1 << known;
-    if (hasControl(values[i]!)) return `a control character in ${name}`;
+
+    const pseudoIndex = REQUEST_PSEUDO_FIELDS.indexOf(name);
+    if (pseudoIndex === -1) return `${name} is not a pseudo field of a request`;
+    if (hasSeenRegularField) return `${name} after a regular field`;
+    if ((seenPseudoFields & (1 << pseudoIndex)) !== 0) return `${name} twice`;
+    seenPseudoFields |= 1 << pseudoIndex;
+    if (hasControlCharacter(values[i]!)) return `a control character in ${name}`;
   }
   return undefined;
 }
 
 function findBreach(names: readonly string[], values: readonly string[]): string | undefined {
   for (let i = 0; i < names.length; i++) {
-    const breach = names[i]!.startsWith(":") ? undefined : findLineBreach(names[i]!, values[i]!);
+    const name = names[i]!;
+    if (name.startsWith(":")) continue;
+    const breach = findRegularFieldBreach(name, values[i]!);
     if (breach !== undefined) return breach;
   }
-  return findPseudoBreach(names, values);
+  return findPseudoFieldBreach(names, values);
 }
 
-function findPseudoBreach(names: readonly string[], values: readonly string[]): string | undefined {
+/** Checks that a request has the pseudo fields that its method needs (sections 8.3.1 and 8.5). */
+function findPseudoFieldBreach(
+  names: readonly string[],
+  values: readonly string[],
+): string | undefined {
   const valueOf = (name: string): string | undefined => values[names.indexOf(name)];
   const method = valueOf(":method");
   if (method === undefined) return "no :method";
-  const hasTarget = names.includes(":scheme") || names.includes(":path");
-  if (method === "CONNECT") return hasTarget ? "CONNECT with :scheme or :path" : undefined;
+
+  if (method === "CONNECT") {
+    const hasTarget = names.includes(":scheme") || names.includes(":path");
+    return hasTarget ? "CONNECT with :scheme or :path" : undefined;
+  }
+
   if (!names.includes(":scheme")) return "no :scheme";
   const path = valueOf(":path");
   if (path === undefined) return "no :path";
-  return path === "" ? "an empty :path" : undefined;
+  if (path === "") return "an empty :path";
+  return undefined;
 }
 
-/** Why a regular field contains an invalid character; undefined if it does not. */
-export function findCharacterFlaw(name: string, value: string): string | undefined {
-  if (!FIELD_NAME.test(name)) return "an invalid character in a field name";
-  return hasControl(value) ? `a control character in ${name}` : undefined;
-}
-
-function findLineBreach(name: string, value: string): string | undefined {
-  const first = value.charCodeAt(0);
-  const last = value.charCodeAt(value.length - 1);
-  if (first === 0x20 || first === 0x09 || last === 0x20 || last === 0x09) {
+function findRegularFieldBreach(name: string, value: string): string | undefined {
+  if (isWhiteSpace(value.charCodeAt(0)) || isWhiteSpace(value.charCodeAt(value.length - 1))) {
     return `white space around the value of ${name}`;
   }
   if (CONNECTION_FIELDS.has(name)) return `${name} is only valid in HTTP/1.1`;
@@ -171,55 +204,67 @@ function findLineBreach(name: string, value: string): string | undefined {
   return undefined;
 }
 
-/** Section 8.2.1 and the tokens of RFC 9110, as in Go, without capital letters. */
-const FIELD_NAME = /^[!#$%&'*+\-.^_`|~0-9a-z]+$/;
+/** Returns an error text if the name or the value of a regular field has an invalid character. */
+export function findCharacterFlaw(name: string, value: string): string | undefined {
+  if (!FIELD_NAME.test(name)) return "an invalid character in a field name";
+  if (hasControlCharacter(value)) return `a control character in ${name}`;
+  return undefined;
+}
 
-/**
- * Section 8.2.1 forbids NUL, line feed and carriage return; like Go, reject all other control
- * characters except tab, too.
- */
-const CONTROL = /[^\t\x20-\x7e\x80-\xff]/;
+function hasControlCharacter(value: string): boolean {
+  if (value.length > 64) return CONTROL_CHARACTER.test(value);
 
-/** Most values are short, where a loop is faster than a regular expression. */
-function hasControl(value: string): boolean {
-  if (value.length > 64) return CONTROL.test(value);
+  // Most values are short, and for them a loop is faster than a regular expression.
   for (let i = 0; i < value.length; i++) {
     const code = value.charCodeAt(i);
-    if ((code < 0x20 && code !== 0x09) || code === 0x7f) return true;
+    if ((code < SPACE && code !== TAB) || code === DELETE) return true;
   }
   return false;
 }
 
-/** A field of an answer. `reused`: it will be sent again, so add it to the client's table. */
+function isWhiteSpace(code: number): boolean {
+  return code === SPACE || code === TAB;
+}
+
+function isContentLength(text: string): boolean {
+  return /^\d{1,15}$/.test(text);
+}
+
+/** A field to send. */
 export interface OutgoingField {
   readonly name: string;
-  /** Bytes as latin1. */
+  /** The bytes of the value, as latin1. */
   readonly value: string;
+  /** Whether the field will be sent again. It is then added to the other side's HPACK table. */
   readonly reused?: boolean;
 }
 
-let constantCount = 0;
+/** The `slot` of a list that is sent once. */
+const SINGLE_USE_SLOT = -1;
+/** The `slot` of a repeated list, which keeps its encoding itself. */
+const REPEATED_SLOT = -2;
 
-/** Values of `OutgoingFields.slot` for lists that are not constants. */
-const ONCE = -1;
-const REPEATED = -2;
+/** The `slot` of the next constant list. */
+let nextConstantSlot = 0;
 
-/** The encoding of a repeated list: valid for one encoder, until its table changes. */
+/** The cached encoding of a repeated list. It is valid for one encoder, until its table changes. */
 export interface KeptEncoding {
   readonly encoder: object;
+  /** The `epoch` of the encoder's table when the list was encoded. */
   readonly epoch: number;
   readonly bytes: Uint8Array;
 }
 
 /**
- * Fields of an answer or a request. Those that many answers share are created once (`constant`), so
- * that each connection can cache their encoding.
+ * The headers or trailers to send in a response or a request. The factory method determines where
+ * their encoding is cached: nowhere (`of`), in this object (`repeated`), or in the encoder of each
+ * connection (`constant`).
  */
 export class OutgoingFields {
   readonly fields: readonly OutgoingField[];
-  /** Index in the connection's cache; negative if it is not cached there. */
+  /** The index of a constant list in each encoder's cache. It is negative for other lists. */
   readonly slot: number;
-  /** Set by the encoder of a repeated list. */
+  /** The encoding of a repeated list, which the encoder stores here. */
   kept: KeptEncoding | undefined = undefined;
 
   private constructor(fields: readonly OutgoingField[], slot: number) {
@@ -227,23 +272,29 @@ export class OutgoingFields {
     this.slot = slot;
   }
 
-  /** For a single answer. */
+  /** Creates a list that is sent once. */
   static of(...fields: readonly OutgoingField[]): OutgoingFields {
-    return new OutgoingFields(fields, ONCE);
+    return new OutgoingFields(fields, SINGLE_USE_SLOT);
   }
 
-  /** For several requests of one connection. */
+  /** Creates a list that is sent several times on one connection. */
   static repeated(...fields: readonly OutgoingField[]): OutgoingFields {
-    return new OutgoingFields(fields, REPEATED);
+    return new OutgoingFields(fields, REPEATED_SLOT);
   }
 
-  get isRepeated(): boolean {
-    return this.slot === REPEATED;
-  }
-
-  /** For the lifetime of the process, as a constant of a module. All its fields are reused. */
+  /**
+   * Creates a list that all connections share, and all of whose fields are `reused`. Its slot is
+   * never freed, so use this only for the constants of a module.
+   */
   static constant(...fields: readonly (readonly [name: string, value: string])[]): OutgoingFields {
-    const lines = fields.map(([name, value]) => ({ name, value, reused: true }));
-    return new OutgoingFields(lines, constantCount++);
+    const reusedFields = fields.map(([name, value]) => ({ name, value, reused: true }));
+    const slot = nextConstantSlot;
+    nextConstantSlot++;
+    return new OutgoingFields(reusedFields, slot);
+  }
+
+  /** Whether `repeated` has created this list. */
+  get isRepeated(): boolean {
+    return this.slot === REPEATED_SLOT;
   }
 }

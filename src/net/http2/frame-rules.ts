@@ -1,6 +1,7 @@
 /**
- * The rules of RFC 9113 for a frame by itself, which are the same for clients and servers. Each
- * violation ends the connection.
+ * The rules of RFC 9113 that a frame must obey whatever the state of its stream is: its size, its
+ * padding, and whether it belongs to a stream or to the connection. Clients and servers share these
+ * checks. Each violation ends the connection.
  */
 import {
   DEFAULT_FRAME_BYTES_MAX,
@@ -13,6 +14,7 @@ import {
   uint31At,
   WINDOW_BYTES_MAX,
 } from "./frames.ts";
+import { GOAWAY_FIXED_BYTES, SETTING_BYTES } from "./payloads.ts";
 
 /** The reason for the end of a connection. */
 export interface Http2Fault {
@@ -20,68 +22,80 @@ export interface Http2Fault {
   readonly text: string;
 }
 
-export const SETTING_BYTES = 6;
+/** The size of a priority, in a PRIORITY or HEADERS frame. */
 const PRIORITY_BYTES = 5;
 
-export const LARGE_WINDOW = `a window larger than ${WINDOW_BYTES_MAX} bytes`;
+/** The error text for a flow-control window above the protocol's maximum. */
+export const WINDOW_TOO_LARGE = `a window larger than ${WINDOW_BYTES_MAX} bytes`;
 
-const violation = (text: string): Http2Fault => ({ code: ErrorCode.protocolError, text });
-const wrongSize = (text: string): Http2Fault => ({ code: ErrorCode.frameSizeError, text });
+const protocolError = (text: string): Http2Fault => ({ code: ErrorCode.protocolError, text });
+const sizeError = (text: string): Http2Fault => ({ code: ErrorCode.frameSizeError, text });
 
 /**
- * Why the complete frame at `at` is invalid, if it is. The reader of a valid frame can rely on its
- * length and its padding.
+ * Returns why the complete frame at `at` is invalid, or undefined if it is valid. The reader of a
+ * valid frame can rely on its length and its padding.
  *
- * @param blockStream the stream whose field block awaits a CONTINUATION frame; 0 if there is none
- * @param hasSettings whether the other side's SETTINGS were received
+ * @param length the size of the frame's payload
+ * @param blockStreamId the stream whose field block awaits a CONTINUATION frame, or 0
+ * @param hasSettings whether the other side's SETTINGS have arrived
  */
-export function frameFlaw(
+export function findFrameFault(
   bytes: Uint8Array,
   at: number,
   length: number,
-  blockStream: number,
+  blockStreamId: number,
   hasSettings: boolean,
 ): Http2Fault | undefined {
   const type = bytes[at + 3]!;
   const flags = bytes[at + 4]!;
   const streamId = uint31At(bytes, at + 5);
-  if (blockStream !== 0 && (type !== FrameType.continuation || streamId !== blockStream)) {
-    return violation("another frame within a field block");
+
+  if (blockStreamId !== 0) {
+    const continuesBlock = type === FrameType.continuation && streamId === blockStreamId;
+    if (!continuesBlock) return protocolError("another frame within a field block");
   }
-  if (!hasSettings && (type !== FrameType.settings || (flags & Flag.ack) !== 0)) {
-    return violation("the first frame must be SETTINGS");
+  if (!hasSettings) {
+    const isSettings = type === FrameType.settings && (flags & Flag.ack) === 0;
+    if (!isSettings) return protocolError("the first frame must be SETTINGS");
   }
+
   if (type === FrameType.headers || type === FrameType.data) {
-    return contentFlaw(type, flags, streamId, bytes, at + FRAME_HEADER_BYTES, length);
+    return findContentFrameFault(type, flags, streamId, bytes, at + FRAME_HEADER_BYTES, length);
   }
-  if (type === FrameType.continuation && blockStream === 0) {
-    return violation("CONTINUATION without a field block");
+  if (type === FrameType.continuation && blockStreamId === 0) {
+    return protocolError("CONTINUATION without a field block");
   }
-  return controlFlaw(type, flags, streamId, length);
+  return findControlFrameFault(type, flags, streamId, length);
 }
 
-function contentFlaw(
+/** Checks a DATA or HEADERS frame. */
+function findContentFrameFault(
   type: number,
   flags: number,
   streamId: number,
   bytes: Uint8Array,
-  start: number,
+  payloadStart: number,
   length: number,
 ): Http2Fault | undefined {
   const name = type === FrameType.data ? "DATA" : "HEADERS";
-  if (streamId === 0) return violation(`${name} on stream 0`);
+  if (streamId === 0) return protocolError(`${name} on stream 0`);
+
+  // The usual frame has neither padding nor a priority.
   const leading = leadingBytes(type, flags);
   if (leading === 0) return undefined;
+
   if (length === 0 && (flags & Flag.padded) !== 0) {
-    return wrongSize(`${name} without a padding length`);
+    return sizeError(`${name} without a padding length`);
   }
-  if (length < leading) return wrongSize("HEADERS too short for its priority");
-  return leading + paddingBytes(flags, bytes, start) > length
-    ? violation("padding exceeds the frame")
-    : undefined;
+  if (length < leading) return sizeError("HEADERS too short for its priority");
+  if (leading + paddingBytes(flags, bytes, payloadStart) > length) {
+    return protocolError("padding exceeds the frame");
+  }
+  return undefined;
 }
 
-function controlFlaw(
+/** Checks a frame of any other type. A frame of an unknown type is always valid. */
+function findControlFrameFault(
   type: number,
   flags: number,
   streamId: number,
@@ -89,69 +103,80 @@ function controlFlaw(
 ): Http2Fault | undefined {
   switch (type) {
     case FrameType.windowUpdate:
-      return length === 4 ? undefined : wrongSize(`WINDOW_UPDATE of ${length} bytes`);
+      if (length !== 4) return sizeError(`WINDOW_UPDATE of ${length} bytes`);
+      return undefined;
+
     case FrameType.rstStream:
-      if (length !== 4) return wrongSize(`RST_STREAM of ${length} bytes`);
-      return streamId === 0 ? violation("RST_STREAM on stream 0") : undefined;
+      if (length !== 4) return sizeError(`RST_STREAM of ${length} bytes`);
+      if (streamId === 0) return protocolError("RST_STREAM on stream 0");
+      return undefined;
+
     case FrameType.ping:
-      if (streamId !== 0) return violation("PING on a stream");
-      return length === 8 ? undefined : wrongSize(`PING of ${length} bytes`);
+      if (streamId !== 0) return protocolError("PING on a stream");
+      if (length !== 8) return sizeError(`PING of ${length} bytes`);
+      return undefined;
+
     case FrameType.settings:
-      if (streamId !== 0) return violation("SETTINGS on a stream");
+      if (streamId !== 0) return protocolError("SETTINGS on a stream");
       if ((flags & Flag.ack) !== 0 && length > 0) {
-        return wrongSize("an acknowledgement of SETTINGS with a payload");
+        return sizeError("an acknowledgement of SETTINGS with a payload");
       }
-      return length % SETTING_BYTES === 0 ? undefined : wrongSize(`SETTINGS of ${length} bytes`);
+      if (length % SETTING_BYTES !== 0) return sizeError(`SETTINGS of ${length} bytes`);
+      return undefined;
+
     case FrameType.priority:
-      if (streamId === 0) return violation("PRIORITY on stream 0");
-      return length === PRIORITY_BYTES ? undefined : wrongSize(`PRIORITY of ${length} bytes`);
+      if (streamId === 0) return protocolError("PRIORITY on stream 0");
+      if (length !== PRIORITY_BYTES) return sizeError(`PRIORITY of ${length} bytes`);
+      return undefined;
+
     case FrameType.goaway:
-      if (streamId !== 0) return violation("GOAWAY on a stream");
-      return length >= 8 ? undefined : wrongSize(`GOAWAY of ${length} bytes`);
+      if (streamId !== 0) return protocolError("GOAWAY on a stream");
+      if (length < GOAWAY_FIXED_BYTES) return sizeError(`GOAWAY of ${length} bytes`);
+      return undefined;
+
     default:
       return undefined;
   }
 }
 
 /**
- * The bytes before the content of a DATA or HEADERS frame: the length of its padding, and its
- * priority.
+ * Returns the number of bytes before the content in the payload of a DATA or HEADERS frame. They
+ * hold the length of the padding and the priority, if the flags announce them.
  */
 export function leadingBytes(type: number, flags: number): number {
-  const priority = type === FrameType.headers && (flags & Flag.priority) !== 0 ? PRIORITY_BYTES : 0;
-  return priority + ((flags & Flag.padded) === 0 ? 0 : 1);
+  const hasPriority = type === FrameType.headers && (flags & Flag.priority) !== 0;
+  const isPadded = (flags & Flag.padded) !== 0;
+  return (hasPriority ? PRIORITY_BYTES : 0) + (isPadded ? 1 : 0);
 }
 
-/** The bytes after the content of a DATA or HEADERS frame whose payload begins at `start`. */
-export function paddingBytes(flags: number, bytes: Uint8Array, start: number): number {
-  return (flags & Flag.padded) === 0 ? 0 : bytes[start]!;
+/** Returns the number of bytes after the content in the payload of a DATA or HEADERS frame. */
+export function paddingBytes(flags: number, bytes: Uint8Array, payloadStart: number): number {
+  return (flags & Flag.padded) === 0 ? 0 : bytes[payloadStart]!;
 }
 
-export function settingAt(
-  bytes: Uint8Array,
-  at: number,
-): { readonly id: number; readonly value: number } {
-  const id = (bytes[at]! << 8) | bytes[at + 1]!;
-  return { id, value: uint31At(bytes, at + 2) + (bytes[at + 2]! >= 0x80 ? 0x8000_0000 : 0) };
-}
-
-/** Why a setting is invalid (section 6.5.2); undefined if it is valid or unknown. */
-export function settingFlaw(
-  sender: "client" | "server",
+/** Returns why a setting is invalid (section 6.5.2), or undefined if it is valid or unknown. */
+export function findSettingFault(
+  sentBy: "client" | "server",
   id: number,
   value: number,
 ): Http2Fault | undefined {
-  if (id === SettingId.enablePush && value > (sender === "client" ? 1 : 0)) {
-    return violation(`SETTINGS_ENABLE_PUSH of ${value}`);
+  switch (id) {
+    case SettingId.enablePush: {
+      // Only a client may enable server push.
+      const valueMax = sentBy === "client" ? 1 : 0;
+      if (value > valueMax) return protocolError(`SETTINGS_ENABLE_PUSH of ${value}`);
+      return undefined;
+    }
+
+    case SettingId.initialWindowSize:
+      if (value <= WINDOW_BYTES_MAX) return undefined;
+      return { code: ErrorCode.flowControlError, text: WINDOW_TOO_LARGE };
+
+    case SettingId.maxFrameSize:
+      if (value >= DEFAULT_FRAME_BYTES_MAX && value <= FRAME_BYTES_MAX) return undefined;
+      return protocolError(`SETTINGS_MAX_FRAME_SIZE of ${value}`);
+
+    default:
+      return undefined;
   }
-  if (id === SettingId.initialWindowSize && value > WINDOW_BYTES_MAX) {
-    return { code: ErrorCode.flowControlError, text: LARGE_WINDOW };
-  }
-  if (
-    id === SettingId.maxFrameSize &&
-    (value < DEFAULT_FRAME_BYTES_MAX || value > FRAME_BYTES_MAX)
-  ) {
-    return violation(`SETTINGS_MAX_FRAME_SIZE of ${value}`);
-  }
-  return undefined;
 }

@@ -36,7 +36,7 @@ export const FrameType = {
   continuation: 9,
 } as const;
 
-/** `ack` is used with SETTINGS and PING; the others with DATA, HEADERS and CONTINUATION. */
+/** The flags of frames. `ack` is for SETTINGS and PING, the rest for DATA, HEADERS and CONTINUATION. */
 export const Flag = {
   none: 0,
   ack: 0x1,
@@ -88,7 +88,7 @@ export const WINDOW_BYTES_MAX = 0x7fff_ffff;
 /** Largest stream identifier (section 5.1.1). */
 export const STREAM_ID_MAX = 0x7fff_ffff;
 
-/** Writes a frame header. */
+/** Writes a frame header at offset `at`. `length` is the size of the frame's payload. */
 export function writeFrameHeader(
   buffer: Uint8Array,
   at: number,
@@ -108,7 +108,7 @@ export function writeFrameHeader(
   buffer[at + 8] = streamId;
 }
 
-/** Length field of the frame at `at`. */
+/** Returns the size of the payload of the frame at offset `at`. */
 export function frameLengthAt(bytes: Uint8Array, at: number): number {
   return (bytes[at]! << 16) | (bytes[at + 1]! << 8) | bytes[at + 2]!;
 }

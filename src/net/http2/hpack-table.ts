@@ -1,12 +1,10 @@
 /**
- * The two tables of HPACK (RFC 7541, section 2.3): the static one (appendix A), and the dynamic
- * one, which is built from a connection's fields.
+ * The two tables of HPACK (RFC 7541, section 2.3), through which a block can refer to a field by an
+ * index. The static table is fixed (appendix A). The dynamic table holds fields that were recently
+ * sent in one direction of a connection, and the encoder and the decoder each keep a copy of it.
  *
- * Indexes 1 to 61 refer to the static table, 62 to the newest entry of the dynamic one. An entry
- * counts with its bytes and 32 more; when there is no space for a new one, the oldest are removed.
- *
- * Invariant: `bytes` <= `bytesMax`. `epoch` changes whenever the meaning of an index may have
- * changed.
+ * Indexes 1 to 61 refer to the static table. Index 62 is the newest entry of the dynamic table, so
+ * each new entry shifts the indexes of the older entries.
  */
 
 // prettier-ignore
@@ -76,18 +74,26 @@ export const STATIC_TABLE: readonly (readonly [name: string, value: string])[] =
 
 export const STATIC_COUNT = STATIC_TABLE.length;
 
-/** Size of an entry in addition to its bytes (section 4.1). */
+/** An entry counts with the bytes of its name and value, and this many more (section 4.1). */
 export const ENTRY_OVERHEAD_BYTES = 32;
 
-const entryBytes = (name: string, value: string): number =>
-  name.length + value.length + ENTRY_OVERHEAD_BYTES;
+function entryBytes(name: string, value: string): number {
+  return name.length + value.length + ENTRY_OVERHEAD_BYTES;
+}
 
+/** A dynamic table. It evicts its oldest entries, so that `bytes <= bytesMax` always holds. */
 export class DynamicTable {
-  /** A ring buffer; the newest entry is before `#next`. */
+  /**
+   * The entries, as a ring buffer. The arrays grow only as they are filled, because a short
+   * connection has few entries.
+   */
   #names: string[] = [];
   #values: string[] = [];
-  #slots = 1;
-  #next = 0;
+  /** The capacity of the ring. It is a power of two, so that a mask can wrap an index. */
+  #slotCount = 1;
+  /** The slot for the next entry. The newest entry is in the slot before it. */
+  #nextSlot = 0;
+
   #count = 0;
   #bytes = 0;
   #bytesMax: number;
@@ -95,79 +101,94 @@ export class DynamicTable {
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
-    this.#makeRing(bytesMax);
+    this.#createRing(bytesMax);
   }
 
-  /**
-   * Creates a ring for the maximum number of entries, rounded up to a power of two. The table must
-   * be empty.
-   */
-  #makeRing(bytesMax: number): void {
-    while (this.#slots * ENTRY_OVERHEAD_BYTES < bytesMax) this.#slots *= 2;
-    // They grow as they are filled: a short connection has only a few entries.
-    this.#names = [];
-    this.#values = [];
-    this.#next = 0;
-  }
-
+  /** The number of entries. */
   get count(): number {
     return this.#count;
   }
+
+  /** The size of all entries, with their overhead. */
   get bytes(): number {
     return this.#bytes;
   }
+
   get bytesMax(): number {
     return this.#bytesMax;
   }
+
+  /**
+   * A counter that increases whenever the meaning of an index may have changed. A cached block is
+   * valid only in the epoch in which it was encoded or decoded.
+   */
   get epoch(): number {
     return this.#epoch;
   }
 
-  /** `position` 0 is the newest entry; it must be less than `count`. */
+  /** Returns the name of an entry. `position` is 0 for the newest, and must be less than `count`. */
   nameAt(position: number): string {
-    return this.#names[(this.#next - 1 - position) & (this.#slots - 1)]!;
-  }
-  valueAt(position: number): string {
-    return this.#values[(this.#next - 1 - position) & (this.#slots - 1)]!;
+    return this.#names[this.#slotOf(position)]!;
   }
 
-  /** Adds an entry. One that is larger than the table empties it and is not added. */
+  /** Returns the value of an entry. `position` is the same as for `nameAt`. */
+  valueAt(position: number): string {
+    return this.#values[this.#slotOf(position)]!;
+  }
+
+  /** Adds an entry. An entry that is larger than the table empties it, and is not added. */
   add(name: string, value: string): void {
     this.#epoch++;
     const bytes = entryBytes(name, value);
-    this.#evict(this.#bytesMax - bytes);
+    this.#evictDownTo(this.#bytesMax - bytes);
     if (bytes > this.#bytesMax) return;
-    this.#names[this.#next] = name;
-    this.#values[this.#next] = value;
-    this.#next = (this.#next + 1) & (this.#slots - 1);
+
+    this.#names[this.#nextSlot] = name;
+    this.#values[this.#nextSlot] = value;
+    this.#nextSlot = (this.#nextSlot + 1) & (this.#slotCount - 1);
     this.#count++;
     this.#bytes += bytes;
   }
 
-  /** Changes the size limit, and removes the oldest entries if necessary. */
+  /** Changes the size limit, and evicts entries if necessary. It always begins a new epoch. */
   resize(bytesMax: number): void {
     this.#epoch++;
-    this.#evict(bytesMax);
+    this.#evictDownTo(bytesMax);
     this.#bytesMax = bytesMax;
-    if (this.#slots * ENTRY_OVERHEAD_BYTES >= bytesMax) return;
-    const entries = Array.from(
+    if (this.#slotCount * ENTRY_OVERHEAD_BYTES >= bytesMax) return;
+
+    // The ring is too small for the new limit, so move the entries to a larger ring.
+    const newestFirst = Array.from(
       { length: this.#count },
-      (_, i) => [this.nameAt(i), this.valueAt(i)] as const,
-    ).reverse();
-    this.#makeRing(bytesMax);
-    for (const [name, value] of entries) {
-      this.#names[this.#next] = name;
-      this.#values[this.#next++] = value;
+      (_, position) => [this.nameAt(position), this.valueAt(position)] as const,
+    );
+    this.#createRing(bytesMax);
+    for (const [name, value] of newestFirst.toReversed()) {
+      this.#names[this.#nextSlot] = name;
+      this.#values[this.#nextSlot] = value;
+      this.#nextSlot++;
     }
   }
 
-  /** Removes entries until at most `bytes` are left. */
-  #evict(bytes: number): void {
+  #slotOf(position: number): number {
+    return (this.#nextSlot - 1 - position) & (this.#slotCount - 1);
+  }
+
+  /** Replaces the ring by an empty ring that can hold the most entries that fit into `bytesMax`. */
+  #createRing(bytesMax: number): void {
+    while (this.#slotCount * ENTRY_OVERHEAD_BYTES < bytesMax) this.#slotCount *= 2;
+    this.#names = [];
+    this.#values = [];
+    this.#nextSlot = 0;
+  }
+
+  /** Removes the oldest entries until the table has at most this size, or is empty. */
+  #evictDownTo(bytes: number): void {
     while (this.#count > 0 && this.#bytes > bytes) {
-      const oldest = (this.#next - this.#count) & (this.#slots - 1);
-      this.#bytes -= entryBytes(this.#names[oldest]!, this.#values[oldest]!);
-      this.#names[oldest] = "";
-      this.#values[oldest] = "";
+      const oldestSlot = this.#slotOf(this.#count - 1);
+      this.#bytes -= entryBytes(this.#names[oldestSlot]!, this.#values[oldestSlot]!);
+      this.#names[oldestSlot] = "";
+      this.#values[oldestSlot] = "";
       this.#count--;
     }
   }

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { HeaderMemory } from "../../base/header-memory.ts";
 import { ErrorCode, Flag, FrameType, SettingId } from "./frames.ts";
-import { Budget, ControlCost, HTTP2_LIMITS } from "./limits.ts";
+import { Budget, ControlCost } from "./flood-guard.ts";
+import { HTTP2_LIMITS } from "./limits.ts";
 import {
   ascii,
   codeName,

@@ -1,75 +1,79 @@
 /**
- * A frame that has not arrived completely. Its buffer has the size of the whole frame, or of a
- * frame header until the length is known.
+ * Collects a frame that is split between several reads from the socket. Complete frames are read
+ * straight from the input, and never come here.
  */
 import { DEFAULT_FRAME_BYTES_MAX, FRAME_HEADER_BYTES, frameLengthAt } from "./frames.ts";
 
 const NO_BYTES = new Uint8Array(0);
 
 export class PartialFrame {
-  #bytes: Uint8Array = NO_BYTES;
-  #count = 0;
+  /** Has the size of the whole frame, or of a frame header while the header is incomplete. */
+  #buffer: Uint8Array = NO_BYTES;
+  #filledBytes = 0;
 
   get isEmpty(): boolean {
-    return this.#count === 0;
+    return this.#filledBytes === 0;
   }
 
-  /** The length field; 0 until it is known. */
-  get length(): number {
-    return this.#count < FRAME_HEADER_BYTES ? 0 : frameLengthAt(this.#bytes, 0);
+  /** The length field of the frame header, or 0 while the header is incomplete. */
+  get payloadLength(): number {
+    return this.#filledBytes < FRAME_HEADER_BYTES ? 0 : frameLengthAt(this.#buffer, 0);
   }
 
-  /** What was received of the frame, for error texts. */
-  get start(): Uint8Array {
-    return this.#bytes.subarray(0, this.#count);
-  }
-
-  /** Starts with the input from `at` on, which is shorter than the frame. */
-  keep(bytes: Uint8Array, at: number): void {
-    const count = bytes.length - at;
-    const size =
-      count < FRAME_HEADER_BYTES
-        ? FRAME_HEADER_BYTES
-        : FRAME_HEADER_BYTES + frameLengthAt(bytes, at);
-    this.#bytes = new Uint8Array(size);
-    this.#bytes.set(bytes.subarray(at));
-    this.#count = count;
+  /** The bytes of the frame that have arrived, for error texts. */
+  get receivedBytes(): Uint8Array {
+    return this.#buffer.subarray(0, this.#filledBytes);
   }
 
   /**
-   * Adds input from `at` on, up to the end of the frame; returns the position after it. Nothing is
-   * added to a frame whose `length` exceeds the limit.
+   * Starts a frame with the input from `at` on, which must be shorter than the frame. If the input
+   * has a whole frame header, the caller must have checked its length.
    */
-  add(bytes: Uint8Array, at: number): number {
-    let next = at;
-    if (this.#count < FRAME_HEADER_BYTES) {
-      next = this.#fill(bytes, at, FRAME_HEADER_BYTES);
-      const { length } = this;
-      if (length === 0 || length > DEFAULT_FRAME_BYTES_MAX) return next;
-      const whole = new Uint8Array(FRAME_HEADER_BYTES + length);
-      whole.set(this.#bytes);
-      this.#bytes = whole;
-    }
-    return this.#fill(bytes, next, this.#bytes.length);
+  begin(bytes: Uint8Array, at: number): void {
+    const count = bytes.length - at;
+    const payloadLength = count < FRAME_HEADER_BYTES ? 0 : frameLengthAt(bytes, at);
+    this.#buffer = new Uint8Array(FRAME_HEADER_BYTES + payloadLength);
+    this.#buffer.set(bytes.subarray(at));
+    this.#filledBytes = count;
   }
 
-  #fill(bytes: Uint8Array, at: number, size: number): number {
-    const end = Math.min(bytes.length, at + size - this.#count);
-    this.#bytes.set(bytes.subarray(at, end), this.#count);
-    this.#count += end - at;
-    return end;
+  /**
+   * Appends the input from `at` on, up to the end of the frame. Returns the offset of the first
+   * byte that it has not used. If the frame turns out to be too large, only its header is appended,
+   * so the caller must check `payloadLength` before `maybeTake`.
+   */
+  append(bytes: Uint8Array, at: number): number {
+    if (this.#filledBytes >= FRAME_HEADER_BYTES) return this.#fillBuffer(bytes, at);
+
+    // Complete the header first, because it has the size of the frame.
+    const afterHeader = this.#fillBuffer(bytes, at);
+    const { payloadLength } = this;
+    if (payloadLength === 0 || payloadLength > DEFAULT_FRAME_BYTES_MAX) return afterHeader;
+
+    const frame = new Uint8Array(FRAME_HEADER_BYTES + payloadLength);
+    frame.set(this.#buffer);
+    this.#buffer = frame;
+    return this.#fillBuffer(bytes, afterHeader);
   }
 
   /** Removes and returns the frame if it is complete. */
-  take(): Uint8Array | undefined {
-    if (this.#count < this.#bytes.length) return undefined;
-    const frame = this.#bytes;
+  maybeTake(): Uint8Array | undefined {
+    if (this.#filledBytes < this.#buffer.length) return undefined;
+    const frame = this.#buffer;
     this.clear();
     return frame;
   }
 
   clear(): void {
-    this.#bytes = NO_BYTES;
-    this.#count = 0;
+    this.#buffer = NO_BYTES;
+    this.#filledBytes = 0;
+  }
+
+  /** Copies input until the buffer is full or the input ends. Returns the next offset. */
+  #fillBuffer(bytes: Uint8Array, at: number): number {
+    const end = Math.min(bytes.length, at + this.#buffer.length - this.#filledBytes);
+    this.#buffer.set(bytes.subarray(at, end), this.#filledBytes);
+    this.#filledBytes += end - at;
+    return end;
   }
 }

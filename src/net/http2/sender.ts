@@ -1,87 +1,99 @@
 /**
- * The output of a connection: collects frames in one buffer, until the socket can accept it.
+ * The output of a connection, for clients and servers. The sender collects frames in one buffer
+ * until the socket can accept them.
  *
- * Frames are added to the buffer immediately if possible. Data that exceeds the client's windows or
- * the buffer's limit is queued in its stream; streams that can send take turns, one frame each.
+ * Usually a message goes straight into the buffer. If it is larger than a frame, if it exceeds one
+ * of the other side's flow-control windows, or if the buffer is full, it waits in the queue of its
+ * stream instead. `pump` later serves the streams round-robin, one frame at a time, so that a large
+ * response does not delay the small ones. A stream with a queue is in one of these states:
+ *
+ * - It is in `#roundRobin`, and waits for its slot.
+ * - It is in `#priorityStreams`, which are served first while the connection's window is open.
+ * - It is in neither list, because its own window is closed or its `BodyOnDemand` has no data.
+ *   `growStreamWindow` or `resume` schedules it again.
  *
  * Invariants:
  *
- * - A field block is encoded when it is added to the buffer, because the client's table depends on
- *   the order of the output.
- * - A stream sends its headers, its data in order, and its trailers; nothing after them.
- * - The buffer exceeds its limit by at most one frame or answer, plus control frames, which the
- *   connection limits.
- * - `queued` is the sum of `heldBytes` over all streams, and over all groups.
+ * - A field block is encoded only when it is added to the buffer, because the other side's HPACK
+ *   table depends on the order of the blocks in the output.
+ * - A stream sends its headers, its data in order, and its trailers, and nothing after them.
+ * - The buffer exceeds `outputMarkBytes` by at most one frame or one small response, plus control
+ *   frames, which the connection limits.
  * - The time to send a frame does not depend on the number of streams.
  */
-import { invariant } from "../../base/errors.ts";
 import { Fifo } from "../../base/collections/fifo.ts";
+import { invariant } from "../../base/errors.ts";
+import { OutgoingFields } from "./fields.ts";
 import {
   DEFAULT_FRAME_BYTES_MAX,
   DEFAULT_WINDOW_BYTES,
   Flag,
   FRAME_HEADER_BYTES,
   FrameType,
+  WINDOW_BYTES_MAX,
   writeFrameHeader,
 } from "./frames.ts";
-import { OutgoingFields } from "./fields.ts";
 import { encodedFieldsBytesMax, HpackEncoder } from "./hpack-encoder.ts";
 import type { Http2Limits } from "./limits.ts";
+import { QueueSizes } from "./queue-sizes.ts";
 import type { BodyInParts, BodyOnDemand, Http2Stream } from "./stream.ts";
 
 const NO_BYTES = new Uint8Array(0);
-const FIRST_BUFFER_BYTES = 4_096;
-/** Larger frames are not sent, even if the client accepts them, so that streams can take turns. */
+const BUFFER_BYTES_MIN = 4_096;
+
+/** Larger frames are not sent even if the other side accepts them, so that streams interleave. */
 const SENT_FRAME_BYTES_MAX = DEFAULT_FRAME_BYTES_MAX;
 
-/** In place of trailers: the stream ends with an empty DATA frame, as requests do. */
+/** Up to this many bytes, a loop copies faster than `Uint8Array.set`. */
+const LOOP_COPY_BYTES_MAX = 32;
+
+/** Stands in for the trailers of a request, which ends with an empty DATA frame instead. */
 const NO_TRAILERS = OutgoingFields.of();
 
-/** Returns a buffer of at least this size with any content. */
+/** Returns a buffer of at least this size. Its content does not matter. */
 export type Allocate = (bytesMin: number) => Uint8Array;
 
-export type SenderLimits = Pick<Http2Limits, "outputMarkBytes" | "streamQueueMarkBytes">;
+export const allocateNewBuffer: Allocate = (bytesMin) => new Uint8Array(bytesMin);
 
-export interface SenderEvents<User> {
+type SenderLimits = Pick<Http2Limits, "outputMarkBytes" | "streamQueueMarkBytes">;
+
+/** The events that a sender reports to its connection. */
+interface SenderEvents<User> {
   /** The last frame of a stream was added to the buffer. */
   onSent(stream: Http2Stream<User>): void;
-  /** The stream's queue has space again after `send` has returned false. */
+  /** The queue of a stream with `awaitsDrain` has become empty. */
   onDrained(stream: Http2Stream<User>): void;
-  /** The next part of a body could not be generated, so the stream must be reset. */
-  onLost?(stream: Http2Stream<User>): void;
+  /** The next part of a `BodyInParts` could not be generated, so the stream must be reset. */
+  onBodyFailed?(stream: Http2Stream<User>): void;
 }
 
-/** Size of the data in the queues of some streams, and of those among them that are unread. */
-export interface QueueSize {
-  bytes: number;
-  unreadBytes: number;
+/** Returns whether nothing more may be sent on a stream: it is closed, or its end is sent or queued. */
+export function isOutputEnded<User>(stream: Http2Stream<User>): boolean {
+  return stream.closed || stream.localEnded || stream.queuedTrailers !== undefined;
 }
-
-const NOTHING_QUEUED: Readonly<QueueSize> = { bytes: 0, unreadBytes: 0 };
 
 export class Sender<User> {
+  readonly queueSizes = new QueueSizes();
+
   readonly #limits: SenderLimits;
   readonly #events: SenderEvents<User>;
   readonly #allocate: Allocate;
   readonly #encoder = new HpackEncoder();
-  /** Empty when there is no output, so that idle connections hold no buffer. */
+
+  /** Holds the output in `[0, #end)`. It is empty without output, so an idle connection has none. */
   #buffer: Uint8Array = NO_BYTES;
   #end = 0;
-  readonly #ring = new Fifo<Http2Stream<User>>();
-  /**
-   * Streams of the ring whose turn came while the connection's window was closed, and urgent ones;
-   * they are first when it is open.
-   */
-  readonly #starved = new Fifo<Http2Stream<User>>();
 
-  /** The client's windows: for the connection, and for a new stream. */
-  #window = DEFAULT_WINDOW_BYTES;
+  readonly #roundRobin = new Fifo<Http2Stream<User>>();
+  /** Urgent streams, and streams whose slot came while the connection's window was closed. */
+  readonly #priorityStreams = new Fifo<Http2Stream<User>>();
+
+  /** The bytes of data that the other side still accepts on the whole connection. */
+  #connectionWindow = DEFAULT_WINDOW_BYTES;
   #initialWindow = DEFAULT_WINDOW_BYTES;
-  readonly #queued: QueueSize = { bytes: 0, unreadBytes: 0 };
-  /** Undefined while nothing is queued, so that idle connections hold no map. */
-  #queuedByGroup: Map<string, QueueSize> | undefined;
-  #dataFrames = 0;
-  #fieldFrames = 0;
+
+  #dataFramesSent = 0;
+  #headersFramesSent = 0;
 
   constructor(limits: SenderLimits, events: SenderEvents<User>, allocate: Allocate) {
     this.#limits = limits;
@@ -89,98 +101,58 @@ export class Sender<User> {
     this.#allocate = allocate;
   }
 
-  /** Size of the data in the queues of all streams. */
-  get queued(): Readonly<QueueSize> {
-    return this.#queued;
+  /** Whether a stream waits for `pump`. */
+  get hasScheduledStreams(): boolean {
+    return this.#roundRobin.size > 0 || this.#priorityStreams.size > 0;
   }
-  /** Size of the data in the queues of the streams of one group. */
-  queuedOf(group: string): Readonly<QueueSize> {
-    return this.#queuedByGroup?.get(group) ?? NOTHING_QUEUED;
-  }
-  /** Whether a stream is waiting for its turn. */
-  get hasRing(): boolean {
-    return this.#ring.size > 0 || this.#starved.size > 0;
-  }
-  /** Size of the data in the buffer. */
+
+  /** The number of bytes in the buffer. */
   get outputBytes(): number {
     return this.#end;
   }
-  /** Total number of DATA and HEADERS frames. */
-  get dataFrames(): number {
-    return this.#dataFrames;
+
+  /** The number of sent DATA frames, without the empty frames that only end a request. */
+  get dataFramesSent(): number {
+    return this.#dataFramesSent;
   }
-  get fieldFrames(): number {
-    return this.#fieldFrames;
+
+  get headersFramesSent(): number {
+    return this.#headersFramesSent;
   }
-  get window(): number {
-    return this.#window;
-  }
+
+  /** The send window of a new stream, from the other side's SETTINGS. */
   get initialWindow(): number {
     return this.#initialWindow;
   }
 
-  /** Returns the output to write. The caller owns the buffer. */
-  take(): Uint8Array {
-    const taken = this.#buffer.subarray(0, this.#end);
+  /** Removes and returns the output. The caller owns the buffer. */
+  takeOutput(): Uint8Array {
+    const output = this.#buffer.subarray(0, this.#end);
     this.#buffer = NO_BYTES;
     this.#end = 0;
-    return taken;
+    return output;
   }
 
-  #reserve(count: number): Uint8Array {
-    const needed = this.#end + count;
-    if (needed <= this.#buffer.length) return this.#buffer;
-    const grown = this.#allocate(Math.max(needed, this.#buffer.length * 2, FIRST_BUFFER_BYTES));
-    if (this.#end > 0) grown.set(this.#buffer.subarray(0, this.#end));
-    this.#buffer = grown;
-    return grown;
+  /** Releases the memory of a closed connection. */
+  clear(): void {
+    this.#roundRobin.clear();
+    this.#priorityStreams.clear();
+    this.#buffer = NO_BYTES;
+    this.#end = 0;
   }
 
-  /** Writes bytes that are no frame. */
-  raw(bytes: Uint8Array): void {
-    this.#reserve(bytes.length).set(bytes, this.#end);
-    this.#end += bytes.length;
-  }
+  // ---- Messages. Each is a `prefix`, which is copied, and a `body`, which must not change.
 
-  /** Writes a small frame without flow control. */
-  control(type: number, flags: number, streamId: number, payload: Uint8Array): void {
-    const buffer = this.#reserve(FRAME_HEADER_BYTES + payload.length);
-    writeFrameHeader(buffer, this.#end, payload.length, type, flags, streamId);
-    buffer.set(payload, this.#end + FRAME_HEADER_BYTES);
-    this.#end += FRAME_HEADER_BYTES + payload.length;
-  }
-
-  /** Writes a frame with a 32-bit number as its payload: RST_STREAM, WINDOW_UPDATE. */
-  controlNumber(type: number, streamId: number, value: number): void {
-    const buffer = this.#reserve(FRAME_HEADER_BYTES + 4);
-    const at = this.#end + FRAME_HEADER_BYTES;
-    writeFrameHeader(buffer, this.#end, 4, type, Flag.none, streamId);
-    buffer[at] = value >>> 24;
-    buffer[at + 1] = value >>> 16;
-    buffer[at + 2] = value >>> 8;
-    buffer[at + 3] = value;
-    this.#end = at + 4;
-  }
-
-  /**
-   * Sends a complete answer: headers, one message (`prefix` is copied, `body` must not change), and
-   * trailers.
-   */
-  answer(
+  /** Sends a complete response: headers, one message and trailers. */
+  sendResponse(
     stream: Http2Stream<User>,
     head: OutgoingFields,
     prefix: Uint8Array,
     body: Uint8Array,
     trailers: OutgoingFields,
   ): void {
-    const size = prefix.length + body.length;
-    const now =
-      size <= SENT_FRAME_BYTES_MAX &&
-      size <= stream.sendWindow &&
-      size <= this.#window &&
-      this.#isFree(stream);
-    if (!now) {
-      this.respond(stream, head);
+    if (!this.#canWriteMessage(stream, prefix.length + body.length)) {
+      this.sendResponseHeaders(stream, head);
       this.send(stream, prefix, body);
       this.finish(stream, trailers);
       return;
@@ -188,246 +160,259 @@ export class Sender<User> {
     this.#writeFields(stream.id, head, Flag.endHeaders);
     this.#writeData(stream, prefix, body);
     this.#writeFields(stream.id, trailers, Flag.endHeaders | Flag.endStream);
-    this.#ended(stream);
+    this.#markEnded(stream);
   }
 
-  /**
-   * Starts a request. The headers are never queued, because streams must be opened in the order of
-   * their IDs.
-   */
-  open(stream: Http2Stream<User>, head: OutgoingFields): void {
+  sendResponseHeaders(stream: Http2Stream<User>, head: OutgoingFields): void {
+    if (this.#canSkipQueue(stream)) {
+      this.#writeFields(stream.id, head, Flag.endHeaders);
+    } else {
+      stream.queuedHead = head;
+      this.#schedule(stream);
+    }
+  }
+
+  /** Starts a request. Its headers are never queued: streams must open in the order of their IDs. */
+  sendRequestHeaders(stream: Http2Stream<User>, head: OutgoingFields): void {
     this.#writeFields(stream.id, head, Flag.endHeaders);
   }
 
-  /** Sends the only message of a request that was just opened, and ends the request. */
-  sendOnly(stream: Http2Stream<User>, prefix: Uint8Array, body: Uint8Array): void {
-    const size = prefix.length + body.length;
-    const now =
-      size <= SENT_FRAME_BYTES_MAX &&
-      size <= stream.sendWindow &&
-      size <= this.#window &&
-      this.#isFree(stream);
-    if (now) {
+  /** Sends the last message of a request, and ends the request. */
+  sendAndEndRequest(stream: Http2Stream<User>, prefix: Uint8Array, body: Uint8Array): void {
+    if (this.#canWriteMessage(stream, prefix.length + body.length)) {
       this.#writeData(stream, prefix, body, Flag.endStream);
-      this.#ended(stream);
-      return;
-    }
-    this.send(stream, prefix, body);
-    this.finish(stream, NO_TRAILERS);
-  }
-
-  /** Ends a request, which has no trailers. */
-  end(stream: Http2Stream<User>): void {
-    this.finish(stream, NO_TRAILERS);
-  }
-
-  /**
-   * Queues a message that is generated while it is sent. Only trailers may follow it before
-   * `onDrained`.
-   */
-  sendInParts(stream: Http2Stream<User>, prefix: Uint8Array, body: BodyInParts): void {
-    (stream.queuedChunks ??= []).push(prefix.slice());
-    stream.queuedParts = body.parts()[Symbol.iterator]();
-    stream.awaitsDrain = true;
-    this.#countQueued(stream, prefix.length + body.size);
-    this.#enterRing(stream);
-  }
-
-  /** Starts an answer. */
-  respond(stream: Http2Stream<User>, head: OutgoingFields): void {
-    if (this.#isFree(stream)) this.#writeFields(stream.id, head, Flag.endHeaders);
-    else {
-      stream.queuedHead = head;
-      this.#enterRing(stream);
+      this.#markEnded(stream);
+    } else {
+      this.send(stream, prefix, body);
+      this.endRequest(stream);
     }
   }
 
-  /** Sends a message of an answer. False if the queue is full: wait for `onDrained`. */
+  /** Ends a request after its queued data. A request has no trailers. */
+  endRequest(stream: Http2Stream<User>): void {
+    this.finish(stream, NO_TRAILERS);
+  }
+
+  /** Sends or queues a message. Returns false if the queue is now full, and `onDrained` is due. */
   send(stream: Http2Stream<User>, prefix: Uint8Array, body: Uint8Array): boolean {
     const size = prefix.length + body.length;
-    const now =
-      size <= SENT_FRAME_BYTES_MAX &&
-      size <= stream.sendWindow &&
-      size <= this.#window &&
-      this.#isFree(stream);
-    if (now) {
+    if (this.#canWriteMessage(stream, size)) {
       this.#writeData(stream, prefix, body);
       return true;
     }
+
     stream.queuedChunks ??= [];
-    const chunks = stream.queuedChunks;
-    if (prefix.length > 0) chunks.push(prefix.slice());
-    if (body.length > 0) chunks.push(body);
-    this.#countQueued(stream, size);
-    this.#enterRing(stream);
-    if (stream.queuedBytes < Math.max(stream.queueMarkBytes, this.#limits.streamQueueMarkBytes)) {
-      return true;
-    }
+    if (prefix.length > 0) stream.queuedChunks.push(prefix.slice());
+    if (body.length > 0) stream.queuedChunks.push(body);
+    this.#addQueuedBytes(stream, size);
+    this.#schedule(stream);
+
+    const markBytes = Math.max(stream.queueMarkBytes, this.#limits.streamQueueMarkBytes);
+    if (stream.queuedBytes < markBytes) return true;
     stream.awaitsDrain = true;
     return false;
   }
 
-  /** Queues data that takes no memory here. The queue counts as full: wait for `onDrained`. */
+  /**
+   * Queues a message that is generated while it is sent. Until `onDrained` is called, only trailers
+   * may follow, because the parts are sent after all chunks of the queue.
+   */
+  sendInParts(stream: Http2Stream<User>, prefix: Uint8Array, body: BodyInParts): void {
+    stream.queuedChunks ??= [];
+    stream.queuedChunks.push(prefix.slice());
+    stream.queuedParts = body.parts()[Symbol.iterator]();
+    stream.awaitsDrain = true;
+    this.#addQueuedBytes(stream, prefix.length + body.size);
+    this.#schedule(stream);
+  }
+
+  /** Queues data that takes no memory here. The queue counts as full until `onDrained`. */
   sendOnDemand(stream: Http2Stream<User>, body: BodyOnDemand): void {
-    (stream.queuedChunks ??= []).push(body);
+    stream.queuedChunks ??= [];
+    stream.queuedChunks.push(body);
     stream.queuedBytes += body.size;
     stream.awaitsDrain = true;
-    this.#enterRing(stream);
+    this.#schedule(stream);
   }
 
-  /** Continues a stream whose data on demand was missing. */
+  /** Continues a stream that has stopped because its `BodyOnDemand` had no data yet. */
   resume(stream: Http2Stream<User>): void {
-    this.#enterRing(stream);
+    this.#schedule(stream);
   }
 
-  /** Ends an answer. If nothing was sent, `fields` contains headers and trailers. */
+  /** Ends a stream after its queued data. If nothing was sent, `fields` include the headers. */
   finish(stream: Http2Stream<User>, fields: OutgoingFields): void {
-    if (this.#isFree(stream)) {
+    if (this.#canSkipQueue(stream)) {
       this.#writeEnd(stream, fields);
-      return;
+    } else {
+      stream.queuedTrailers = fields;
+      this.#schedule(stream);
     }
-    stream.queuedTrailers = fields;
-    this.#enterRing(stream);
   }
 
-  /** Discards the queue of a stream. */
-  drop(stream: Http2Stream<User>): void {
-    if (stream.heldBytes > 0) this.#countQueued(stream, -stream.heldBytes);
+  /** Returns whether the buffer has space, and the stream has no earlier output that must go first. */
+  #canSkipQueue(stream: Http2Stream<User>): boolean {
+    return this.#end < this.#limits.outputMarkBytes && !stream.hasQueue;
+  }
+
+  /** Returns whether a message of this size can go straight into the buffer, as one DATA frame. */
+  #canWriteMessage(stream: Http2Stream<User>, size: number): boolean {
+    return (
+      size <= SENT_FRAME_BYTES_MAX &&
+      size <= stream.sendWindow &&
+      size <= this.#connectionWindow &&
+      this.#canSkipQueue(stream)
+    );
+  }
+
+  // ---- The other side's windows and settings.
+
+  /** Applies a WINDOW_UPDATE. Returns false, without a change, if the window would be too large. */
+  growConnectionWindow(increment: number): boolean {
+    if (this.#connectionWindow + increment > WINDOW_BYTES_MAX) return false;
+    this.#connectionWindow += increment;
+    return true;
+  }
+
+  /** Like `growConnectionWindow`, for one stream. SETTINGS can cause a negative `increment`. */
+  growStreamWindow(stream: Http2Stream<User>, increment: number): boolean {
+    if (stream.sendWindow + increment > WINDOW_BYTES_MAX) return false;
+    stream.sendWindow += increment;
+    if (this.#isReadyToSend(stream)) this.#schedule(stream);
+    return true;
+  }
+
+  /**
+   * Applies SETTINGS_INITIAL_WINDOW_SIZE to new streams, and its change to the open `streams`.
+   * Returns false if the window of a stream would be too large.
+   */
+  setInitialWindow(size: number, streams: Iterable<Http2Stream<User>>): boolean {
+    const difference = size - this.#initialWindow;
+    this.#initialWindow = size;
+    if (difference === 0) return true;
+
+    for (const stream of streams) {
+      if (!this.growStreamWindow(stream, difference)) return false;
+    }
+    return true;
+  }
+
+  /** Applies SETTINGS_HEADER_TABLE_SIZE to the HPACK encoder. */
+  limitTable(bytesMax: number): void {
+    this.#encoder.limitTable(bytesMax);
+  }
+
+  // ---- The queues of the streams.
+
+  /** Moves queued data to the buffer, until the buffer is full or no stream can send. */
+  pump(): void {
+    while (this.#end < this.#limits.outputMarkBytes) {
+      const stream = this.#takeNextStream();
+      if (stream === undefined) return;
+      stream.inRing = false;
+      if (stream.closed) continue;
+
+      const hasSent = this.#sendFromQueue(stream);
+      if (!this.#isReadyToSend(stream)) continue;
+      if (hasSent) {
+        this.#schedule(stream);
+      } else if (this.#connectionWindow <= 0) {
+        // The stream has lost its slot to the connection's window, so it goes first when that
+        // opens.
+        stream.inRing = true;
+        this.#priorityStreams.push(stream);
+      }
+    }
+  }
+
+  /** Discards the queue of a stream that has closed, and releases the bodies in it. */
+  discardQueue(stream: Http2Stream<User>): void {
+    if (stream.heldBytes > 0) this.#addQueuedBytes(stream, -stream.heldBytes);
     const chunks = stream.queuedChunks;
     stream.queuedBytes = 0;
     stream.queuedHead = undefined;
     stream.queuedChunks = undefined;
-    endParts(stream);
+    closeParts(stream);
     stream.queuedFrom = 0;
     stream.queuedTrailers = undefined;
-    if (chunks !== undefined) {
-      for (const chunk of chunks) if (!(chunk instanceof Uint8Array)) chunk.release();
+
+    if (chunks === undefined) return;
+    for (const chunk of chunks) {
+      if (!(chunk instanceof Uint8Array)) chunk.release();
     }
   }
 
-  /** Call it at regular intervals for each stream with queued data: finds out whether it is unread. */
+  /**
+   * Marks a stream as unread if its window is closed and it has sent nothing since the previous
+   * sweep. Call it at regular intervals for each stream with queued data.
+   */
   sweep(stream: Http2Stream<User>): void {
-    if (stream.idleSweeps++ > 0 && stream.sendWindow <= 0) this.#setUnread(stream, true);
+    const isIdleSinceLastSweep = stream.idleSweeps > 0;
+    stream.idleSweeps++;
+    if (isIdleSinceLastSweep && stream.sendWindow <= 0) this.#setUnread(stream, true);
   }
 
   #setUnread(stream: Http2Stream<User>, isUnread: boolean): void {
     if (stream.isUnread === isUnread) return;
     stream.isUnread = isUnread;
     if (stream.heldBytes > 0) {
-      this.#count(stream.group, 0, isUnread ? stream.heldBytes : -stream.heldBytes);
+      this.queueSizes.add(stream.group, 0, isUnread ? stream.heldBytes : -stream.heldBytes);
     }
   }
 
-  #countQueued(stream: Http2Stream<User>, change: number): void {
+  /** Counts queued data that takes memory. `change` is negative when data leaves the queue. */
+  #addQueuedBytes(stream: Http2Stream<User>, change: number): void {
     stream.queuedBytes += change;
     stream.heldBytes += change;
-    this.#count(stream.group, change, stream.isUnread ? change : 0);
+    this.queueSizes.add(stream.group, change, stream.isUnread ? change : 0);
   }
 
-  #count(group: string, bytes: number, unreadBytes: number): void {
-    this.#queued.bytes += bytes;
-    this.#queued.unreadBytes += unreadBytes;
-    if (this.#queued.bytes === 0) {
-      this.#queuedByGroup = undefined;
-      return;
-    }
-    const size = (this.#queuedByGroup ??= new Map<string, QueueSize>()).get(group);
-    if (size === undefined) this.#queuedByGroup.set(group, { bytes, unreadBytes });
-    else {
-      size.bytes += bytes;
-      size.unreadBytes += unreadBytes;
-    }
-  }
-
-  /** Whether a stream can write to the buffer immediately, apart from its window. */
-  #isFree(stream: Http2Stream<User>): boolean {
-    return this.#end < this.#limits.outputMarkBytes && !stream.hasQueue;
-  }
-
-  #enterRing(stream: Http2Stream<User>): void {
+  /** Lets a stream wait for `pump`, unless it already does. */
+  #schedule(stream: Http2Stream<User>): void {
     if (stream.inRing) return;
     stream.inRing = true;
-    (stream.isUrgent ? this.#starved : this.#ring).push(stream);
+    const list = stream.isUrgent ? this.#priorityStreams : this.#roundRobin;
+    list.push(stream);
   }
 
-  /**
-   * Returns false without a change if the window would exceed the protocol's maximum (a
-   * FLOW_CONTROL_ERROR of the client).
-   */
-  growWindow(increment: number, max: number): boolean {
-    if (this.#window + increment > max) return false;
-    this.#window += increment;
-    return true;
+  #takeNextStream(): Http2Stream<User> | undefined {
+    const servesPriority = this.#connectionWindow > 0 && this.#priorityStreams.size > 0;
+    return servesPriority ? this.#priorityStreams.shift() : this.#roundRobin.shift();
   }
 
-  growStreamWindow(stream: Http2Stream<User>, increment: number, max: number): boolean {
-    if (stream.sendWindow + increment > max) return false;
-    stream.sendWindow += increment;
-    if (this.#canSend(stream)) this.#enterRing(stream);
-    return true;
-  }
-
-  /**
-   * Applies the client's SETTINGS_INITIAL_WINDOW_SIZE to new streams, and the difference to open
-   * ones.
-   */
-  setInitialWindow(size: number, streams: Iterable<Http2Stream<User>>, max: number): boolean {
-    const difference = size - this.#initialWindow;
-    this.#initialWindow = size;
-    if (difference === 0) return true;
-    for (const stream of streams) if (!this.growStreamWindow(stream, difference, max)) return false;
-    return true;
-  }
-
-  limitTable(bytesMax: number): void {
-    this.#encoder.limitTable(bytesMax);
-  }
-
-  /** Moves queued data to the buffer, up to its limit. */
-  pump(): void {
-    // Streams that cannot send leave the ring, and enter it again when they can.
-    while (this.#end < this.#limits.outputMarkBytes) {
-      const stream = (this.#window > 0 ? this.#starved.shift() : undefined) ?? this.#ring.shift();
-      if (stream === undefined) return;
-      stream.inRing = false;
-      if (stream.closed) continue;
-      if (this.#sendOne(stream)) {
-        if (this.#canSend(stream)) this.#enterRing(stream);
-      } else if (this.#window <= 0 && this.#canSend(stream)) {
-        stream.inRing = true;
-        this.#starved.push(stream);
-      }
-    }
-  }
-
-  /** Whether only the buffer's limit or the connection's window prevents a stream from sending. */
-  #canSend(stream: Http2Stream<User>): boolean {
+  /** Returns whether a stream has queued output that its own window does not hold back. */
+  #isReadyToSend(stream: Http2Stream<User>): boolean {
     if (!stream.hasQueue || stream.closed) return false;
-    return stream.queuedHead !== undefined || stream.queuedBytes === 0 || stream.sendWindow > 0;
+    // Headers and trailers are not subject to flow control.
+    const isFieldBlockNext = stream.queuedHead !== undefined || stream.queuedBytes === 0;
+    return isFieldBlockNext || stream.sendWindow > 0;
   }
 
   /**
-   * Sends the next frame of a stream, and its trailers after the last data. Returns false if
-   * nothing could be sent.
+   * Uses one slot of a stream: sends its queued headers, one DATA frame, and after the last data
+   * its trailers. Returns false if the stream has data, but could send none of it.
    */
-  #sendOne(stream: Http2Stream<User>): boolean {
+  #sendFromQueue(stream: Http2Stream<User>): boolean {
     if (stream.queuedHead !== undefined) {
       const head = stream.queuedHead;
       stream.queuedHead = undefined;
       this.#writeFields(stream.id, head, Flag.endHeaders);
       if (!stream.hasQueue) return true;
     }
+
     if (stream.queuedBytes > 0) {
-      const size = Math.min(
+      const sizeMax = Math.min(
         stream.queuedBytes,
         SENT_FRAME_BYTES_MAX,
         stream.sendWindow,
-        this.#window,
+        this.#connectionWindow,
       );
-      if (size <= 0 || !this.#writeQueued(stream, size)) return false;
+      if (sizeMax <= 0) return false;
+      if (!this.#writeQueuedData(stream, sizeMax)) return false;
     }
     if (stream.queuedBytes > 0) return true;
-    endParts(stream);
+
+    closeParts(stream);
     if (stream.queuedTrailers !== undefined) {
       const trailers = stream.queuedTrailers;
       stream.queuedTrailers = undefined;
@@ -439,65 +424,64 @@ export class Sender<User> {
     return true;
   }
 
-  #writeEnd(stream: Http2Stream<User>, trailers: OutgoingFields): void {
-    if (trailers === NO_TRAILERS) this.control(FrameType.data, Flag.endStream, stream.id, NO_BYTES);
-    else this.#writeFields(stream.id, trailers, Flag.endHeaders | Flag.endStream);
-    this.#ended(stream);
-  }
-
-  #ended(stream: Http2Stream<User>): void {
-    stream.localEnded = true;
-    this.#events.onSent(stream);
-  }
-
   /**
-   * Writes a frame of at most this size. Returns false if its first bytes are on demand and
-   * missing, or a part is lost.
+   * Writes one DATA frame with at most `sizeMax` bytes from a stream's queue. Returns false, and
+   * writes nothing, if a `BodyOnDemand` has no data yet or a `BodyInParts` has failed.
    */
-  #writeQueued(stream: Http2Stream<User>, sizeMax: number): boolean {
+  #writeQueuedData(stream: Http2Stream<User>, sizeMax: number): boolean {
     stream.idleSweeps = 0;
     this.#setUnread(stream, false);
+
     const chunks = stream.queuedChunks!;
     const first = chunks[0];
     if (first !== undefined && !(first instanceof Uint8Array)) {
       return this.#writeOnDemand(stream, first, sizeMax);
     }
+
+    // Fill the payload from as many chunks as fit.
     const buffer = this.#reserve(FRAME_HEADER_BYTES + sizeMax);
     const start = this.#end + FRAME_HEADER_BYTES;
     const end = start + sizeMax;
     let at = start;
-    let used = 0;
+    let sentChunks = 0;
     while (at < end) {
-      if (used === chunks.length) {
+      if (sentChunks === chunks.length) {
         const part = nextPart(stream);
         if (part === undefined) {
-          this.#events.onLost?.(stream);
+          this.#events.onBodyFailed?.(stream);
           return false;
         }
         chunks.push(part);
       }
-      const chunk = chunks[used]!;
+
+      const chunk = chunks[sentChunks]!;
+      // A `BodyOnDemand` gets frames of its own.
       if (!(chunk instanceof Uint8Array)) break;
+
       const from = stream.queuedFrom;
       const count = Math.min(chunk.length - from, end - at);
-      buffer.set(
-        from === 0 && count === chunk.length ? chunk : chunk.subarray(from, from + count),
-        at,
-      );
+      const isWholeChunk = from === 0 && count === chunk.length;
+      buffer.set(isWholeChunk ? chunk : chunk.subarray(from, from + count), at);
       at += count;
       if (from + count === chunk.length) {
-        used++;
+        sentChunks++;
         stream.queuedFrom = 0;
-      } else stream.queuedFrom = from + count;
+      } else {
+        stream.queuedFrom = from + count;
+      }
     }
-    if (used > 0) chunks.splice(0, used);
-    writeFrameHeader(buffer, this.#end, at - start, FrameType.data, Flag.none, stream.id);
-    this.#countQueued(stream, start - at);
-    this.#spend(stream, at - start);
+    if (sentChunks > 0) chunks.splice(0, sentChunks);
+
+    // The frame header comes last, because the size is known only now.
+    const size = at - start;
+    writeFrameHeader(buffer, this.#end, size, FrameType.data, Flag.none, stream.id);
+    this.#addQueuedBytes(stream, start - at);
+    this.#countDataFrame(stream, size);
     this.#end = at;
     return true;
   }
 
+  /** Writes one DATA frame from the body at the front of the queue. Returns false if it has no data. */
   #writeOnDemand(stream: Http2Stream<User>, body: BodyOnDemand, sizeMax: number): boolean {
     const bytes = body.read(stream.queuedFrom)?.subarray(0, sizeMax);
     if (bytes === undefined) return false;
@@ -505,12 +489,69 @@ export class Sender<User> {
     stream.queuedBytes -= bytes.length;
     stream.queuedFrom += bytes.length;
     if (stream.queuedFrom < body.size) return true;
+
     stream.queuedFrom = 0;
     stream.queuedChunks!.shift();
     body.release();
     return true;
   }
 
+  // ---- Writing to the buffer. These methods check neither the windows nor the buffer's limit.
+
+  /** Writes bytes that are not a frame, such as the client's preface. */
+  writeBytes(bytes: Uint8Array): void {
+    const buffer = this.#reserve(bytes.length);
+    buffer.set(bytes, this.#end);
+    this.#end += bytes.length;
+  }
+
+  /** Writes a frame that uses up no flow-control window. */
+  writeFrame(type: number, flags: number, streamId: number, payload: Uint8Array): void {
+    const buffer = this.#reserve(FRAME_HEADER_BYTES + payload.length);
+    writeFrameHeader(buffer, this.#end, payload.length, type, flags, streamId);
+    buffer.set(payload, this.#end + FRAME_HEADER_BYTES);
+    this.#end += FRAME_HEADER_BYTES + payload.length;
+  }
+
+  /** Writes a frame whose payload is one 32-bit number: RST_STREAM or WINDOW_UPDATE. */
+  writeNumberFrame(type: number, streamId: number, value: number): void {
+    const buffer = this.#reserve(FRAME_HEADER_BYTES + 4);
+    const at = this.#end + FRAME_HEADER_BYTES;
+    writeFrameHeader(buffer, this.#end, 4, type, Flag.none, streamId);
+    buffer[at] = value >>> 24;
+    buffer[at + 1] = value >>> 16;
+    buffer[at + 2] = value >>> 8;
+    buffer[at + 3] = value;
+    this.#end = at + 4;
+  }
+
+  /** Returns the buffer, after enlarging it if it has fewer than `count` free bytes. */
+  #reserve(count: number): Uint8Array {
+    const neededBytes = this.#end + count;
+    if (neededBytes <= this.#buffer.length) return this.#buffer;
+
+    const grown = this.#allocate(Math.max(neededBytes, this.#buffer.length * 2, BUFFER_BYTES_MIN));
+    if (this.#end > 0) grown.set(this.#buffer.subarray(0, this.#end));
+    this.#buffer = grown;
+    return grown;
+  }
+
+  /** Writes the last frame of a stream. */
+  #writeEnd(stream: Http2Stream<User>, trailers: OutgoingFields): void {
+    if (trailers === NO_TRAILERS) {
+      this.writeFrame(FrameType.data, Flag.endStream, stream.id, NO_BYTES);
+    } else {
+      this.#writeFields(stream.id, trailers, Flag.endHeaders | Flag.endStream);
+    }
+    this.#markEnded(stream);
+  }
+
+  #markEnded(stream: Http2Stream<User>): void {
+    stream.localEnded = true;
+    this.#events.onSent(stream);
+  }
+
+  /** Writes `prefix` and `body` as one DATA frame. */
   #writeData(
     stream: Http2Stream<User>,
     prefix: Uint8Array,
@@ -522,79 +563,85 @@ export class Sender<User> {
     let at = this.#end;
     writeFrameHeader(buffer, at, size, FrameType.data, flags, stream.id);
     at += FRAME_HEADER_BYTES;
+
     for (let i = 0; i < prefix.length; i++) buffer[at++] = prefix[i]!;
-    // For a few bytes, a loop is faster than `set`.
-    if (body.length > 32) buffer.set(body, at);
-    else for (let i = 0; i < body.length; i++) buffer[at + i] = body[i]!;
+    if (body.length > LOOP_COPY_BYTES_MAX) {
+      buffer.set(body, at);
+    } else {
+      for (let i = 0; i < body.length; i++) buffer[at + i] = body[i]!;
+    }
     this.#end = at + body.length;
-    this.#spend(stream, size);
+    this.#countDataFrame(stream, size);
   }
 
-  #spend(stream: Http2Stream<User>, size: number): void {
+  /** Counts a written DATA frame, and subtracts its size from both windows. */
+  #countDataFrame(stream: Http2Stream<User>, size: number): void {
     stream.sendWindow -= size;
     stream.hasAnswered = true;
-    this.#window -= size;
-    this.#dataFrames++;
+    this.#connectionWindow -= size;
+    this.#dataFramesSent++;
   }
 
-  /** Writes headers or trailers. A block larger than a frame continues in CONTINUATION frames. */
+  /** Writes headers or trailers. */
   #writeFields(streamId: number, fields: OutgoingFields, flags: number): void {
-    this.#fieldFrames++;
-    const kept = this.#encoder.keptBytes(fields);
-    if (kept !== undefined) {
-      const buffer = this.#reserve(FRAME_HEADER_BYTES + kept.length);
-      writeFrameHeader(buffer, this.#end, kept.length, FrameType.headers, flags, streamId);
+    this.#headersFramesSent++;
+
+    // The usual case is a cached encoding of a few bytes.
+    const cached = this.#encoder.keptBytes(fields);
+    if (cached !== undefined) {
+      const buffer = this.#reserve(FRAME_HEADER_BYTES + cached.length);
+      writeFrameHeader(buffer, this.#end, cached.length, FrameType.headers, flags, streamId);
       let at = this.#end + FRAME_HEADER_BYTES;
-      for (let i = 0; i < kept.length; i++) buffer[at++] = kept[i]!;
+      for (let i = 0; i < cached.length; i++) buffer[at++] = cached[i]!;
       this.#end = at;
       return;
     }
-    const room = encodedFieldsBytesMax(fields);
-    const frames = Math.ceil(room / SENT_FRAME_BYTES_MAX);
-    const buffer = this.#reserve(room + frames * FRAME_HEADER_BYTES);
+
+    // Otherwise encode the block in place, behind the space for a frame header.
+    const sizeMax = encodedFieldsBytesMax(fields);
+    const framesMax = Math.ceil(sizeMax / SENT_FRAME_BYTES_MAX);
+    const buffer = this.#reserve(sizeMax + framesMax * FRAME_HEADER_BYTES);
     const start = this.#end + FRAME_HEADER_BYTES;
     const end = this.#encoder.write(buffer, start, fields);
     const size = end - start;
     if (size <= SENT_FRAME_BYTES_MAX) {
       writeFrameHeader(buffer, this.#end, size, FrameType.headers, flags, streamId);
       this.#end = end;
-      return;
+    } else {
+      this.#writeLargeBlock(buffer.slice(start, end), flags, streamId);
     }
-    this.#splitBlock(buffer.slice(start, end), flags, streamId);
   }
 
-  #splitBlock(block: Uint8Array, flags: number, streamId: number): void {
+  /** Writes a field block that is larger than a frame, as HEADERS and CONTINUATION frames. */
+  #writeLargeBlock(block: Uint8Array, flags: number, streamId: number): void {
     for (let at = 0; at < block.length; at += SENT_FRAME_BYTES_MAX) {
-      const piece = block.subarray(at, at + SENT_FRAME_BYTES_MAX);
-      const last = at + piece.length === block.length ? Flag.endHeaders : Flag.none;
+      const fragment = block.subarray(at, at + SENT_FRAME_BYTES_MAX);
+      const endFlag = at + fragment.length === block.length ? Flag.endHeaders : Flag.none;
       if (at === 0) {
-        this.control(FrameType.headers, (flags & ~Flag.endHeaders) | last, streamId, piece);
-      } else this.control(FrameType.continuation, last, streamId, piece);
+        const headersFlags = (flags & ~Flag.endHeaders) | endFlag;
+        this.writeFrame(FrameType.headers, headersFlags, streamId, fragment);
+      } else {
+        this.writeFrame(FrameType.continuation, endFlag, streamId, fragment);
+      }
     }
-  }
-
-  /** Releases the memory of a closed connection. */
-  clear(): void {
-    this.#ring.clear();
-    this.#starved.clear();
-    this.#buffer = NO_BYTES;
-    this.#end = 0;
   }
 }
 
-function endParts<User>(stream: Http2Stream<User>): void {
+/** Tells the stream's `BodyInParts`, if it has one, that no more parts are needed. */
+function closeParts<User>(stream: Http2Stream<User>): void {
   const parts = stream.queuedParts;
   stream.queuedParts = undefined;
   parts?.return?.();
 }
 
-/** Undefined if the body has failed, which it reports itself. */
+/** Returns the next non-empty part of the stream's `BodyInParts`, or undefined if it has failed. */
 function nextPart<User>(stream: Http2Stream<User>): Uint8Array | undefined {
   for (;;) {
     let next: IteratorResult<Uint8Array> | undefined;
     try {
       next = stream.queuedParts?.next();
     } catch {
+      // The body reports its own error.
       return undefined;
     }
     invariant(

@@ -1,12 +1,15 @@
-/** Recognizes a server that does not speak HTTP/2, by the first bytes that it sends. */
+/** Recognizes a server that does not speak HTTP/2 by the first bytes that it sends. */
 
-/** First byte of the answer of a TLS server. */
-const TLS_ALERT = 0x15;
+/** A TLS server responds to plain text with an alert record, which begins with these two bytes. */
+const TLS_ALERT_RECORD = 0x15;
+const TLS_MAJOR_VERSION = 3;
 
-/** What answers when the first bytes, at `at`, are no HTTP/2 frame. */
-export function describeStranger(bytes: Uint8Array, at: number): string {
-  const start = String.fromCharCode(...bytes.subarray(at, at + 5));
-  if (bytes[at] === TLS_ALERT && bytes[at + 1] === 3) return "the server needs TLS";
-  if (start === "HTTP/") return "the server speaks HTTP/1.1 only, or needs TLS";
+/** Returns an error text for a server whose first bytes, at `at`, are not an HTTP/2 frame. */
+export function describeWrongProtocol(bytes: Uint8Array, at: number): string {
+  const isTlsAlert = bytes[at] === TLS_ALERT_RECORD && bytes[at + 1] === TLS_MAJOR_VERSION;
+  if (isTlsAlert) return "the server needs TLS";
+
+  const firstCharacters = String.fromCharCode(...bytes.subarray(at, at + 5));
+  if (firstCharacters === "HTTP/") return "the server speaks HTTP/1.1 only, or needs TLS";
   return "the server does not speak HTTP/2";
 }

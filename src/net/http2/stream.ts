@@ -1,89 +1,94 @@
 /**
- * A stream of a connection: the windows of both directions, and the output queue. Only the
- * connection modifies it.
+ * The state of one stream of a connection, and the two kinds of bodies that a stream can send
+ * without holding them in memory as a whole.
  */
 import type { OutgoingFields } from "./fields.ts";
 
-/**
- * Data that is generated while it is sent. A part is valid until the next one is requested. If
- * generating it fails, the stream is reset. `return` of the iterator is called when all was sent,
- * or the stream has ended.
- */
+/** Data that is generated while it is sent. */
 export interface BodyInParts {
+  /** The total size of the parts, in bytes. */
   readonly size: number;
+  /**
+   * Generates the parts. A part needs to be valid only until the next part is requested. If the
+   * iterator throws, the stream is reset. The iterator's `return` is called when all parts are
+   * sent, or when the stream has ended.
+   */
   parts(): Iterable<Uint8Array>;
 }
 
-/** Data that need not be in memory until the client's window has room for it. */
+/** Data that need not be in memory until the client's window allows sending it. */
 export interface BodyOnDemand {
   readonly size: number;
   /**
-   * Some bytes from an offset on, which never decreases; undefined if they are not there yet: call
-   * `resume` when they are.
+   * Returns some bytes from `offset` on. The offset never decreases. If no bytes are available yet,
+   * it returns undefined, and the body must call the connection's `resume` when they are.
    */
   read(offset: number): Uint8Array | undefined;
-  /** Called once, when all of it was sent or the stream has ended. */
+  /** Called once, when the whole body is sent or the stream has ended. */
   release(): void;
 }
 
 /**
- * A request and its answer on a connection. Its user may change only `user`, `group` and
- * `queueMarkBytes`.
+ * A request and its response on a connection. The connection's owner may set `user`, `group`,
+ * `isUrgent` and `queueMarkBytes`. Only the connection changes the other fields.
  */
 export class Http2Stream<User> {
   readonly id: number;
-  /** Data of the connection's user. */
+  /** The data that the connection's owner attaches to the stream. */
   user: User | undefined = undefined;
   /**
-   * The queues of streams with the same group are counted together. It must be set before anything
-   * is sent.
+   * The queues of all streams with the same group are counted together, see `queuedOf`. The group
+   * must be set before anything is sent.
    */
   group = "";
 
-  /** Whether the client, or this side, has sent its last frame. */
+  /** Whether the other side has sent its last frame. */
   remoteEnded = false;
+  /** Whether this side's last frame has been added to the output. */
   localEnded = false;
-  /** Whether both directions have ended. */
+  /** Whether both directions have ended, the stream was reset, or the connection was closed. */
   closed = false;
 
-  /** Remaining windows for receiving and sending. Negative after SETTINGS that reduce them. */
+  /** The bytes of data that the other side may still send. SETTINGS can make it negative. */
   receiveWindow: number;
+  /** The bytes of data that this side may still send. SETTINGS can make it negative. */
   sendWindow: number;
-  /** Remaining content according to the content-length; -1 if there was none. */
+  /** The bytes that must still arrive according to the content-length, or -1 if it is not checked. */
   contentLeft = -1;
 
-  /** When the request's headers were received, in whole seconds. */
+  /** When the server received the request's headers, in whole seconds. */
   openedAt = 0;
-  /** Whether content was sent: the stream then does not count as reset, however it ends. */
+  /** Whether this side has sent content. A reset by the client is then no rapid reset. */
   hasAnswered = false;
-  /** Bytes of the connection's `HeaderMemory` for the request's fields. */
+  /** The bytes that are reserved in the server's `HeaderMemory` for the request's fields. */
   fieldBytes = 0;
 
-  /** The output queue, in the order of sending. */
+  // The output queue is sent in this order: `queuedHead`, `queuedChunks`, `queuedParts`, and
+  // `queuedTrailers`.
+
+  /** The headers of the response, while they wait for space in the output. */
   queuedHead: OutgoingFields | undefined = undefined;
   queuedChunks: (Uint8Array | BodyOnDemand)[] | undefined = undefined;
-  /** Data after the last chunk; included in `queuedBytes`. */
+  /** The remaining parts of a `BodyInParts`, which follow the last chunk. */
   queuedParts: Iterator<Uint8Array> | undefined = undefined;
-  /** Number of bytes of the first chunk that were sent. */
+  /** The offset of the next byte to send, in the first chunk. */
   queuedFrom = 0;
+  /** The size of the unsent data in the chunks and the parts. */
   queuedBytes = 0;
-  /** The part of `queuedBytes` that is not on demand, and so takes memory. */
+  /** The share of `queuedBytes` that counts as memory: everything but `BodyOnDemand`. */
   heldBytes = 0;
-  /** Number of sweeps since queued data was last sent. */
+  /** The number of sweeps since the stream last sent queued data. */
   idleSweeps = 0;
-  /**
-   * Whether the client has left the stream's window closed from one sweep to the next, and until
-   * now.
-   */
+  /** Whether the client has left the stream's window closed between two sweeps, and ever since. */
   isUnread = false;
   queuedTrailers: OutgoingFields | undefined = undefined;
-  /** Queue limit above which the sender is paused, if larger than the connection's default. */
+  /** The queue size at which `send` returns false, if it is above `streamQueueMarkBytes`. */
   queueMarkBytes = 0;
-  /** Whether the stream is in the sender's ring. */
+  /** Whether the stream is in one of the sender's lists of streams that wait for `pump`. */
   inRing = false;
-  /** Whether it enters the ring at the front. */
+  /** Whether the stream's queue is sent before the queues of ordinary streams. */
   isUrgent = false;
-  /** Whether the sender was paused. */
+  /** Whether `onDrain` is due when the queue becomes empty. */
   awaitsDrain = false;
 
   constructor(id: number, receiveWindow: number, sendWindow: number) {
@@ -92,7 +97,7 @@ export class Http2Stream<User> {
     this.sendWindow = sendWindow;
   }
 
-  /** Whether earlier output is still queued. */
+  /** Whether any output of the stream is queued. */
   get hasQueue(): boolean {
     return (
       this.queuedHead !== undefined || this.queuedBytes > 0 || this.queuedTrailers !== undefined

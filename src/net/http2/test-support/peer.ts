@@ -4,7 +4,8 @@
  */
 import assert from "node:assert/strict";
 import { HeaderMemory } from "../../../base/header-memory.ts";
-import { Http2Connection, type Http2Listener } from "../connection.ts";
+import { Http2Connection } from "../connection.ts";
+import type { Http2Listener } from "../listener.ts";
 import { type FieldBlock, OutgoingFields } from "../fields.ts";
 import {
   ErrorCode,

@@ -1,4 +1,4 @@
-/** Errors of reading a request's body, besides `BodyFault` for invalid data. */
+/** The errors with which reading a request's body can fail. `BodyFault` is for invalid data. */
 
 /** The body is larger than the server's limit. */
 export class BodyTooLarge extends Error {

@@ -1,33 +1,44 @@
 /**
- * The chunked coding of a response. It keeps the limits of the handler's chunks, because some
- * clients parse each chunk on its own.
+ * Encodes the body of a response with `Transfer-Encoding: chunked`. It never merges or splits the
+ * handler's chunks, because some clients parse each chunk on its own.
  */
 import type { BodyPart, LongChunk } from "./messages.ts";
 
 const LINE_END = Buffer.from("\r\n");
 
-/** The encoded chunks without the last, empty one. Each list of pieces is meant for one write. */
-export async function* inChunks(body: AsyncIterable<BodyPart>): AsyncGenerator<Uint8Array[]> {
+/**
+ * Yields the encoded body, without the empty chunk that ends it. Each yielded list is meant for one
+ * write, and may be empty.
+ */
+export async function* encodeChunks(body: AsyncIterable<BodyPart>): AsyncGenerator<Uint8Array[]> {
   for await (const part of body) {
-    if (typeof part === "function") yield* longChunk(part);
-    else yield Array.isArray(part) ? [Buffer.concat(part.flatMap(chunkOf))] : chunkOf(part);
+    if (typeof part === "function") {
+      yield* encodeLongChunk(part);
+    } else if (Array.isArray(part)) {
+      yield [Buffer.concat(part.flatMap(encodeChunk))];
+    } else {
+      yield encodeChunk(part);
+    }
   }
 }
 
-/** An empty chunk would end the body. */
-function chunkOf(bytes: Uint8Array): Uint8Array[] {
-  return bytes.length === 0 ? [] : [sizeLine(bytes.length), bytes, LINE_END];
+/** Returns the pieces of one chunk. Empty content gets no chunk, because that would end the body. */
+function encodeChunk(content: Uint8Array): Uint8Array[] {
+  return content.length === 0 ? [] : [sizeLine(content.length), content, LINE_END];
 }
 
-async function* longChunk(pieces: LongChunk): AsyncGenerator<Uint8Array[]> {
+async function* encodeLongChunk(generatePieces: LongChunk): AsyncGenerator<Uint8Array[]> {
+  // The first pass only measures the chunk. Its empty lists let the writer stop if the client has
+  // disconnected.
   let size = 0;
-  for await (const { length } of pieces()) {
+  for await (const { length } of generatePieces()) {
     size += length;
-    yield []; // lets the writer stop if the client has gone
+    yield [];
   }
   if (size === 0) return;
+
   yield [sizeLine(size)];
-  for await (const piece of pieces()) yield [piece];
+  for await (const piece of generatePieces()) yield [piece];
   yield [LINE_END];
 }
 

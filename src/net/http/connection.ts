@@ -1,264 +1,319 @@
 /**
- * An HTTP/1.1 connection: reads requests from a socket and answers them one after the other.
- * `net/http/http1/` parses the requests.
+ * An HTTP/1.1 connection. It reads requests from a socket, and serves them one after the other.
+ * `http1/` parses the bytes, and an `Exchange` handles each request.
+ *
+ * A connection is in one of these states. `limits.ts` has their timeouts.
+ *
+ * - It is idle, and waits for a request (`idleMs`, which is infinite on a client port).
+ * - It has a part of a head, which is the request line with the headers (`headMs`).
+ * - It runs an exchange (`requestStallMs` and `answerStallMs`).
+ * - It has sent its last response, and gives the client time to read it (`lingerMs`).
+ * - It is upgraded, and another protocol uses the socket.
  *
  * Invariants:
  *
- * - An idle connection is closed after `idleMs`, on a client port never. A client that does not
- *   finish a head or body, or does not read its answer, is disconnected after a timeout
- *   (`limits.ts`).
- * - Invalid HTTP gets one answer, then the connection is closed.
- * - The memory for large heads is shared by all connections and limited.
- * - At most `READ_AHEAD_BYTES` are read ahead. Reading continues during an answer, to notice when
- *   the client disconnects.
+ * - Invalid HTTP gets one response, and then the connection is closed.
+ * - Large heads count in a `HeaderMemory` that all connections of the server share.
+ * - Reading continues during an exchange, so that a disconnect is noticed. The socket is paused
+ *   once `READ_AHEAD_BYTES` are waiting.
  */
 import { STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
 import type { HeaderMemory } from "../../base/header-memory.ts";
+import { Exchange, type ExchangeHost } from "./exchange.ts";
 import {
+  BAD_REQUEST,
   HEAD_BYTES_MAX,
+  HEAD_TOO_LARGE,
   HeadBuffer,
-  parseFirstLine,
   parseHead,
-  type Refusal,
+  parseRequestLine,
+  type Rejection,
   type RequestHead,
   tokensOf,
-  TOO_LARGE,
 } from "./http1/head.ts";
-import { Exchange, type ExchangeHost } from "./exchange.ts";
 import type { ClientSecurity } from "./messages.ts";
 
-/** Shared by all connections of a server. */
+/** The parts of the server that a connection uses. */
 export interface Http1Host extends ExchangeHost {
-  readonly memory: HeaderMemory;
+  readonly headMemory: HeaderMemory;
   /**
-   * Takes over the socket for another protocol, or returns false. `first` contains the bytes after
-   * the head.
+   * Takes over the socket for another protocol and returns true, or returns false.
+   *
+   * @param firstBytes the input that has already arrived after the head
    */
-  upgrade(connection: Http1Connection, head: RequestHead, first: Buffer): boolean;
+  tryUpgrade(connection: Http1Connection, head: RequestHead, firstBytes: Buffer): boolean;
   /** Called when the connection ends because of invalid HTTP or an unfinished head. */
-  onBroken(connection: Http1Connection, why: string): void;
+  onBroken(connection: Http1Connection, reason: string): void;
   onClosed(connection: Http1Connection): void;
 }
 
-/**
- * Heads up to this size are not counted in the shared memory. Each line counts with additional
- * bytes.
- */
-const HEAD_BYTES_FREE = 16_384;
-const LINE_BYTES = 64;
-/** Limit for input after the current request, and for the unread part of a body. */
-const READ_AHEAD_BYTES = 65_536;
+/** This much of a head is not counted in the shared memory. */
+const UNCOUNTED_HEAD_BYTES = 16_384;
+/** Each distinct header of a parsed head counts with this many additional bytes. */
+const HEADER_OVERHEAD_BYTES = 64;
 
-const BAD_REQUEST: Refusal = { status: 400, text: "400 Bad Request" };
+/** The limit for the unread part of a body, together with the input after the current request. */
+const READ_AHEAD_BYTES = 65_536;
 
 export class Http1Connection {
   readonly socket: Duplex;
+  /** The client's address. */
   readonly peer: string;
   readonly security: ClientSecurity | undefined;
   readonly #host: Http1Host;
-  readonly #waiting = new HeadBuffer();
-  /** Bytes of the shared memory that the current head uses. */
-  #held = 0;
-  /** Since when the next request, or the rest of its head, is awaited. */
-  #awaitsSince: number;
-  #hasBegun = false;
-  #isChecked = false;
+
+  /** The input that belongs to no exchange yet: an incomplete head, or pipelined requests. */
+  readonly #input = new HeadBuffer();
+  /** The bytes that the current head has reserved in the shared memory. */
+  #reservedBytes = 0;
+  /** When the connection became idle, or when the incomplete head began. Otherwise Infinity. */
+  #waitingSince: number;
+  #hasPartialHead = false;
+  /** Whether the request line of the incomplete head has been checked. */
+  #isRequestLineChecked = false;
+
   #exchange: Exchange | undefined;
   #isPaused = false;
   #isUpgraded = false;
-  #isLast = false;
-  #closingSince = Infinity;
+  #isDraining = false;
+  /** When the last response was finished. Infinity until then. */
+  #lingeringSince = Infinity;
   #isClosed = false;
+
+  /** These two listeners are fields, because an upgrade removes them from the socket. */
   readonly #onData = (chunk: Uint8Array): void => this.#receive(chunk);
-  readonly #onEnd = (): void => this.#endInput();
+  readonly #onEnd = (): void => this.#onInputEnded();
 
   constructor(host: Http1Host, socket: Duplex, peer: string, security: ClientSecurity | undefined) {
     this.#host = host;
     this.socket = socket;
     this.peer = peer;
     this.security = security;
-    this.#awaitsSince = host.clock.now();
-    // A client may finish sending and then wait for its answer.
+    this.#waitingSince = host.clock.now();
+
+    // A client may finish sending and then wait for its response.
     socket.allowHalfOpen = true;
     socket.on("data", this.#onData);
     socket.on("end", this.#onEnd);
     socket.on("error", () => socket.destroy());
-    socket.on("drain", () => this.#exchange?.wake());
-    socket.on("close", () => this.#close());
+    socket.on("drain", () => this.#exchange?.onDrain());
+    socket.on("close", () => this.#onClosed());
   }
 
-  /** Whether no request is active. */
-  get isIdle(): boolean {
-    return this.#exchange === undefined && !this.#isUpgraded && !this.#isClosed;
+  /** Whether `drain` was called, so that the connection accepts no further request. */
+  get isDraining(): boolean {
+    return this.#isDraining;
   }
 
-  /** Closes the connection after the current request, or immediately if it is idle. */
-  finish(): void {
-    this.#isLast = true;
-    if (this.isIdle) this.socket.destroy();
+  /**
+   * Closes the connection after the current exchange, or at once if there is none. An upgraded
+   * connection stays open.
+   */
+  drain(): void {
+    this.#isDraining = true;
+    const isUnused = this.#exchange === undefined && !this.#isUpgraded && !this.#isClosed;
+    if (isUnused) this.socket.destroy();
   }
 
+  /** Checks the timeout of the current state. The server calls it at regular intervals. */
   sweep(now: number): void {
     const { headMs, idleMs, lingerMs } = this.#host.limits;
-    if (now - this.#closingSince >= lingerMs) this.socket.destroy();
-    else if (now - this.#awaitsSince >= (this.#hasBegun ? headMs : idleMs)) this.#closeWaiting();
-    else this.#exchange?.sweep(now);
-  }
+    const waitMsMax = this.#hasPartialHead ? headMs : idleMs;
 
-  /** The request was never complete, so it gets no answer. */
-  #closeWaiting(): void {
-    if (this.#hasBegun) {
-      this.#host.onBroken(this, "the head of a request was not completed in time");
+    if (now - this.#lingeringSince >= lingerMs) {
+      this.socket.destroy();
+    } else if (now - this.#waitingSince >= waitMsMax) {
+      // There is no complete request, so the client gets no response.
+      if (this.#hasPartialHead) {
+        this.#host.onBroken(this, "the head of a request was not completed in time");
+      }
+      this.socket.destroy();
+    } else {
+      this.#exchange?.sweep(now);
     }
-    this.socket.destroy();
   }
 
-  #close(): void {
-    if (this.#isClosed) return;
-    this.#isClosed = true;
-    this.#release();
-    this.#exchange?.abort();
-    this.#host.onClosed(this);
-  }
-
-  #release(): void {
-    this.#host.memory.release(this.#held);
-    this.#held = 0;
-  }
-
-  /** Reserves shared memory for a head; returns false if there is none. */
-  #hold(bytes: number): boolean {
-    const more = Math.max(0, bytes - HEAD_BYTES_FREE) - this.#held;
-    if (more <= 0) return true;
-    if (!this.#host.memory.reserve(more)) return false;
-    this.#held += more;
-    return true;
+  /** Called when the handler has read a part of the request's body. */
+  onBodyRead(): void {
+    this.#pauseOrResume();
   }
 
   // ---- Input.
 
   #receive(chunk: Uint8Array): void {
-    if (this.#closingSince !== Infinity) return; // input is ignored after the last answer
+    // Input after the last response is ignored.
+    if (this.#lingeringSince !== Infinity) return;
+
+    // The exchange takes its body. If other input is already waiting, that body has ended.
     let rest = chunk;
-    if (this.#exchange !== undefined && this.#waiting.size === 0) {
-      rest = chunk.subarray(this.#exchange.receive(chunk));
+    if (this.#exchange !== undefined && this.#input.size === 0) {
+      const bodyBytes = this.#exchange.receive(chunk);
+      rest = chunk.subarray(bodyBytes);
     }
-    if (rest.length === 0) return this.#updatePause();
-    this.#waiting.add(rest);
-    if (this.#exchange === undefined) this.#readHead();
-    this.#updatePause();
+
+    if (rest.length > 0) {
+      this.#input.add(rest);
+      if (this.#exchange === undefined) this.#readHead();
+    }
+    this.#pauseOrResume();
   }
 
-  #endInput(): void {
-    if (this.#exchange !== undefined) this.#exchange.abort();
-    else if (this.#hasBegun) this.#refuse(BAD_REQUEST);
-    else this.socket.end();
+  #onInputEnded(): void {
+    if (this.#exchange !== undefined) {
+      this.#exchange.onDisconnected();
+    } else if (this.#hasPartialHead) {
+      this.#reject(BAD_REQUEST);
+    } else {
+      this.socket.end();
+    }
   }
 
+  /** Pauses the socket while too much input is waiting, and resumes it afterwards. */
+  #pauseOrResume(): void {
+    const mustPause =
+      this.#exchange !== undefined &&
+      this.#input.size + this.#exchange.unreadBytes >= READ_AHEAD_BYTES;
+    if (mustPause === this.#isPaused || this.#isClosed) return;
+
+    this.#isPaused = mustPause;
+    if (mustPause) {
+      this.socket.pause();
+    } else {
+      this.socket.resume();
+    }
+  }
+
+  // ---- The head of a request.
+
+  /** Starts the next request if its head is complete. */
   #readHead(): void {
-    const head = this.#waiting.takeHead();
-    if (head === undefined) return this.#awaitHead();
-    this.#awaitsSince = Infinity;
-    this.#hasBegun = false;
-    this.#isChecked = false;
-    const parsed = head.length > HEAD_BYTES_MAX ? TOO_LARGE : parseHead(head);
-    if ("status" in parsed) return this.#refuse(parsed);
-    if (!this.#hold(head.length + LINE_BYTES * parsed.fields.size)) return this.#refuse(TOO_LARGE);
-    this.#begin(parsed);
+    const headBytes = this.#input.takeHead();
+    if (headBytes === undefined) return this.#checkPartialHead();
+    this.#waitingSince = Infinity;
+    this.#hasPartialHead = false;
+    this.#isRequestLineChecked = false;
+
+    if (headBytes.length > HEAD_BYTES_MAX) return this.#reject(HEAD_TOO_LARGE);
+    const head = parseHead(headBytes);
+    if ("status" in head) return this.#reject(head);
+
+    const memoryBytes = headBytes.length + HEADER_OVERHEAD_BYTES * head.fields.size;
+    if (!this.#reserveMemory(memoryBytes)) return this.#reject(HEAD_TOO_LARGE);
+
+    if (asksForUpgrade(head) && this.#tryUpgrade(head)) return;
+    this.#startExchange(head);
   }
 
-  #awaitHead(): void {
-    const { size, heldBytes, firstLine } = this.#waiting;
-    if (size > HEAD_BYTES_MAX || !this.#hold(heldBytes)) return this.#refuse(TOO_LARGE);
-    if (!this.#hasBegun) this.#awaitsSince = this.#host.clock.now();
-    this.#hasBegun = true;
-    // Reject other protocols after the first line, instead of waiting for the end of a head.
-    if (this.#isChecked || firstLine === undefined) return;
-    this.#isChecked = true;
-    if (parseFirstLine(firstLine) === undefined) this.#refuse(BAD_REQUEST);
+  /** Applies the limits to an incomplete head, and starts its timeout. */
+  #checkPartialHead(): void {
+    const { size, allocatedBytes, firstLine } = this.#input;
+    if (size > HEAD_BYTES_MAX) return this.#reject(HEAD_TOO_LARGE);
+    if (!this.#reserveMemory(allocatedBytes)) return this.#reject(HEAD_TOO_LARGE);
+
+    if (!this.#hasPartialHead) this.#waitingSince = this.#host.clock.now();
+    this.#hasPartialHead = true;
+
+    // Reject another protocol after its first line, instead of waiting for the end of a head.
+    if (this.#isRequestLineChecked || firstLine === undefined) return;
+    this.#isRequestLineChecked = true;
+    if (parseRequestLine(firstLine) === undefined) this.#reject(BAD_REQUEST);
   }
 
-  #refuse({ status, text }: Refusal): void {
+  /** Enlarges the reservation for a head that takes `headBytes`. Returns false if memory is short. */
+  #reserveMemory(headBytes: number): boolean {
+    const missingBytes = Math.max(0, headBytes - UNCOUNTED_HEAD_BYTES) - this.#reservedBytes;
+    if (missingBytes <= 0) return true;
+    if (!this.#host.headMemory.reserve(missingBytes)) return false;
+    this.#reservedBytes += missingBytes;
+    return true;
+  }
+
+  #releaseMemory(): void {
+    this.#host.headMemory.release(this.#reservedBytes);
+    this.#reservedBytes = 0;
+  }
+
+  // ---- Serving a request.
+
+  /** Offers the socket to another protocol. Returns false, with nothing changed, if it declines. */
+  #tryUpgrade(head: RequestHead): boolean {
+    this.socket.off("data", this.#onData);
+    this.socket.off("end", this.#onEnd);
+    const firstBytes = Buffer.from(this.#input.takeRest());
+    this.#isUpgraded = this.#host.tryUpgrade(this, head, firstBytes);
+    if (this.#isUpgraded) return true;
+
+    this.socket.on("data", this.#onData);
+    this.socket.on("end", this.#onEnd);
+    this.#input.add(firstBytes);
+    return false;
+  }
+
+  #startExchange(head: RequestHead): void {
+    const exchange = new Exchange(this, head, this.#host);
+    this.#exchange = exchange;
+
+    // A part of the body may have arrived with the head, and further requests after the body.
+    if (this.#input.size > 0) {
+      const bytes = this.#input.takeRest();
+      const bodyBytes = exchange.receive(bytes);
+      if (bodyBytes < bytes.length) this.#input.add(bytes.subarray(bodyBytes));
+    }
+
+    void exchange.serve().then((keepsAlive) => this.#onExchangeEnded(keepsAlive));
+  }
+
+  #onExchangeEnded(keepsAlive: boolean): void {
+    if (this.#isClosed) return;
+    this.#exchange = undefined;
+    this.#releaseMemory();
+    if (!keepsAlive || this.#isDraining) return this.#beginLingering();
+
+    if (this.#input.size > 0) {
+      this.#readHead();
+    } else {
+      this.#waitingSince = this.#host.clock.now();
+    }
+    this.#pauseOrResume();
+  }
+
+  // ---- The end of the connection.
+
+  /** Responds to invalid HTTP as Go's server does, and ends the connection. */
+  #reject({ status, text }: Rejection): void {
     this.#host.onBroken(this, text);
-    const title = STATUS_CODES[status] ?? "";
-    const type = "Content-Type: text/plain; charset=utf-8\r\nConnection: close";
-    this.socket.write(`HTTP/1.1 ${status} ${title}\r\n${type}\r\n\r\n${text}`);
-    this.#closeAfterAnswer();
+    const statusLine = `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ""}`;
+    const headers = "Content-Type: text/plain; charset=utf-8\r\nConnection: close";
+    this.socket.write(`${statusLine}\r\n${headers}\r\n\r\n${text}`);
+    this.#beginLingering();
   }
 
-  /** Ignores further input, and closes the socket after the client had time to read the answer. */
-  #closeAfterAnswer(): void {
-    this.#waiting.takeRest();
-    this.#release();
-    this.#awaitsSince = Infinity;
-    this.#hasBegun = false;
-    this.#closingSince = this.#host.clock.now();
+  /**
+   * Ends the output, and from now on reads and discards all input. `sweep` closes the socket when
+   * the client has had time to read the last response.
+   */
+  #beginLingering(): void {
+    this.#input.takeRest();
+    this.#releaseMemory();
+    this.#waitingSince = Infinity;
+    this.#hasPartialHead = false;
+    this.#lingeringSince = this.#host.clock.now();
     this.socket.resume();
     this.socket.end();
   }
 
-  #begin(head: RequestHead): void {
-    if (
-      tokensOf(head.fields.get("connection")).has("upgrade") &&
-      head.body.kind === "length" &&
-      head.body.bytes === 0
-    ) {
-      if (this.#tryUpgrade(head)) return;
-    }
-    const exchange = new Exchange(this, head, this.#host);
-    this.#exchange = exchange;
-    this.#passReceivedBody(exchange);
-    void exchange.serve().then((keepsAlive) => this.#next(keepsAlive));
-  }
-
-  #tryUpgrade(head: RequestHead): boolean {
-    this.socket.off("data", this.#onData);
-    this.socket.off("end", this.#onEnd);
-    const first = Buffer.from(this.#waiting.takeRest());
-    this.#isUpgraded = this.#host.upgrade(this, head, first);
-    if (this.#isUpgraded) return true;
-    this.socket.on("data", this.#onData);
-    this.socket.on("end", this.#onEnd);
-    this.#waiting.add(first);
-    return false;
-  }
-
-  /** Passes the body data that was already received to a new request. */
-  #passReceivedBody(exchange: Exchange): void {
-    if (this.#waiting.size === 0) return;
-    const bytes = this.#waiting.takeRest();
-    const rest = bytes.subarray(exchange.receive(bytes));
-    if (rest.length > 0) this.#waiting.add(rest);
-  }
-
-  #next(keepsAlive: boolean): void {
+  #onClosed(): void {
     if (this.#isClosed) return;
-    this.#exchange = undefined;
-    this.#release();
-    if (!keepsAlive || this.#isLast) return this.#closeAfterAnswer();
-    if (this.#waiting.size > 0) this.#readHead();
-    else this.#awaitsSince = this.#host.clock.now();
-    this.#updatePause();
+    this.#isClosed = true;
+    this.#releaseMemory();
+    this.#exchange?.onDisconnected();
+    this.#host.onClosed(this);
   }
+}
 
-  get isLast(): boolean {
-    return this.#isLast;
-  }
-
-  /** Pauses the socket when too much was read ahead. */
-  #updatePause(): void {
-    const isFull =
-      this.#exchange !== undefined &&
-      this.#waiting.size + this.#exchange.unreadBytes >= READ_AHEAD_BYTES;
-    if (isFull === this.#isPaused || this.#isClosed) return;
-    this.#isPaused = isFull;
-    if (isFull) this.socket.pause();
-    else this.socket.resume();
-  }
-
-  /** Called when the handler has read a part of the body. */
-  onRead(): void {
-    this.#updatePause();
-  }
+/** Returns whether a request asks for another protocol. A request with a body is never upgraded. */
+function asksForUpgrade({ fields, body }: RequestHead): boolean {
+  const hasNoBody = body.kind === "length" && body.bytes === 0;
+  return hasNoBody && tokensOf(fields.get("connection")).has("upgrade");
 }

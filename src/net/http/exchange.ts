@@ -1,217 +1,224 @@
 /**
- * A request of an `Http1Connection` and its answer. The body is read as fast as the handler
- * consumes it, and the answer is sent as fast as the client reads it.
+ * An exchange is one request on an HTTP/1.1 connection, together with its response. It passes the
+ * request to the handler, writes the response, and decides whether the connection can be reused.
+ *
+ * Both directions have backpressure. The body of the request is read only as fast as the handler
+ * consumes it (`request-body.ts`), and the next part of a response is requested only when the
+ * socket has space for it.
  */
 import { STATUS_CODES } from "node:http";
-import type { Duplex } from "node:stream";
-import { inChunks } from "./chunks.ts";
-import { type BodyFault, BodyReader } from "./http1/body.ts";
-import { type RequestHead, tokensOf } from "./http1/head.ts";
 import type { Clock } from "../../base/platform/clock.ts";
 import { wallNow } from "../../base/platform/node/real-time.ts";
-import { BodyStalled, BodyTooLarge } from "./body-errors.ts";
+import { encodeChunks } from "./chunks.ts";
+import type { RequestHead } from "./http1/head.ts";
 import type { HttpLimits } from "./limits.ts";
 import {
+  type BodyPart,
   type ClientSecurity,
   type HttpAnswer,
   type HttpTransport,
   type StreamedAnswer,
-  type BodyPart,
   withoutChunks,
 } from "./messages.ts";
+import { type BodyConnection, expectsContinue, RequestBody } from "./request-body.ts";
 import { ResponseStream } from "./response-stream.ts";
+import { SocketEvents } from "./socket-events.ts";
 
-/** Up to this size, an unread body is skipped so that the connection can be reused, as in Go. */
-const UNREAD_BYTES_MAX = 262_144;
+/** A body up to this size is copied behind the head of its response, so that one write sends both. */
+const COPIED_BODY_BYTES_MAX = 65_536;
 
-/** Answers up to this size are sent in one write with their head. */
-const JOINED_BYTES_MAX = 65_536;
+/** A response with this status has no body, and must have no `Content-Length`. */
+const NO_CONTENT_STATUS = 204;
 
-const CONTINUE = "HTTP/1.1 100 Continue\r\n\r\n";
-/** The status without a body and content-length. */
-const NO_CONTENT = 204;
+/** The empty chunk that ends a chunked body. */
 const LAST_CHUNK = "0\r\n\r\n";
 
-/** The parts of a connection that a request uses. */
-export interface ExchangeConnection {
-  readonly socket: Duplex;
+const EXPECTATION_FAILED: HttpAnswer = { status: 417, headers: { connection: "close" }, body: "" };
+
+/** The parts of a connection that an exchange uses. */
+interface ExchangeConnection extends BodyConnection {
   readonly peer: string;
   readonly security: ClientSecurity | undefined;
-  /** Whether no further request is accepted on the connection. */
-  readonly isLast: boolean;
-  /** Called when the handler has read a part of the body. */
-  onRead(): void;
+  /** Whether the connection accepts no further request. */
+  readonly isDraining: boolean;
 }
 
-/** One error object for all requests, because thousands of clients may disconnect in one turn. */
-const DISCONNECTED = new Error("the client has disconnected");
-
-/** Shared by all connections of a server. */
+/** The parts of the server that an exchange uses. */
 export interface ExchangeHost {
   readonly clock: Clock;
   readonly limits: HttpLimits;
   readonly bodyBytesMax: number;
-  /** Never rejects. */
-  answer(target: string, request: HttpTransport): Promise<HttpAnswer | StreamedAnswer>;
+  /** Runs the handler of a request, and resolves with its response. It never rejects. */
+  handle(target: string, request: HttpTransport): Promise<HttpAnswer | StreamedAnswer>;
 }
 
 export class Exchange {
   readonly #connection: ExchangeConnection;
   readonly #head: RequestHead;
   readonly #host: ExchangeHost;
-  readonly #body: BodyReader;
-  readonly #disconnected = new AbortController();
-  #pieces: Uint8Array[] = [];
-  #unread = 0;
-  #skippedBytes = 0;
-  #fault: Error | undefined;
-  /** Whether the rest of the body is skipped. */
-  #isAnswered = false;
-  #mustContinue: boolean;
-  /** Since when the next part of the body is awaited, and whether the client has to send it. */
-  #readingSince = Infinity;
-  #mustSend: () => boolean = () => true;
-  /** Since when a write is pending. */
+  readonly #events = new SocketEvents();
+  readonly #body: RequestBody;
+
+  /** Since when a write has waited for the client. Infinity while no write is pending. */
   #writingSince = Infinity;
-  /** Resolvers that wait for an event of the connection: more input, or space for output. */
-  #waiting: (() => void)[] = [];
 
   constructor(connection: ExchangeConnection, head: RequestHead, host: ExchangeHost) {
     this.#connection = connection;
     this.#head = head;
     this.#host = host;
-    this.#body = new BodyReader(head.body, (bytes) => this.#take(bytes));
-    this.#mustContinue =
-      head.minor > 0 &&
-      !this.#body.isEnded &&
-      tokensOf(head.fields.get("expect")).has("100-continue");
+    this.#body = new RequestBody(connection, head, host.clock, this.#events);
   }
 
-  /** Size of the body data that the handler has not read. */
+  /** The size of the request's content that has arrived, and that the handler has not read yet. */
   get unreadBytes(): number {
-    return this.#unread;
+    return this.#body.unreadBytes;
   }
 
-  /** Processes input; returns the number of bytes that belong to the body. */
+  /** Processes input, and returns how many of its bytes belong to the request's body. */
   receive(bytes: Uint8Array): number {
-    if (this.#body.isEnded || this.#fault !== undefined) {
-      return this.#fault === undefined ? 0 : bytes.length;
-    }
-    let taken = bytes.length;
-    try {
-      taken = this.#body.push(bytes);
-    } catch (error) {
-      this.#fault = error as BodyFault;
-    }
-    this.wake();
-    return taken;
+    return this.#body.receive(bytes);
   }
 
-  #take(bytes: Uint8Array): void {
-    if (this.#isAnswered) {
-      this.#skippedBytes += bytes.length;
-      return;
-    }
-    this.#pieces.push(bytes);
-    this.#unread += bytes.length;
+  /** Called when the socket has space for output again. */
+  onDrain(): void {
+    this.#events.wake();
   }
 
-  wake(): void {
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const resolve of waiting) resolve();
-  }
-
-  /** The client has disconnected. */
-  abort(): void {
-    if (!this.#disconnected.signal.aborted) this.#disconnected.abort(DISCONNECTED);
-    this.wake();
+  /** Called when the client has disconnected, or has finished sending. */
+  onDisconnected(): void {
+    this.#events.onDisconnected();
   }
 
   /**
-   * Disconnects a client that does not read its answer. A client that stops sending its body causes
-   * an error for the reader of the body.
+   * Checks the timeouts. If the client has stopped sending its body, the reader of the body gets an
+   * error. If it has stopped reading its response, it is disconnected.
    */
   sweep(now: number): void {
     const { requestStallMs, answerStallMs } = this.#host.limits;
-    if (now - this.#readingSince >= requestStallMs && this.#mustSend()) {
-      this.#fault ??= new BodyStalled(requestStallMs);
-      this.wake();
-    }
+    this.#body.checkStall(now, requestStallMs);
     if (now - this.#writingSince >= answerStallMs) this.#connection.socket.destroy();
   }
 
-  /** Resolves with whether the connection can be used for another request. Never rejects. */
+  /**
+   * Runs the handler and sends its response. Resolves with whether the connection can be used for
+   * another request, and never rejects.
+   */
   async serve(): Promise<boolean> {
-    const { fields, method, target } = this.#head;
-    const expected = fields.get("expect")?.[0] ?? "";
     try {
-      if (expected !== "" && !tokensOf(fields.get("expect")).has("100-continue")) {
-        await this.#sendAnswer({ status: 417, headers: { connection: "close" }, body: "" });
+      if (hasUnknownExpectation(this.#head)) {
+        await this.#sendResponse(EXPECTATION_FAILED);
         return false;
       }
-      const transport: HttpTransport = {
-        method,
-        peer: this.#connection.peer,
-        security: this.#connection.security,
-        signal: this.#disconnected.signal,
-        hasLowerCaseHost: this.#head.hasLowerCaseHost,
-        header: (name) => fields.get(name)?.[0],
-        body: () => this.#whole(),
-        pieces: (mustSend: () => boolean) => this.#read(mustSend),
-        disconnect: () => void this.#connection.socket.destroy(),
-      };
-      const answer = await this.#host.answer(target, transport);
-      return "begin" in answer ? await this.#stream(answer) : await this.#sendAnswer(answer);
+
+      const response = await this.#host.handle(this.#head.target, this.#createRequest());
+      if ("begin" in response) return await this.#sendEndlessResponse(response);
+      return await this.#sendResponse(response);
     } catch {
-      // An incomplete answer must not look complete.
+      // The body of the response has failed midway. An incomplete response must not look complete.
       this.#connection.socket.destroy();
       return false;
     }
   }
 
-  // ---- Answer.
-
-  async #sendAnswer({ status, headers = {}, body }: HttpAnswer): Promise<boolean> {
-    const { method, minor } = this.#head;
-    const isHead = method === "HEAD";
-    const isWhole = typeof body === "string" || body instanceof Uint8Array;
-    let bytes: Uint8Array | undefined;
-    if (isWhole) bytes = typeof body === "string" ? Buffer.from(body) : body;
-    const isChunked = !isWhole && minor > 0;
-    const keepsAlive = this.#keepsConnection(headers, isWhole || isChunked);
-    // The header is needed only where the default of the client's HTTP version does not apply.
-    let connection: string | undefined;
-    if (keepsAlive && minor === 0) connection = "keep-alive";
-    else if (!keepsAlive && minor > 0) connection = "close";
-    const length = status === NO_CONTENT ? undefined : bytes?.length;
-    const head = headText(status, { ...headers, connection }, length, isChunked);
-    this.#writingSince = this.#host.clock.now();
-    if (bytes !== undefined) {
-      const text = Buffer.from(head, "latin1");
-      if (isHead || bytes.length === 0) await this.#write(text);
-      else if (bytes.length <= JOINED_BYTES_MAX) await this.#write(Buffer.concat([text, bytes]));
-      else {
-        void this.#write(text);
-        await this.#write(bytes);
-      }
-    } else {
-      void this.#write(head);
-      await this.#sendInParts(body as AsyncIterable<BodyPart>, isHead, isChunked);
-    }
-    this.#pieces = [];
-    this.#unread = 0;
-    return keepsAlive && (await this.#skipBody());
+  #createRequest(): HttpTransport {
+    const { method, fields, hasLowerCaseHost } = this.#head;
+    return {
+      method,
+      peer: this.#connection.peer,
+      security: this.#connection.security,
+      signal: this.#events.signal,
+      hasLowerCaseHost,
+      header: (name) => fields.get(name)?.[0],
+      body: () => this.#body.readAll(this.#host.bodyBytesMax),
+      pieces: (mustSend) => this.#body.read(mustSend),
+      disconnect: () => void this.#connection.socket.destroy(),
+    };
   }
 
-  /** Resolves when the connection has ended. It also ends when the client has finished sending. */
-  async #stream({ status, headers = {}, begin }: StreamedAnswer): Promise<false> {
+  /** Sends a response that has an end. Resolves with whether the connection can be reused. */
+  async #sendResponse({ status, headers = {}, body }: HttpAnswer): Promise<boolean> {
+    const { method, minor } = this.#head;
+    const omitsBody = method === "HEAD";
+    const content = typeof body === "string" ? Buffer.from(body) : body;
+
+    // 1. Choose how the client finds the end of the body. HTTP/1.0 has no chunks, so there a body
+    //    of unknown size ends only when the connection is closed.
+    const hasKnownSize = content instanceof Uint8Array;
+    const isChunked = !hasKnownSize && minor > 0;
+    const keepsAlive = (hasKnownSize || isChunked) && this.#canReuseConnection(headers);
+    const contentLength = hasKnownSize && status !== NO_CONTENT_STATUS ? content.length : undefined;
+    const connection = connectionHeader(keepsAlive, minor);
+    const head = formatHead(status, { ...headers, connection }, contentLength, isChunked);
+
+    // 2. Write the response. The socket completes its writes in order, so only the last write needs
+    //    to be awaited.
+    this.#writingSince = this.#host.clock.now();
+    if (!hasKnownSize) {
+      void this.#write(head);
+      await this.#sendParts(content, omitsBody, isChunked);
+    } else if (omitsBody || content.length === 0) {
+      await this.#write(Buffer.from(head, "latin1"));
+    } else if (content.length <= COPIED_BODY_BYTES_MAX) {
+      await this.#write(Buffer.concat([Buffer.from(head, "latin1"), content]));
+    } else {
+      void this.#write(Buffer.from(head, "latin1"));
+      await this.#write(content);
+    }
+
+    // 3. Skip what the handler has not read of the request, to reach the next request.
+    this.#body.discardUnread();
+    if (!keepsAlive) return false;
+    return await this.#body.skipRest();
+  }
+
+  /** Returns whether the connection can be reused, as far as that is known before the response. */
+  #canReuseConnection(responseHeaders: Readonly<Record<string, string>>): boolean {
+    if (responseHeaders["connection"] === "close") return false;
+    if (!this.#head.keepsAlive || this.#connection.isDraining) return false;
+    // A client that has finished sending has no further request.
+    if (this.#connection.socket.readableEnded) return false;
+    return this.#body.isSkippable;
+  }
+
+  /** Sends a body of unknown size. Each part is requested when the socket has space for it. */
+  async #sendParts(
+    body: AsyncIterable<BodyPart>,
+    omitsBody: boolean,
+    isChunked: boolean,
+  ): Promise<void> {
+    const { socket } = this.#connection;
+    // The callback of an earlier write may come after a later write has begun to wait for the
+    // client. So the timeout stops only when nothing is left to write.
+    const onWritten = (): void => {
+      this.#writingSince = socket.writableLength === 0 ? Infinity : this.#host.clock.now();
+    };
+
+    for await (const part of isChunked ? encodeChunks(body) : withoutChunks(body)) {
+      if (omitsBody || this.#events.isDisconnected) break;
+      const pieces = Array.isArray(part) ? part : [part];
+      if (pieces.length === 0) continue;
+
+      this.#writingSince = this.#host.clock.now();
+      socket.cork();
+      for (const piece of pieces) socket.write(piece, onWritten);
+      socket.uncork();
+      while (socket.writableNeedDrain && !this.#events.isDisconnected) await this.#events.next();
+    }
+    if (isChunked && !omitsBody) await this.#write(LAST_CHUNK);
+  }
+
+  /**
+   * Sends the head of a response that has no end, and lets the handler write its body. Resolves
+   * when the client has disconnected or has finished sending, and closes the connection then.
+   */
+  async #sendEndlessResponse({ status, headers = {}, begin }: StreamedAnswer): Promise<false> {
     const { socket } = this.#connection;
     const isChunked = this.#head.minor > 0;
-    this.#isAnswered = true;
-    socket.write(headText(status, { ...headers }, undefined, isChunked), "latin1");
+    this.#body.beginSkipping();
+    socket.write(formatHead(status, headers, undefined, isChunked), "latin1");
     begin(new ResponseStream(socket, isChunked));
-    const { signal } = this.#disconnected;
+
+    const { signal } = this.#events;
     if (!signal.aborted) {
       await new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true }));
     }
@@ -219,143 +226,58 @@ export class Exchange {
     return false;
   }
 
-  /**
-   * Whether the connection can be reused after this request, as far as this is known before the
-   * answer.
-   */
-  #keepsConnection(headers: Readonly<Record<string, string>>, hasEnd: boolean): boolean {
-    if (
-      headers["connection"] === "close" ||
-      !hasEnd ||
-      !this.#head.keepsAlive ||
-      this.#connection.isLast
-    ) {
-      return false;
-    }
-    // The client has finished sending, so there is no further request.
-    if (this.#connection.socket.readableEnded) return false;
-    return (
-      this.#fault === undefined &&
-      !this.#mustContinue &&
-      this.#body.leftBytes + this.#unread <= UNREAD_BYTES_MAX
-    );
-  }
-
-  async #sendInParts(
-    body: AsyncIterable<BodyPart>,
-    isHead: boolean,
-    isChunked: boolean,
-  ): Promise<void> {
-    const { socket } = this.#connection;
-    // The callback of an earlier write may come after a later one has begun to wait for the client.
-    const onWritten = (): void => {
-      this.#writingSince = socket.writableLength === 0 ? Infinity : this.#host.clock.now();
-    };
-    for await (const part of isChunked ? inChunks(body) : withoutChunks(body)) {
-      if (isHead || this.#disconnected.signal.aborted) break;
-      const pieces = Array.isArray(part) ? part : [part];
-      if (pieces.length === 0) continue;
-      this.#writingSince = this.#host.clock.now();
-      socket.cork();
-      for (const piece of pieces) socket.write(piece, onWritten);
-      socket.uncork();
-      while (socket.writableNeedDrain && !this.#disconnected.signal.aborted) await this.#event();
-    }
-    if (isChunked && !isHead) await this.#write(LAST_CHUNK);
-  }
-
-  /** Resolves when the system has accepted the data. */
-  #write(piece: string | Uint8Array): Promise<void> {
+  /** Writes to the socket. Resolves when the system has accepted the data, or the write has failed. */
+  #write(data: string | Uint8Array): Promise<void> {
     return new Promise((resolve) => {
-      const done = (): void => {
+      const onWritten = (): void => {
         this.#writingSince = Infinity;
         resolve();
       };
-      if (typeof piece === "string") this.#connection.socket.write(piece, "latin1", done);
-      else this.#connection.socket.write(piece, done);
+      if (typeof data === "string") {
+        this.#connection.socket.write(data, "latin1", onWritten);
+      } else {
+        this.#connection.socket.write(data, onWritten);
+      }
     });
-  }
-
-  /** Skips the rest of the body. Returns false if it is too large or invalid. */
-  async #skipBody(): Promise<boolean> {
-    this.#isAnswered = true;
-    this.#connection.onRead();
-    this.#readingSince = this.#host.clock.now();
-    while (!this.#body.isEnded) {
-      if (
-        this.#fault !== undefined ||
-        this.#disconnected.signal.aborted ||
-        this.#skippedBytes > UNREAD_BYTES_MAX
-      ) {
-        return false;
-      }
-      await this.#event();
-    }
-    this.#readingSince = Infinity;
-    return true;
-  }
-
-  // ---- Body.
-
-  async #whole(): Promise<Uint8Array> {
-    const pieces: Uint8Array[] = [];
-    let size = 0;
-    for await (const piece of this.#read(() => true)) {
-      size += piece.length;
-      if (size > this.#host.bodyBytesMax) throw new BodyTooLarge(this.#host.bodyBytesMax);
-      pieces.push(piece);
-    }
-    return Buffer.concat(pieces);
-  }
-
-  async *#read(mustSend: () => boolean): AsyncGenerator<Uint8Array> {
-    this.#mustSend = mustSend;
-    if (this.#mustContinue) {
-      this.#mustContinue = false;
-      this.#connection.socket.write(CONTINUE, "latin1");
-    }
-    try {
-      for (;;) {
-        const piece = this.#pieces.shift();
-        if (piece !== undefined) {
-          this.#readingSince = Infinity;
-          this.#unread -= piece.length;
-          this.#connection.onRead();
-          yield piece;
-        } else if (this.#fault !== undefined) throw this.#fault;
-        else if (this.#body.isEnded) return;
-        else if (this.#disconnected.signal.aborted) throw new Error("the client has disconnected");
-        else {
-          if (this.#readingSince === Infinity) this.#readingSince = this.#host.clock.now();
-          await this.#event();
-        }
-      }
-    } finally {
-      this.#readingSince = Infinity;
-    }
-  }
-
-  /** Resolves at the next event of the connection. */
-  #event(): Promise<void> {
-    return new Promise((resolve) => this.#waiting.push(resolve));
   }
 }
 
-/** The head of an answer. Header names are capitalized as in Go. */
-function headText(
+/** Returns whether a request has an `Expect` header that does not ask for "100 Continue". */
+function hasUnknownExpectation(head: RequestHead): boolean {
+  const expectation = head.fields.get("expect")?.[0] ?? "";
+  return expectation !== "" && !expectsContinue(head);
+}
+
+/**
+ * Returns the value of the `Connection` header, or undefined if the default of the client's HTTP
+ * version applies. HTTP/1.0 closes a connection by default, and HTTP/1.1 keeps it.
+ */
+function connectionHeader(keepsAlive: boolean, minorVersion: number): string | undefined {
+  if (minorVersion === 0) return keepsAlive ? "keep-alive" : undefined;
+  return keepsAlive ? undefined : "close";
+}
+
+/** Formats the status line and the headers of a response, with the empty line after them. */
+function formatHead(
   status: number,
   headers: Readonly<Record<string, string | undefined>>,
-  contentBytes: number | undefined,
+  contentLength: number | undefined,
   isChunked: boolean,
 ): string {
   let text = `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? "status code"}\r\n`;
   for (const [name, value] of Object.entries(headers)) {
-    if (value !== undefined) text += `${canonical(name)}: ${value.replaceAll(/[\r\n]/g, " ")}\r\n`;
+    if (value === undefined) continue;
+    // A line break in a value would begin another header.
+    text += `${canonicalName(name)}: ${value.replaceAll(/[\r\n]/g, " ")}\r\n`;
   }
+
   text += `Date: ${new Date(wallNow()).toUTCString()}\r\n`;
-  if (contentBytes !== undefined) text += `Content-Length: ${contentBytes}\r\n`;
-  return `${text}${isChunked ? "Transfer-Encoding: chunked\r\n" : ""}\r\n`;
+  if (contentLength !== undefined) text += `Content-Length: ${contentLength}\r\n`;
+  if (isChunked) text += "Transfer-Encoding: chunked\r\n";
+  return `${text}\r\n`;
 }
 
-const canonical = (name: string): string =>
-  name.toLowerCase().replaceAll(/(?:^|-)[a-z]/g, (beginning) => beginning.toUpperCase());
+/** Capitalizes each word of a header name, like Go's `CanonicalHeaderKey`. */
+function canonicalName(name: string): string {
+  return name.toLowerCase().replaceAll(/(?:^|-)[a-z]/g, (wordStart) => wordStart.toUpperCase());
+}

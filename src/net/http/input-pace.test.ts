@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextIteration } from "node:timers/promises";
 import { SLICE_MS_MAX } from "../../base/limits.ts";
 import { InputPace } from "./input-pace.ts";
 
-test("after a slice, large pieces continue one in each turn, and small ones in groups", async () => {
+test("after a slice, large pieces continue one in each iteration, and small ones in groups", async () => {
   let now = 0;
-  const pace = new InputPace({ now: () => now, yield: () => nextTurn() });
+  const pace = new InputPace({ now: () => now, yield: () => nextIteration() });
   assert.equal(pace.maybeWait(65_536), undefined);
   now += SLICE_MS_MAX;
   let small = 0;

@@ -1,54 +1,69 @@
 /**
- * Limits the time that the requests of all clients take in one turn of the event loop, which also
- * has to send heartbeats.
+ * Limits the time that the requests of all clients take in one event loop iteration, because the
+ * same thread must also send raft's heartbeats.
+ *
+ * A reader calls `maybeWait` before it processes a piece of input. The first call of an iteration
+ * starts a time slice. Once that slice is over, readers wait in a queue, and each later iteration
+ * lets a few of them continue.
  */
 import { SLICE_MS_MAX } from "../../base/limits.ts";
 import type { Clock } from "../../base/platform/clock.ts";
 
-/** Smaller pieces have a queue of their own, so that small requests overtake large ones. */
+/** Pieces below this size have their own queue, so that small requests overtake large requests. */
 export const LARGE_PIECE_BYTES = 8_192;
-const SMALL_PIECES_PER_TURN = 32;
 
-/** Readers that wait for a later turn. They continue in order, `perTurn` of them in each turn. */
-interface Queue {
-  readonly perTurn: number;
-  readonly waiting: (() => void)[];
+const SMALL_PIECES_PER_ITERATION = 32;
+const LARGE_PIECES_PER_ITERATION = 1;
+
+/** Readers that wait for a later iteration. They continue in the order of their arrival. */
+interface WaitQueue {
+  readonly readersPerIteration: number;
+  readonly waiters: (() => void)[];
 }
 
 export class InputPace {
   readonly #clock: Pick<Clock, "now" | "yield">;
-  readonly #small: Queue = { perTurn: SMALL_PIECES_PER_TURN, waiting: [] };
-  readonly #large: Queue = { perTurn: 1, waiting: [] };
-  /** When this turn's first piece came. */
-  #beganAt: number | undefined;
+  readonly #smallPieces: WaitQueue = {
+    readersPerIteration: SMALL_PIECES_PER_ITERATION,
+    waiters: [],
+  };
+  readonly #largePieces: WaitQueue = {
+    readersPerIteration: LARGE_PIECES_PER_ITERATION,
+    waiters: [],
+  };
+  /** When this iteration's time slice began. Undefined until its first piece. */
+  #sliceStartedAt: number | undefined;
 
   constructor(clock: Pick<Clock, "now" | "yield">) {
     this.#clock = clock;
   }
 
   /**
-   * Returns a promise if a piece of this size must wait for a later turn; undefined if it may be
-   * processed now.
+   * Returns undefined if a piece of this size may be processed now. Otherwise it returns a promise
+   * that resolves in a later iteration, when the piece may be processed.
    */
   maybeWait(pieceBytes: number): Promise<void> | undefined {
     const now = this.#clock.now();
-    if (this.#beganAt === undefined) {
-      this.#beganAt = now;
+    if (this.#sliceStartedAt === undefined) {
+      this.#sliceStartedAt = now;
       void this.#clock.yield().then(() => {
-        this.#beganAt = undefined;
+        this.#sliceStartedAt = undefined;
       });
     }
-    if (now - this.#beganAt < SLICE_MS_MAX) return undefined;
-    const queue = pieceBytes < LARGE_PIECE_BYTES ? this.#small : this.#large;
-    return new Promise((resolve) => {
-      if (queue.waiting.push(resolve) === 1) void this.#release(queue);
-    });
+    if (now - this.#sliceStartedAt < SLICE_MS_MAX) return undefined;
+
+    const queue = pieceBytes < LARGE_PIECE_BYTES ? this.#smallPieces : this.#largePieces;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    queue.waiters.push(resolve);
+    if (queue.waiters.length === 1) void this.#releaseWaiters(queue);
+    return promise;
   }
 
-  async #release({ perTurn, waiting }: Queue): Promise<void> {
-    while (waiting.length > 0) {
+  /** Lets some readers of a queue continue in each iteration, until the queue is empty. */
+  async #releaseWaiters({ readersPerIteration, waiters }: WaitQueue): Promise<void> {
+    while (waiters.length > 0) {
       await this.#clock.yield();
-      for (const resolve of waiting.splice(0, perTurn)) resolve();
+      for (const resolve of waiters.splice(0, readersPerIteration)) resolve();
     }
   }
 }

@@ -1,24 +1,24 @@
-/** Timeouts of an HTTP/1.1 connection in milliseconds. */
+/** The timeouts of an HTTP/1.1 connection, in milliseconds. */
 
 export interface HttpLimits {
-  /** Interval of the checks of all connections. */
+  /** The interval at which the server checks the other timeouts of all its connections. */
   readonly sweepMs: number;
-  /** Between two requests, and before the first one. */
+  /** How long a connection may be idle before its first request, or between two requests. */
   readonly idleMs: number;
-  /** From the first to the last byte of a head. */
+  /** How long a client may take from the first to the last byte of a request's head. */
   readonly headMs: number;
-  /** Silence within a body that is being read. */
+  /** How long a client may send nothing while the server waits for more of a request's body. */
   readonly requestStallMs: number;
-  /** A finished answer of which nothing is read. */
+  /** How long a write of a response may wait for a client that does not read. */
   readonly answerStallMs: number;
   /**
-   * From the last answer until the socket is closed: gives the client time to read; its input is
-   * discarded.
+   * How long the socket stays open after the last response, so that the client can read it. The
+   * client's input is discarded meanwhile.
    */
   readonly lingerMs: number;
 }
 
-/** Defaults for a client port: as in etcd, idle connections are not closed. */
+/** The defaults, which suit a client port. As in etcd, idle connections are never closed. */
 export const HTTP_LIMITS: HttpLimits = {
   sweepMs: 1_000,
   idleMs: Infinity,

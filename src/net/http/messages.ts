@@ -1,89 +1,116 @@
-/** Requests and answers in the form that handlers use, for HTTP/1.1 and HTTP/2. */
+/**
+ * Requests and responses in the form that handlers use. The form does not depend on the transport,
+ * so that one handler can serve HTTP/1.1, HTTP/2 and websockets.
+ */
 import type { ResponseStream } from "./response-stream.ts";
 
 /** TLS information about a client. */
 export interface ClientSecurity {
-  /** Common name of the verified client certificate; undefined if none was requested. */
+  /** The common name of the verified client certificate. Undefined if none was requested. */
   readonly commonName: string | undefined;
   /**
-   * Set if the certificate also identifies the user at the JSON gateway, and must not serve the web
-   * pages that a browser shows.
+   * Whether the certificate also identifies the user at the JSON gateway. Requests that a web page
+   * makes through a browser must then be rejected, so that no page can act as that user.
    */
   readonly gatewayCertAuth?: boolean | undefined;
-  /** Collects the users whose tokens were sent with this certificate. */
+  /** Collects the names of the users whose tokens were sent with this certificate. */
   readonly tokenUsers?: Set<string> | undefined;
 }
 
 /** A request without its body. */
 export interface HttpHead {
   readonly method: string;
-  /** Decoded path, without the query. */
+  /** The decoded path, without the query. */
   readonly path: string;
   readonly query: URLSearchParams;
+  /** The client's address. */
   readonly peer: string;
-  /** Undefined without TLS. */
+  /** Undefined if the connection has no TLS. */
   readonly security?: ClientSecurity | undefined;
-  /** Whether the request has `host:` instead of `Host:`. Omitted for HTTP/2, which has no choice. */
+  /**
+   * Whether the request has `host:` instead of `Host:`, which helps `isFromBrowser`. It is omitted
+   * for HTTP/2, where all names are in lower case.
+   */
   readonly hasLowerCaseHost?: boolean;
+  /** Returns the value of a header. `name` must be in lower case. */
   header(name: string): string | undefined;
 }
 
 /** A request with its body. */
 export interface HttpRequest extends HttpHead {
-  /** Aborted when the client disconnects before it has received the whole answer. */
+  /** Aborted when the client disconnects before it has received the whole response. */
   readonly signal: AbortSignal;
-  /** Reads the whole body; rejects if it is larger than the server's limit. */
+
+  /** Reads the whole body. Rejects if the body is larger than the server's limit. */
   body(): Promise<Uint8Array>;
+
   /**
-   * Reads the body in parts as it arrives, for handlers that answer meanwhile. Only requested parts
-   * are read. `owes` returns whether the client has to send more soon; otherwise it may pause.
-   * Rejects when the client disconnects, with a `BodyFault` for invalid data, and over HTTP/1.1
-   * with `BodyStalled` after a timeout.
+   * Reads the body in pieces as it arrives, for a handler that responds meanwhile. The client is
+   * held back while the handler requests no piece.
+   *
+   * The iteration fails when the client disconnects, with `BodyFault` for invalid data, and over
+   * HTTP/1.1 with `BodyStalled` after a timeout.
+   *
+   * @param mustSend returns whether the client has to send more soon. While it returns false, the
+   *   client may pause without a timeout.
    */
-  pieces(owes: () => boolean): AsyncIterable<Uint8Array>;
-  /** Ends the request at once, so that the client sees an incomplete answer. */
+  pieces(mustSend: () => boolean): AsyncIterable<Uint8Array>;
+
+  /** Ends the request at once, so that the client sees an incomplete response. */
   disconnect?(): void;
-  /** Whether the transport needs each message as one `BodyPart`, because it sends its size first. */
+
+  /** Whether the transport needs each message as one `BodyPart`, because it sends the size first. */
   readonly needsWholeMessages?: boolean;
 }
 
-/** A request as received by the transport; its target is parsed in one place, `target.ts`. */
+/** A request as a transport delivers it. `target.ts` then adds the path and the query. */
 export type HttpTransport = Omit<HttpRequest, "path" | "query">;
 
-/** The answer to a request. A text is sent as UTF-8. */
+/** The response to a request. */
 export interface HttpAnswer {
   readonly status: number;
   readonly headers?: Readonly<Record<string, string>>;
-  /** If it is iterable, the next part is requested when the client can receive it. */
+  /**
+   * A string is sent as UTF-8. Of an iterable, the next part is requested only when the client can
+   * receive it.
+   */
   readonly body: string | Uint8Array | AsyncIterable<BodyPart>;
 }
 
-/** One chunk of HTTP/1.1, several chunks that are written together, or one long chunk. */
+/** A part of a response's body: one HTTP/1.1 chunk, several chunks for one write, or a long chunk. */
 export type BodyPart = Uint8Array | Uint8Array[] | LongChunk;
 
 /**
  * Generates the pieces of a chunk that is never in memory as a whole. A chunk begins with its size,
- * so this may be called twice.
+ * so this function may be called twice: once to measure the pieces, and once to send them.
  */
 export type LongChunk = () => AsyncIterable<Uint8Array>;
 
-/** The bytes of a body, for a protocol that has no chunks. */
+/** Yields the plain bytes of a body, for a protocol that has no chunks. */
 export async function* withoutChunks(body: AsyncIterable<BodyPart>): AsyncGenerator<Uint8Array> {
   for await (const part of body) {
-    if (typeof part === "function") yield* part();
-    else yield Array.isArray(part) ? Buffer.concat(part) : part;
+    if (typeof part === "function") {
+      yield* part();
+    } else if (Array.isArray(part)) {
+      yield Buffer.concat(part);
+    } else {
+      yield part;
+    }
   }
 }
 
-/** An answer that continues until one side closes the connection. Its handler can write at any time. */
+/**
+ * A response without an end, such as a stream of raft messages to a peer. Its handler can write at
+ * any time, until one side closes the connection.
+ */
 export interface StreamedAnswer {
   readonly status: number;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Called once, when the head was written. */
+  /** Called once, after the head has been written, with the stream for the body. */
   readonly begin: (stream: ResponseStream) => void;
 }
 
-/** An answer in the format of Go's `http.Error`: plain text with a line break. */
+/** Returns a response in the format of Go's `http.Error`: plain text with a line break. */
 export function plainAnswer(
   status: number,
   text: string,

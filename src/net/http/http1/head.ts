@@ -1,30 +1,37 @@
 /**
- * Parses the head of an HTTP/1.1 request by the rules of Go's `net/http` (1.26), which etcd uses.
+ * Parses the head of an HTTP/1.1 request: the request line and the headers, up to the empty line.
+ * It follows the rules of Go's `net/http` (1.26), which etcd uses, and rejects with Go's texts.
  *
- * Like Go, it accepts some input beyond the RFC: lines ending in LF only, folded lines, several
- * equal `Content-Length`s, and a `Content-Length` beside `Transfer-Encoding: chunked` (which is
- * used then). Rejections have Go's texts. Above all, it rejects requests whose length two servers
- * could interpret differently: unequal or non-numeric lengths, codings other than `chunked`, spaces
- * before a colon, a CR without LF.
+ * The main danger is request smuggling: if a proxy and this server disagree on where a request
+ * ends, its body can pass for another request. So the parser rejects a request whose length is
+ * ambiguous. That includes unequal or non-numeric lengths, a coding other than `chunked`, a space
+ * before a colon, and a CR without LF.
+ *
+ * Like Go, it also accepts some input that the RFC does not require it to:
+ *
+ * - lines that end in LF alone;
+ * - folded lines, which continue the previous header;
+ * - several equal `Content-Length` headers;
+ * - a `Content-Length` beside `Transfer-Encoding: chunked`, in which case the body is chunked.
  *
  * Invariant: the same bytes result in the same requests here and in Go's server.
  */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 
-/** How the body after a head is delimited. */
+/** How the end of a body is found: by its known length, or by its last chunk. */
 export type BodyFrame =
   | { readonly kind: "length"; readonly bytes: number }
   | { readonly kind: "chunked" };
 
 export interface RequestHead {
   readonly method: string;
-  /** As in the first line. */
+  /** The target as it stands in the request line, not decoded. */
   readonly target: string;
-  /** Minor version: 0 for HTTP/1.0. */
+  /** The minor version of HTTP, which is 0 for HTTP/1.0. */
   readonly minor: number;
-  /** Values by lower-case name, in the order in which they were received. */
+  /** The values of the headers by their lower-case name, in the order of their arrival. */
   readonly fields: ReadonlyMap<string, readonly string[]>;
-  /** Whether the name of the field `Host` was sent in lower case. */
+  /** Whether the name of the `Host` header was sent in lower case. */
   readonly hasLowerCaseHost: boolean;
   readonly body: BodyFrame;
   /** Whether the client wants to reuse the connection. */
@@ -32,53 +39,86 @@ export interface RequestHead {
 }
 
 /**
- * The reason for rejecting a request. The connection is closed, because the start of the next
- * request is uncertain.
+ * The response to an invalid head. The connection must be closed after it, because the start of the
+ * next request is uncertain.
  */
-export interface Refusal {
+export interface Rejection {
   readonly status: number;
-  /** The whole body of the answer. */
+  /** The whole body of the response. */
   readonly text: string;
 }
 
-/** Go's limit for a head, including the tolerance of its reader. */
+/** The head is invalid, in a way for which Go gives no reason. */
+export const BAD_REQUEST: Rejection = { status: 400, text: "400 Bad Request" };
+
+export const HEAD_TOO_LARGE: Rejection = {
+  status: 431,
+  text: "431 Request Header Fields Too Large",
+};
+
+const UNSUPPORTED_ENCODING: Rejection = { status: 501, text: "Unsupported transfer encoding" };
+
+const UNSUPPORTED_VERSION: Rejection = {
+  status: 505,
+  text: "505 HTTP Version Not Supported: unsupported protocol version",
+};
+
+function badRequest(reason: string): Rejection {
+  return { status: 400, text: `${BAD_REQUEST.text}: ${reason}` };
+}
+
+/** Go's limit for a head: 1 MiB, and the 4 KiB that its reader tolerates beyond that. */
 export const HEAD_BYTES_MAX = 1_048_576 + 4_096;
 
-/** Go only limits the size. No client sends so many lines, and parsing them is slow. */
-const LINES_MAX = 10_000;
+/** Go limits only the size of a head. But no client sends so many lines, and parsing them is slow. */
+const HEADER_LINES_MAX = 10_000;
+
+/** Go holds a length in a signed 64-bit integer. */
+const CONTENT_LENGTH_MAX = 2n ** 63n - 1n;
 
 const NO_BYTES = new Uint8Array(0);
 const LF = 0x0a;
 const CR = 0x0d;
-const FIRST_BUFFER_BYTES = 1_024;
+const BUFFER_BYTES_MIN = 1_024;
 
-/** Collects the bytes of a head. */
+/** Collects input until it contains a complete head. The input after that head stays in it. */
 export class HeadBuffer {
+  /** Holds the input in `[0, #size)`. */
   #bytes: Uint8Array = NO_BYTES;
   #size = 0;
-  /** No empty line starts before this position. */
-  #searched = 0;
+  /** The offset at which the search for the empty line continues, after more input. */
+  #searchOffset = 0;
 
-  /** Number of collected bytes. */
+  /** The number of collected bytes. */
   get size(): number {
     return this.#size;
   }
-  /** Allocated memory. */
-  get heldBytes(): number {
+
+  /** The size of the buffer, which may be larger than `size`. */
+  get allocatedBytes(): number {
     return this.#bytes.length;
   }
 
+  /** The first line without its line break, or undefined if it is incomplete. */
+  get firstLine(): string | undefined {
+    const end = this.#bytes.subarray(0, this.#size).indexOf(LF);
+    if (end === -1) return undefined;
+    return latin1FromBytes(this.#bytes, 0, end).replace(/\r$/, "");
+  }
+
+  /** Appends input. The chunk may be kept without a copy, so the caller must not change it. */
   add(chunk: Uint8Array): void {
     const size = this.#size + chunk.length;
     if (this.#size === 0) {
-      // Keep the chunk itself: a copy would be repeated for each pipelined message. That is safe,
-      // since a full buffer is never written to.
+      // Keep the chunk itself, because a copy would be repeated for each pipelined message. The
+      // chunk is never written to: it is full, so more input moves it to a new buffer.
       this.#bytes = chunk;
       this.#size = size;
       return;
     }
+
     if (size > this.#bytes.length) {
-      const grown = new Uint8Array(Math.max(size, this.#bytes.length * 2, FIRST_BUFFER_BYTES));
+      const grown = new Uint8Array(Math.max(size, this.#bytes.length * 2, BUFFER_BYTES_MIN));
       grown.set(this.#bytes.subarray(0, this.#size));
       this.#bytes = grown;
     }
@@ -86,21 +126,16 @@ export class HeadBuffer {
     this.#size = size;
   }
 
-  /** Removes and returns a complete head; undefined if it is incomplete. */
+  /** Removes and returns the first head with its empty line, or undefined if it is incomplete. */
   takeHead(): Uint8Array | undefined {
-    const end = this.#findEnd();
+    const end = this.#findEndOfHead();
     if (end === undefined) return undefined;
+
     const head = this.#bytes.subarray(0, end);
     this.#bytes = this.#bytes.subarray(end);
     this.#size -= end;
-    this.#searched = 0;
+    this.#searchOffset = 0;
     return head;
-  }
-
-  /** The first line without its line break; undefined if it is incomplete. */
-  get firstLine(): string | undefined {
-    const end = this.#bytes.subarray(0, this.#size).indexOf(LF);
-    return end === -1 ? undefined : latin1FromBytes(this.#bytes, 0, end).replace(/\r$/, "");
   }
 
   /** Removes and returns all bytes. */
@@ -108,148 +143,162 @@ export class HeadBuffer {
     const rest = this.#bytes.subarray(0, this.#size);
     this.#bytes = NO_BYTES;
     this.#size = 0;
-    this.#searched = 0;
+    this.#searchOffset = 0;
     return rest;
   }
 
-  /** The end of the first empty line. */
-  #findEnd(): number | undefined {
+  /** Returns the offset after the first `LF LF` or `LF CR LF`, or undefined if there is none. */
+  #findEndOfHead(): number | undefined {
     const bytes = this.#bytes;
-    for (let at = this.#searched; ; at++) {
-      at = bytes.indexOf(LF, at);
-      if (at === -1 || at >= this.#size) {
-        this.#searched = this.#size;
+    let from = this.#searchOffset;
+    for (;;) {
+      const lineEnd = bytes.indexOf(LF, from);
+      if (lineEnd === -1 || lineEnd >= this.#size) {
+        this.#searchOffset = this.#size;
         return undefined;
       }
-      const next = bytes[at + 1] === CR ? at + 2 : at + 1;
-      if (next >= this.#size) {
-        this.#searched = at;
+
+      const secondLineEnd = bytes[lineEnd + 1] === CR ? lineEnd + 2 : lineEnd + 1;
+      if (secondLineEnd >= this.#size) {
+        // The next line may still turn out to be empty.
+        this.#searchOffset = lineEnd;
         return undefined;
       }
-      if (bytes[next] === LF) return next + 1;
+      if (bytes[secondLineEnd] === LF) return secondLineEnd + 1;
+      from = lineEnd + 1;
     }
   }
 }
 
+/** Matches a method or a header name. */
 const TOKEN = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/;
-/** All control characters except tab. */
-const CONTROL = /[^\t\x20-\x7e\x80-\xff]/;
+/** Matches any control character except tab. */
+const CONTROL_CHARACTER = /[^\t\x20-\x7e\x80-\xff]/;
 const TARGET = /^[\x21-\x7e\x80-\xff]+$/;
 const HOST = /^[!$%&'()*+,\-.:;=[\]_~0-9A-Za-z]*$/;
 const VERSION = /^HTTP\/([0-9])\.([0-9])$/;
 
-const refuse = (status: number, title: string, why = ""): Refusal => ({
-  status,
-  text: `${status} ${title}${why === "" ? "" : `: ${why}`}`,
-});
-const badRequest = (why = ""): Refusal => refuse(400, "Bad Request", why);
+/** The headers that a request may not announce as trailers. */
+const FORBIDDEN_TRAILERS: readonly string[] = ["transfer-encoding", "trailer", "content-length"];
 
-/** The head is above the size limit. */
-export const TOO_LARGE: Refusal = refuse(431, "Request Header Fields Too Large");
-
-interface FirstLine {
+interface RequestLine {
   readonly method: string;
   readonly target: string;
   readonly major: number;
   readonly minor: number;
 }
 
-/** Parses method, target and version; undefined for an invalid line. */
-export function parseFirstLine(line: string): FirstLine | undefined {
+/** Parses a line like `GET /path HTTP/1.1`. Returns undefined if it is invalid. */
+export function parseRequestLine(line: string): RequestLine | undefined {
   const [, method = "", target = "", version = ""] = /^([^ ]*) ([^ ]*) (.*)$/s.exec(line) ?? [];
-  const numbers = VERSION.exec(version);
-  if (!TOKEN.test(method) || !TARGET.test(target) || numbers === null) return undefined;
-  return { method, target, major: Number(numbers[1]), minor: Number(numbers[2]) };
+  const versionMatch = VERSION.exec(version);
+  if (!TOKEN.test(method) || !TARGET.test(target) || versionMatch === null) return undefined;
+  return { method, target, major: Number(versionMatch[1]), minor: Number(versionMatch[2]) };
 }
 
-/** Parses a complete head, including its empty line. */
-export function parseHead(bytes: Uint8Array): RequestHead | Refusal {
-  const lines = latin1FromBytes(bytes)
-    .replace(/\r?\n\r?\n$/, "")
-    .split(/\r?\n/, LINES_MAX + 2);
-  if (lines.length > LINES_MAX + 1) return TOO_LARGE;
-  const first = lines.shift()!;
-  const start = parseFirstLine(first);
-  if (start === undefined) return badRequest();
-  const fields = parseFields(lines);
-  if (fields === undefined) return badRequest();
-  const { method, target, major, minor } = start;
-  const frame = bodyFrame(fields, minor);
-  if ("status" in frame) return frame;
-  if (major !== 1) return refuse(505, "HTTP Version Not Supported", "unsupported protocol version");
+/**
+ * Parses a complete head, including its empty line. The order of the checks decides which rejection
+ * a head with several errors gets.
+ */
+export function parseHead(bytes: Uint8Array): RequestHead | Rejection {
+  // 1. Parse the lines. Splitting stops as soon as it is certain that there are too many.
+  const text = latin1FromBytes(bytes).replace(/\r?\n\r?\n$/, "");
+  const headerLines = text.split(/\r?\n/, HEADER_LINES_MAX + 2);
+  const firstLine = headerLines.shift()!;
+  if (headerLines.length > HEADER_LINES_MAX) return HEAD_TOO_LARGE;
+
+  const requestLine = parseRequestLine(firstLine);
+  if (requestLine === undefined) return BAD_REQUEST;
+  const fields = parseFields(headerLines);
+  if (fields === undefined) return BAD_REQUEST;
+  const { method, target, major, minor } = requestLine;
+
+  // 2. Find out where the body ends.
+  const body = parseBodyFraming(fields, minor);
+  if ("status" in body) return body;
+
+  // 3. Check the version, the host and the names.
+  if (major !== 1) return UNSUPPORTED_VERSION;
   const hosts = fields.get("host") ?? [];
-  if (hosts.length > 1) return badRequest();
-  if (hosts.length === 0 && minor > 0 && method !== "CONNECT") {
-    return badRequest("missing required Host header");
-  }
+  const needsHost = minor > 0 && method !== "CONNECT";
+  if (hosts.length > 1) return BAD_REQUEST;
+  if (hosts.length === 0 && needsHost) return badRequest("missing required Host header");
   if (!HOST.test(hosts[0] ?? "")) return badRequest("malformed Host header");
   if ([...fields.keys()].some((name) => name.includes(" "))) {
     return badRequest("invalid header name");
   }
-  const wishes = tokensOf(fields.get("connection"));
-  const keepsAlive = minor === 0 ? wishes.has("keep-alive") : !wishes.has("close");
-  const hasLowerCaseHost = lines.some((line) => line.startsWith("host:"));
-  return { method, target, minor, fields, hasLowerCaseHost, body: frame, keepsAlive };
+
+  const connectionOptions = tokensOf(fields.get("connection"));
+  const keepsAlive =
+    minor === 0 ? connectionOptions.has("keep-alive") : !connectionOptions.has("close");
+  const hasLowerCaseHost = headerLines.some((line) => line.startsWith("host:"));
+  return { method, target, minor, fields, hasLowerCaseHost, body, keepsAlive };
 }
 
-/** The elements of a comma-separated list, in lower case. */
+/** Returns the elements of a header whose values are comma-separated lists, in lower case. */
 export function tokensOf(values: readonly string[] = []): ReadonlySet<string> {
   return new Set(
-    values.flatMap((value) => value.split(",").map((word) => word.trim().toLowerCase())),
+    values.flatMap((value) => value.split(",").map((token) => token.trim().toLowerCase())),
   );
 }
 
-/** Parses header lines, including folded ones; undefined if one is invalid. */
+/** Parses header lines into values by lower-case name. Returns undefined if a line is invalid. */
 export function parseFields(lines: readonly string[]): Map<string, string[]> | undefined {
   const fields = new Map<string, string[]>();
+  // These are the values of the previous line's header. A folded line continues the last of them.
   let values: string[] | undefined;
+
   for (const line of lines) {
-    if (CONTROL.test(line)) return undefined;
-    if (line.startsWith(" ") || line.startsWith("\t")) {
-      if (values === undefined) return undefined; // the first line cannot be a continuation
-      values.push(trim(`${values.pop()!} ${trim(line)}`));
+    if (CONTROL_CHARACTER.test(line)) return undefined;
+
+    const isFolded = line.startsWith(" ") || line.startsWith("\t");
+    if (isFolded) {
+      if (values === undefined) return undefined;
+      const start = values.pop()!;
+      values.push(trimBlanks(`${start} ${trimBlanks(line)}`));
       continue;
     }
+
     const colon = line.indexOf(":");
-    const name = line.slice(0, Math.max(0, colon)).toLowerCase();
-    // A name that contains a space is rejected later, with another text.
-    if (!TOKEN.test(name.replaceAll(" ", "")) || (name.includes(" ") && name.trim() === "")) {
-      return undefined;
-    }
-    values = fields.get(name);
-    if (values === undefined) {
-      values = [];
-      fields.set(name, values);
-    }
-    values.push(trim(line.slice(colon + 1)));
+    if (colon === -1) return undefined;
+    const name = line.slice(0, colon).toLowerCase();
+    // A space in a name passes here, because `parseHead` rejects it later with another text.
+    if (!TOKEN.test(name.replaceAll(" ", ""))) return undefined;
+
+    values = fields.getOrInsert(name, []);
+    values.push(trimBlanks(line.slice(colon + 1)));
   }
   return fields;
 }
 
-const trim = (text: string): string => text.replace(/^[ \t]+/, "").replace(/[ \t]+$/, "");
+/** Removes spaces and tabs from both ends. `String.trim` would remove other characters, too. */
+function trimBlanks(text: string): string {
+  return text.replace(/^[ \t]+/, "").replace(/[ \t]+$/, "");
+}
 
-/** Headers that are not allowed as trailers. */
-const NO_TRAILERS: ReadonlySet<string> = new Set([
-  "transfer-encoding",
-  "trailer",
-  "content-length",
-]);
-
-function bodyFrame(
+/** Determines how the body ends, from `Transfer-Encoding` and `Content-Length`. */
+function parseBodyFraming(
   fields: ReadonlyMap<string, readonly string[]>,
   minor: number,
-): BodyFrame | Refusal {
-  // HTTP/1.0 has no transfer codings: ignore the header.
+): BodyFrame | Rejection {
+  // HTTP/1.0 has no transfer codings, so the header is ignored there.
   const codings = minor === 0 ? undefined : fields.get("transfer-encoding");
-  if (codings !== undefined && (codings.length > 1 || codings[0]!.toLowerCase() !== "chunked")) {
-    return { status: 501, text: "Unsupported transfer encoding" };
+  if (codings !== undefined) {
+    const isOnlyChunked = codings.length === 1 && codings[0]!.toLowerCase() === "chunked";
+    if (!isOnlyChunked) return UNSUPPORTED_ENCODING;
   }
-  const [length = "", ...others] = fields.get("content-length") ?? [];
-  if (others.some((other) => other !== length)) return badRequest();
-  if (length !== "" && (!/^\d+$/.test(length) || BigInt(length) > 2n ** 63n - 1n)) {
-    return badRequest();
-  }
+
+  // The length must be valid even if the body is chunked. A missing or empty length means 0.
+  const [length = "", ...otherLengths] = fields.get("content-length") ?? [];
+  if (otherLengths.some((otherLength) => otherLength !== length)) return BAD_REQUEST;
+  if (length !== "" && !isValidLength(length)) return BAD_REQUEST;
   if (codings === undefined) return { kind: "length", bytes: Number(length) };
-  const announced = tokensOf(fields.get("trailer"));
-  return [...NO_TRAILERS].some((name) => announced.has(name)) ? badRequest() : { kind: "chunked" };
+
+  const announcedTrailers = tokensOf(fields.get("trailer"));
+  if (FORBIDDEN_TRAILERS.some((name) => announcedTrailers.has(name))) return BAD_REQUEST;
+  return { kind: "chunked" };
+}
+
+function isValidLength(text: string): boolean {
+  return /^\d+$/.test(text) && BigInt(text) <= CONTENT_LENGTH_MAX;
 }

@@ -472,7 +472,7 @@ export class Http2ClientConnection<User> {
     const stream = this.#streams.get(streamId);
     if (stream === undefined) return this.#readFrameOnClosedStream(streamId, "HEADERS");
     if (stream.remoteEnded) {
-      const text = "HEADERS after the end of the answer";
+      const text = "HEADERS after the end of the response";
       return this.#failStream(stream, ErrorCode.streamClosed, text);
     }
     if (fields.overLimit) {
@@ -496,7 +496,7 @@ export class Http2ClientConnection<User> {
       // An informational response (1xx) is skipped. The final response must follow it.
       const isInformational = fields.values[0]!.startsWith("1");
       if (isInformational && ended) {
-        const text = "an informational answer ends the stream";
+        const text = "an informational response ends the stream";
         return this.#failStream(stream, ErrorCode.protocolError, text);
       }
       if (isInformational) return;
@@ -559,7 +559,7 @@ export class Http2ClientConnection<User> {
     const stream = this.#streams.get(streamId);
     if (stream === undefined) return this.#readFrameOnClosedStream(streamId, "DATA");
     if (stream.remoteEnded) {
-      return this.#failStream(stream, ErrorCode.streamClosed, "DATA after the end of the answer");
+      return this.#failStream(stream, ErrorCode.streamClosed, "DATA after the end of the response");
     }
     if (!stream.hasResponseHeaders) {
       return this.#failStream(stream, ErrorCode.protocolError, "DATA before the headers");

@@ -619,7 +619,7 @@ export class Http2Connection<User> {
     if (!this.#floodGuard.spendControl(cost, this.#sender.dataFramesSent, this.#now)) {
       this.fail(ErrorCode.enhanceYourCalm, "too many control frames");
     } else if (this.#sender.outputBytes > this.#floodGuard.outputBytesMax) {
-      this.fail(ErrorCode.enhanceYourCalm, "answers to control frames are not being read");
+      this.fail(ErrorCode.enhanceYourCalm, "responses to control frames are not being read");
     }
   }
 

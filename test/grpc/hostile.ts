@@ -2,7 +2,7 @@
 import net from "node:net";
 import { ErrorCode, PREFACE } from "../../src/net/http2/frames.ts";
 import {
-  AnswerReader,
+  FrameReader,
   joined,
   settings,
   settingsAck,
@@ -43,7 +43,7 @@ export async function attack(
   waitMs: number,
 ): Promise<Attack> {
   const socket = net.connect({ port, host: "127.0.0.1", noDelay: true });
-  const reader = new AnswerReader();
+  const reader = new FrameReader();
   let goaway: Verdict | undefined;
   let closed = false;
   const ended = new Promise<void>((resolve) => {

@@ -14,7 +14,7 @@
 import process from "node:process";
 import { Fifo } from "../../base/collections/fifo.ts";
 import { GrpcError, GrpcStatus } from "../grpc/status.ts";
-import type { Farewell } from "../http2/client-listener.ts";
+import type { Goaway } from "../http2/client-listener.ts";
 import { ErrorCode } from "../http2/frames.ts";
 import { Connection, type KeepAlive } from "./connection.ts";
 import { answersTls, dial, type Security } from "./dial.ts";
@@ -328,7 +328,7 @@ export class Channel {
   }
 
   /** Running calls continue on the old connection. */
-  onGoaway(connection: Connection, { code, text }: Farewell): void {
+  onGoaway(connection: Connection, { code, text }: Goaway): void {
     if (code === ErrorCode.enhanceYourCalm && text === "too_many_pings") this.#keepAliveMs *= 2;
     if (connection !== this.#connection || this.#state !== "ready") return;
     this.#leaving.add(connection);

@@ -13,7 +13,7 @@ import { plainBytes } from "../../base/binary/bytes.ts";
 import { BufferPool } from "../grpc/buffer-pool.ts";
 import type { FieldBlock, OutgoingFields } from "../http2/fields.ts";
 import { Http2ClientConnection } from "../http2/client-connection.ts";
-import type { EarlyEnd, Farewell, Http2ClientListener } from "../http2/client-listener.ts";
+import type { EarlyEnd, Goaway, Http2ClientListener } from "../http2/client-listener.ts";
 import { ErrorCode } from "../http2/frames.ts";
 import { HTTP2_CLIENT_LIMITS } from "../http2/limits.ts";
 import type { Http2Stream } from "../http2/stream.ts";
@@ -40,7 +40,7 @@ export interface KeepAlive {
 export interface ConnectionEvents {
   /** The server's SETTINGS were received, or a stream has ended: calls can be started. */
   onRoom(connection: Connection): void;
-  onGoaway(connection: Connection, farewell: Farewell): void;
+  onGoaway(connection: Connection, farewell: Goaway): void;
   onClosed(connection: Connection, cause: Error): void;
 }
 
@@ -61,7 +61,7 @@ export class Connection implements Http2ClientListener<StreamUser> {
   #hasCalls = false;
   #receivedAt = monotonicNow();
   #pingTimer: NodeJS.Timeout | undefined;
-  #farewell: Farewell | undefined;
+  #farewell: Goaway | undefined;
   #cause: Error | undefined;
   #closed = false;
 
@@ -182,7 +182,7 @@ export class Connection implements Http2ClientListener<StreamUser> {
   onSettings(): void {
     // `onRoom` follows after the input.
   }
-  onAnswer(stream: Http2Stream<StreamUser>, fields: FieldBlock, ended: boolean): void {
+  onResponseHeaders(stream: Http2Stream<StreamUser>, fields: FieldBlock, ended: boolean): void {
     stream.user!.onAnswer(fields, ended);
     if (ended) this.#http2.conclude(stream);
   }
@@ -209,7 +209,7 @@ export class Connection implements Http2ClientListener<StreamUser> {
   onPong(): void {
     // Any input shows that the server is alive.
   }
-  onGoaway(farewell: Farewell): void {
+  onGoaway(farewell: Goaway): void {
     this.#farewell = farewell;
     this.#cause ??= farewellError(farewell);
     this.#events.onGoaway(this, farewell);
@@ -284,7 +284,7 @@ export class Connection implements Http2ClientListener<StreamUser> {
   }
 }
 
-function farewellError({ code, text }: Farewell): Error {
+function farewellError({ code, text }: Goaway): Error {
   return new Error(
     `${SERVER_CLOSED}${text === "" ? "" : `: ${text}`}${code === 0 ? "" : ` (${code})`}`,
   );

@@ -6,7 +6,7 @@ import { setImmediate } from "node:timers/promises";
 import { ManualClock } from "../http/test-support/manual-clock.ts";
 import { DEFAULT_WINDOW_BYTES, Flag, PREFACE } from "../http2/frames.ts";
 import {
-  AnswerReader,
+  FrameReader,
   data,
   headers,
   joined,
@@ -48,7 +48,7 @@ function connect(
     },
   );
   t.after(() => server.destroy());
-  const reader = new AnswerReader();
+  const reader = new FrameReader();
   let window = DEFAULT_WINDOW_BYTES;
   let isNew = true;
   const socket = new Duplex({

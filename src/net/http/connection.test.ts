@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import net from "node:net";
 import { test, type TestContext } from "node:test";
-import { plainAnswer, type StreamedAnswer } from "./messages.ts";
+import { plainAnswer, type StreamedResponse } from "./messages.ts";
 import type { ResponseStream } from "./response-stream.ts";
 import type { HttpHandler, HttpServerOptions } from "./server.ts";
 import { type HttpFixture, httpFixture } from "./test-support/fixture.ts";
@@ -28,8 +28,8 @@ class Client {
     t.after(() => void this.socket.destroy());
   }
 
-  /** Waits until this number of answers have started. */
-  async answers(count: number): Promise<void> {
+  /** Waits until this number of responses have started. */
+  async responses(count: number): Promise<void> {
     while (this.text.split("HTTP/1.1 ").length <= count) {
       assert.equal(this.socket.closed, false, `the connection ended; received: ${this.text}`);
       await new Promise<void>((resolve) => this.#waiting.push(resolve));
@@ -45,7 +45,7 @@ interface Started extends HttpFixture {
 
 async function started(
   t: TestContext,
-  handler: HttpHandler<StreamedAnswer> = () => plainAnswer(200, "yes"),
+  handler: HttpHandler<StreamedResponse> = () => plainAnswer(200, "yes"),
   options: Partial<HttpServerOptions> = {},
 ): Promise<Started> {
   const fixture = await httpFixture(t, { "/a": handler }, options);
@@ -76,19 +76,19 @@ async function closedAfter(
 test("an idle connection stays open for the next request", async (t) => {
   const { client, clock } = await started(t);
   client.socket.write(ASK);
-  await client.answers(1);
+  await client.responses(1);
   for (let hour = 0; hour < 24; hour++) clock.advance(3_600_000);
   client.socket.write(ASK);
-  await client.answers(2);
+  await client.responses(2);
 });
 
 test("an unfinished request head is closed after one minute", async (t) => {
   const { client, ...server } = await started(t);
   client.socket.write(ASK);
-  await client.answers(1);
+  await client.responses(1);
   client.socket.write("GET /a HTTP/1.1\r\nHo");
   await closedAfter(client, server, 60_000);
-  assert.equal(client.text.split("HTTP/1.1 ").length, 2, "no further answer was sent");
+  assert.equal(client.text.split("HTTP/1.1 ").length, 2, "no further response was sent");
 });
 
 test("pipelined requests are answered in order, each with its own body", async (t) => {
@@ -98,11 +98,11 @@ test("pipelined requests are answered in order, each with its own body", async (
   const post = (body: string): string =>
     `POST /a HTTP/1.1\r\nHost: b\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
   client.socket.write(post("one") + post("two") + post("three"));
-  await client.answers(3);
+  await client.responses(3);
   assert.deepEqual(client.text.match(/one|two|three/g), ["one", "two", "three"]);
 });
 
-test("a client that has finished sending still gets its answer", async (t) => {
+test("a client that has finished sending still gets its response", async (t) => {
   const { client } = await started(t, async () => {
     await new Promise((resolve) => void setImmediate(resolve));
     return plainAnswer(200, "yes");
@@ -117,19 +117,19 @@ test("an unread body is skipped, unless it is large", async (t) => {
   const post = (bytes: number): string =>
     `POST /a HTTP/1.1\r\nHost: b\r\nContent-Length: ${bytes}\r\n\r\n`;
   client.socket.write(post(1_000) + "x".repeat(1_000) + ASK);
-  await client.answers(2);
+  await client.responses(2);
   assert.doesNotMatch(client.text, /connection: close/i);
   client.socket.write(post(1_000_000));
-  await client.answers(3);
+  await client.responses(3);
   assert.match(client.text, /connection: close/i);
 });
 
 test("an idle connection is closed if the server has an idle timeout", async (t) => {
   const { client, ...server } = await started(t, undefined, { limits: { idleMs: 10_000 } });
   client.socket.write(ASK);
-  await client.answers(1);
+  await client.responses(1);
   await closedAfter(client, server, 10_000);
-  assert.equal(client.text.split("HTTP/1.1 ").length, 2, "no further answer was sent");
+  assert.equal(client.text.split("HTTP/1.1 ").length, 2, "no further response was sent");
 });
 
 test("a connection that ends within a request head gets 400", async (t) => {
@@ -142,11 +142,11 @@ test("a connection that ends within a request head gets 400", async (t) => {
 test("a client that is still sending receives the rejection", async (t) => {
   const { client } = await started(t);
   client.socket.write(`GET /a HTTP/1.1\r\nHost: b\r\nC: ${"d".repeat(8 * 2 ** 20)}`);
-  await client.answers(1);
+  await client.responses(1);
   assert.match(client.text, /^HTTP\/1\.1 431 /);
 });
 
-test("a handler gets an error for an unfinished body, and can answer", async (t) => {
+test("a handler gets an error for an unfinished body, and can respond", async (t) => {
   const { client, ...server } = await started(t, async (request) => {
     const why = await request.body().then(
       () => "whole",
@@ -159,7 +159,7 @@ test("a handler gets an error for an unfinished body, and can answer", async (t)
   assert.match(client.text, /^HTTP\/1\.1 400 [^]*\r\n\r\nBodyStalled\n$/);
 });
 
-test("a streamed answer is sent in parts, has flow control, and ends with its client", async (t) => {
+test("a streamed response is sent in parts, has flow control, and ends with its client", async (t) => {
   const begun = new EventEmitter();
   const { client } = await started(t, () => ({
     status: 200,

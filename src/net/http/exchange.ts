@@ -17,7 +17,7 @@ import {
   type ClientSecurity,
   type HttpAnswer,
   type HttpTransport,
-  type StreamedAnswer,
+  type StreamedResponse,
   withoutChunks,
 } from "./messages.ts";
 import { type BodyConnection, expectsContinue, RequestBody } from "./request-body.ts";
@@ -49,7 +49,7 @@ export interface ExchangeHost {
   readonly limits: HttpLimits;
   readonly bodyBytesMax: number;
   /** Runs the handler of a request, and resolves with its response. It never rejects. */
-  handle(target: string, request: HttpTransport): Promise<HttpAnswer | StreamedAnswer>;
+  handle(target: string, request: HttpTransport): Promise<HttpAnswer | StreamedResponse>;
 }
 
 export class Exchange {
@@ -168,7 +168,8 @@ export class Exchange {
     // 3. Skip what the handler has not read of the request, to reach the next request.
     this.#body.discardUnread();
     if (!keepsAlive) return false;
-    return await this.#body.skipRest();
+    const hasReachedNextRequest = await this.#body.skipRest();
+    return hasReachedNextRequest;
   }
 
   /** Returns whether the connection can be reused, as far as that is known before the response. */
@@ -211,7 +212,7 @@ export class Exchange {
    * Sends the head of a response that has no end, and lets the handler write its body. Resolves
    * when the client has disconnected or has finished sending, and closes the connection then.
    */
-  async #sendEndlessResponse({ status, headers = {}, begin }: StreamedAnswer): Promise<false> {
+  async #sendEndlessResponse({ status, headers = {}, begin }: StreamedResponse): Promise<false> {
     const { socket } = this.#connection;
     const isChunked = this.#head.minor > 0;
     this.#body.beginSkipping();

@@ -103,7 +103,7 @@ export async function* withoutChunks(body: AsyncIterable<BodyPart>): AsyncGenera
  * A response without an end, such as a stream of raft messages to a peer. Its handler can write at
  * any time, until one side closes the connection.
  */
-export interface StreamedAnswer {
+export interface StreamedResponse {
   readonly status: number;
   readonly headers?: Readonly<Record<string, string>>;
   /** Called once, after the head has been written, with the stream for the body. */

@@ -40,7 +40,7 @@ import {
   type HttpRequest,
   type HttpTransport,
   plainAnswer,
-  type StreamedAnswer,
+  type StreamedResponse,
 } from "./messages.ts";
 import {
   ASTERISK_TARGET_RESPONSE,
@@ -54,8 +54,8 @@ import {
 /**
  * Returns the response to a request.
  *
- * @template Streamed is `StreamedAnswer` if the handler may return a response without an end. That
- *   is not possible over HTTP/2.
+ * @template Streamed is `StreamedResponse` if the handler may return a response without an end.
+ *   That is not possible over HTTP/2.
  */
 export type HttpHandler<Streamed = never> = (
   request: HttpRequest,
@@ -106,7 +106,7 @@ export interface HttpServerOptions {
 const HEAD_MEMORY_BYTES = mebibytes(32);
 
 /** Serves HTTP/1.1 on the sockets that are passed to `accept`. */
-export class HttpServer<Streamed extends StreamedAnswer = never> {
+export class HttpServer<Streamed extends StreamedResponse = never> {
   readonly #clock: Clock;
   readonly #table: HttpTable<Streamed>;
   readonly #options: HttpServerOptions;

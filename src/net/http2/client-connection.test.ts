@@ -44,7 +44,7 @@ for (const { section, what, bytes, fresh, verdict } of CLIENT_REQUIREMENTS) {
     } else if ("stream" in verdict) {
       assert.equal(peer.fault, undefined);
       assert.deepEqual(
-        output.flatMap((answer) => (answer.kind === "reset" ? [codeName(answer.code)] : [])),
+        output.flatMap((received) => (received.kind === "reset" ? [codeName(received.code)] : [])),
         [verdict.stream],
       );
       assert.equal(peer.events.at(-1), "invalid 1");
@@ -94,9 +94,9 @@ test("a large request waits for the server's windows, and its headers keep the o
   const sent = { 1: 0, 3: 0 };
   const order: number[] = [];
   const read = (): void => {
-    for (const answer of peer.output()) {
-      if (answer.kind === "headers") order.push(answer.streamId);
-      if (answer.kind === "data") sent[answer.streamId as 1 | 3] += answer.bytes.length;
+    for (const received of peer.output()) {
+      if (received.kind === "headers") order.push(received.streamId);
+      if (received.kind === "data") sent[received.streamId as 1 | 3] += received.bytes.length;
     }
   };
   for (let i = 0; i < 10; i++) read();
@@ -207,7 +207,7 @@ test("the result does not depend on how the input is split, and no input causes 
   );
 });
 
-/** Answers each completed request with its own content. */
+/** Responds to each completed request with its own content. */
 class Echo implements Http2Listener<Uint8Array[]> {
   connection!: Http2Connection<Uint8Array[]>;
   onRequest(stream: Http2Stream<Uint8Array[]>): void {
@@ -231,10 +231,10 @@ class Echo implements Http2Listener<Uint8Array[]> {
     assert.fail("nothing is reset");
   }
   onDrain(): void {
-    // The whole answer is queued at once.
+    // The whole response is queued at once.
   }
   onPing(): void {
-    // The connection answers it.
+    // The connection responds to it.
   }
   onPong(): void {
     // None was sent.
@@ -273,8 +273,8 @@ test("client and server understand each other: every message arrives completely,
       exchange();
       const messages = sizes.map((size, i) => String.fromCharCode(97 + i).repeat(size));
       for (const message of messages) client.request("", REQUEST_HEAD, NONE, ascii(message));
-      for (let turn = 0; client.streamCount > 0; turn++) {
-        assert.ok(turn < 10_000, "it does not end");
+      for (let round = 0; client.streamCount > 0; round++) {
+        assert.ok(round < 10_000, "it does not end");
         exchange();
       }
       assert.deepEqual(

@@ -509,7 +509,7 @@ export class Http2ClientConnection<User> {
     stream.hasResponseHeaders = true;
     stream.contentLeft = fields.contentLength;
     if (ended) this.#onResponseEnded(stream);
-    this.#listener.onAnswer(stream, fields, ended);
+    this.#listener.onResponseHeaders(stream, fields, ended);
   }
 
   #readTrailers(stream: ClientStream<User>, fields: FieldBlock, ended: boolean): void {

@@ -14,7 +14,7 @@ export type EarlyEnd =
   | { readonly kind: "lost" };
 
 /** The content of a server's GOAWAY frame, after which the server accepts no new streams. */
-export interface Farewell {
+export interface Goaway {
   readonly code: number;
   /** The start of the frame's debug data, with `?` for each byte that is not printable ASCII. */
   readonly text: string;
@@ -29,7 +29,7 @@ export interface Http2ClientListener<User> {
    * Called with the headers of a response. `ended` means that the response has nothing else.
    * Informational responses (1xx) are skipped.
    */
-  onAnswer(stream: Http2Stream<User>, fields: FieldBlock, ended: boolean): void;
+  onResponseHeaders(stream: Http2Stream<User>, fields: FieldBlock, ended: boolean): void;
 
   /**
    * Called with the next content of a response, which is the range `[start, end)` of `bytes` and
@@ -57,5 +57,5 @@ export interface Http2ClientListener<User> {
   onPong(): void;
 
   /** Called for a GOAWAY, before the streams that the server has not processed are ended. */
-  onGoaway(goaway: Farewell): void;
+  onGoaway(goaway: Goaway): void;
 }

@@ -5,7 +5,7 @@ import { OutgoingFields } from "./fields.ts";
 import { DEFAULT_WINDOW_BYTES, ErrorCode, Flag, FrameType, PREFACE, SettingId } from "./frames.ts";
 import { HTTP2_LIMITS } from "./limits.ts";
 import {
-  type Answer,
+  type ReceivedFrame,
   ascii,
   codeName,
   data,
@@ -35,9 +35,9 @@ for (const { section, what, bytes, fresh, streamsMax, verdict } of REQUIREMENTS)
         ? new TestPeer()
         : TestPeer.greeted(streamsMax === undefined ? {} : { streamsMax });
     peer.send(...bytes);
-    const answers = peer.answers();
-    const goaway = answers.find((answer) => answer.kind === "goaway");
-    const resets = answers.filter((answer) => answer.kind === "reset");
+    const frames = peer.output();
+    const goaway = frames.find((received) => received.kind === "goaway");
+    const resets = frames.filter((received) => received.kind === "reset");
     if ("connection" in verdict) {
       assert.equal(peer.fault, verdict.connection);
       assert.equal(goaway?.code, ErrorCode[verdict.connection]);
@@ -56,7 +56,7 @@ for (const { section, what, bytes, fresh, streamsMax, verdict } of REQUIREMENTS)
 
 test("the server's SETTINGS contain its limits, and the connection's window is enlarged", () => {
   const peer = new TestPeer();
-  const [first, window] = peer.answers();
+  const [first, window] = peer.output();
   assert.deepEqual(first, {
     kind: "settings",
     entries: {
@@ -76,7 +76,7 @@ test("the server's SETTINGS contain its limits, and the connection's window is e
 test("SETTINGS and PING are acknowledged in order", () => {
   const peer = TestPeer.greeted();
   peer.send(settings(), frame(FrameType.ping, 0, 0, ascii("abcdefgh")));
-  assert.deepEqual(peer.answers(), [
+  assert.deepEqual(peer.output(), [
     { kind: "settingsAck" },
     { kind: "ping", ack: true, payload: ascii("abcdefgh") },
   ]);
@@ -91,7 +91,7 @@ test("the protocol's default window applies to streams from before the acknowled
   peer.send(settingsAck, headers(3));
   assert.equal(peer.fault, undefined);
   assert.equal(peer.stream(1).receiveWindow, 65_535 - 3 * 16_384);
-  assert.deepEqual(peer.answers().at(-1), {
+  assert.deepEqual(peer.output().at(-1), {
     kind: "window",
     streamId: 1,
     increment: 65_535 - 32_768,
@@ -103,7 +103,7 @@ test("received data is added to the connection's window again, whether or not it
   const peer = TestPeer.greeted({ connectionWindowBytes: 65_535 });
   for (let id = 1; id < 20; id += 2) {
     peer.send(headers(id), data(id, new Uint8Array(16_384)));
-    const more = peer.answers().filter((answer) => answer.kind === "window");
+    const more = peer.output().filter((received) => received.kind === "window");
     for (const { streamId } of more) assert.equal(streamId, 0);
   }
   assert.equal(peer.fault, undefined);
@@ -114,11 +114,11 @@ test("received data is added to the connection's window again, whether or not it
   assert.equal(sender.fault, undefined, "the window is enlarged again after each half");
 });
 
-test("an answer consists of HEADERS, DATA and HEADERS, and closes the stream", () => {
+test("a response consists of HEADERS, DATA and HEADERS, and closes the stream", () => {
   const peer = TestPeer.greeted();
   peer.send(headers(1, REQUEST, ENDED));
   peer.connection.answer(peer.stream(1), HEAD, ascii("12345"), ascii("message"), TRAILERS);
-  assert.deepEqual(peer.answers(), [
+  assert.deepEqual(peer.output(), [
     {
       kind: "headers",
       streamId: 1,
@@ -137,33 +137,35 @@ test("nothing is sent on a stream after its end", () => {
   peer.send(headers(1));
   const stream = peer.stream(1);
   peer.connection.finish(stream, TRAILERS);
-  peer.answers();
+  peer.output();
   peer.connection.respond(stream, HEAD);
   assert.equal(peer.connection.send(stream, NONE, ascii("late")), false);
   peer.connection.finish(stream, TRAILERS);
-  assert.deepEqual(peer.answers(), []);
+  assert.deepEqual(peer.output(), []);
   peer.connection.reset(stream, ErrorCode.noError);
   peer.connection.reset(stream, ErrorCode.noError);
-  assert.deepEqual(peer.answers(), [{ kind: "reset", streamId: 1, code: 0 }]);
+  assert.deepEqual(peer.output(), [{ kind: "reset", streamId: 1, code: 0 }]);
 });
 
 test("frames on a stream that the server has reset are ignored", () => {
   const peer = TestPeer.greeted();
   peer.send(headers(1));
   peer.connection.reset(peer.stream(1), ErrorCode.noError);
-  peer.answers();
+  peer.output();
   peer.send(data(1, ascii("a"), 0), headers(1, [["x", "y"]], ENDED), windowUpdate(1, 5));
-  assert.deepEqual(peer.answers(), []);
+  assert.deepEqual(peer.output(), []);
   assert.equal(peer.fault, undefined);
 });
 
 test("data waits for the client's windows, and continues when they grow", () => {
   const peer = TestPeer.greeted();
   peer.send(settings([SettingId.initialWindowSize, 10]), headers(1, REQUEST, ENDED));
-  peer.answers();
+  peer.output();
   peer.connection.answer(peer.stream(1), HEAD, ascii("12345"), ascii("abcdefghij"), TRAILERS);
   const sent = (): string[] =>
-    peer.answers().map((answer) => (answer.kind === "data" ? text(answer.bytes) : answer.kind));
+    peer
+      .output()
+      .map((received) => (received.kind === "data" ? text(received.bytes) : received.kind));
   assert.deepEqual(sent(), ["headers", "12345abcde"]);
   assert.equal(peer.connection.queued.bytes, 5);
   peer.send(windowUpdate(1, 2));
@@ -197,8 +199,8 @@ test("streams send one frame in turn", () => {
     peer.connection.answer(peer.stream(id), HEAD, NONE, new Uint8Array(40_000), TRAILERS);
   }
   const order = peer
-    .answers()
-    .flatMap((answer) => (answer.kind === "data" ? [answer.streamId] : []));
+    .output()
+    .flatMap((received) => (received.kind === "data" ? [received.streamId] : []));
   assert.deepEqual(order, [1, 3, 1, 3, 1, 3]);
 });
 
@@ -210,14 +212,14 @@ test("a sender is paused above the queue limit, and notified when it can continu
   assert.equal(peer.connection.send(stream, NONE, new Uint8Array(999)), true);
   assert.equal(peer.connection.send(stream, NONE, new Uint8Array(1)), false);
   peer.send(windowUpdate(1, 999));
-  peer.answers();
+  peer.output();
   assert.deepEqual(peer.events.slice(1), []);
   peer.send(windowUpdate(1, 1));
-  peer.answers();
+  peer.output();
   assert.deepEqual(peer.events.slice(1), ["drain 1"]);
 });
 
-test("above the output limit, answers wait and keep their order", () => {
+test("above the output limit, responses wait and keep their order", () => {
   const peer = TestPeer.greeted({ outputMarkBytes: 1_000 });
   const count = 20;
   for (let i = 0; i < count; i++) {
@@ -226,14 +228,14 @@ test("above the output limit, answers wait and keep their order", () => {
   }
   assert.ok(peer.connection.outputBytes < 1_500);
   assert.ok(peer.connection.streamCount > 10);
-  const answers: Answer[] = [];
-  for (let turn = 0; turn < count && peer.connection.streamCount > 0; turn++) {
-    answers.push(...peer.answers());
+  const frames: ReceivedFrame[] = [];
+  for (let round = 0; round < count && peer.connection.streamCount > 0; round++) {
+    frames.push(...peer.output());
   }
-  answers.push(...peer.answers());
+  frames.push(...peer.output());
   for (let i = 0; i < count; i++) {
-    const kinds = answers.flatMap((answer) =>
-      "streamId" in answer && answer.streamId === i * 2 + 1 ? [answer.kind] : [],
+    const kinds = frames.flatMap((received) =>
+      "streamId" in received && received.streamId === i * 2 + 1 ? [received.kind] : [],
     );
     assert.deepEqual(kinds, ["headers", "data", "headers"]);
   }
@@ -244,7 +246,7 @@ test("a field block larger than a frame continues in CONTINUATION frames", () =>
   peer.send(headers(1, REQUEST, ENDED));
   const value = "~".repeat(40_000);
   peer.connection.finish(peer.stream(1), OutgoingFields.of({ name: "grpc-message", value }));
-  assert.deepEqual(peer.answers(), [
+  assert.deepEqual(peer.output(), [
     { kind: "headers", streamId: 1, fields: { "grpc-message": value }, ended: true },
   ]);
 });
@@ -258,8 +260,8 @@ test("a shutdown has two steps: streams in transit are served, later ones are ig
   peer.connection.refuseStreams();
   peer.send(headers(5), data(5, ascii("a")));
   const farewells = peer
-    .answers()
-    .flatMap((answer) => (answer.kind === "goaway" ? [[answer.lastId, answer.code]] : []));
+    .output()
+    .flatMap((received) => (received.kind === "goaway" ? [[received.lastId, received.code]] : []));
   assert.deepEqual(farewells, [
     [0x7fff_ffff, 0],
     [3, 0],
@@ -285,7 +287,7 @@ test("work for closed streams counts towards the limit", () => {
   peer.connection.hold();
   peer.connection.hold();
   peer.send(headers(1, REQUEST, ENDED));
-  assert.deepEqual(peer.answers(), [{ kind: "reset", streamId: 1, code: ErrorCode.refusedStream }]);
+  assert.deepEqual(peer.output(), [{ kind: "reset", streamId: 1, code: ErrorCode.refusedStream }]);
   peer.connection.release();
   peer.send(headers(3, REQUEST, ENDED));
   assert.deepEqual(peer.events, ["request 3 /t.T/Echo ended"]);
@@ -327,7 +329,7 @@ const anyFrame = fc.oneof(
   ),
 );
 
-/** Answers each completed request with its own content. */
+/** Responds to each completed request with its own content. */
 class Echo extends Recorder {
   override onData(...[stream, bytes, start, end, ended]: Parameters<Recorder["onData"]>): void {
     super.onData(stream, bytes, start, end, ended);
@@ -338,17 +340,17 @@ class Echo extends Recorder {
 
 function run(pieces: readonly Uint8Array[]): {
   events: readonly string[];
-  answers: Answer[];
+  frames: ReceivedFrame[];
   fault: string | undefined;
 } {
   const echo = new Echo();
   const peer = new TestPeer({}, echo);
   echo.peer = peer;
   for (const piece of pieces) peer.send(piece);
-  return { events: echo.events, answers: peer.answers(), fault: peer.connection.fault?.text };
+  return { events: echo.events, frames: peer.output(), fault: peer.connection.fault?.text };
 }
 
-test("the answers do not depend on how the input is split", async () => {
+test("the responses do not depend on how the input is split", async () => {
   const cuts = fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1, maxLength: 40 });
   await fc.assert(
     fc.property(fc.array(anyFrame, { maxLength: 25 }), cuts, (frames, cuts) => {
@@ -375,7 +377,7 @@ test("no input causes an exception, and all output is valid HTTP/2", async () =>
   );
 });
 
-test("every answer arrives completely and in order, whatever the client's windows", async () => {
+test("every response arrives completely and in order, whatever the client's windows", async () => {
   const plan = fc.record({
     initialWindow: fc.integer({ min: 0, max: 40_000 }),
     sizes: fc.array(fc.integer({ min: 0, max: 50_000 }), { minLength: 1, maxLength: 8 }),
@@ -395,13 +397,13 @@ test("every answer arrives completely and in order, whatever the client's window
         const body = Uint8Array.from({ length: size }, (_, at) => (at * 7 + id) & 255);
         peer.connection.answer(peer.stream(id), HEAD, NONE, body, TRAILERS);
       }
-      for (let turn = 0; peer.connection.streamCount > 0; turn++) {
-        assert.ok(turn < 10_000, "it does not end");
+      for (let round = 0; peer.connection.streamCount > 0; round++) {
+        assert.ok(round < 10_000, "it does not end");
         peer.now += 10;
         take(peer, windows, got);
-        const grant = grants[turn % grants.length]!;
+        const grant = grants[round % grants.length]!;
         const streams = [0, ...sizes.map((_, i) => i * 2 + 1)];
-        const id = streams[turn % streams.length]!;
+        const id = streams[round % streams.length]!;
         windows.set(id, windows.get(id)! + grant);
         peer.send(windowUpdate(id, grant));
       }
@@ -419,14 +421,14 @@ test("every answer arrives completely and in order, whatever the client's window
 
 /** Reads the new output, and checks it against the windows. */
 function take(peer: TestPeer, windows: Map<number, number>, got: Map<number, number[]>): void {
-  for (const answer of peer.answers()) {
-    if (answer.kind !== "data") continue;
-    for (const id of [0, answer.streamId]) {
-      windows.set(id, windows.get(id)! - answer.bytes.length);
+  for (const received of peer.output()) {
+    if (received.kind !== "data") continue;
+    for (const id of [0, received.streamId]) {
+      windows.set(id, windows.get(id)! - received.bytes.length);
       assert.ok(windows.get(id)! >= 0, "no more is sent than the client allows");
     }
-    const bytes = got.get(answer.streamId) ?? [];
-    bytes.push(...answer.bytes);
-    got.set(answer.streamId, bytes);
+    const bytes = got.get(received.streamId) ?? [];
+    bytes.push(...received.bytes);
+    got.set(received.streamId, bytes);
   }
 }

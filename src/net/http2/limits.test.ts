@@ -28,8 +28,8 @@ const ENDED = Flag.endHeaders | Flag.endStream;
 const NONE = new Uint8Array(0);
 
 /**
- * How often a client can send this at the same time, without reading answers, before the connection
- * ends.
+ * How often a client can send this at the same time, without reading responses, before the
+ * connection ends.
  */
 function roundsUntilFault(
   peer: TestPeer,
@@ -73,18 +73,18 @@ test("answered requests compensate for canceled ones", () => {
     peer.send(headers(id, REQUEST, ENDED));
     peer.connection.answer(peer.stream(id), HEAD, NONE, NONE, TRAILERS);
     peer.send(headers(id + 2), rstStream(id + 2));
-    peer.answers();
+    peer.output();
   }
   assert.equal(peer.fault, undefined);
 });
 
-test("a stream that is canceled after its first answer does not count as reset", () => {
+test("a stream that is canceled after its first response does not count as reset", () => {
   const peer = TestPeer.greeted();
   for (let id = 1; id < 10_000; id += 2) {
     peer.send(headers(id));
     peer.connection.respond(peer.stream(id), HEAD);
     peer.connection.send(peer.stream(id), NONE, ascii("a"));
-    peer.answers();
+    peer.output();
     peer.send(rstStream(id), windowUpdate(0, 1));
   }
   assert.equal(peer.fault, undefined);
@@ -114,14 +114,18 @@ for (const [what, bytes] of [
     const count = roundsUntilFault(peer, (i) => bytes(i * 2 + 1));
     assert.equal(count, HTTP2_LIMITS.resetsBurst);
     assert.equal(peer.fault, "enhanceYourCalm");
-    const resets = peer.answers().filter((answer) => answer.kind === "reset");
+    const resets = peer.output().filter((received) => received.kind === "reset");
     assert.equal(resets.length, count + 1);
   });
 }
 
 for (const [what, bytes, cost] of [
   ["PING", () => frame(FrameType.ping, 0, 0, new Uint8Array(8)), 5],
-  ["unsolicited PING answers", () => frame(FrameType.ping, Flag.ack, 0, new Uint8Array(8)), 5],
+  [
+    "unsolicited PING acknowledgements",
+    () => frame(FrameType.ping, Flag.ack, 0, new Uint8Array(8)),
+    5,
+  ],
   ["SETTINGS", () => settings([SettingId.initialWindowSize, 1]), 20],
   ["acknowledgements of SETTINGS", () => settingsAck, 20],
   ["PRIORITY", () => frame(FrameType.priority, 0, 1, new Uint8Array(5)), 1],
@@ -149,7 +153,7 @@ test("WINDOW_UPDATEs that acknowledge sent data are unlimited", () => {
   peer.connection.respond(stream, HEAD);
   for (let i = 0; i < 20_000; i++) {
     peer.connection.send(stream, NONE, new Uint8Array(1_000));
-    peer.answers();
+    peer.output();
     peer.send(windowUpdate(0, 1_000), windowUpdate(1, 1_000));
   }
   assert.equal(peer.fault, undefined);
@@ -164,7 +168,7 @@ test("a PING and a WINDOW_UPDATE after each response, as grpc-go sends them, are
     let rounds = 0;
     for (; rounds < 5_000 && peer.fault === undefined; rounds++) {
       peer.connection.send(stream, NONE, new Uint8Array(10));
-      peer.answers();
+      peer.output();
       peer.send(
         windowUpdate(0, 10),
         ...Array.from({ length: pings }, () => frame(FrameType.ping, 0, 0, new Uint8Array(8))),
@@ -200,7 +204,7 @@ test("CONTINUATION flood: empty frames are limited by number, full ones by size"
 });
 
 const resetsOf = (peer: TestPeer): string[] =>
-  peer.answers().flatMap((answer) => (answer.kind === "reset" ? [codeName(answer.code)] : []));
+  peer.output().flatMap((received) => (received.kind === "reset" ? [codeName(received.code)] : []));
 
 test("header bomb: one large value that is referenced repeatedly", () => {
   const value = "b".repeat(4_000);
@@ -297,7 +301,7 @@ test("the number of settings in a frame is limited", () => {
 test("zero windows: waiting data is counted, but not written", () => {
   const peer = TestPeer.greeted();
   peer.send(settings([SettingId.initialWindowSize, 0]));
-  peer.answers();
+  peer.output();
   for (let i = 0; i < 100; i++) {
     peer.send(headers(i * 2 + 1, REQUEST, ENDED));
     peer.connection.answer(peer.stream(i * 2 + 1), HEAD, NONE, new Uint8Array(1_000), TRAILERS);

@@ -48,7 +48,7 @@ test("a client may acknowledge the data of all its streams at once, and cancel t
     peer.connection.respond(peer.stream(id), HEAD);
     peer.connection.send(peer.stream(id), NONE, ascii("a"));
     peer.connection.finish(peer.stream(id), TRAILERS);
-    peer.answers();
+    peer.output();
   }
   for (const id of ids) {
     peer.send(windowUpdate(id, 1), windowUpdate(0, 1), rstStream(id), rstStream(id));
@@ -63,7 +63,7 @@ test("SETTINGS cost more with many streams, so that a flood of them ends as soon
   assert.equal(peer.fault, "enhanceYourCalm");
 });
 
-test("each stream gets a turn before any gets a second one", () => {
+test("each stream gets a slot before any gets a second one", () => {
   const peer = TestPeer.greeted();
   const ids = Array.from({ length: 50 }, (_, i) => i * 2 + 1);
   for (const id of ids) {
@@ -73,7 +73,9 @@ test("each stream gets a turn before any gets a second one", () => {
   }
   const served: number[] = [];
   while (served.length < ids.length) {
-    for (const answer of peer.answers()) if (answer.kind === "data") served.push(answer.streamId);
+    for (const received of peer.output()) {
+      if (received.kind === "data") served.push(received.streamId);
+    }
     peer.send(windowUpdate(0, 200_000));
   }
   assert.deepEqual(served.slice(0, ids.length), ids);

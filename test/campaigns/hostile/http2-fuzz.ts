@@ -28,7 +28,7 @@ import {
   PREFACE,
 } from "../../../src/net/http2/exports.ts";
 import {
-  AnswerReader,
+  FrameReader,
   data,
   frame,
   HEAD,
@@ -208,7 +208,7 @@ class Run implements Http2Listener<undefined> {
   readonly connection: Http2Connection<undefined>;
   readonly events: string[] = [];
   readonly #random: SeededRandom;
-  readonly #reader = new AnswerReader();
+  readonly #reader = new FrameReader();
   readonly #ended = new Set<number>();
   readonly #open = new Set<number>();
   readonly answers: string[] = [];

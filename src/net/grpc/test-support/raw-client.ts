@@ -5,8 +5,8 @@ import net from "node:net";
 import { HANG_MS } from "../../../base/test-support/until.ts";
 import { Flag, FrameType, PREFACE } from "../../http2/frames.ts";
 import {
-  type Answer,
-  AnswerReader,
+  type ReceivedFrame,
+  FrameReader,
   frame,
   settings,
   settingsAck,
@@ -14,8 +14,8 @@ import {
 
 export class RawClient {
   readonly #socket: net.Socket;
-  readonly #reader = new AnswerReader();
-  readonly answers: Answer[] = [];
+  readonly #reader = new FrameReader();
+  readonly answers: ReceivedFrame[] = [];
   acknowledgesShutdown = true;
   #closed = false;
   #waiting: (() => void)[] = [];
@@ -106,7 +106,7 @@ export class RawClient {
   }
 
   /** Waits for the end of the connection. Returns the GOAWAY before it, if there was one. */
-  async end(): Promise<Extract<Answer, { kind: "goaway" }> | undefined> {
+  async end(): Promise<Extract<ReceivedFrame, { kind: "goaway" }> | undefined> {
     while (!this.#closed) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     return this.answers.find((answer) => answer.kind === "goaway");
   }

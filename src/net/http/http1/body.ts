@@ -14,9 +14,7 @@
  * Extensions are ignored, and trailers are checked and then ignored.
  */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
-import { type BodyFrame, parseFields } from "./head.ts";
-
-export type { BodyFrame } from "./head.ts";
+import { type BodyFraming, parseFields } from "./head.ts";
 
 /** The body of a request is invalid. The error has the same text as in Go. */
 export class BodyFault extends Error {
@@ -47,7 +45,7 @@ export class BodyReader {
   #line: number[] = [];
 
   /** @param onContent is called with each piece of content, which is a view of the input */
-  constructor(framing: BodyFrame, onContent: (bytes: Uint8Array) => void) {
+  constructor(framing: BodyFraming, onContent: (bytes: Uint8Array) => void) {
     this.#onContent = onContent;
     this.#isChunked = framing.kind === "chunked";
     if (framing.kind === "chunked") {

@@ -19,7 +19,7 @@
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 
 /** How the end of a body is found: by its known length, or by its last chunk. */
-export type BodyFrame =
+export type BodyFraming =
   | { readonly kind: "length"; readonly bytes: number }
   | { readonly kind: "chunked" };
 
@@ -33,7 +33,7 @@ export interface RequestHead {
   readonly fields: ReadonlyMap<string, readonly string[]>;
   /** Whether the name of the `Host` header was sent in lower case. */
   readonly hasLowerCaseHost: boolean;
-  readonly body: BodyFrame;
+  readonly body: BodyFraming;
   /** Whether the client wants to reuse the connection. */
   readonly keepsAlive: boolean;
 }
@@ -280,7 +280,7 @@ function trimBlanks(text: string): string {
 function parseBodyFraming(
   fields: ReadonlyMap<string, readonly string[]>,
   minor: number,
-): BodyFrame | Rejection {
+): BodyFraming | Rejection {
   // HTTP/1.0 has no transfer codings, so the header is ignored there.
   const codings = minor === 0 ? undefined : fields.get("transfer-encoding");
   if (codings !== undefined) {

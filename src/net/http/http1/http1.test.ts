@@ -13,7 +13,7 @@ const headOf = (text: string): RequestHead => {
   assert.ok(!("status" in found), JSON.stringify(found));
   return found;
 };
-const refusalOf = (text: string): string | undefined => {
+const rejectionOf = (text: string): string | undefined => {
   const found = parseHead(ascii(text));
   return "status" in found ? found.text : undefined;
 };
@@ -63,19 +63,19 @@ test("requests with an ambiguous body length are rejected", () => {
 
 test("invalid hosts, versions and too many lines are rejected with Go's texts", () => {
   assert.equal(
-    refusalOf("GET / HTTP/1.1\r\n\r\n"),
+    rejectionOf("GET / HTTP/1.1\r\n\r\n"),
     "400 Bad Request: missing required Host header",
   );
-  assert.equal(refusalOf("GET / HTTP/1.1\r\nHost: a\r\nHost: a\r\n\r\n"), "400 Bad Request");
+  assert.equal(rejectionOf("GET / HTTP/1.1\r\nHost: a\r\nHost: a\r\n\r\n"), "400 Bad Request");
   assert.equal(
-    refusalOf("GET / HTTP/1.1\r\nHost: a b\r\n\r\n"),
+    rejectionOf("GET / HTTP/1.1\r\nHost: a b\r\n\r\n"),
     "400 Bad Request: malformed Host header",
   );
   assert.equal(
-    refusalOf("GET / HTTP/2.0\r\nHost: a\r\n\r\n"),
+    rejectionOf("GET / HTTP/2.0\r\nHost: a\r\n\r\n"),
     "505 HTTP Version Not Supported: unsupported protocol version",
   );
-  assert.equal(refusalOf(post("A: b\r\n".repeat(10_001))), "431 Request Header Fields Too Large");
+  assert.equal(rejectionOf(post("A: b\r\n".repeat(10_001))), "431 Request Header Fields Too Large");
   assert.equal(headOf("GET / HTTP/1.0\r\n\r\n").keepsAlive, false);
 });
 

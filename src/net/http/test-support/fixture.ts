@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import net from "node:net";
 import type { TestContext } from "node:test";
-import type { StreamedAnswer } from "../messages.ts";
+import type { StreamedResponse } from "../messages.ts";
 import { type HttpHandler, HttpServer, type HttpServerOptions } from "../server.ts";
 import { ManualClock } from "./manual-clock.ts";
 
@@ -15,12 +15,12 @@ export interface HttpFixture {
 
 export async function httpFixture(
   t: TestContext,
-  handlers: Readonly<Record<string, HttpHandler<StreamedAnswer>>>,
+  handlers: Readonly<Record<string, HttpHandler<StreamedResponse>>>,
   options: Partial<HttpServerOptions> = {},
 ): Promise<HttpFixture> {
   const clock = new ManualClock();
   const table = new Map(Object.entries(handlers));
-  const server = new HttpServer<StreamedAnswer>(
+  const server = new HttpServer<StreamedResponse>(
     { bodyBytesMax: 1_000, ...options },
     { clock, table },
   );

@@ -49,7 +49,7 @@ export const CLIENT_REQUIREMENTS: readonly Requirement[] = [
   },
   {
     section: "3.4",
-    what: "an answer in HTTP/1.1 ends the connection",
+    what: "a response in HTTP/1.1 ends the connection",
     fresh: true,
     bytes: [ascii("HTTP/1.1 400 Bad Request\r\n\r\n")],
     verdict: connection("frameSizeError"),
@@ -58,7 +58,7 @@ export const CLIENT_REQUIREMENTS: readonly Requirement[] = [
     section: "4.1",
     what: "frames of unknown types from a server are ignored",
     bytes: [frame(0xee, 0xff, 7, ascii("?")), HEAD],
-    verdict: events("answer 1 200"),
+    verdict: events("response 1 200"),
   },
   {
     section: "4.2",
@@ -74,15 +74,15 @@ export const CLIENT_REQUIREMENTS: readonly Requirement[] = [
   },
   {
     section: "5.1",
-    what: "DATA after the end of an answer ends the connection",
+    what: "DATA after the end of a response ends the connection",
     bytes: [HEAD, TRAILERS, data(1, ascii("late"))],
     verdict: connection("streamClosed"),
   },
   {
     section: "5.1",
-    what: "WINDOW_UPDATE and RST_STREAM after the end of an answer are ignored",
+    what: "WINDOW_UPDATE and RST_STREAM after the end of a response are ignored",
     bytes: [HEAD, TRAILERS, windowUpdate(1, 5), rstStream(1)],
-    verdict: events("answer 1 200", "trailers 1 grpc-status"),
+    verdict: events("response 1 200", "trailers 1 grpc-status"),
   },
   {
     section: "5.1.1",
@@ -92,7 +92,7 @@ export const CLIENT_REQUIREMENTS: readonly Requirement[] = [
   },
   {
     section: "6.1",
-    what: "padding of an answer is removed",
+    what: "padding of a response is removed",
     bytes: [
       HEAD,
       frame(
@@ -102,11 +102,11 @@ export const CLIENT_REQUIREMENTS: readonly Requirement[] = [
         joined(Uint8Array.of(2), ascii("abc"), new Uint8Array(2)),
       ),
     ],
-    verdict: events("answer 1 200", "data 1 abc"),
+    verdict: events("response 1 200", "data 1 abc"),
   },
   {
     section: "6.1",
-    what: "padding of an answer as long as the frame ends the connection",
+    what: "padding of a response as long as the frame ends the connection",
     bytes: [HEAD, frame(FrameType.data, Flag.padded, 1, Uint8Array.of(2, 0))],
     verdict: connection("protocolError"),
   },
@@ -168,7 +168,7 @@ export const CLIENT_REQUIREMENTS: readonly Requirement[] = [
     section: "6.8",
     what: "GOAWAY refuses the later streams, and the others continue",
     bytes: [goaway(1, 0, "bye"), HEAD, TRAILERS],
-    verdict: events("goaway noError bye", "refused 3", "answer 1 200", "trailers 1 grpc-status"),
+    verdict: events("goaway noError bye", "refused 3", "response 1 200", "trailers 1 grpc-status"),
   },
   {
     section: "6.8",
@@ -196,7 +196,7 @@ export const CLIENT_REQUIREMENTS: readonly Requirement[] = [
       frame(FrameType.continuation, 0, 1, HEAD.subarray(12, 20)),
       frame(FrameType.continuation, Flag.endHeaders, 1, HEAD.subarray(20)),
     ],
-    verdict: events("answer 1 200"),
+    verdict: events("response 1 200"),
   },
   {
     section: "6.10",
@@ -206,19 +206,19 @@ export const CLIENT_REQUIREMENTS: readonly Requirement[] = [
   },
   {
     section: "8.1",
-    what: "informational answers are skipped",
+    what: "informational responses are skipped",
     bytes: [headers(1, [[":status", "103"]]), headers(1, [[":status", "100"]]), HEAD],
-    verdict: events("answer 1 200"),
+    verdict: events("response 1 200"),
   },
   {
     section: "8.1",
-    what: "an informational answer that ends the stream resets it",
+    what: "an informational response that ends the stream resets it",
     bytes: [headers(1, [[":status", "100"]], ENDED)],
     verdict: INVALID,
   },
   {
     section: "8.1",
-    what: "DATA before the headers of an answer reset the stream",
+    what: "DATA before the headers of a response reset the stream",
     bytes: [data(1, ascii("a"), 0)],
     verdict: INVALID,
   },
@@ -232,7 +232,7 @@ export const CLIENT_REQUIREMENTS: readonly Requirement[] = [
     section: "8.1",
     what: "a server may end the stream before the request is complete",
     bytes: [headers(1, [...OK, ...STATUS], ENDED), rstStream(1, 0)],
-    verdict: events("answer 1 200 ended"),
+    verdict: events("response 1 200 ended"),
   },
   {
     section: "8.1.1",
@@ -242,25 +242,25 @@ export const CLIENT_REQUIREMENTS: readonly Requirement[] = [
   },
   {
     section: "8.2",
-    what: "a capital letter in a field name of an answer resets the stream",
+    what: "a capital letter in a field name of a response resets the stream",
     bytes: [fieldsWith(["Server", "x"])],
     verdict: INVALID,
   },
   {
     section: "8.2.1",
-    what: "a line feed in a value of an answer resets the stream",
+    what: "a line feed in a value of a response resets the stream",
     bytes: [fieldsWith(["server", "a\nb"])],
     verdict: INVALID,
   },
   {
     section: "8.2.2",
-    what: "a field of HTTP/1.1 connections in an answer resets the stream",
+    what: "a field of HTTP/1.1 connections in a response resets the stream",
     bytes: [fieldsWith(["connection", "close"])],
     verdict: INVALID,
   },
   {
     section: "8.3.2",
-    what: "an answer without :status resets the stream",
+    what: "a response without :status resets the stream",
     bytes: [headers(1, STATUS)],
     verdict: INVALID,
   },

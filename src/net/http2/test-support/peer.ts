@@ -103,7 +103,7 @@ export const HEAD = OutgoingFields.constant([":status", "200"], ["content-type",
 export const TRAILERS = OutgoingFields.constant(["grpc-status", "0"]);
 
 /** A frame from the server. */
-export type Answer =
+export type ReceivedFrame =
   | {
       readonly kind: "headers";
       readonly streamId: number;
@@ -129,7 +129,7 @@ export type Answer =
   | { readonly kind: "window"; readonly streamId: number; readonly increment: number };
 
 /** Parses a server's output in any chunks. */
-export class AnswerReader {
+export class FrameReader {
   readonly #decoder = new HpackDecoder({
     tableBytesMax: 4096,
     listBytesMax: 1 << 20,
@@ -138,25 +138,25 @@ export class AnswerReader {
   #rest: Uint8Array = new Uint8Array(0);
   #block: { streamId: number; ended: boolean; parts: Uint8Array[] } | undefined;
 
-  read(bytes: Uint8Array): Answer[] {
+  read(bytes: Uint8Array): ReceivedFrame[] {
     let buffer = joined(this.#rest, bytes);
-    const answers: Answer[] = [];
+    const frames: ReceivedFrame[] = [];
     while (
       buffer.length >= FRAME_HEADER_BYTES &&
       buffer.length >= FRAME_HEADER_BYTES + frameLengthAt(buffer, 0)
     ) {
       const end = FRAME_HEADER_BYTES + frameLengthAt(buffer, 0);
-      const answer = this.#readFrame(
+      const received = this.#readFrame(
         buffer[3]!,
         buffer[4]!,
         uint31At(buffer, 5),
         buffer.slice(FRAME_HEADER_BYTES, end),
       );
-      if (answer !== undefined) answers.push(answer);
+      if (received !== undefined) frames.push(received);
       buffer = buffer.subarray(end);
     }
     this.#rest = buffer.slice();
-    return answers;
+    return frames;
   }
 
   #readFrame(
@@ -164,7 +164,7 @@ export class AnswerReader {
     flags: number,
     streamId: number,
     payload: Uint8Array,
-  ): Answer | undefined {
+  ): ReceivedFrame | undefined {
     const view = new DataView(payload.buffer, payload.byteOffset, payload.length);
     switch (type) {
       case FrameType.headers:
@@ -199,7 +199,7 @@ export class AnswerReader {
     }
   }
 
-  #endBlock(): Answer {
+  #endBlock(): ReceivedFrame {
     const { streamId, ended, parts } = this.#block!;
     this.#block = undefined;
     const block = joined(...parts);
@@ -250,7 +250,7 @@ export class Recorder implements Http2Listener<string> {
 export class TestPeer {
   readonly recorder: Recorder;
   readonly connection: Http2Connection<string>;
-  readonly #reader = new AnswerReader();
+  readonly #reader = new FrameReader();
   /** The time in milliseconds for `receive`. */
   now = 0;
 
@@ -277,7 +277,7 @@ export class TestPeer {
   ): TestPeer {
     const peer = new TestPeer(limits, recorder, memory);
     peer.send(PREFACE, settings(), settingsAck);
-    peer.answers();
+    peer.output();
     return peer;
   }
 
@@ -297,7 +297,7 @@ export class TestPeer {
   }
 
   /** The frames since the last call. */
-  answers(): Answer[] {
+  output(): ReceivedFrame[] {
     this.connection.pump();
     return this.#reader.read(this.connection.takeOutput().slice());
   }

@@ -385,7 +385,7 @@ export const REQUIREMENTS: readonly Requirement[] = [
   },
   {
     section: "6.7",
-    what: "an answer to a PING is not answered",
+    what: "an acknowledgement of a PING is not acknowledged",
     bytes: [frame(FrameType.ping, Flag.ack, 0, ascii("12345678"))],
     verdict: events("pong 3132333435363738"),
   },
@@ -582,7 +582,7 @@ export const REQUIREMENTS: readonly Requirement[] = [
   },
   {
     section: "8.3",
-    what: "a pseudo field of answers resets the stream",
+    what: "a pseudo field of responses resets the stream",
     bytes: [headers(1, [[":status", "200"], ...REQUEST])],
     verdict: stream("protocolError"),
   },

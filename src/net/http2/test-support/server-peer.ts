@@ -4,14 +4,14 @@
  */
 import assert from "node:assert/strict";
 import { Http2ClientConnection } from "../client-connection.ts";
-import type { EarlyEnd, Farewell, Http2ClientListener } from "../client-listener.ts";
+import type { EarlyEnd, Goaway, Http2ClientListener } from "../client-listener.ts";
 import { type FieldBlock, OutgoingFields } from "../fields.ts";
 import { PREFACE } from "../frames.ts";
 import { HTTP2_CLIENT_LIMITS, type Http2ClientLimits } from "../limits.ts";
 import type { Http2Stream } from "../stream.ts";
 import {
-  type Answer,
-  AnswerReader,
+  type ReceivedFrame,
+  FrameReader,
   ascii,
   codeName,
   joined,
@@ -28,7 +28,7 @@ const NONE = new Uint8Array(0);
 export class ServerPeer implements Http2ClientListener<string> {
   readonly events: string[] = [];
   readonly connection: Http2ClientConnection<string>;
-  readonly #reader = new AnswerReader();
+  readonly #reader = new FrameReader();
   #hasPreface = false;
 
   constructor(limits: Partial<Http2ClientLimits> = {}) {
@@ -55,7 +55,7 @@ export class ServerPeer implements Http2ClientListener<string> {
   }
 
   /** The client's frames since the last call. */
-  output(): Answer[] {
+  output(): ReceivedFrame[] {
     this.connection.pump();
     const bytes = this.connection.takeOutput().slice();
     if (this.#hasPreface || bytes.length === 0) return this.#reader.read(bytes);
@@ -72,8 +72,8 @@ export class ServerPeer implements Http2ClientListener<string> {
   onSettings(): void {
     this.events.push("settings");
   }
-  onAnswer(stream: Http2Stream<string>, fields: FieldBlock, ended: boolean): void {
-    this.events.push(`answer ${stream.id} ${fields.get(":status")}${ended ? " ended" : ""}`);
+  onResponseHeaders(stream: Http2Stream<string>, fields: FieldBlock, ended: boolean): void {
+    this.events.push(`response ${stream.id} ${fields.get(":status")}${ended ? " ended" : ""}`);
   }
   onData(
     stream: Http2Stream<string>,
@@ -99,7 +99,7 @@ export class ServerPeer implements Http2ClientListener<string> {
   onPong(): void {
     this.events.push("pong");
   }
-  onGoaway({ code, text }: Farewell): void {
+  onGoaway({ code, text }: Goaway): void {
     this.events.push(`goaway ${codeName(code)} ${text}`);
   }
 }

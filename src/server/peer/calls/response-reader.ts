@@ -4,8 +4,13 @@
  */
 import { concatBytes } from "../../../base/binary/bytes.ts";
 import { latin1FromBytes, textFromUtf8 } from "../../../base/binary/text.ts";
-import { type BodyFrame, BodyReader } from "../../../net/http/http1/body.ts";
-import { HEAD_BYTES_MAX, HeadBuffer, parseFields } from "../../../net/http/http1/head.ts";
+import { BodyReader } from "../../../net/http/http1/body.ts";
+import {
+  type BodyFraming,
+  HEAD_BYTES_MAX,
+  HeadBuffer,
+  parseFields,
+} from "../../../net/http/http1/head.ts";
 import { PeerError } from "../errors.ts";
 
 /** A peer's response. It is created from its head, and the reader adds the body as that arrives. */
@@ -125,7 +130,7 @@ export class ResponseReader {
 }
 
 /** Returns how the end of a body is found. A body without a length ends with the connection. */
-function framingOf(response: PeerResponse): BodyFrame {
+function framingOf(response: PeerResponse): BodyFraming {
   if (response.header("transfer-encoding") !== undefined) return { kind: "chunked" };
   if (response.status === 204) return { kind: "length", bytes: 0 };
 

@@ -22,7 +22,11 @@ import {
   TCP_KEEP_ALIVE_MS,
 } from "../../../base/limits.ts";
 import { isFromBrowser } from "../../../net/http/browsers.ts";
-import { type HttpRequest, plainAnswer, type StreamedAnswer } from "../../../net/http/messages.ts";
+import {
+  type HttpRequest,
+  plainAnswer,
+  type StreamedResponse,
+} from "../../../net/http/messages.ts";
 import { type HttpHandler, HttpServer } from "../../../net/http/server.ts";
 import type { Clock } from "../../../base/platform/clock.ts";
 import type { Log } from "../../../base/platform/log.ts";
@@ -43,7 +47,7 @@ const REJECTED_CONNECTION = "rejected connection on peer endpoint";
  */
 const CANCELED_DIALS_MAX = 4 + PIPELINE_REQUESTS_MAX;
 
-export type PeerHandler = HttpHandler<StreamedAnswer>;
+export type PeerHandler = HttpHandler<StreamedResponse>;
 
 export interface PeerPortOptions {
   readonly listenUrls: readonly string[];
@@ -58,7 +62,7 @@ export interface PeerPortOptions {
 
 export class PeerPort {
   readonly #options: PeerPortOptions;
-  readonly #http: HttpServer<StreamedAnswer>;
+  readonly #http: HttpServer<StreamedResponse>;
   readonly #servers: net.Server[] = [];
   /** All open connections, including connections whose TLS handshake has not finished. */
   readonly #sockets = new Set<net.Socket>();
@@ -77,7 +81,7 @@ export class PeerPort {
     const { clock } = options;
     const timeoutMs = options.timeouts.connectionMs;
     this.#options = options;
-    this.#http = new HttpServer<StreamedAnswer>(
+    this.#http = new HttpServer<StreamedResponse>(
       {
         bodyBytesMax: PEER_BODY_BYTES_MAX,
         limits: {

@@ -10,7 +10,7 @@ import {
   chargesNestedPutsDifferently,
   maybeUpgradeForAuth,
 } from "../../../base/versions/patches.ts";
-import type { HttpAnswer, HttpRequest, StreamedAnswer } from "../../../net/http/messages.ts";
+import type { HttpAnswer, HttpRequest, StreamedResponse } from "../../../net/http/messages.ts";
 import type { ResponseStream } from "../../../net/http/response-stream.ts";
 import { memberIdText } from "../../../storage/membership/member.ts";
 import { PeerError } from "../errors.ts";
@@ -69,7 +69,7 @@ export class RaftRoutes {
   }
 
   /** Accepts a peer's request for a stream, on which the local member then sends to that peer. */
-  openStream(request: HttpRequest, headers: ResponseHeaders): StreamedAnswer {
+  openStream(request: HttpRequest, headers: ResponseHeaders): StreamedResponse {
     const { versions, receiver, local } = this.#context;
     checkMethod(request, headers, "GET");
     headers["X-Server-Version"] = versions.server;

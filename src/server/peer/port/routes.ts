@@ -23,7 +23,7 @@ import {
   type HttpAnswer,
   type HttpRequest,
   plainAnswer,
-  type StreamedAnswer,
+  type StreamedResponse,
 } from "../../../net/http/messages.ts";
 import { queueMicrotask } from "../../../base/platform/node/real-time.ts";
 import { AUTOPILOT_PATH } from "./autopilot-route.ts";
@@ -39,7 +39,7 @@ import {
 } from "./request-checks.ts";
 import type { TransportContext } from "../transport-context.ts";
 
-type RouteResponse = HttpAnswer | StreamedAnswer;
+type RouteResponse = HttpAnswer | StreamedResponse;
 
 export class Routes {
   /** The members of other clusters whose stream requests were rejected. */

@@ -5,7 +5,7 @@
  */
 import { Client } from "./client.ts";
 import { checkCallOptions, Connection } from "./etcd/connection.ts";
-import { View } from "./etcd/entries.ts";
+import { KeyspaceView } from "./etcd/entries.ts";
 import { Keyspace } from "./etcd/keyspace.ts";
 import { Lease, LEASE_OPTIONS, type LeaseOptions } from "./etcd/leases/lease.ts";
 import { Users } from "./etcd/users.ts";
@@ -106,7 +106,7 @@ export class Etcd extends Keyspace<string> {
       ...(tls === undefined ? {} : { tls: clientTls(tls) }),
       ...(user === undefined ? {} : { user: { name: user, password: password! } }),
     });
-    super(new Connection(client, timeoutMs), new View(new Uint8Array(0), TEXT));
+    super(new Connection(client, timeoutMs), new KeyspaceView(new Uint8Array(0), TEXT));
     this.users = new Users(this.connection);
   }
 

@@ -2,7 +2,7 @@
  * Checks the options that a program passes. No compiler checks a program in JavaScript, so a
  * misspelt option would otherwise be ignored silently.
  */
-import { describe } from "./etcd/values.ts";
+import { describeValue } from "./etcd/values.ts";
 
 /** The values of these options are checked, too. */
 const TIMEOUT_OPTIONS = ["timeoutMs", "callTimeoutMs", "connectTimeoutMs"];
@@ -20,7 +20,9 @@ export function checkOptions(
 ): void {
   if (options === undefined) return;
   if (options === null || typeof options !== "object") {
-    throw new TypeError(`${functionName}: options must be an object, found ${describe(options)}`);
+    throw new TypeError(
+      `${functionName}: options must be an object, found ${describeValue(options)}`,
+    );
   }
 
   for (const name of Object.keys(options)) {
@@ -39,7 +41,7 @@ function checkTimeout(value: unknown, name: string, functionName: string): void 
   if (value === undefined || value === null) return;
   if (typeof value !== "number" || Number.isNaN(value)) {
     throw new TypeError(
-      `${functionName}: ${name} must be a number of milliseconds, found ${describe(value)}`,
+      `${functionName}: ${name} must be a number of milliseconds, found ${describeValue(value)}`,
     );
   }
 }

@@ -140,7 +140,7 @@ test("the code says whether a write may have been executed, and the reason why i
   }
 });
 
-test("an idempotent write that is rejected after an attempt without an answer is uncertain", async () => {
+test("an idempotent write that is rejected after an attempt without a response is uncertain", async () => {
   const rejection = new RpcError(GrpcStatus.notFound, "etcdserver: requested lease not found");
   const unreachable = new UnreachableError([{ endpoint: "http://a:1", failure: undefined }]);
   for (const last of [rejection, unreachable]) {
@@ -152,7 +152,7 @@ test("an idempotent write that is rejected after an attempt without an answer is
   }
 });
 
-test("a write that was not sent is not uncertain, and a login without an answer is no wrong password", async () => {
+test("a write that was not sent is not uncertain, and a login without a response is no wrong password", async () => {
   const unsent = new UnsentError(GrpcStatus.unavailable, "No connection established");
   const login = new LoginError(lost.status, lost.text, { cause: lost });
   assert.equal(await connection.write(failing(unsent, login).call, { timeoutMs: 60_000 }), "done");

@@ -1,30 +1,31 @@
-/** Stored values that a program cannot use: any client can put any bytes under a key. */
+/**
+ * Handles stored values that cannot be decoded. Any client can put any bytes under a key, so a
+ * program must expect such values.
+ *
+ * A single read fails with an `InvalidValueError`. A watch, a mirror and `leaders` instead report
+ * the value, skip it and continue.
+ */
 import { escapeLine } from "../../base/display/control-characters.ts";
-import { describe, type Problem, type SchemaIssue, textOf } from "./values.ts";
+import { type DecodeFailure, describeValue, type SchemaIssue, textOf } from "./values.ts";
 
 /** A value is not UTF-8 text, is not JSON, or does not match the schema. */
 export class InvalidValueError extends TypeError {
   override readonly name = "InvalidValueError";
-  /** Without the prefix of the namespace; the message has the whole key. */
+  /** The key without the prefix of the namespace. The message has the whole key. */
   readonly key: string;
-  /** What the schema has found; empty for other reasons. */
+  /** The faults that the schema has found. Is empty if the value is invalid for another reason. */
   readonly issues: readonly SchemaIssue[];
 
-  constructor(
-    storedKey: Uint8Array,
-    prefixLength: number,
-    { problem, issues = [], cause }: Problem,
-  ) {
-    super(
-      `the value of ${JSON.stringify(textOf(storedKey))} ${problem}`,
-      cause === undefined ? {} : { cause },
-    );
+  constructor(storedKey: Uint8Array, prefixLength: number, failure: DecodeFailure) {
+    const { problem, issues = [], cause } = failure;
+    const message = `the value of ${JSON.stringify(textOf(storedKey))} ${problem}`;
+    super(message, cause === undefined ? {} : { cause });
     this.key = textOf(storedKey.subarray(prefixLength));
     this.issues = issues;
   }
 }
 
-/** The option of calls that go on after an invalid value. */
+/** Options of the calls that continue after an invalid value. */
 export interface InvalidValueOptions {
   /**
    * Called for each value that is left out because it is invalid. By default, the process gets a
@@ -33,18 +34,23 @@ export interface InvalidValueOptions {
   readonly onInvalid?: ((error: InvalidValueError) => void) | undefined;
 }
 
-/** What to call for an invalid value. @throws TypeError */
-export function reporterOf({
-  onInvalid = warn,
-}: InvalidValueOptions): (error: InvalidValueError) => void {
+type InvalidValueReporter = (error: InvalidValueError) => void;
+
+/**
+ * Returns the program's `onInvalid`, or else a function that emits a process warning.
+ *
+ * @throws TypeError if `onInvalid` is not a function
+ */
+export function reporterOf({ onInvalid = emitWarning }: InvalidValueOptions): InvalidValueReporter {
   if (typeof onInvalid === "function") return onInvalid;
-  throw new TypeError(`onInvalid must be a function, found ${describe(onInvalid)}`);
+  throw new TypeError(`onInvalid must be a function, found ${describeValue(onInvalid)}`);
 }
 
-/** For a `catch`: reports an invalid value, and throws other errors. */
-export function skipInvalid(
-  report: (error: InvalidValueError) => void,
-): (error: unknown) => undefined {
+/**
+ * Returns a handler for `Promise.catch`. The handler reports an invalid value and returns undefined
+ * in its place. It throws all other errors again.
+ */
+export function skipInvalid(report: InvalidValueReporter): (error: unknown) => undefined {
   return (error) => {
     if (!(error instanceof InvalidValueError)) throw error;
     report(error);
@@ -53,8 +59,8 @@ export function skipInvalid(
 }
 
 /**
- * For a `catch` of the values in the response to a write, whose error must not suggest that nothing
- * has changed.
+ * Throws an error that has occurred while the response to a write was decoded. The text of an
+ * `InvalidValueError` gets a note, so that it does not suggest that nothing has changed.
  */
 export function throwAfterWrite(error: unknown): never {
   if (error instanceof InvalidValueError) {
@@ -63,7 +69,7 @@ export function throwAfterWrite(error: unknown): never {
   throw error;
 }
 
-function warn({ message }: InvalidValueError): void {
+function emitWarning({ message }: InvalidValueError): void {
   process.emitWarning(
     `${escapeLine(message)}; it is left out. Set the option onInvalid to handle this`,
   );

@@ -1,4 +1,12 @@
-/** The calls for keys: all of them, or those of a namespace; with values as text, bytes or JSON. */
+/**
+ * The calls that a program makes on keys. A `Keyspace` is a `Connection` together with a
+ * `KeyspaceView`, which has the prefix of a namespace and the format of the values. `Etcd` is the
+ * keyspace of all keys with text values, and `namespace`, `bytes` and `json` return other keyspaces
+ * on the same connection.
+ *
+ * This file checks the options of each call, and sends the simple requests. Listings, watches,
+ * mirrors, transactions, locks and registrations have files of their own.
+ */
 import { PutRequest, RangeRequest } from "../../base/proto/generated/etcdserverpb/kv.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 import {
@@ -8,7 +16,7 @@ import {
   WRITE_OPTIONS,
   type WriteOptions,
 } from "./connection.ts";
-import { type Entry, type KeyRange, View } from "./entries.ts";
+import { type Entry, type KeyRange, KeyspaceView } from "./entries.ts";
 import {
   type InvalidValueOptions,
   reporterOf,
@@ -22,7 +30,7 @@ import {
   LIST_OPTIONS,
   Listing,
   type ListOptions,
-  pagesOf,
+  readPages,
   READ_OPTIONS,
   type ReadOptions,
   revisionOf,
@@ -30,8 +38,8 @@ import {
 import { acquireLock, campaign, type Leadership, type Lock, tryLock } from "./leases/locks.ts";
 import { Registration } from "./leases/registration.ts";
 import { Mirror, MIRROR_OPTIONS, type MirrorOptions } from "./mirror/mirror.ts";
-import { Source } from "./mirror/source.ts";
-import { formatOf, type Schema } from "./schema.ts";
+import { MirrorSource } from "./mirror/source.ts";
+import { schemaFormat, type Schema } from "./schema.ts";
 import { runStm, type Stm } from "./stm/stm.ts";
 import { Transaction } from "./transaction.ts";
 import { BYTES, JSON_VALUES, textOf } from "./values.ts";
@@ -48,18 +56,18 @@ import {
 export interface PutOptions extends WriteOptions {
   /** Deletes the key when this lease ends. */
   readonly lease?: LeaseLike | undefined;
-  /** Returns the entry before the change. */
+  /** Returns the entry that the put replaces. */
   readonly previous?: boolean | undefined;
 }
 
 const PUT_OPTIONS = ["lease", "previous", ...WRITE_OPTIONS];
 const DELETE_OPTIONS = ["previous", ...WRITE_OPTIONS];
 
-/** What a put has done. */
+/** The result of a put. */
 export interface PutResult<Value = string> {
   /** Store revision of the change. */
   readonly revision: number;
-  /** With the option `previous`: the entry before; undefined if the key is new. */
+  /** The replaced entry. Is undefined if the key is new, or without the option `previous`. */
   readonly previous: Entry<Value> | undefined;
 }
 
@@ -69,33 +77,35 @@ export interface DeleteOptions extends WriteOptions {
   readonly previous?: boolean | undefined;
 }
 
-/** What a delete has done. */
+/** The result of a delete. */
 export interface DeleteResult<Value = string> {
   /** Number of deleted keys. */
   readonly deleted: number;
-  /** Store revision after it. */
+  /** Store revision after the delete. */
   readonly revision: number;
-  /** With the option `previous`: the deleted entries. */
+  /** The deleted entries. Is empty without the option `previous`. */
   readonly previous: readonly Entry<Value>[];
 }
 
 /**
- * Keys and their values. Keys are strings, or bytes where a program has others. Every call takes
- * `timeoutMs` and `signal`, and rejects with an `EtcdError`. `Value` is what is read and `Input`
- * what is written; they differ for a schema with defaults or conversions.
+ * Reads and writes keys and their values. A key is a string or a `Uint8Array`. Every call takes the
+ * options `timeoutMs` and `signal`, and rejects with an `EtcdError`.
+ *
+ * Reads return a `Value`, and writes take an `Input`. The two types differ for a schema with
+ * defaults or conversions.
  */
 export class Keyspace<Value, Input = Value> {
   protected readonly connection: Connection;
-  protected readonly view: View<Value, Input>;
+  protected readonly view: KeyspaceView<Value, Input>;
 
-  constructor(connection: Connection, view: View<Value, Input>) {
+  constructor(connection: Connection, view: KeyspaceView<Value, Input>) {
     this.connection = connection;
     this.view = view;
   }
 
   /** The same keys, with values as `Uint8Array`. */
   get bytes(): Keyspace<Uint8Array> {
-    return new Keyspace(this.connection, new View(this.view.prefix, BYTES));
+    return new Keyspace(this.connection, new KeyspaceView(this.view.prefix, BYTES));
   }
 
   /**
@@ -103,34 +113,40 @@ export class Keyspace<Value, Input = Value> {
    * `etcd.json(schema)`.
    */
   get json(): JsonKeyspace {
-    const typed = (...schemas: [] | [Schema]): Keyspace<unknown> => {
-      const format = schemas.length === 0 ? JSON_VALUES : formatOf(schemas[0]);
-      return new Keyspace(this.connection, new View(this.view.prefix, format));
+    const withSchema = (...schemas: [] | [Schema]): Keyspace<unknown> => {
+      // The arguments are counted, so that `json(undefined)` is rejected as an invalid schema.
+      const format = schemas.length === 0 ? JSON_VALUES : schemaFormat(schemas[0]);
+      return new Keyspace(this.connection, new KeyspaceView(this.view.prefix, format));
     };
-    // The function becomes a Keyspace, which is why this class has no #private members.
-    return Object.assign(Object.setPrototypeOf(typed, Keyspace.prototype), typed()) as JsonKeyspace;
+
+    // The result must be both a function and a `Keyspace`. So the function gets this class's
+    // prototype, and the fields of a keyspace without a schema. A `#private` member could not be
+    // copied like that, which is why this class has none.
+    Object.setPrototypeOf(withSchema, Keyspace.prototype);
+    return Object.assign(withSchema, withSchema()) as JsonKeyspace;
   }
 
   /**
-   * The keys that begin with `prefix`, under names without it. Its locks and elections are its own,
-   * too.
+   * Returns a keyspace of the keys that begin with `prefix`. Its calls take and return keys without
+   * the prefix. The names of its locks and elections get the prefix, too.
    */
   namespace(prefix: string | Uint8Array): Keyspace<Value, Input> {
-    return new Keyspace(this.connection, new View(this.view.key(prefix), this.view.format));
+    const view = new KeyspaceView(this.view.storedKey(prefix), this.view.format);
+    return new Keyspace(this.connection, view);
   }
 
-  /** The value of a key; undefined if the key does not exist. */
+  /** Returns the value of a key, or undefined if the key does not exist. */
   async get(key: string | Uint8Array, options?: ReadOptions): Promise<Value | undefined> {
     checkCallOptions(options, "get", READ_OPTIONS);
-    const kv = await readPair(this.connection, this.view.key(key), options);
-    return kv === undefined ? undefined : this.view.value(kv);
+    const keyValue = await readKeyValue(this.connection, this.view.storedKey(key), options);
+    return keyValue === undefined ? undefined : this.view.decodeValue(keyValue);
   }
 
-  /** A key with its value, version and revisions; undefined if it does not exist. */
+  /** Returns a key with its value, version and revisions, or undefined if it does not exist. */
   async entry(key: string | Uint8Array, options?: ReadOptions): Promise<Entry<Value> | undefined> {
     checkCallOptions(options, "entry", READ_OPTIONS);
-    const kv = await readPair(this.connection, this.view.key(key), options);
-    return kv === undefined ? undefined : this.view.entry(kv);
+    const keyValue = await readKeyValue(this.connection, this.view.storedKey(key), options);
+    return keyValue === undefined ? undefined : this.view.decodeEntry(keyValue);
   }
 
   /** Stores a value. */
@@ -142,21 +158,22 @@ export class Keyspace<Value, Input = Value> {
     checkCallOptions(options, "put", PUT_OPTIONS);
     const request = {
       ...PutRequest.create(),
-      key: this.view.key(key),
+      key: this.view.storedKey(key),
       value: this.view.format.encode(value),
       lease: leaseIdOf(options.lease),
       prevKv: options.previous ?? false,
     };
-    // Without a schema, writes are sent in the order of their calls.
-    if (this.view.format.checksWrites === true) await this.view.check(request);
+
+    // Without a schema, nothing is awaited here, so writes are sent in the order of their calls.
+    if (this.view.format.checksWrites === true) await this.view.checkBeforeWrite(request);
     const { header, prevKv } = await this.connection.write(
-      (client, limits) => client.put(request, limits),
+      (client, attemptOptions) => client.put(request, attemptOptions),
       options,
     );
-    return {
-      revision: header!.revision,
-      previous: prevKv && (await this.view.entry(prevKv).catch(throwAfterWrite)),
-    };
+
+    if (prevKv === undefined) return { revision: header!.revision, previous: undefined };
+    const previous = await this.view.decodeEntry(prevKv).catch(throwAfterWrite);
+    return { revision: header!.revision, previous };
   }
 
   /** Deletes a key, or all keys of a range: `delete({ prefix: "jobs/" })`. */
@@ -165,57 +182,61 @@ export class Keyspace<Value, Input = Value> {
     options: DeleteOptions = {},
   ): Promise<DeleteResult<Value>> {
     checkCallOptions(options, "delete", DELETE_OPTIONS);
-    const request = { ...this.view.range(keys, true), prevKv: options.previous ?? false };
-    const answer = await this.connection.write(
-      (client, limits) => client.deleteRange(request, limits),
+    const request = { ...this.view.storedRange(keys, true), prevKv: options.previous ?? false };
+    const response = await this.connection.write(
+      (client, attemptOptions) => client.deleteRange(request, attemptOptions),
       options,
     );
-    const previous = await this.view.entries(answer.prevKvs, throwAfterWrite);
-    return { deleted: answer.deleted, revision: answer.header!.revision, previous };
+    const previous = await this.view.decodeEntries(response.prevKvs, throwAfterWrite);
+    return { deleted: response.deleted, revision: response.header!.revision, previous };
   }
 
   /**
-   * The entries of a range in the order of their keys: `for await (const { key, value } of
-   * etcd.entries(…))`.
+   * Lists the entries of a range, in the order of their keys:
+   *
+   *     for await (const { key, value } of etcd.entries({ prefix: "jobs/" })) { … }
    */
   entries(keys: KeyRange, options: EntriesOptions = {}): Listing<Entry<Value>> {
     checkCallOptions(options, "entries", [...LIST_OPTIONS, "onInvalid"]);
     const { connection, view } = this;
-    const range = view.range(keys);
+    const range = view.storedRange(keys);
     const onError = options.onInvalid === undefined ? undefined : skipInvalid(reporterOf(options));
     return new Listing(async function* () {
-      for await (const { kvs } of pagesOf(connection, range, options)) {
-        yield view.entries(kvs, onError);
+      for await (const { kvs } of readPages(connection, range, options)) {
+        yield view.decodeEntries(kvs, onError);
       }
     });
   }
 
-  /** The keys of a range, in order. Their values are not read. */
+  /** Lists the keys of a range, in order. Their values are not read. */
   keys(keys: KeyRange, options: ListOptions = {}): Listing<string> {
     checkCallOptions(options, "keys", LIST_OPTIONS);
     const { connection, view } = this;
-    const range = view.range(keys);
+    const range = view.storedRange(keys);
     return new Listing(async function* () {
-      for await (const { kvs } of pagesOf(connection, range, { ...options, keysOnly: true })) {
+      for await (const { kvs } of readPages(connection, range, { ...options, keysOnly: true })) {
         yield kvs.map(({ key }) => textOf(key.subarray(view.prefix.length)));
       }
     });
   }
 
-  /** Number of keys in a range. */
+  /** Returns the number of keys in a range. */
   async count(keys: KeyRange, options: ReadOptions = {}): Promise<number> {
     checkCallOptions(options, "count", READ_OPTIONS);
     const { serializable = false } = options;
     const revision = revisionOf(options);
     const request = {
       ...RangeRequest.create(),
-      ...this.view.range(keys),
+      ...this.view.storedRange(keys),
       revision,
       serializable,
       countOnly: true,
     };
-    return (await this.connection.read((client, limits) => client.range(request, limits), options))
-      .count;
+    const response = await this.connection.read(
+      (client, attemptOptions) => client.range(request, attemptOptions),
+      options,
+    );
+    return response.count;
   }
 
   /**
@@ -224,9 +245,10 @@ export class Keyspace<Value, Input = Value> {
    *
    *     for await (const { type, key, value } of await etcd.watch({ prefix: "jobs/" })) { … }
    *
-   * With a function, calls it for each change in turn, and waits for its promise. If the watch or
-   * the function fails, the watch ends, and `onError` gets the error. Without `onError`, a failed
-   * watch is a warning of the process, and an error of the function an unhandled rejection.
+   * If a function is passed, it is called for one change at a time, and its promise is awaited. If
+   * the watch or the function fails, the watch ends, and `onError` gets the error. Without
+   * `onError`, a failed watch causes a process warning, and an error of the function causes an
+   * unhandled rejection.
    */
   watch(keys: string | Uint8Array | KeyRange, options?: WatchOptions): Promise<Watcher<Value>>;
   watch(
@@ -236,22 +258,23 @@ export class Keyspace<Value, Input = Value> {
   ): Promise<Watcher<Value>>;
   async watch(
     keys: string | Uint8Array | KeyRange,
-    first: WatchOptions | ((change: Change<Value>) => unknown) = {},
-    second: WatchCallbackOptions = {},
+    optionsOrOnChange: WatchOptions | ((change: Change<Value>) => unknown) = {},
+    callbackOptions: WatchCallbackOptions = {},
   ): Promise<Watcher<Value>> {
-    if (typeof first !== "function") {
-      checkCallOptions(first, "watch", WATCH_OPTIONS);
-      return Watcher.open(this.connection, this.view, keys, first);
+    if (typeof optionsOrOnChange !== "function") {
+      checkCallOptions(optionsOrOnChange, "watch", WATCH_OPTIONS);
+      return Watcher.open(this.connection, this.view, keys, optionsOrOnChange);
     }
-    checkCallOptions(second, "watch", [...WATCH_OPTIONS, "onError"]);
-    const watcher = await Watcher.open(this.connection, this.view, keys, second);
-    void callForEach(watcher, first, second);
+
+    checkCallOptions(callbackOptions, "watch", [...WATCH_OPTIONS, "onError"]);
+    const watcher = await Watcher.open(this.connection, this.view, keys, callbackOptions);
+    void callForEach(watcher, optionsOrOnChange, callbackOptions);
     return watcher;
   }
 
   /**
    * Copies a key or a range into memory, and keeps the copy up to date until it is closed. Resolves
-   * when it is in sync:
+   * when the copy is in sync:
    *
    *     const flags = await etcd.mirror({ prefix: "flags/" });
    *     flags.get("flags/dark-mode"); // no call, no await
@@ -261,7 +284,7 @@ export class Keyspace<Value, Input = Value> {
     options: MirrorOptions = {},
   ): Promise<Mirror<Value>> {
     checkCallOptions(options, "mirror", MIRROR_OPTIONS);
-    return Mirror.open(new Source(this.connection, this.view, keys, options), options);
+    return Mirror.open(new MirrorSource(this.connection, this.view, keys, options), options);
   }
 
   /**
@@ -275,7 +298,7 @@ export class Keyspace<Value, Input = Value> {
     options: LeaseOptions = {},
   ): Promise<Registration<Input>> {
     checkCallOptions(options, "register", LEASE_OPTIONS);
-    return Registration.open(this.connection, this.view, this.view.key(key), value, options);
+    return Registration.open(this.connection, this.view, this.view.storedKey(key), value, options);
   }
 
   /** Builds a transaction: `etcd.transaction().ifMissing("owner").put("owner", "me").commit()`. */
@@ -284,9 +307,9 @@ export class Keyspace<Value, Input = Value> {
   }
 
   /**
-   * Calls a function whose reads and writes are done as if it were alone, and returns its result.
-   * It is called again when another client has changed one of its keys, so it must have no other
-   * effects.
+   * Runs a function as a software transaction, and returns its result. Its reads and writes take
+   * effect as if no other client were active. The function is called again if another client has
+   * changed one of its keys, so it must have no other effects.
    */
   async stm<Result>(
     work: (stm: Stm<Value, Input>) => Promise<Result> | Result,
@@ -297,18 +320,18 @@ export class Keyspace<Value, Input = Value> {
   }
 
   /**
-   * Waits for the lock of this name, by default without a timeout. Its `release` lets the next one
-   * have it.
+   * Waits for the lock of this name, by default without a timeout. Call `release` on the result to
+   * pass the lock to the next client that waits.
    */
   async lock(name: string | Uint8Array, options: LeaseOptions = {}): Promise<Lock> {
     checkCallOptions(options, "lock", LEASE_OPTIONS);
-    return acquireLock(this.connection, this.view.key(name), options);
+    return acquireLock(this.connection, this.view.storedKey(name), options);
   }
 
-  /** Takes the lock of this name if it is free; undefined when another client holds it. */
+  /** Takes the lock of this name if it is free. Returns undefined if another client holds it. */
   async tryLock(name: string | Uint8Array, options: LeaseOptions = {}): Promise<Lock | undefined> {
     checkCallOptions(options, "tryLock", LEASE_OPTIONS);
-    return tryLock(this.connection, this.view.key(name), options);
+    return tryLock(this.connection, this.view.storedKey(name), options);
   }
 
   /**
@@ -321,19 +344,20 @@ export class Keyspace<Value, Input = Value> {
     options: LeaseOptions = {},
   ): Promise<Leadership<Input>> {
     checkCallOptions(options, "campaign", LEASE_OPTIONS);
-    return campaign(this.connection, this.view, this.view.key(name), value, options);
+    return campaign(this.connection, this.view, this.view.storedKey(name), value, options);
   }
 
-  /** The value of an election's leader; undefined without a leader. */
+  /** Returns the value of an election's leader, or undefined if there is no leader. */
   async leader(name: string | Uint8Array, options: CallOptions = {}): Promise<Value | undefined> {
     checkCallOptions(options, "leader");
-    const leader = await readLeader(this.connection, this.view.key(name), options);
-    return leader === undefined ? undefined : this.view.value(leader);
+    const leader = await readLeader(this.connection, this.view.storedKey(name), options);
+    return leader === undefined ? undefined : this.view.decodeValue(leader);
   }
 
   /**
-   * The value of an election's leader now, and whenever it has changed; undefined while there is no
-   * leader, or its value is invalid. Values in between may be skipped, the newest never is.
+   * Yields the value of an election's leader, at once and after each change. Yields undefined if
+   * there is no leader, or if its value is invalid. A value that is soon replaced may be skipped,
+   * but the newest value never is.
    */
   async *leaders(
     name: string | Uint8Array,
@@ -341,34 +365,45 @@ export class Keyspace<Value, Input = Value> {
   ): AsyncGenerator<Value | undefined, void> {
     checkCallOptions(options, "leaders", ["onInvalid"]);
     const skip = skipInvalid(reporterOf(options));
-    for await (const leader of observeLeaders(this.connection, this.view.key(name), options)) {
-      yield leader === undefined ? undefined : await this.view.value(leader).catch(skip);
+    for await (const leader of observeLeaders(
+      this.connection,
+      this.view.storedKey(name),
+      options,
+    )) {
+      yield leader === undefined ? undefined : await this.view.decodeValue(leader).catch(skip);
     }
   }
 }
 
 /**
- * Keys whose values are stored as JSON. As a function, it returns the same keys with a type for
- * their values.
+ * A keyspace whose values are stored as JSON. It can also be called as a function, which returns
+ * the same keys with a type for their values.
  */
 export interface JsonKeyspace extends Keyspace<unknown> {
-  /** For the compiler only: the values are not checked. */
+  /** Gives the values a type for the compiler. They are not checked at run time. */
   <Value = unknown>(): Keyspace<Value>;
   /**
-   * Each value is checked when it is written and when it is read. @throws TypeError if it is not a
-   * schema
+   * Checks each value against a schema, when the value is written and when it is read.
+   *
+   * @throws TypeError if the argument is not a schema
    */
   <Input, Value>(schema: Schema<Input, Value>): Keyspace<Value, Input>;
 }
 
-async function readPair(
+/** Reads one stored key. Returns undefined if the key does not exist. */
+async function readKeyValue(
   connection: Connection,
-  key: Uint8Array,
+  storedKey: Uint8Array,
   options?: ReadOptions,
 ): Promise<KeyValue | undefined> {
   const request = RangeRequest.create();
-  request.key = key;
+  request.key = storedKey;
   request.revision = revisionOf(options);
   request.serializable = options?.serializable ?? false;
-  return (await connection.read((client, limits) => client.range(request, limits), options)).kvs[0];
+
+  const response = await connection.read(
+    (client, attemptOptions) => client.range(request, attemptOptions),
+    options,
+  );
+  return response.kvs[0];
 }

@@ -1,9 +1,15 @@
 /**
- * JSON values that a validator checks. Validators are known by the interface of Standard Schema,
- * version 1.
+ * The format of JSON values that a validator checks. Walnut depends on no validation library: it
+ * accepts any validator that has the interface of Standard Schema, version 1.
  */
 import { describeError } from "../../base/errors.ts";
-import { type Decoded, describe, type Format, JSON_VALUES, type SchemaIssue } from "./values.ts";
+import {
+  type DecodeResult,
+  describeValue,
+  type ValueFormat,
+  JSON_VALUES,
+  type SchemaIssue,
+} from "./values.ts";
 
 /** A validator that implements Standard Schema, such as those of Zod, Valibot, ArkType and Yup. */
 export interface Schema<Input = unknown, Value = Input> {
@@ -14,29 +20,34 @@ export interface Schema<Input = unknown, Value = Input> {
   };
 }
 
+/** The result of a validator: the value after its defaults and conversions, or the faults. */
 type Validation<Value> =
   | { readonly value: Value; readonly issues?: undefined }
   | { readonly issues: readonly SchemaIssue[] };
 
-/** The text of an error names no more; its `issues` has all. */
+/** The text of an error shows at most this many issues. Its field `issues` has all of them. */
 const ISSUES_SHOWN_MAX = 3;
 
 /**
- * The input is stored, and not what the schema makes of it: only the input is certain to pass the
- * schema again.
+ * Returns the format of the JSON values that match a schema. The format stores the program's input,
+ * and not the schema's output, because only the input is certain to pass the schema again.
  *
- * @throws TypeError if it is not a schema
+ * @throws TypeError if the argument is not a schema
  */
-export function formatOf<Input, Value>(schema: Schema<Input, Value>): Format<Value, Input> {
+export function schemaFormat<Input, Value>(
+  schema: Schema<Input, Value>,
+): ValueFormat<Value, Input> {
   const standard = (schema as Partial<typeof schema> | null)?.["~standard"];
   if (standard?.version !== 1 || typeof standard.validate !== "function") {
     throw new TypeError(
-      `json: expected a validator that implements Standard Schema 1, found ${describe(schema)}`,
+      `json: expected a validator that implements Standard Schema 1, found ${describeValue(schema)}`,
     );
   }
-  const decode = async (bytes: Uint8Array): Promise<Decoded<Value>> => {
+
+  const decode = async (bytes: Uint8Array): Promise<DecodeResult<Value>> => {
     const json = await JSON_VALUES.decode(bytes);
     if ("problem" in json) return json;
+
     try {
       const result = await standard.validate(json.value);
       if (result.issues === undefined) return { value: result.value };
@@ -52,12 +63,15 @@ export function formatOf<Input, Value>(schema: Schema<Input, Value>): Format<Val
 }
 
 function describeIssues(issues: readonly SchemaIssue[]): string {
-  const shown = Array.from(issues.slice(0, ISSUES_SHOWN_MAX), ({ message, path = [] }) => {
-    const place = Array.from(path, (step) =>
-      String(typeof step === "object" ? step.key : step),
-    ).join(".");
-    return place === "" ? message : `${place}: ${message}`;
-  });
-  const more = issues.length - shown.length;
-  return shown.join("; ") + (more > 0 ? `; and ${more} more` : "");
+  const shownIssues = Array.from(issues.slice(0, ISSUES_SHOWN_MAX), describeIssue);
+  const hiddenCount = issues.length - shownIssues.length;
+  const text = shownIssues.join("; ");
+  return hiddenCount > 0 ? `${text}; and ${hiddenCount} more` : text;
+}
+
+/** Returns the message of an issue after its path, as in `ports.0: expected a number`. */
+function describeIssue({ message, path = [] }: SchemaIssue): string {
+  const names = Array.from(path, (part) => String(typeof part === "object" ? part.key : part));
+  const pathText = names.join(".");
+  return pathText === "" ? message : `${pathText}: ${message}`;
 }

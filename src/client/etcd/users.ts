@@ -1,4 +1,4 @@
-/** Users, roles and their permissions. */
+/** Manages users, roles and permissions through etcd's Auth service, as `etcd.users`. */
 import {
   AuthDefinition,
   AuthRoleAddRequest,
@@ -8,24 +8,23 @@ import {
 import * as authpb from "../../base/proto/generated/authpb/auth.ts";
 import type { Method } from "../calls/wire.ts";
 import { type CallOptions, checkCallOptions, type Connection } from "./connection.ts";
-import { type KeyRange, View } from "./entries.ts";
-import { BYTES, describe } from "./values.ts";
+import { type KeyRange, RAW_VIEW } from "./entries.ts";
+import { describeValue } from "./values.ts";
 
 /** What a role may do with keys. */
 export type Access = "read" | "write" | "readwrite";
 
-const ACCESS = {
+const PERMISSION_TYPES = {
   read: authpb.Permission_Type.READ,
   write: authpb.Permission_Type.WRITE,
   readwrite: authpb.Permission_Type.READWRITE,
 } as const;
 
 const { methods } = AuthDefinition;
-const KEYS = new View(new Uint8Array(0), BYTES);
 
 /**
- * Users have roles, and roles have permissions for keys. They count from `enable` on, which
- * requires a user `root` with the role `root`.
+ * Manages users, roles and permissions. Users have roles, and roles have permissions for keys. The
+ * server enforces them after `enable`, which requires a user `root` with the role `root`.
  */
 export class Users {
   readonly #connection: Connection;
@@ -34,75 +33,71 @@ export class Users {
     this.#connection = connection;
   }
 
-  /** Requires a user and a password of every client from now on. */
+  /** Enables authentication: from now on, every client needs a user and a password. */
   async enable(options?: CallOptions): Promise<void> {
-    await this.#change(methods.authEnable, {}, options);
+    await this.#write(methods.authEnable, {}, options);
   }
 
-  /** Lets every client do everything again. */
+  /** Disables authentication, so that every client may do everything again. */
   async disable(options?: CallOptions): Promise<void> {
-    await this.#change(methods.authDisable, {}, options);
+    await this.#write(methods.authDisable, {}, options);
   }
 
-  /** The names of all users. */
+  /** Returns the names of all users. */
   async list(options?: CallOptions): Promise<string[]> {
     return (await this.#read(methods.userList, {}, options)).users;
   }
 
-  /** Adds a user and gives it roles. */
+  /** Adds a user, and then grants it each of the roles in a separate request. */
   async add(
     name: string,
     password: string,
     roles: readonly string[] = [],
     options?: CallOptions,
   ): Promise<void> {
-    await this.#change(
-      methods.userAdd,
-      AuthUserAddRequest.fromPartial({ name, password }),
-      options,
-    );
+    await this.#write(methods.userAdd, AuthUserAddRequest.fromPartial({ name, password }), options);
     for (const role of roles) await this.grant(name, role, options);
   }
 
   /** Deletes a user. */
   async delete(name: string, options?: CallOptions): Promise<void> {
-    await this.#change(methods.userDelete, { name }, options);
+    await this.#write(methods.userDelete, { name }, options);
   }
 
   /** Changes a user's password. */
   async setPassword(name: string, password: string, options?: CallOptions): Promise<void> {
     const request = AuthUserChangePasswordRequest.fromPartial({ name, password });
-    await this.#change(methods.userChangePassword, request, options);
+    await this.#write(methods.userChangePassword, request, options);
   }
 
-  /** The roles of a user. */
+  /** Returns the roles of a user. */
   async rolesOf(name: string, options?: CallOptions): Promise<string[]> {
     return (await this.#read(methods.userGet, { name }, options)).roles;
   }
 
   /** Gives a role to a user. */
   async grant(user: string, role: string, options?: CallOptions): Promise<void> {
-    await this.#change(methods.userGrantRole, { user, role }, options);
+    await this.#write(methods.userGrantRole, { user, role }, options);
   }
 
   /** Takes a role from a user. */
   async revoke(user: string, role: string, options?: CallOptions): Promise<void> {
-    await this.#change(methods.userRevokeRole, { name: user, role }, options);
+    await this.#write(methods.userRevokeRole, { name: user, role }, options);
   }
 
-  /** The names of all roles. */
+  /** Returns the names of all roles. */
   async roles(options?: CallOptions): Promise<string[]> {
     return (await this.#read(methods.roleList, {}, options)).roles;
   }
 
   /** Adds a role without permissions. */
   async addRole(name: string, options?: CallOptions): Promise<void> {
-    await this.#change(methods.roleAdd, AuthRoleAddRequest.fromPartial({ name }), options);
+    await this.#write(methods.roleAdd, AuthRoleAddRequest.fromPartial({ name }), options);
   }
 
   /** Deletes a role. */
   async deleteRole(role: string, options?: CallOptions): Promise<void> {
-    await this.#change(methods.roleDelete, { role }, options);
+    await this.#write(methods.roleDelete, { role }, options);
   }
 
   /** Permits a role to read or write a key or a range. */
@@ -112,12 +107,14 @@ export class Users {
     keys: string | Uint8Array | KeyRange,
     options?: CallOptions,
   ): Promise<void> {
-    const permType = ACCESS[access] as authpb.Permission_Type | undefined;
+    const permType = PERMISSION_TYPES[access] as authpb.Permission_Type | undefined;
     if (permType === undefined) {
-      throw new TypeError(`access is "read", "write" or "readwrite", found ${describe(access)}`);
+      throw new TypeError(
+        `access is "read", "write" or "readwrite", found ${describeValue(access)}`,
+      );
     }
-    const request = { name: role, perm: { permType, ...KEYS.range(keys, true) } };
-    await this.#change(methods.roleGrantPermission, request, options);
+    const request = { name: role, perm: { permType, ...RAW_VIEW.storedRange(keys, true) } };
+    await this.#write(methods.roleGrantPermission, request, options);
   }
 
   /** Removes the permission of a role for exactly these keys. */
@@ -126,25 +123,34 @@ export class Users {
     keys: string | Uint8Array | KeyRange,
     options?: CallOptions,
   ): Promise<void> {
-    await this.#change(methods.roleRevokePermission, { role, ...KEYS.range(keys, true) }, options);
-  }
-
-  #change: Call = (method, request, options) => {
-    checkCallOptions(options, method.name);
-    return this.#connection.write(
-      (client, limits) => client.auth(method, request, limits),
+    await this.#write(
+      methods.roleRevokePermission,
+      { role, ...RAW_VIEW.storedRange(keys, true) },
       options,
     );
-  };
+  }
 
-  #read: Call = (method, request, options) => {
+  #write<Request, Response>(
+    method: Method<Request, Response>,
+    request: Request,
+    options: CallOptions | undefined,
+  ): Promise<Response> {
     checkCallOptions(options, method.name);
-    return this.#connection.read((client, limits) => client.auth(method, request, limits), options);
-  };
-}
+    return this.#connection.write(
+      (client, attemptOptions) => client.auth(method, request, attemptOptions),
+      options,
+    );
+  }
 
-type Call = <Request, Response>(
-  method: Method<Request, Response>,
-  request: Request,
-  options: CallOptions | undefined,
-) => Promise<Response>;
+  #read<Request, Response>(
+    method: Method<Request, Response>,
+    request: Request,
+    options: CallOptions | undefined,
+  ): Promise<Response> {
+    checkCallOptions(options, method.name);
+    return this.#connection.read(
+      (client, attemptOptions) => client.auth(method, request, attemptOptions),
+      options,
+    );
+  }
+}

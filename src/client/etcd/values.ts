@@ -1,75 +1,74 @@
-/** How keys and values are given and returned: as text, bytes or JSON. */
+/**
+ * The formats of values. etcd stores only bytes, and a format converts between those bytes and what
+ * a program works with: text, bytes or JSON. `schema.ts` adds JSON that a validator checks.
+ */
 import { isUtf8 } from "node:buffer";
 
-/** Something that a schema has found wrong with a value. */
+/** A fault that a schema has found in a value. */
 export interface SchemaIssue {
   readonly message: string;
-  /** The way to the part of the value that is wrong. */
+  /** The property names and indexes that lead to the faulty part of the value. */
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }
 
-/** Why bytes are not a value of a format. */
-export interface Problem {
-  /** Continues the sentence "the value of KEY". */
+/** Says why stored bytes are not a valid value of a format. */
+export interface DecodeFailure {
+  /** The end of a sentence that begins with "the value of KEY", such as "is not JSON". */
   readonly problem: string;
   readonly issues?: readonly SchemaIssue[];
+  /** The error that the parser or the validator has thrown. */
   readonly cause?: unknown;
 }
 
-export type Decoded<Value> = { readonly value: Value } | Problem;
+export type DecodeResult<Value> = { readonly value: Value } | DecodeFailure;
 
 /**
- * Converts values of one kind to the bytes that are stored, and back. `Input` is what a program
- * writes.
+ * Converts values to the bytes that are stored, and back. A program writes an `Input` and reads a
+ * `Value`.
  */
-export interface Format<Value, Input = Value> {
-  /** @throws TypeError when the value is not of this kind */
+export interface ValueFormat<Value, Input = Value> {
+  /** @throws TypeError if the value has the wrong type for this format */
   encode(value: Input): Uint8Array;
-  decode(bytes: Uint8Array): Decoded<Value> | Promise<Decoded<Value>>;
-  /** Whether `decode` may reject what `encode` returns, so that it is called before a write, too. */
+  decode(bytes: Uint8Array): DecodeResult<Value> | Promise<DecodeResult<Value>>;
+  /**
+   * Is set if `decode` can reject what `encode` returns. Each value is then decoded before it is
+   * written, so that a program cannot store what it could not read.
+   */
   readonly checksWrites?: boolean;
 }
 
-const EMPTY = new Uint8Array(0);
+const NO_BYTES = new Uint8Array(0);
 
-/** Text is stored as UTF-8; bytes are stored as they are. @param what for the error's text */
-export function bytesOf(value: string | Uint8Array, what: string): Uint8Array {
-  if (typeof value === "string") return value === "" ? EMPTY : Buffer.from(value, "utf8");
-  if (value instanceof Uint8Array) return value;
-  throw new TypeError(`${what} must be a string or a Uint8Array, found ${describe(value)}`);
-}
-
-/** Text of a key. Bytes that are not UTF-8 become U+FFFD: `keyBytes` of an entry has them. */
-export function textOf(bytes: Uint8Array): string {
-  return viewOf(bytes).toString("utf8");
-}
-
-export const TEXT: Format<string> = {
+/** The format of strings, which are stored as UTF-8. */
+export const TEXT: ValueFormat<string> = {
   encode: (value) => {
     if (typeof value === "string") return bytesOf(value, "the value");
     throw new TypeError(
-      `the value must be a string, found ${describe(value)}: use etcd.json or etcd.bytes for others`,
+      `the value must be a string, found ${describeValue(value)}: use etcd.json or etcd.bytes for others`,
     );
   },
-  decode: (bytes) =>
-    isUtf8(bytes)
-      ? { value: textOf(bytes) }
-      : { problem: "is not UTF-8 text: read it with etcd.bytes" },
+  decode: (bytes) => {
+    if (isUtf8(bytes)) return { value: textOf(bytes) };
+    return { problem: "is not UTF-8 text: read it with etcd.bytes" };
+  },
 };
 
-export const BYTES: Format<Uint8Array> = {
+/** The format of bytes, which are neither converted nor copied. */
+export const BYTES: ValueFormat<Uint8Array> = {
   encode: (value) => {
     if (value instanceof Uint8Array) return value;
-    throw new TypeError(`the value must be a Uint8Array, found ${describe(value)}`);
+    throw new TypeError(`the value must be a Uint8Array, found ${describeValue(value)}`);
   },
   decode: (value) => ({ value }),
 };
 
-export const JSON_VALUES: Format<unknown> = {
+/** The format of all values that have a JSON form. */
+export const JSON_VALUES: ValueFormat<unknown> = {
   encode: (value) => {
+    // `JSON.stringify` returns undefined for undefined, a function and a symbol.
     const text = JSON.stringify(value) as string | undefined;
     if (text !== undefined) return bytesOf(text, "the value");
-    throw new TypeError(`the value must have a JSON form, found ${describe(value)}`);
+    throw new TypeError(`the value must have a JSON form, found ${describeValue(value)}`);
   },
   decode: (bytes) => {
     try {
@@ -80,17 +79,38 @@ export const JSON_VALUES: Format<unknown> = {
   },
 };
 
-export function describe(value: unknown): string {
-  if (value === null || value === undefined || (typeof value === "number" && !(value > 0))) {
-    return String(value);
-  }
-  const name =
-    typeof value === "object"
-      ? (value.constructor as { name?: string } | undefined)?.name
-      : undefined;
-  return name === undefined ? `a ${typeof value}` : `an object (${name})`;
+/**
+ * Encodes text as UTF-8, and returns bytes as they are.
+ *
+ * @param subject names the value in the text of the error, such as "the key"
+ * @throws TypeError for a value of any other type
+ */
+export function bytesOf(value: string | Uint8Array, subject: string): Uint8Array {
+  if (typeof value === "string") return value === "" ? NO_BYTES : Buffer.from(value, "utf8");
+  if (value instanceof Uint8Array) return value;
+  throw new TypeError(`${subject} must be a string or a Uint8Array, found ${describeValue(value)}`);
 }
 
-function viewOf(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+/**
+ * Decodes UTF-8. Bytes that are not UTF-8 become U+FFFD, which is why an entry also has its
+ * `keyBytes`.
+ */
+export function textOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("utf8");
+}
+
+/**
+ * Describes a wrong argument for the text of an error. The result names only the type, such as "a
+ * string", except that it shows null, undefined and a number that is not positive.
+ */
+export function describeValue(value: unknown): string {
+  if (value === null || value === undefined) return String(value);
+
+  // The negated comparison is also true for NaN.
+  const isNonPositiveNumber = typeof value === "number" && !(value > 0);
+  if (isNonPositiveNumber) return String(value);
+
+  if (typeof value !== "object") return `a ${typeof value}`;
+  const className = (value.constructor as { name?: string } | undefined)?.name;
+  return className === undefined ? "a object" : `an object (${className})`;
 }

@@ -1,4 +1,9 @@
-/** One watch of a program: its changes as an async iterator. */
+/**
+ * The result of `etcd.watch`: an async iterator over the changes of a key or a range.
+ *
+ * The `Watch` below it survives lost connections, and delivers responses. A `Watcher` takes one
+ * response at a time, and decodes each event when the program asks for the next change.
+ */
 import { describeError } from "../../base/errors.ts";
 import { exactNumber } from "../../base/input/exact-integers.ts";
 import { WatchCreateRequest } from "../../base/proto/generated/etcdserverpb/watch.ts";
@@ -7,18 +12,18 @@ import { isClosed } from "../errors.ts";
 import { monotonicNow, within } from "../timers.ts";
 import type { Watch } from "../watches/watch.ts";
 import type { CallOptions, Connection } from "./connection.ts";
-import type { Entry, KeyRange, View } from "./entries.ts";
-import { asEtcdError, cancellationOf, EtcdError } from "./errors.ts";
+import type { Entry, KeyRange, KeyspaceView, StoredRange } from "./entries.ts";
+import { asEtcdError, cancellationError, EtcdError } from "./errors.ts";
 import { type InvalidValueOptions, reporterOf, skipInvalid } from "./invalid-values.ts";
-import { pagesOf } from "./listing.ts";
+import { readPages } from "./listing.ts";
 import { textOf } from "./values.ts";
 
-/** A key was put: its new value, as in `Entry`. */
+/** A key was put. The change has all fields of the key's new `Entry`. */
 export interface PutChange<Value> extends Entry<Value> {
   readonly type: "put";
   /**
-   * With the option `previous`: the entry before the change; undefined if there was none, or it was
-   * compacted or invalid.
+   * The entry before the change, which a watch has only with the option `previous`. Is undefined if
+   * the key is new, or if that entry was compacted or is invalid.
    */
   readonly previous: Entry<Value> | undefined;
 }
@@ -31,6 +36,7 @@ export interface DeleteChange<Value> {
   readonly keyBytes: Uint8Array;
   /** Store revision of the deletion. */
   readonly modRevision: number;
+  /** The deleted entry, under the same conditions as `previous` of a `PutChange`. */
   readonly previous: Entry<Value> | undefined;
 }
 
@@ -50,8 +56,8 @@ export interface WatchOptions extends CallOptions, InvalidValueOptions {
 /** Options of a watch that calls a function. */
 export interface WatchCallbackOptions extends WatchOptions {
   /**
-   * Called with the error of the watch or the function, or the reason of the signal. The watch has
-   * ended.
+   * Called when the watch has ended with an error. That is an error of the watch itself, an error
+   * of the function, or the reason of the signal.
    */
   readonly onError?: ((error: unknown) => void) | undefined;
 }
@@ -59,30 +65,38 @@ export interface WatchCallbackOptions extends WatchOptions {
 export const WATCH_OPTIONS = ["current", "fromRevision", "previous", "onInvalid"] as const;
 
 /**
- * The changes of a key or a range, in order, without gaps and without duplicates, also when the
- * connection is lost in between. Leaving the loop, `close` and the end of the client close the
- * watch. A put of an invalid value is left out.
+ * Yields the changes of a key or a range, in order, without gaps and without duplicates, even if
+ * the connection is lost in between. A put of an invalid value is left out. The watch ends when the
+ * loop is left, when `close` is called, and when the client is closed.
  */
 export class Watcher<Value> implements AsyncIterableIterator<Change<Value>> {
-  readonly #view: View<Value, never>;
+  readonly #view: KeyspaceView<Value, never>;
   readonly #watch: Watch;
   readonly #skipInvalid: (error: unknown) => undefined;
-  #unread: readonly Event[] = [];
-  #read = 0;
-  #filling: Promise<void> | undefined;
-  /** Whether it has ended without the changes that were not read yet. */
-  #isStopped = false;
-  #end: { readonly error: unknown } | undefined;
   readonly #signal: AbortSignal | undefined;
-  readonly #abort = (): void => this.#stop(this.#signal!.reason);
-  /**
-   * Otherwise it would get the deletions that closing the client causes, when no call works any
-   * more.
-   */
-  readonly #release = async (): Promise<void> => this.#watch.finish();
-  #releases: Connection["releases"] | undefined;
+  /** The set that has this watcher's `#closeHook`. Is undefined until `open` has succeeded. */
+  #closeHooks: Connection["closeHooks"] | undefined;
 
-  private constructor(watch: Watch, view: View<Value, never>, options: WatchOptions) {
+  /** The events of the current response. Those from `#nextPosition` on are not yielded yet. */
+  #events: readonly Event[] = [];
+  #nextPosition = 0;
+  /** The running read of the next response. Overlapping calls of `next` share it. */
+  #pendingRead: Promise<void> | undefined;
+
+  /** Is set when the watch has ended. `error` is undefined after a normal end. */
+  #outcome: { readonly error: unknown } | undefined;
+  /** Whether the program has ended the watch, in which case no further change is yielded. */
+  #isStopped = false;
+
+  readonly #onAbort = (): void => this.#stop(this.#signal!.reason);
+
+  /**
+   * Ends the watch when the client begins to close. Closing revokes the client's leases, and the
+   * program would otherwise see those deletions at a time when none of its calls works any more.
+   */
+  readonly #closeHook = async (): Promise<void> => this.#watch.finish();
+
+  private constructor(watch: Watch, view: KeyspaceView<Value, never>, options: WatchOptions) {
     this.#watch = watch;
     this.#view = view;
     this.#skipInvalid = skipInvalid(reporterOf(options));
@@ -90,70 +104,77 @@ export class Watcher<Value> implements AsyncIterableIterator<Change<Value>> {
   }
 
   /**
-   * Resolves when the server has confirmed the watch: every later change will be yielded. With the
-   * option `current`, it begins right after the revision at which the entries were read.
+   * Starts a watch. Resolves when the server has confirmed it, so every later change is yielded.
    *
-   * @throws EtcdError
+   * @throws EtcdError; the signal's reason
    */
   static async open<Value>(
     connection: Connection,
-    view: View<Value, never>,
+    view: KeyspaceView<Value, never>,
     keys: string | Uint8Array | KeyRange,
     options: WatchOptions,
   ): Promise<Watcher<Value>> {
-    const {
-      current,
-      fromRevision,
-      previous: prevKv = false,
-      timeoutMs = connection.timeoutMs,
-    } = options;
+    const { current, fromRevision, previous = false, timeoutMs = connection.timeoutMs } = options;
     if (current === true && fromRevision !== undefined) {
       throw new TypeError("watch: use either current or fromRevision");
     }
-    const request = { ...WatchCreateRequest.create(), ...view.range(keys), prevKv, fragment: true };
-    const entries: Event[] = [];
-    request.startRevision = exactNumber(fromRevision ?? 0, "the start revision of a watch");
-    for await (const { kvs, revision } of current === true
-      ? pagesOf(connection, request, options)
-      : []) {
-      for (const kv of kvs) entries.push({ type: Event_EventType.PUT, kv, prevKv: undefined });
-      request.startRevision = revision + 1;
-    }
+
+    // 1. Find the revision to start at, and read the present entries if the program wants them.
+    const range = view.storedRange(keys);
+    const { startRevision, initialEvents } = await findStart(connection, range, options);
     connection.assertOpen();
+
+    // 2. Start the watch, and wait for the server's confirmation.
+    const request = {
+      ...WatchCreateRequest.create(),
+      ...range,
+      startRevision,
+      prevKv: previous,
+      fragment: true,
+    };
     const watcher = new Watcher(connection.client.watch(request), view, options);
-    watcher.#unread = entries;
-    await watcher.#confirm(monotonicNow() + timeoutMs);
-    // `close` may have begun meanwhile, and has then missed this watch.
+    watcher.#events = initialEvents;
+    await watcher.#awaitConfirmation(monotonicNow() + timeoutMs);
+
+    // 3. Let the watch end with the client. If the client has begun to close meanwhile, it has
+    //    missed this watch, so the watch is closed here.
     if (connection.isClosed) watcher.close();
     connection.assertOpen();
-    watcher.#releases = connection.releases;
-    connection.releases.add(watcher.#release);
+    watcher.#closeHooks = connection.closeHooks;
+    connection.closeHooks.add(watcher.#closeHook);
     return watcher;
   }
 
-  /** The next change; done after the watch was closed. @throws EtcdError; the signal's reason */
+  /**
+   * Waits for the next change. The result is `done` after the watch has ended.
+   *
+   * @throws EtcdError; the signal's reason
+   */
   async next(): Promise<IteratorResult<Change<Value>, undefined>> {
     for (;;) {
-      const event = this.#unread[this.#read];
+      const event = this.#events[this.#nextPosition];
       if (event !== undefined) {
-        this.#read++;
-        if (this.#read === this.#unread.length) this.#dropUnread();
-        const change = await this.#changeOf(event);
+        this.#nextPosition++;
+        if (this.#nextPosition === this.#events.length) this.#dropEvents();
+        const change = await this.#decodeChange(event);
         if (change === undefined || this.#isStopped) continue;
         return { done: false, value: change };
       }
-      if (this.#end !== undefined) {
-        const { error } = this.#end;
-        this.#end = { error: undefined };
+
+      if (this.#outcome !== undefined) {
+        // Like a generator, the watcher throws its error once, and is done from then on.
+        const { error } = this.#outcome;
+        this.#outcome = { error: undefined };
         if (error !== undefined) throw error as Error;
         return { done: true, value: undefined };
       }
-      this.#filling ??= this.#fill();
-      await this.#filling;
+
+      this.#pendingRead ??= this.#readResponse();
+      await this.#pendingRead;
     }
   }
 
-  /** Closes the watch: for a loop that is left. */
+  /** Closes the watch. A `for await` loop calls this method when it is left early. */
   async return(): Promise<IteratorResult<Change<Value>, undefined>> {
     this.close();
     return Promise.resolve({ done: true, value: undefined });
@@ -168,111 +189,145 @@ export class Watcher<Value> implements AsyncIterableIterator<Change<Value>> {
     return this;
   }
 
-  /** Like `close`, for `await using`. */
+  /** Calls `close`, for `await using`. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.close();
   }
 
-  async #confirm(deadline: number): Promise<void> {
+  /** Waits until the server has confirmed the watch. After a failure, the watch is closed. */
+  async #awaitConfirmation(deadline: number): Promise<void> {
     try {
-      let loss: Error | undefined;
+      /** The watch reconnects by itself, so this error is thrown only if the time runs out. */
+      let connectionError: Error | undefined;
       for (;;) {
-        const news = await within(this.#watch.read(), deadline, this.#signal);
+        const update = await within(this.#watch.read(), deadline, this.#signal);
         this.#signal?.throwIfAborted();
-        if (news === undefined) {
-          throw (
-            loss ?? new EtcdError("CALL_TIMEOUT", "the server did not confirm the watch in time")
-          );
+
+        if (update === undefined) {
+          if (connectionError !== undefined) throw connectionError;
+          throw new EtcdError("CALL_TIMEOUT", "the server did not confirm the watch in time");
         }
-        if (news instanceof Error) loss = news;
-        else if (news.canceled) throw cancellationOf(news, this.#watch.next);
-        else break;
+        if (update instanceof Error) {
+          connectionError = update;
+          continue;
+        }
+        if (update.canceled) throw cancellationError(update, this.#watch.next);
+        break;
       }
-      this.#signal?.addEventListener("abort", this.#abort);
+      this.#signal?.addEventListener("abort", this.#onAbort);
     } catch (error) {
       this.close();
       throw asEtcdError(error, true);
     }
   }
 
-  async #fill(): Promise<void> {
+  /** Waits for the watch's next update, and stores its events or the watch's end. Never rejects. */
+  async #readResponse(): Promise<void> {
     try {
-      const news = await this.#watch.read();
-      if (news === undefined) return this.#finish(undefined);
-      if (news instanceof Error || this.#isStopped) return;
-      if (news.canceled) throw cancellationOf(news, this.#watch.next);
-      this.#unread = news.events;
+      const update = await this.#watch.read();
+      if (update === undefined) return this.#finish(undefined);
+      // An `Error` reports a lost connection, after which the watch resumes by itself.
+      if (update instanceof Error || this.#isStopped) return;
+      if (update.canceled) throw cancellationError(update, this.#watch.next);
+      this.#events = update.events;
     } catch (error) {
+      // Closing the client is a normal end of its watches.
       this.#finish(isClosed(error) ? undefined : asEtcdError(error, true));
     } finally {
-      this.#filling = undefined;
+      this.#pendingRead = undefined;
     }
   }
 
+  /** Ends the watch, and drops the changes that the program has not read yet. */
   #stop(error: unknown): void {
     this.#isStopped = true;
-    this.#dropUnread();
+    this.#dropEvents();
     this.#finish(error);
   }
 
-  #dropUnread(): void {
-    this.#unread = [];
-    this.#read = 0;
+  #dropEvents(): void {
+    this.#events = [];
+    this.#nextPosition = 0;
   }
 
+  /** Ends the watch. If it is ended several times, the first outcome counts. */
   #finish(error: unknown): void {
-    this.#end ??= { error };
-    this.#signal?.removeEventListener("abort", this.#abort);
-    this.#releases?.delete(this.#release);
+    this.#outcome ??= { error };
+    this.#signal?.removeEventListener("abort", this.#onAbort);
+    this.#closeHooks?.delete(this.#closeHook);
     this.#watch.close();
   }
 
-  /** Undefined for a put of an invalid value. */
-  async #changeOf({ type, kv, prevKv }: Event): Promise<Change<Value> | undefined> {
+  /** Converts an event into a change. Returns undefined for a put of an invalid value. */
+  async #decodeChange({ type, kv, prevKv }: Event): Promise<Change<Value> | undefined> {
     try {
-      // An invalid previous value is not reported: it is no longer stored.
-      const previous = prevKv && (await this.#view.entry(prevKv).catch(() => undefined));
-      if (type === Event_EventType.PUT) {
-        const entry = await this.#view.entry(kv!).catch(this.#skipInvalid);
-        return entry && { type: "put", ...entry, previous };
+      let previous: Entry<Value> | undefined;
+      if (prevKv !== undefined) {
+        // An invalid previous value is not reported, because it is no longer stored.
+        previous = await this.#view.decodeEntry(prevKv).catch(() => undefined);
       }
+
+      if (type === Event_EventType.PUT) {
+        const entry = await this.#view.decodeEntry(kv!).catch(this.#skipInvalid);
+        return entry === undefined ? undefined : { type: "put", ...entry, previous };
+      }
+
       const keyBytes = kv!.key.subarray(this.#view.prefix.length);
+      const key = textOf(keyBytes);
       const { modRevision } = kv!;
-      return {
-        type: "delete",
-        key: textOf(keyBytes),
-        value: undefined,
-        keyBytes,
-        modRevision,
-        previous,
-      };
+      return { type: "delete", key, value: undefined, keyBytes, modRevision, previous };
     } catch (error) {
-      this.close(); // a loop does not close the iterator that throws
+      // The program's `onInvalid` may throw. A loop does not close an iterator that has thrown.
+      this.close();
       throw error;
     }
   }
 }
 
 /**
- * Calls `onChange` for each change in turn, until the watch has ended. Nobody waits for this, so
- * only the program's own functions may make it reject: that ends the process.
+ * Returns the revision at which a watch starts, where 0 means that it gets only new changes. With
+ * the option `current`, it reads the range, and returns the present entries as puts. The watch then
+ * starts right after the revision of that read, so that no change is missed or seen twice.
+ */
+async function findStart(
+  connection: Connection,
+  range: StoredRange,
+  options: WatchOptions,
+): Promise<{ startRevision: number; initialEvents: Event[] }> {
+  let startRevision = exactNumber(options.fromRevision ?? 0, "the start revision of a watch");
+  const initialEvents: Event[] = [];
+  if (options.current !== true) return { startRevision, initialEvents };
+
+  for await (const { kvs, revision } of readPages(connection, range, options)) {
+    for (const kv of kvs) initialEvents.push({ type: Event_EventType.PUT, kv, prevKv: undefined });
+    startRevision = revision + 1;
+  }
+  return { startRevision, initialEvents };
+}
+
+/**
+ * Calls `onChange` for one change at a time, until the watch has ended.
+ *
+ * Nobody awaits the returned promise, so a rejection ends the process. The promise therefore
+ * rejects only with an error of the program's own functions, and a failed watch causes a warning.
  */
 export async function callForEach<Value>(
   watcher: Watcher<Value>,
   onChange: (change: Change<Value>) => unknown,
   { onError, signal }: WatchCallbackOptions,
 ): Promise<void> {
-  let isInFunction = false;
+  let isInCallback = false;
   try {
     for await (const change of watcher) {
-      isInFunction = true;
+      isInCallback = true;
       await onChange(change);
-      isInFunction = false;
+      isInCallback = false;
     }
   } catch (error) {
     if (onError !== undefined) return onError(error);
-    if (signal?.aborted === true) return; // the function may have failed with the same signal
-    if (isInFunction) throw error;
+    // An abort is no failure, even if the same signal has made the callback throw.
+    if (signal?.aborted === true) return;
+    if (isInCallback) throw error;
     process.emitWarning(
       `a watch has ended: ${describeError(error)}; set the option onError to handle this`,
     );

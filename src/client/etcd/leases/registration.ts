@@ -1,11 +1,24 @@
 /**
- * A key that exists as long as the program runs.
+ * The result of `etcd.register`: a key that exists as long as the program runs, such as the address
+ * of a service.
+ *
+ * A key with a plain lease disappears for good after an outage that is longer than the TTL. So a
+ * registration watches its key and its lease. After each change it reads the key, and acts on what
+ * it finds:
+ *
+ * | the key                              | the registration                           |
+ * | ------------------------------------ | ------------------------------------------ |
+ * | has the registration's live lease    | is registered                              |
+ * | is missing                           | puts the key again                         |
+ * | has a lost lease of the registration | puts the key again, with a new lease       |
+ * | has any other lease, or no lease     | waits until the other client's key is gone |
  *
  * Invariants:
  *
- * - One put at a time, so that a restore cannot bring back the value before an update.
- * - A restore replaces only a key of one of its own leases: two programs with the same key would
- *   take turns for ever.
+ * - Only one put runs at a time, so that a restore cannot bring back the value from before an
+ *   update.
+ * - A restore never replaces another client's key. Two programs that register the same key would
+ *   otherwise overwrite each other for ever.
  */
 import { EventEmitter } from "node:events";
 import { RangeRequest } from "../../../base/proto/generated/etcdserverpb/kv.ts";
@@ -13,15 +26,27 @@ import { nextChange } from "../../sessions/key-changes.ts";
 import { callListeners } from "../../listeners.ts";
 import { pause } from "../../timers.ts";
 import { type CallOptions, checkCallOptions, type Connection } from "../connection.ts";
-import { View } from "../entries.ts";
-import { EtcdError } from "../errors.ts";
+import { type KeyspaceView, RAW_VIEW } from "../entries.ts";
+import { EtcdError, hasCode } from "../errors.ts";
 import { Transaction } from "../transaction.ts";
-import { BYTES, textOf } from "../values.ts";
+import { textOf } from "../values.ts";
 import { Lease, type LeaseOptions } from "./lease.ts";
 
+/** The pause after a failed restore doubles with each attempt, between these limits. */
 const RETRY_MS = { first: 100, max: 2_000 };
-/** After this, the key would reach the next test. */
-const RESET = "walnut/testing: the server was reset";
+
+/**
+ * The text with which a server of `walnut/testing` ends all watches when it is reset. The
+ * registration then ends, because it would otherwise put its key into the next test.
+ */
+const TEST_RESET_TEXT = "walnut/testing: the server was reset";
+
+/** The ways to lose the key. Each text ends a sentence that begins with "the key KEY". */
+const LOSS_TEXTS = {
+  deleted: "was deleted, by a call or with its lease",
+  leaseLost: "has lost its lease",
+  overwritten: "was overwritten by another client",
+};
 
 /** The events of a registration, with the arguments of their listeners. */
 export interface RegistrationEvents {
@@ -35,55 +60,64 @@ export interface RegistrationEvents {
 }
 
 /**
- * A key that exists as long as this program runs and reaches the cluster. It has a lease of its
- * own. When that is lost, or the key is deleted, the key is put again. If another client has
- * overwritten it, that happens when theirs is gone.
+ * A key that exists as long as this program runs and reaches the cluster. The key has a lease of
+ * its own. If that lease is lost or the key is deleted, the key is put again. If another client has
+ * overwritten the key, it is put again when that client's key is gone.
  */
 export class Registration<Input> extends EventEmitter<RegistrationEvents> {
   readonly #connection: Connection;
-  readonly #view: View<unknown, Input>;
+  readonly #view: KeyspaceView<unknown, Input>;
+  /** The stored key, with the prefix of the namespace. */
   readonly #key: Uint8Array;
-  #ttlSeconds: number | undefined;
+  readonly #ttlSeconds: number | undefined;
+  /** The encoded value that a restore puts. */
   #value: Uint8Array;
+
+  /** The newest lease, which may have ended. Is undefined only during `open`. */
   #lease: Lease | undefined;
   /**
-   * The leases that the key may be attached to: one that this client has given up may still exist
-   * at the server.
+   * The leases that the key may be attached to, by their IDs. There can be several, because a lease
+   * that this client counts as lost may still exist at the server.
    */
-  readonly #leases = new Map<bigint, Lease>();
+  readonly #ownLeases = new Map<bigint, Lease>();
+
+  /** Why the key is not registered. Is set with the event `lost`, and cleared with `restored`. */
   #error: Error | undefined;
-  #lastPut: Promise<unknown> = Promise.resolve();
+  /** Resolves when the last queued update or restore has ended. Never rejects. */
+  #lastQueuedWork: Promise<unknown> = Promise.resolve();
   readonly #ended = new AbortController();
-  readonly #release = (): Promise<void> => this.release();
+  readonly #closeHook = (): Promise<void> => this.release();
 
   private constructor(
     connection: Connection,
-    view: View<unknown, Input>,
+    view: KeyspaceView<unknown, Input>,
     key: Uint8Array,
     value: Uint8Array,
+    ttlSeconds: number | undefined,
   ) {
     super();
     this.#connection = connection;
     this.#view = view;
     this.#key = key;
     this.#value = value;
+    this.#ttlSeconds = ttlSeconds;
   }
 
-  /** Use `etcd.register`. */
+  /** Puts the key, and starts to keep it registered. Programs call `etcd.register` instead. */
   static async open<Input>(
     connection: Connection,
-    view: View<unknown, Input>,
+    view: KeyspaceView<unknown, Input>,
     key: Uint8Array,
     input: Input,
-    { ttlSeconds, ...call }: LeaseOptions,
+    { ttlSeconds, ...callOptions }: LeaseOptions,
   ): Promise<Registration<Input>> {
-    const value = await encode(view, key, input);
-    const registration = new Registration(connection, view, new Uint8Array(key), value);
-    registration.#ttlSeconds = ttlSeconds;
-    connection.releases.add(registration.#release);
+    const value = await encodeCopy(view, key, input);
+    const registration = new Registration(connection, view, new Uint8Array(key), value, ttlSeconds);
+    connection.closeHooks.add(registration.#closeHook);
+
     try {
-      const revision = await registration.#put(value, undefined, call);
-      void registration.#keep(revision!);
+      const revision = await registration.#put(value, undefined, callOptions);
+      void registration.#keepRegistered(revision!);
       return registration;
     } catch (error) {
       await registration.release();
@@ -104,32 +138,39 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
     return this.#lease!.id;
   }
 
-  /** The last reason why the key is not back; undefined while it is registered. */
+  /** The latest reason why the key is not registered, or undefined while it is registered. */
   get error(): Error | undefined {
     return this.#error;
   }
 
   /**
-   * Stores another value, which is also the one that is put back from now on. After a failure, that
-   * is still the old one.
+   * Stores another value, which is also the value that is put back from now on. If the call fails,
+   * the old value remains the value that is put back.
    *
    * @throws EtcdError; InvalidValueError; the signal's reason
    */
   async update(value: Input, options: CallOptions = {}): Promise<void> {
     checkCallOptions(options, "update");
-    const encoding = encode(this.#view, this.#key, value);
-    encoding.catch(() => undefined); // awaited in its turn
-    await this.#inTurn(async () => {
+
+    // The value is encoded at once, and the put waits for earlier puts. An error of the encoding is
+    // thrown when the put starts, and must not count as an unhandled rejection until then.
+    const encoding = encodeCopy(this.#view, this.#key, value);
+    encoding.catch(() => undefined);
+
+    await this.#enqueue(async () => {
       const bytes = await encoding;
       await this.#put(bytes, undefined, options);
       this.#value = bytes;
     });
   }
 
-  /** Deletes the key for good. Does not fail: during an outage, it is repeated in the background. */
+  /**
+   * Ends the registration and revokes its lease, which deletes the key. Never rejects: during an
+   * outage, the revocation is retried in the background.
+   */
   async release(): Promise<void> {
     this.#end("released");
-    await Promise.all([...this.#leases.values()].map((lease) => lease.release()));
+    await Promise.all([...this.#ownLeases.values()].map((lease) => lease.release()));
   }
 
   /** Stops the renewals, as a crash would: the key remains until the lease has expired. */
@@ -138,171 +179,217 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
     this.#lease?.abandon();
   }
 
-  /** Like `release`, for `await using`. */
+  /** Calls `release`, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.release();
   }
 
   /**
-   * Looks at the key after each change of it or of the lease. Does not fail. @param revision of the
-   * first put
+   * Checks the key after each change of the key or its lease, until the registration ends. Never
+   * rejects.
    */
-  async #keep(revision: number): Promise<void> {
+  async #keepRegistered(firstPutRevision: number): Promise<void> {
     const { signal } = this.#ended;
-    let seen = revision;
+    let seenRevision = firstPutRevision;
     while (!signal.aborted) {
-      const lease = this.#lease!;
-      // Without a lease it waits for the key of another client to go.
-      const hasLease = !lease.signal.aborted || this.#error === undefined;
-      const until = hasLease ? lease.signal : signal;
-      const change = await this.#nextChange(seen, until);
-      if (change === "deleted") this.#onLoss("was deleted, by a call or with its lease");
-      else if (this.#lease!.signal.aborted) this.#onLoss("has lost its lease");
-      seen = await this.#restoreAtLast();
+      // The loss of the lease normally ends the wait. If that loss is already reported, the
+      // registration is waiting for another client's key to go, and only its own end stops that.
+      const leaseSignal = this.#lease!.signal;
+      const isLeaseLossReported = leaseSignal.aborted && this.#error !== undefined;
+      const change = await this.#waitForChange(
+        seenRevision,
+        isLeaseLossReported ? signal : leaseSignal,
+      );
+
+      if (change === "deleted") {
+        this.#reportLoss("deleted");
+      } else if (this.#hasLostLease) {
+        this.#reportLoss("leaseLost");
+      }
+      seenRevision = await this.#restoreWithRetries();
     }
   }
 
-  /** Does not fail: after a failure of the watch, the read that follows tells what has happened. */
-  async #nextChange(seen: number, until: AbortSignal): Promise<"deleted" | "unknown"> {
+  get #hasLostLease(): boolean {
+    return this.#lease!.signal.aborted;
+  }
+
+  /**
+   * Waits until the key may have changed after `seenRevision`, or until the signal is aborted. If
+   * the watch fails, the result is `unknown`, and the next read shows what has happened.
+   */
+  async #waitForChange(seenRevision: number, signal: AbortSignal): Promise<"deleted" | "unknown"> {
     try {
-      return await nextChange(this.#connection.client, this.#key, seen, until);
+      return await nextChange(this.#connection.client, this.#key, seenRevision, signal);
     } catch (error) {
-      if ((error as Error).message.endsWith(RESET)) this.abandon();
-      else await pause(RETRY_MS.max, until);
+      if ((error as Error).message.endsWith(TEST_RESET_TEXT)) {
+        this.abandon();
+      } else {
+        await pause(RETRY_MS.max, signal);
+      }
       return "unknown";
     }
   }
 
-  /** @returns the revision at which the key was seen last */
-  async #restoreAtLast(): Promise<number> {
+  /** Calls `#restore` until it succeeds, and returns its result. Returns 0 after the end. */
+  async #restoreWithRetries(): Promise<number> {
     const { signal } = this.#ended;
-    for (
-      let waitMs = RETRY_MS.first;
-      !signal.aborted;
-      waitMs = Math.min(2 * waitMs, RETRY_MS.max)
-    ) {
+    let pauseMs = RETRY_MS.first;
+    while (!signal.aborted) {
       try {
-        return await this.#inTurn(() => this.#restore());
+        return await this.#enqueue(() => this.#restore());
       } catch (error) {
-        if (error instanceof EtcdError && error.code === "CLIENT_CLOSED") this.#end("closed");
-        if (this.#lease!.signal.aborted) this.#onLoss("has lost its lease");
-        if (this.#error !== undefined && !signal.aborted) this.#error = error as Error;
-        await pause(waitMs, signal);
+        if (hasCode(error, "CLIENT_CLOSED")) this.#end("closed");
+        if (this.#hasLostLease) this.#reportLoss("leaseLost");
+
+        // A failed request alone is no loss. But if the key is lost, it says why it is not back.
+        const isKeyLost = this.#error !== undefined && !signal.aborted;
+        if (isKeyLost) this.#error = error as Error;
+        await pause(pauseMs, signal);
       }
+      pauseMs = Math.min(2 * pauseMs, RETRY_MS.max);
     }
     return 0;
   }
 
+  /**
+   * Reads the key, and acts as the table at the top of this file says.
+   *
+   * @returns the revision at which the key was last read or put
+   */
   async #restore(): Promise<number> {
     const { signal } = this.#ended;
     for (;;) {
       const request = { ...RangeRequest.create(), key: this.#key };
       const { kvs, header } = await this.#connection.read(
-        (client, limits) => client.range(request, limits),
-        {
-          signal,
-        },
+        (client, attemptOptions) => client.range(request, attemptOptions),
+        { signal },
       );
-      const [kv] = kvs;
+      const [keyValue] = kvs;
       const { revision } = header!;
-      if (kv !== undefined && !this.#leases.has(kv.lease)) {
-        this.#onLoss("was overwritten by another client");
+
+      const belongsToOtherClient = keyValue !== undefined && !this.#ownLeases.has(keyValue.lease);
+      if (belongsToOtherClient) {
+        this.#reportLoss("overwritten");
         return revision;
       }
-      if (kv?.lease === this.#lease!.id && !this.#lease!.signal.aborted) {
-        this.#onPresent();
+
+      const hasLiveLease = keyValue?.lease === this.#lease!.id && !this.#hasLostLease;
+      if (hasLiveLease) {
+        this.#reportRestored();
         return revision;
       }
-      this.#onLoss(
-        kv === undefined ? "was deleted, by a call or with its lease" : "has lost its lease",
-      );
-      const putAt = await this.#put(this.#value, kv?.modRevision ?? 0, { signal });
-      if (putAt !== undefined) return putAt;
+
+      // The put has a condition, because another client may write the key after the read. If it
+      // has, the loop reads the key again.
+      this.#reportLoss(keyValue === undefined ? "deleted" : "leaseLost");
+      const putRevision = await this.#put(this.#value, keyValue?.modRevision ?? 0, { signal });
+      if (putRevision !== undefined) return putRevision;
     }
   }
 
   /**
-   * @param modRevision that the key must have; undefined for any
-   * @returns the revision of the put; undefined if the key has changed
+   * Puts the key with a live lease.
+   *
+   * @param expectedModRevision the mod revision that the key must have, where 0 means that it must
+   *   not exist. If this is undefined, the put has no condition.
+   * @returns the revision of the put, or undefined if the condition has failed
    */
   async #put(
     value: Uint8Array,
-    modRevision: number | undefined,
+    expectedModRevision: number | undefined,
     options: CallOptions,
   ): Promise<number | undefined> {
-    let transaction = new Transaction<Uint8Array>(
-      this.#connection,
-      new View(new Uint8Array(0), BYTES),
-    );
-    if (modRevision !== undefined) {
-      transaction = transaction.if(this.#key, "modRevision", "=", modRevision);
+    let transaction = new Transaction<Uint8Array>(this.#connection, RAW_VIEW);
+    if (expectedModRevision !== undefined) {
+      transaction = transaction.if(this.#key, "modRevision", "=", expectedModRevision);
     }
+
     for (;;) {
-      const known = this.#lease;
-      const lease = await this.#liveLease(options);
+      const previousLease = this.#lease;
+      const lease = await this.#ensureLiveLease(options);
       try {
         const put = transaction.put(this.#key, value, { lease });
         const { succeeded, revision } = await put.commit({ ...options, idempotent: true });
         if (!succeeded) return undefined;
-        this.#leases.clear();
-        this.#leases.set(lease.id, lease);
-        this.#onPresent();
+
+        // The key is now attached to this lease, so the older leases no longer matter.
+        this.#ownLeases.clear();
+        this.#ownLeases.set(lease.id, lease);
+        this.#reportRestored();
         return revision;
       } catch (error) {
-        if (!(error instanceof EtcdError) || error.reason !== "LEASE_NOT_FOUND") throw error;
-        await lease.release(); // its renewals have not noticed yet
-        if (lease !== known) throw error;
+        const isLeaseGone = error instanceof EtcdError && error.reason === "LEASE_NOT_FOUND";
+        if (!isLeaseGone) throw error;
+
+        // The renewals have not noticed the loss yet. Releasing the lease makes the next attempt
+        // grant a new lease. If a new lease is gone, too, the put fails.
+        await lease.release();
+        const wasJustGranted = lease !== previousLease;
+        if (wasJustGranted) throw error;
       }
     }
   }
 
-  async #liveLease(options: CallOptions): Promise<Lease> {
+  /** Returns the current lease, or grants a new lease if the current lease has ended. */
+  async #ensureLiveLease(options: CallOptions): Promise<Lease> {
     const { signal } = this.#ended;
     signal.throwIfAborted();
     if (this.#lease?.signal.aborted === false) return this.#lease;
+
     const lease = await Lease.grant(this.#connection, { ...options, ttlSeconds: this.#ttlSeconds });
+    // If the registration has ended during the grant, nothing else would release this lease.
     if (signal.aborted) await lease.release();
     signal.throwIfAborted();
-    this.#leases.set(lease.id, lease);
+
+    this.#ownLeases.set(lease.id, lease);
     this.#lease = lease;
     return lease;
   }
 
-  #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
-    const result = this.#lastPut.then(work);
-    this.#lastPut = result.catch(() => undefined); // its caller has the error
+  /** Runs `work` when all work that was queued before it has ended. */
+  #enqueue<Result>(work: () => Promise<Result>): Promise<Result> {
+    const result = this.#lastQueuedWork.then(work);
+    // The caller gets the error through `result`, so the queue can ignore it.
+    this.#lastQueuedWork = result.catch(() => undefined);
     return result;
   }
 
-  #onLoss(what: string): void {
+  /** Emits `lost`, unless the key is already known to be lost or the registration has ended. */
+  #reportLoss(loss: keyof typeof LOSS_TEXTS): void {
     if (!this.isRegistered) return;
-    const error = new EtcdError(
-      "LEASE_LOST",
-      `the key ${JSON.stringify(textOf(this.#key))} ${what}`,
-    );
+    const keyText = JSON.stringify(textOf(this.#key));
+    const error = new EtcdError("LEASE_LOST", `the key ${keyText} ${LOSS_TEXTS[loss]}`);
     this.#error = error;
     callListeners(() => void this.emit("lost", error));
   }
 
-  #onPresent(): void {
+  /** Emits `restored`, if the key was lost and the registration has not ended. */
+  #reportRestored(): void {
     if (this.#error === undefined || this.#ended.signal.aborted) return;
     this.#error = undefined;
     callListeners(() => void this.emit("restored"));
   }
 
-  #end(how: string): void {
-    this.#connection.releases.delete(this.#release);
+  /** Stops watching and restoring the key. The caller decides what becomes of the lease. */
+  #end(how: "released" | "abandoned" | "closed"): void {
+    this.#connection.closeHooks.delete(this.#closeHook);
     this.#ended.abort(new EtcdError("CLIENT_CLOSED", `the registration was ${how}`));
   }
 }
 
-/** A copy, because it is kept. @throws TypeError */
-async function encode<Input>(
-  view: View<unknown, Input>,
+/**
+ * Encodes and checks a value. The bytes are copied, because the registration keeps them for later
+ * puts, and the program may reuse its buffer.
+ *
+ * @throws TypeError
+ */
+async function encodeCopy<Input>(
+  view: KeyspaceView<unknown, Input>,
   key: Uint8Array,
   input: Input,
 ): Promise<Uint8Array> {
   const value = new Uint8Array(view.format.encode(input));
-  await view.check({ key, value });
+  await view.checkBeforeWrite({ key, value });
   return value;
 }

@@ -1,11 +1,18 @@
-/** The entries of a mirror, and the changes from one state to the next. */
+/**
+ * The entries of a mirror, and the changes that the mirror reports to its program. The contents
+ * change in two ways: watch events update single keys, and a new read of the whole range replaces
+ * all of them. This file does no I/O.
+ */
 import { isDeepStrictEqual } from "node:util";
 import type { Entry } from "../entries.ts";
 import { textOf } from "../values.ts";
 import type { Change } from "../watcher.ts";
 
-/** The new state of a key, without the prefix of the namespace. */
-export type Update<Value> =
+/**
+ * The new state of a key: it has a valid value, has an invalid value, or is deleted. The key does
+ * not have the prefix of the namespace.
+ */
+export type KeyUpdate<Value> =
   | { readonly kind: "put"; readonly entry: Entry<Value> }
   | {
       readonly kind: "invalid" | "delete";
@@ -17,67 +24,81 @@ export type Update<Value> =
  * The keys of a range as they were at one revision. A key whose value is invalid keeps its last
  * valid entry.
  */
-export class Contents<Value> {
-  /** By `idOf` their keys. */
+export class MirrorContents<Value> {
+  /** The entries, by the ID that `keyIdOf` gives their keys. */
   readonly entries = new Map<string, Entry<Value>>();
+  /** The store revision at which the range had these entries. The follower advances it. */
   revision = 0;
-  /** The keys that exist, but have had no valid value, and so have no entry. */
-  readonly #invalid = new Set<string>();
+  /** The IDs of the keys that exist at the server, but have no entry for lack of a valid value. */
+  readonly #invalidKeyIds = new Set<string>();
 
   /** The number of keys that the server has in the range. */
   get storedCount(): number {
-    return this.entries.size + this.#invalid.size;
+    return this.entries.size + this.#invalidKeyIds.size;
   }
 
-  /** @returns undefined if the entries have not changed */
-  apply(update: Update<Value>): Change<Value> | undefined {
-    const id = idOf(update.kind === "put" ? update.entry.keyBytes : update.keyBytes);
+  /** Applies an update. Returns the change to report, or undefined if no entry has changed. */
+  apply(update: KeyUpdate<Value>): Change<Value> | undefined {
+    const id = keyIdOf(update.kind === "put" ? update.entry.keyBytes : update.keyBytes);
     const previous = this.entries.get(id);
-    if (update.kind === "invalid") {
-      if (previous === undefined) this.#invalid.add(id);
-      return undefined;
+
+    switch (update.kind) {
+      case "put":
+        this.#invalidKeyIds.delete(id);
+        this.entries.set(id, update.entry);
+        return { type: "put", ...update.entry, previous };
+      case "delete":
+        this.#invalidKeyIds.delete(id);
+        this.entries.delete(id);
+        return previous === undefined ? undefined : deletionOf(previous, update.modRevision);
+      case "invalid":
+        if (previous === undefined) this.#invalidKeyIds.add(id);
+        return undefined;
     }
-    this.#invalid.delete(id);
-    if (update.kind === "put") {
-      this.entries.set(id, update.entry);
-      return { type: "put", ...update.entry, previous };
-    }
-    this.entries.delete(id);
-    return previous && deletionOf(previous, update.modRevision);
   }
 }
 
-/** Contents that are being read, page by page, to replace older ones. */
+/**
+ * Collects new contents while the range is read page by page, and finds their differences from the
+ * old contents. The old contents stay unchanged, so the program can keep reading them meanwhile.
+ */
 export class Replacement<Value> {
-  readonly contents = new Contents<Value>();
-  readonly #old: Contents<Value>;
+  readonly contents = new MirrorContents<Value>();
+  readonly #oldContents: MirrorContents<Value>;
+  /** The changes for the keys that are new, or that differ from the old contents. */
   readonly #puts: Change<Value>[] = [];
 
-  constructor(old: Contents<Value>) {
-    this.#old = old;
+  constructor(oldContents: MirrorContents<Value>) {
+    this.#oldContents = oldContents;
   }
 
-  add(update: Update<Value>): void {
+  /** Adds a key that the read has returned. */
+  add(update: KeyUpdate<Value>): void {
     if (update.kind !== "put") {
-      const lastValid = this.#old.entries.get(idOf(update.keyBytes));
+      // A read has no deletions, so the value is invalid. The key keeps its last valid entry.
+      const lastValid = this.#oldContents.entries.get(keyIdOf(update.keyBytes));
       this.contents.apply(lastValid === undefined ? update : { kind: "put", entry: lastValid });
       return;
     }
-    const id = idOf(update.entry.keyBytes);
-    const previous = this.#old.entries.get(id);
-    const isSame = previous !== undefined && isSameEntry(previous, update.entry);
-    this.contents.entries.set(id, isSame ? previous : update.entry);
-    if (!isSame) this.#puts.push({ type: "put", ...update.entry, previous });
+
+    const id = keyIdOf(update.entry.keyBytes);
+    const previous = this.#oldContents.entries.get(id);
+    if (previous !== undefined && isSameEntry(previous, update.entry)) {
+      this.contents.entries.set(id, previous);
+    } else {
+      this.contents.entries.set(id, update.entry);
+      this.#puts.push({ type: "put", ...update.entry, previous });
+    }
   }
 
   /**
-   * What turns the old contents into the new. When a key was deleted is not known: it gets the new
-   * revision.
+   * Returns the changes that turn the old contents into the new contents, deletions first. A read
+   * does not show when a key was deleted, so each deletion gets the revision of the read.
    */
   changes(): Change<Value>[] {
     const { entries, revision } = this.contents;
     const deletions: Change<Value>[] = [];
-    for (const [id, entry] of this.#old.entries) {
+    for (const [id, entry] of this.#oldContents.entries) {
       if (!entries.has(id)) deletions.push(deletionOf(entry, revision));
     }
     return deletions.concat(this.#puts);
@@ -85,19 +106,26 @@ export class Replacement<Value> {
 }
 
 /**
- * The text of a key. Keys that are not UTF-8 may have the same text, so those get a string that no
- * text decodes to.
+ * Returns a string that identifies a key in a `Map`, which is normally the key's text.
+ *
+ * Different keys that are not UTF-8 can have the same text, because all invalid bytes become
+ * U+FFFD. The ID of a key with that character is therefore its bytes as latin1, after a lone
+ * surrogate. No decoded text has a lone surrogate, so such an ID cannot be the text of another
+ * key.
  */
-export function idOf(key: string | Uint8Array): string {
+export function keyIdOf(key: string | Uint8Array): string {
   const text = typeof key === "string" ? key : textOf(key);
   return text.includes("\ufffd") ? `\ud800${Buffer.from(key).toString("latin1")}` : text;
 }
 
-/** Compares the values, too: after a restore, the same revision may be another change. */
+/**
+ * Whether two entries of a key are equal. The revisions alone do not show that: after a restore of
+ * the cluster, the same revision may belong to another change.
+ */
 function isSameEntry<Value>(a: Entry<Value>, b: Entry<Value>): boolean {
-  const isSameChange = a.modRevision === b.modRevision && a.createRevision === b.createRevision;
   return (
-    isSameChange &&
+    a.modRevision === b.modRevision &&
+    a.createRevision === b.createRevision &&
     a.version === b.version &&
     a.leaseId === b.leaseId &&
     isDeepStrictEqual(a.value, b.value)

@@ -1,13 +1,23 @@
 /**
- * Keeps the contents of a mirror up to date: reads the range, watches it from there, and reads it
- * again when the history does not lead from its contents to the present.
+ * Keeps the contents of a mirror up to date. The follower reads the range, and then watches it from
+ * the revision of that read.
  *
- * Invariants:
+ * The danger is a watch that looks healthy, but does not lead from the contents to the present. The
+ * watch may still be catching up, the cluster may have been restored or replaced, or an older etcd
+ * may have left out a deletion. So each time the server confirms the watch, the follower proves
+ * that it is in sync:
  *
- * - The contents are those of the range at one revision. Values are decoded first, then applied
- *   without a pause.
- * - After each connection it is in sync only when it has reached a revision that was read after the
- *   watch was confirmed, and has as many keys as the server.
+ * 1. It reads the cluster's newest revision, which becomes its _sync target_. If the cluster has
+ *    another ID, or is behind the mirror, the history has diverged.
+ * 2. It applies events until the contents have reached the target. The range may have no event at
+ *    that revision, so the follower also requests progress responses.
+ * 3. It compares its number of keys with the server's number at the same revision.
+ *
+ * If the history has diverged, the numbers differ, or the server cancels the watch, the follower
+ * reads the whole range again.
+ *
+ * Invariant: the contents are always those of the range at one revision. The values of a response
+ * are decoded first, and then all of them are applied without an `await` in between.
  */
 import {
   WatchCreateRequest,
@@ -16,42 +26,53 @@ import {
 import { pause, startTimer, stopTimer, type Timer } from "../../timers.ts";
 import { UnreachableError } from "../../unreachable.ts";
 import { Watch } from "../../watches/watch.ts";
-import { asEtcdError, cancellationOf, EtcdError } from "../errors.ts";
+import { asEtcdError, cancellationError, EtcdError, hasCode } from "../errors.ts";
 import type { ListOptions } from "../listing.ts";
 import type { Change } from "../watcher.ts";
-import { Contents } from "./contents.ts";
-import type { Source } from "./source.ts";
+import { MirrorContents } from "./contents.ts";
+import type { MirrorSource } from "./source.ts";
 
+/** The pause after a failure doubles between these limits, until the mirror is in sync again. */
 const RETRY_MS = { first: 50, max: 5_000 };
 
-/** A server drops a request for progress that it cannot answer at once. */
+/** Progress requests are repeated, because a server drops those that it cannot serve at once. */
 const PROGRESS_INTERVAL_MS = 100;
 
-export interface FollowerListener<Value> {
-  /** The contents have a new revision, possibly without changes. */
-  advanced(changes: readonly Change<Value>[]): void;
-  synced(): void;
-  /** Called for each failure, also while it is not in sync. */
-  failed(error: Error): void;
+/** The options of the follower's reads. Aborting the signal ends the follower. */
+type FollowerOptions = ListOptions & { readonly signal: AbortSignal };
+
+interface FollowerListener<Value> {
+  /** Called when the contents have a new revision. The list of changes may be empty. */
+  onAdvanced(changes: readonly Change<Value>[]): void;
+  /** Called each time the follower has proved that it is in sync. */
+  onSynced(): void;
+  /** Called for each failure, even if the follower was not in sync before. */
+  onFailed(error: Error): void;
 }
 
-export class Follower<Value> {
-  contents = new Contents<Value>();
-  readonly #source: Source<Value>;
-  readonly #options: ListOptions & { readonly signal: AbortSignal };
-  readonly #listener: FollowerListener<Value>;
-  #mustRead = true;
-  #clusterId: bigint | undefined;
-  #current: Watch | undefined;
-  /** The newest revision that somebody waits for. */
-  #wanted = 0;
-  #progressTimer: Timer | undefined;
-  #retryMs = RETRY_MS.first;
+export class RangeFollower<Value> {
+  /** The current contents. Each read of the whole range replaces this object. */
+  contents = new MirrorContents<Value>();
 
-  /** @param options its signal ends the follower */
+  readonly #source: MirrorSource<Value>;
+  readonly #options: FollowerOptions;
+  readonly #listener: FollowerListener<Value>;
+
+  /** Whether the whole range must be read before the next watch starts. */
+  #needsFullRead = true;
+  /** The cluster's ID at the last read of its head. Is undefined before the first such read. */
+  #clusterId: bigint | undefined;
+  #retryPauseMs = RETRY_MS.first;
+
+  /** The running watch. Is undefined between two watches. */
+  #watch: Watch | undefined;
+  /** The highest revision that a sync target or a caller of `advanceTo` waits for. */
+  #wantedRevision = 0;
+  #progressTimer: Timer | undefined;
+
   constructor(
-    source: Source<Value>,
-    options: ListOptions & { readonly signal: AbortSignal },
+    source: MirrorSource<Value>,
+    options: FollowerOptions,
     listener: FollowerListener<Value>,
   ) {
     this.#source = source;
@@ -60,184 +81,220 @@ export class Follower<Value> {
   }
 
   /**
-   * Replaces the contents with those that the server has now. @throws EtcdError; the signal's
-   * reason
+   * Reads the whole range and replaces the contents, if they are missing or cannot be trusted.
+   *
+   * @throws EtcdError; the signal's reason
    */
-  async read(): Promise<void> {
-    while (this.#mustRead) {
+  async readIfNeeded(): Promise<void> {
+    while (this.#needsFullRead) {
       const replacement = await this.#source
-        .read(this.contents, this.#options)
-        .catch(unlessCompacted);
+        .readAll(this.contents, this.#options)
+        .catch(ignoreCompaction);
       this.#options.signal.throwIfAborted();
+      // If a compaction has overtaken the read between two pages, the read starts again.
       if (replacement === undefined) continue;
+
       const changes = replacement.changes();
       this.contents = replacement.contents;
-      this.#mustRead = false;
-      this.#wanted = 0; // it may be of another history
-      this.#listener.advanced(changes);
+      this.#needsFullRead = false;
+      // The wanted revision may belong to the history before a restore.
+      this.#wantedRevision = 0;
+      this.#listener.onAdvanced(changes);
     }
   }
 
-  /** Follows the range until the signal. Does not fail. */
+  /** Follows the range until the signal is aborted. Never rejects: the listener gets each error. */
   async run(): Promise<void> {
     const { signal } = this.#options;
     while (!signal.aborted) {
       try {
-        await this.read();
-        await this.#watch();
+        await this.readIfNeeded();
+        await this.#runWatch();
       } catch (error) {
-        this.#fail(error);
+        this.#reportFailure(error);
       }
-      await pause(this.#retryMs, signal);
-      this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MS.max);
+      await pause(this.#retryPauseMs, signal);
+      this.#retryPauseMs = Math.min(2 * this.#retryPauseMs, RETRY_MS.max);
     }
   }
 
   /**
-   * Makes the server say when the watch has passed a revision, which may not have changed the
-   * range.
+   * Makes the contents reach a revision soon, even if that revision has not changed the range. The
+   * listener's `onAdvanced` shows when they have reached it.
    */
-  reach(revision: number): void {
-    if (revision <= this.#wanted) return;
-    this.#wanted = revision;
+  advanceTo(revision: number): void {
+    if (revision <= this.#wantedRevision) return;
+    this.#wantedRevision = revision;
     this.#requestProgress();
   }
 
+  /** Requests progress now and at intervals, until the contents have the wanted revision. */
   #requestProgress(): void {
     stopTimer(this.#progressTimer);
-    if (this.#current === undefined || this.contents.revision >= this.#wanted) return;
-    this.#current.requestProgress();
+    if (this.#watch === undefined || this.contents.revision >= this.#wantedRevision) return;
+    this.#watch.requestProgress();
     this.#progressTimer = startTimer(PROGRESS_INTERVAL_MS, () => this.#requestProgress());
   }
 
-  async #watch(): Promise<void> {
+  /** Watches the range from the revision after the contents, until that watch ends or fails. */
+  async #runWatch(): Promise<void> {
     const { signal } = this.#options;
     const { connection, range } = this.#source;
     const request = {
       ...WatchCreateRequest.create(),
       ...range,
+      startRevision: this.contents.revision + 1,
       fragment: true,
       progressNotify: true,
     };
-    const watch = new Watch(
-      { ...request, startRevision: this.contents.revision + 1 },
-      connection.mirrors,
-    );
-    const close = (): void => watch.close();
+    const watch = new Watch(request, connection.mirrorWatches);
+    const closeWatch = (): void => watch.close();
     signal.throwIfAborted();
-    signal.addEventListener("abort", close);
-    this.#current = watch;
+    signal.addEventListener("abort", closeWatch);
+    this.#watch = watch;
+
     try {
-      /** The revision at which it is in sync again; undefined while it is. */
-      let goal: number | undefined;
-      for (;;) {
-        const news = await watch.read();
-        if (news === undefined) return;
-        if (news instanceof Error) this.#fail(interruptionBy(news));
-        else if (news.canceled) throw this.#startOver(cancellationOf(news, watch.next));
-        else if (news.created) {
-          goal = await this.#readGoal(Math.max(watch.resumedAt - 1, this.contents.revision));
-        } else if (news.mayBeEarly === true) await this.#verifyProgress(news.header!.revision);
-        else await this.#apply(news);
-        while (goal !== undefined && this.contents.revision >= goal) {
-          goal = (await this.#confirmSync()) ? undefined : await this.#readGoal();
-        }
-      }
+      await this.#processUpdates(watch);
     } finally {
-      signal.removeEventListener("abort", close);
-      close();
-      this.#current = undefined;
+      signal.removeEventListener("abort", closeWatch);
+      closeWatch();
+      this.#watch = undefined;
       stopTimer(this.#progressTimer);
     }
   }
 
+  async #processUpdates(watch: Watch): Promise<void> {
+    /** The revision that the contents must reach. Is undefined while no proof is under way. */
+    let syncTarget: number | undefined;
+    for (;;) {
+      const update = await watch.read();
+      if (update === undefined) return;
+
+      if (update instanceof Error) {
+        // The connection is lost. The watch reconnects by itself, and is then confirmed again.
+        this.#reportFailure(interruptionError(update));
+      } else if (update.canceled) {
+        this.#startOver(cancellationError(update, watch.next));
+      } else if (update.created) {
+        // The watch of a quiet range may resume at a later revision than the contents have.
+        const seenRevision = Math.max(watch.resumedAt - 1, this.contents.revision);
+        syncTarget = await this.#readSyncTarget(seenRevision);
+      } else if (update.mayBeEarly === true) {
+        await this.#verifyProgress(update.header!.revision);
+      } else {
+        await this.#applyResponse(update);
+      }
+
+      while (syncTarget !== undefined && this.contents.revision >= syncTarget) {
+        const isConfirmed = await this.#confirmSync();
+        if (isConfirmed) {
+          syncTarget = undefined;
+        } else {
+          syncTarget = await this.#readSyncTarget(this.contents.revision);
+        }
+      }
+    }
+  }
+
   /**
-   * Events up to this revision may still be on their way, so only a read shows that the contents
-   * have reached it.
+   * Handles a progress response that may have overtaken events up to its revision. The contents
+   * advance to that revision only if somebody waits for them, and a read shows that the range has
+   * not changed.
    */
   async #verifyProgress(revision: number): Promise<void> {
-    if (this.contents.revision >= Math.min(revision, this.#wanted)) return;
+    if (this.contents.revision >= Math.min(revision, this.#wantedRevision)) return;
     const isUnchanged = await this.#source
       .isUnchangedAt(revision, this.contents, this.#options)
-      .catch(unlessCompacted);
+      .catch(ignoreCompaction);
     this.#options.signal.throwIfAborted();
-    if (isUnchanged !== true) return; // progress is requested again
+    // Without the proof, the contents stay behind, and the timer requests progress again.
+    if (isUnchanged !== true) return;
+
     this.contents.revision = revision;
-    this.#listener.advanced([]);
+    this.#listener.onAdvanced([]);
   }
 
-  async #apply({ events, header }: WatchResponse): Promise<void> {
-    // After `#verifyProgress`, the events of a key that came and went before its revision may still
-    // arrive.
-    const updates = await this.#source.updatesOf(
-      events.filter(({ kv }) => kv!.modRevision > this.contents.revision),
-    );
+  /** Applies the events of a response. A response without events only advances the revision. */
+  async #applyResponse({ events, header }: WatchResponse): Promise<void> {
+    // `#verifyProgress` can advance the contents past a key that was created and deleted again. The
+    // events of that key still arrive, and are dropped here.
+    const newEvents = events.filter(({ kv }) => kv!.modRevision > this.contents.revision);
+    const updates = await this.#source.decodeEvents(newEvents);
     this.#options.signal.throwIfAborted();
+
     const changes = updates.flatMap((update) => this.contents.apply(update) ?? []);
-    this.contents.revision = Math.max(
-      this.contents.revision,
-      events.at(-1)?.kv!.modRevision ?? header!.revision,
-    );
-    this.#listener.advanced(changes);
+    // While a watch catches up, the header is ahead of the events.
+    const revision = events.at(-1)?.kv!.modRevision ?? header!.revision;
+    this.contents.revision = Math.max(this.contents.revision, revision);
+    this.#listener.onAdvanced(changes);
   }
 
   /**
-   * A watch of a revision that the server has not reached is accepted, and stays silent.
+   * Returns the cluster's newest revision, and requests progress up to that revision.
    *
-   * @param reached the last revision that the watch leaves out; for a quiet one, it is after that
-   *   of the contents
+   * It also checks that the history has not diverged. The watch would not show that: a server
+   * accepts a watch of a revision that it has not reached, and then stays silent.
+   *
+   * @param seenRevision the last revision for which the watch will deliver no events
    */
-  async #readGoal(reached = this.contents.revision): Promise<number> {
-    const { clusterId, revision } = await this.#source.head(this.#options);
-    const isSameCluster = clusterId === (this.#clusterId ?? clusterId);
+  async #readSyncTarget(seenRevision: number): Promise<number> {
+    const { clusterId, revision } = await this.#source.readHead(this.#options);
+    const isOtherCluster = this.#clusterId !== undefined && clusterId !== this.#clusterId;
     this.#clusterId = clusterId;
-    if (!isSameCluster || revision < reached) {
-      const detail = `the cluster was restored or replaced: it is at revision ${revision}, the mirror at ${reached}`;
-      throw this.#startOver(new EtcdError("REVISION_COMPACTED", detail));
+    if (isOtherCluster || revision < seenRevision) {
+      const detail = `the cluster was restored or replaced: it is at revision ${revision}, the mirror at ${seenRevision}`;
+      this.#startOver(new EtcdError("REVISION_COMPACTED", detail));
     }
-    this.#wanted = Math.max(this.#wanted, revision);
+
+    this.#wantedRevision = Math.max(this.#wantedRevision, revision);
     this.#requestProgress();
     return revision;
   }
 
   /**
-   * Counts the keys. This finds most restores that have passed the mirror's revision, and the
-   * deletion at the revision of a compaction, which older versions of etcd leave out of a watch.
+   * Compares the number of keys with the server's, and reports that the mirror is in sync if they
+   * are equal. The comparison finds most restores after which the cluster has already passed the
+   * mirror's revision. It also finds a deletion at the revision of a compaction, which older
+   * versions of etcd leave out of a watch.
    *
-   * @returns false if the revision was compacted meanwhile
+   * @returns false if the keys cannot be counted, because their revision was compacted meanwhile
    */
   async #confirmSync(): Promise<boolean> {
     const { revision, storedCount } = this.contents;
-    const count = await this.#source.count(revision, this.#options).catch(unlessCompacted);
+    const count = await this.#source.countKeys(revision, this.#options).catch(ignoreCompaction);
     this.#options.signal.throwIfAborted();
     if (count === undefined) return false;
     if (count !== storedCount) {
       const detail = `changes are missing: the server has ${count} keys at revision ${revision}, the mirror ${storedCount}`;
-      throw this.#startOver(new EtcdError("REVISION_COMPACTED", detail));
+      this.#startOver(new EtcdError("REVISION_COMPACTED", detail));
     }
-    this.#retryMs = RETRY_MS.first;
-    this.#listener.synced();
+
+    this.#retryPauseMs = RETRY_MS.first;
+    this.#listener.onSynced();
     return true;
   }
 
-  #startOver(reason: EtcdError): EtcdError {
-    this.#mustRead = true;
-    return reason;
+  /** Throws `reason` to end the watch, and makes `run` read the whole range again. */
+  #startOver(reason: EtcdError): never {
+    this.#needsFullRead = true;
+    throw reason;
   }
 
-  #fail(error: unknown): void {
-    if (!this.#options.signal.aborted) this.#listener.failed(asEtcdError(error, true) as Error);
+  #reportFailure(error: unknown): void {
+    if (this.#options.signal.aborted) return;
+    this.#listener.onFailed(asEtcdError(error, true) as Error);
   }
 }
 
-function interruptionBy(cause: Error): EtcdError {
+/** Returns the error that a mirror reports when its watch has lost the connection. */
+function interruptionError(cause: Error): EtcdError {
   const reason = cause instanceof UnreachableError ? cause.reason : cause.message;
-  return new EtcdError("NOT_CONNECTED", `the watch of the mirror is interrupted: ${reason}`, {
-    cause,
-  });
+  const detail = `the watch of the mirror is interrupted: ${reason}`;
+  return new EtcdError("NOT_CONNECTED", detail, { cause });
 }
 
-function unlessCompacted(error: unknown): undefined {
-  if (error instanceof EtcdError && error.code === "REVISION_COMPACTED") return undefined;
+/** A handler for `Promise.catch` that turns the read of a compacted revision into undefined. */
+function ignoreCompaction(error: unknown): undefined {
+  if (hasCode(error, "REVISION_COMPACTED")) return undefined;
   throw error;
 }

@@ -1,4 +1,16 @@
-/** A copy of a range of keys in memory, as programs use it. */
+/**
+ * The result of `etcd.mirror`: a copy of a range of keys in memory, which a program reads without a
+ * call to the server. It does the job of an informer in Kubernetes.
+ *
+ * A copy can fall behind, so a mirror tells its program which state it is in:
+ *
+ * - It is _synced_ while it has caught up, and gets each change as it happens.
+ * - It is _stale_ after a failure. It keeps its entries, and tries to catch up.
+ * - It is _closed_ by `close`, by its signal, or with the client. Its entries no longer change.
+ *
+ * This file has the interface for programs. `follower.ts` keeps the copy up to date, `source.ts`
+ * reads from the server, and `contents.ts` holds the entries.
+ */
 import { EventEmitter } from "node:events";
 import { callListeners } from "../../listeners.ts";
 import { monotonicNow, startTimer, stopTimer } from "../../timers.ts";
@@ -8,13 +20,13 @@ import { EtcdError } from "../errors.ts";
 import type { InvalidValueOptions } from "../invalid-values.ts";
 import { bytesOf } from "../values.ts";
 import type { Change } from "../watcher.ts";
-import { idOf } from "./contents.ts";
-import { Follower } from "./follower.ts";
-import type { Source } from "./source.ts";
+import { keyIdOf } from "./contents.ts";
+import { RangeFollower } from "./follower.ts";
+import type { MirrorSource } from "./source.ts";
 
 /** Options of a mirror. Its `signal` closes it; `timeoutMs` applies to each of its calls. */
 export interface MirrorOptions extends CallOptions, InvalidValueOptions {
-  /** Entries per call when the range is read; default 1,000. */
+  /** The number of entries that one request reads; default 1,000. */
   readonly pageSize?: number | undefined;
 }
 
@@ -23,66 +35,78 @@ export const MIRROR_OPTIONS = ["pageSize", "onInvalid"] as const;
 /** The events of a mirror, with the arguments of their listeners. */
 export interface MirrorEvents<Value> {
   /**
-   * An entry has changed; the mirror has the change already. `previous` is the entry that it had
-   * before.
+   * An entry has changed, and the mirror already has the change. `previous` is the entry that the
+   * mirror had before.
    */
   change: [change: Change<Value>];
   /**
-   * It may miss changes from now on. It keeps its entries, and tries to catch up until it is
-   * closed.
+   * The mirror may miss changes from now on. It keeps its entries, and tries to catch up until it
+   * is closed.
    */
   stale: [reason: Error];
-  /** It has caught up. */
+  /** The mirror has caught up again. */
   synced: [];
 }
 
 /**
  * A copy of a range of keys in memory, which follows the server through lost connections and
  * compactions. It is read like a `Map`, in no particular order, and always has the range as it was
- * at one revision. A key whose value is invalid keeps its last valid one. Values are not copied for
- * each reader: do not change them.
+ * at one revision. A key whose value is invalid keeps its last valid value. Values are not copied
+ * for each reader: do not change them.
  */
 export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
-  readonly #source: Source<Value>;
-  readonly #follower: Follower<Value>;
-  readonly #closed = new AbortController();
+  readonly #source: MirrorSource<Value>;
+  readonly #follower: RangeFollower<Value>;
+  /** The program's signal, which closes the mirror. */
   readonly #signal: AbortSignal | undefined;
   readonly #timeoutMs: number;
-  #isOpen = false;
+  /** Is aborted with the reason when the mirror is closed, which also ends the follower. */
+  readonly #closed = new AbortController();
+
+  /** Whether `open` has succeeded, so that the program has the mirror. */
+  #hasOpened = false;
   #isSynced = false;
   #error: Error | undefined;
-  /** Of those that wait for a revision; called after each change of the state. */
-  readonly #checks = new Set<() => void>();
-  readonly #abort = (): void => this.#close(this.#signal!.reason);
-  readonly #release = (): Promise<void> => this[Symbol.asyncDispose]();
+  /**
+   * One function for each caller that waits in `#untilSynced`. The functions are called whenever
+   * the revision or the state has changed.
+   */
+  readonly #waiters = new Set<() => void>();
 
-  private constructor(source: Source<Value>, options: MirrorOptions) {
+  readonly #onAbort = (): void => this.#close(this.#signal!.reason);
+  readonly #closeHook = (): Promise<void> => this[Symbol.asyncDispose]();
+
+  private constructor(source: MirrorSource<Value>, options: MirrorOptions) {
     super();
     this.#source = source;
     this.#signal = options.signal;
     this.#timeoutMs = options.timeoutMs ?? source.connection.timeoutMs;
-    this.#follower = new Follower(
+    this.#follower = new RangeFollower(
       source,
       { ...options, signal: this.#closed.signal },
       {
-        advanced: (changes) => this.#onAdvance(changes),
-        synced: () => this.#onState(undefined),
-        failed: (error) => this.#onState(error),
+        onAdvanced: (changes) => this.#onAdvanced(changes),
+        onSynced: () => this.#onSynced(),
+        onFailed: (error) => this.#onFailed(error),
       },
     );
   }
 
-  /** Use `etcd.mirror`. */
-  static async open<Value>(source: Source<Value>, options: MirrorOptions): Promise<Mirror<Value>> {
+  /** Reads the range, and resolves when the mirror is in sync. Programs call `etcd.mirror`. */
+  static async open<Value>(
+    source: MirrorSource<Value>,
+    options: MirrorOptions,
+  ): Promise<Mirror<Value>> {
     options.signal?.throwIfAborted();
     const mirror = new Mirror(source, options);
-    options.signal?.addEventListener("abort", mirror.#abort);
-    source.connection.releases.add(mirror.#release);
+    options.signal?.addEventListener("abort", mirror.#onAbort);
+    source.connection.closeHooks.add(mirror.#closeHook);
+
     try {
-      await mirror.#follower.read();
+      await mirror.#follower.readIfNeeded();
       void mirror.#follower.run();
       await mirror.#untilSynced(0, mirror.#timeoutMs, undefined);
-      mirror.#isOpen = true;
+      mirror.#hasOpened = true;
       return mirror;
     } catch (error) {
       mirror.close();
@@ -91,19 +115,19 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   }
 
   /**
-   * Whether it has caught up and, as far as it knows, gets each change as it happens. False after
-   * `close`.
+   * Whether the mirror has caught up and, as far as it knows, gets each change as it happens. Is
+   * false after `close`.
    */
   get isSynced(): boolean {
     return this.#isSynced;
   }
 
-  /** The last failure while it is not in sync; undefined while it is. */
+  /** The latest failure of a stale mirror, or undefined while the mirror is in sync. */
   get error(): Error | undefined {
     return this.#error;
   }
 
-  /** The store revision at which the range was as it is here. */
+  /** The store revision at which the range had exactly the mirror's entries. */
   get revision(): number {
     return this.#follower.contents.revision;
   }
@@ -113,7 +137,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     return this.#follower.contents.entries.size;
   }
 
-  /** The value of a key; undefined if the key does not exist. */
+  /** Returns the value of a key, or undefined if the key does not exist. */
   get(key: string | Uint8Array): Value | undefined {
     return this.entry(key)?.value;
   }
@@ -122,11 +146,10 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     return this.entry(key) !== undefined;
   }
 
-  /** A key with its value, version and revisions; undefined if it does not exist. */
+  /** Returns a key with its value, version and revisions, or undefined if it does not exist. */
   entry(key: string | Uint8Array): Entry<Value> | undefined {
-    return this.#follower.contents.entries.get(
-      idOf(typeof key === "string" ? key : bytesOf(key, "the key")),
-    );
+    const checkedKey = typeof key === "string" ? key : bytesOf(key, "the key");
+    return this.#follower.contents.entries.get(keyIdOf(checkedKey));
   }
 
   *keys(): Generator<string, void> {
@@ -137,7 +160,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     for (const { value } of this.#follower.contents.entries.values()) yield value;
   }
 
-  /** Pairs of key and value, as of a `Map`. */
+  /** Yields each key with its value, as `entries` of a `Map` does. */
   *entries(): Generator<[key: string, value: Value], void> {
     for (const { key, value } of this.#follower.contents.entries.values()) yield [key, value];
   }
@@ -147,16 +170,17 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   }
 
   /**
-   * Resolves when it is in sync and has every write that had ended before this call, of any client.
+   * Resolves when the mirror is in sync, and has every write of any client that was completed
+   * before this call.
    *
-   * @throws EtcdError; the reason of this signal, or of the one that has closed the mirror
+   * @throws EtcdError; the reason of this call's signal, or of the signal that closed the mirror
    */
   async sync(options: CallOptions = {}): Promise<void> {
     checkCallOptions(options, "sync");
     this.#closed.signal.throwIfAborted();
     const { timeoutMs = this.#timeoutMs, signal } = options;
     const deadline = monotonicNow() + timeoutMs;
-    const { revision } = await this.#source.head({ ...options, timeoutMs });
+    const { revision } = await this.#source.readHead({ ...options, timeoutMs });
     await this.#untilSynced(revision, deadline - monotonicNow(), signal);
   }
 
@@ -165,86 +189,103 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     this.#close(new EtcdError("CLIENT_CLOSED", "the mirror is closed"));
   }
 
-  /** Like `close`, for `await using`. */
+  /** Calls `close`, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     this.close();
     return Promise.resolve();
   }
 
+  /** Resolves when the mirror is in sync, and has reached at least this revision. */
   #untilSynced(
     revision: number,
     timeoutMs: number,
     signal: AbortSignal | undefined,
   ): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const end = (settle: () => void): void => {
-        stopTimer(timer);
-        signal?.removeEventListener("abort", check);
-        this.#checks.delete(check);
-        settle();
-      };
-      const check = (): void => {
-        const aborted = [signal, this.#closed.signal].find((each) => each?.aborted);
-        if (aborted !== undefined) end(() => reject(aborted.reason as Error));
-        else if (this.#isSynced && this.revision >= revision) end(resolve);
-        else this.#follower.reach(revision);
-      };
-      const timer = startTimer(timeoutMs, () => end(() => reject(this.#lateError())));
-      signal?.addEventListener("abort", check);
-      this.#checks.add(check);
-      check();
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const stopWaiting = (): void => {
+      stopTimer(timer);
+      signal?.removeEventListener("abort", check);
+      this.#waiters.delete(check);
+    };
+    const check = (): void => {
+      const abortedSignal = [signal, this.#closed.signal].find((each) => each?.aborted);
+      if (abortedSignal !== undefined) {
+        stopWaiting();
+        reject(abortedSignal.reason as Error);
+      } else if (this.#isSynced && this.revision >= revision) {
+        stopWaiting();
+        resolve();
+      } else {
+        this.#follower.advanceTo(revision);
+      }
+    };
+    const timer = startTimer(timeoutMs, () => {
+      stopWaiting();
+      reject(this.#timeoutError());
     });
+
+    signal?.addEventListener("abort", check);
+    this.#waiters.add(check);
+    check();
+    return promise;
   }
 
-  #lateError(): EtcdError {
+  #timeoutError(): EtcdError {
+    const detail = "the mirror has not caught up in time";
     const cause = this.#error;
-    if (cause === undefined) {
-      return new EtcdError("CALL_TIMEOUT", "the mirror has not caught up in time");
-    }
-    return new EtcdError(
-      "CALL_TIMEOUT",
-      `the mirror has not caught up in time, after ${cause.message}`,
-      { cause },
-    );
+    if (cause === undefined) return new EtcdError("CALL_TIMEOUT", detail);
+    return new EtcdError("CALL_TIMEOUT", `${detail}, after ${cause.message}`, { cause });
   }
 
-  #onAdvance(changes: readonly Change<Value>[]): void {
+  #onAdvanced(changes: readonly Change<Value>[]): void {
     for (const change of changes) {
+      // A listener may close the mirror, and no event may follow that.
       if (!this.#closed.signal.aborted) callListeners(() => void this.emit("change", change));
     }
-    this.#checkAll();
+    this.#wakeWaiters();
   }
 
-  #onState(error: Error | undefined): void {
-    if (error instanceof EtcdError && this.#isFinal(error)) return this.#close(error);
+  #onSynced(): void {
     const wasSynced = this.#isSynced;
-    this.#isSynced = error === undefined;
+    this.#isSynced = true;
+    this.#error = undefined;
+    if (!wasSynced) callListeners(() => void this.emit("synced"));
+    this.#wakeWaiters();
+  }
+
+  #onFailed(error: Error): void {
+    if (error instanceof EtcdError && this.#isFatal(error)) {
+      this.#close(error);
+      return;
+    }
+
+    const wasSynced = this.#isSynced;
+    this.#isSynced = false;
     this.#error = error;
-    if (error !== undefined && wasSynced) callListeners(() => void this.emit("stale", error));
-    if (error === undefined && !wasSynced) callListeners(() => void this.emit("synced"));
-    this.#checkAll();
+    if (wasSynced) callListeners(() => void this.emit("stale", error));
+    this.#wakeWaiters();
   }
 
   /**
-   * Once it is open, it outlasts everything but its client. Until then, the caller gets what a
-   * retry does not cure.
+   * Whether a failure closes the mirror. An open mirror outlasts every failure except the end of
+   * its client. During `open`, the caller also gets the errors that a retry is unlikely to cure,
+   * such as a denied permission.
    */
-  #isFinal({ code }: EtcdError): boolean {
-    return (
-      code === "CLIENT_CLOSED" ||
-      (!this.#isOpen && code !== "NOT_CONNECTED" && code !== "REVISION_COMPACTED")
-    );
+  #isFatal({ code }: EtcdError): boolean {
+    if (code === "CLIENT_CLOSED") return true;
+    if (this.#hasOpened) return false;
+    return code !== "NOT_CONNECTED" && code !== "REVISION_COMPACTED";
   }
 
   #close(reason: unknown): void {
     this.#isSynced = false;
-    this.#signal?.removeEventListener("abort", this.#abort);
-    this.#source.connection.releases.delete(this.#release);
+    this.#signal?.removeEventListener("abort", this.#onAbort);
+    this.#source.connection.closeHooks.delete(this.#closeHook);
     this.#closed.abort(reason);
-    this.#checkAll();
+    this.#wakeWaiters();
   }
 
-  #checkAll(): void {
-    for (const check of this.#checks) check();
+  #wakeWaiters(): void {
+    for (const check of this.#waiters) check();
   }
 }

@@ -1,5 +1,8 @@
-/** The range that a mirror copies: its reads, and its events as updates. */
-import { RangeRequest } from "../../../base/proto/generated/etcdserverpb/kv.ts";
+/**
+ * The server's side of a mirror: the range of keys that the mirror copies. This class makes all
+ * reads of that range, and decodes key-values and watch events into updates for the contents.
+ */
+import { RangeRequest, type RangeResponse } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import {
   type Event,
   Event_EventType,
@@ -7,106 +10,120 @@ import {
 } from "../../../base/proto/generated/mvccpb/kv.ts";
 import { callListeners } from "../../listeners.ts";
 import type { CallOptions, Connection } from "../connection.ts";
-import type { KeyRange, View } from "../entries.ts";
+import type { KeyRange, KeyspaceView, StoredRange } from "../entries.ts";
 import { type InvalidValueOptions, reporterOf, skipInvalid } from "../invalid-values.ts";
-import { type ListOptions, pagesOf } from "../listing.ts";
+import { type ListOptions, readPages } from "../listing.ts";
 import { BYTES } from "../values.ts";
-import { type Contents, Replacement, type Update } from "./contents.ts";
+import { type MirrorContents, Replacement, type KeyUpdate } from "./contents.ts";
 
-/** Where the history of a cluster has got to. */
-export interface Head {
+/** The ID of a cluster, and its newest revision. */
+interface ClusterHead {
   readonly clusterId: bigint;
   readonly revision: number;
 }
 
-export class Source<Value> {
+export class MirrorSource<Value> {
   readonly connection: Connection;
-  readonly range: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array };
-  readonly #view: View<Value, never>;
+  readonly range: StoredRange;
+  readonly #view: KeyspaceView<Value, never>;
   readonly #skipInvalid: (error: unknown) => undefined;
 
-  /** @throws TypeError */
+  /** @throws TypeError for an invalid range, or an invalid `onInvalid` */
   constructor(
     connection: Connection,
-    view: View<Value, never>,
+    view: KeyspaceView<Value, never>,
     keys: string | Uint8Array | KeyRange,
     options: InvalidValueOptions,
   ) {
     this.connection = connection;
-    this.range = view.range(keys);
+    this.range = view.storedRange(keys);
     this.#view = view;
     const report = reporterOf(options);
     this.#skipInvalid = skipInvalid((error) => callListeners(() => report(error)));
   }
 
   /**
-   * Includes every write that has ended. Reads one key of the range, so it needs no other
-   * permission.
+   * Reads the newest revision, which includes every write that has completed. The request is for
+   * the first key of the range, so it needs no permission that the mirror does not need anyway.
    */
-  async head(options: CallOptions): Promise<Head> {
+  async readHead(options: CallOptions): Promise<ClusterHead> {
     const request = { ...RangeRequest.create(), key: this.range.key, countOnly: true };
-    const { header } = await this.connection.read(
-      (client, limits) => client.range(request, limits),
-      options,
-    );
+    const { header } = await this.#send(request, options);
     return header!;
   }
 
-  async count(revision: number, options: CallOptions): Promise<number> {
+  /** Returns the number of keys that the range had at a revision. */
+  async countKeys(revision: number, options: CallOptions): Promise<number> {
     const request = { ...RangeRequest.create(), ...this.range, revision, countOnly: true };
-    return (await this.connection.read((client, limits) => client.range(request, limits), options))
-      .count;
+    const { count } = await this.#send(request, options);
+    return count;
   }
 
   /**
-   * Whether the range at a revision is still as in these contents: no key is newer, and none is
-   * missing.
+   * Whether the range at a later revision still equals the contents. That is so if no key was put
+   * after the revision of the contents, and no key was deleted.
    */
   async isUnchangedAt(
     revision: number,
-    contents: Contents<Value>,
+    contents: MirrorContents<Value>,
     options: CallOptions,
   ): Promise<boolean> {
-    const newer = { minModRevision: contents.revision + 1, keysOnly: true, limit: 1 };
-    const request = { ...RangeRequest.create(), ...this.range, ...newer, revision };
-    // The count is that of the whole range, without the filter.
-    const { kvs, count } = await this.connection.read(
-      (client, limits) => client.range(request, limits),
-      options,
-    );
+    const newerKeys = { minModRevision: contents.revision + 1, keysOnly: true, limit: 1 };
+    const request = { ...RangeRequest.create(), ...this.range, ...newerKeys, revision };
+    // `count` ignores the filter and the limit, so the same response also shows a deletion.
+    const { kvs, count } = await this.#send(request, options);
     return kvs.length === 0 && count === contents.storedCount;
   }
 
-  /** Reads all keys at one revision. */
-  async read(old: Contents<Value>, options: ListOptions): Promise<Replacement<Value>> {
-    const replacement = new Replacement(old);
-    for await (const { kvs, revision } of pagesOf(this.connection, this.range, options)) {
-      for (const kv of kvs) replacement.add(await this.#updateOf(kv));
+  /** Reads all keys of the range at one revision, as a replacement for the old contents. */
+  async readAll(
+    oldContents: MirrorContents<Value>,
+    options: ListOptions,
+  ): Promise<Replacement<Value>> {
+    const replacement = new Replacement(oldContents);
+    for await (const { kvs, revision } of readPages(this.connection, this.range, options)) {
+      for (const keyValue of kvs) replacement.add(await this.#decodePut(keyValue));
       replacement.contents.revision = revision;
     }
     return replacement;
   }
 
-  async updatesOf(events: readonly Event[]): Promise<Update<Value>[]> {
-    const updates: Update<Value>[] = [];
+  /** Converts watch events into updates, and reports each invalid value. */
+  async decodeEvents(events: readonly Event[]): Promise<KeyUpdate<Value>[]> {
+    const updates: KeyUpdate<Value>[] = [];
     for (const { type, kv } of events) {
-      updates.push(
-        type === Event_EventType.PUT ? await this.#updateOf(kv!) : this.#without("delete", kv!),
-      );
+      if (type === Event_EventType.PUT) {
+        updates.push(await this.#decodePut(kv!));
+      } else {
+        updates.push(this.#updateWithoutEntry("delete", kv!));
+      }
     }
     return updates;
   }
 
-  async #updateOf(kv: KeyValue): Promise<Update<Value>> {
-    // What is kept is copied: a view would keep its whole response in memory.
-    const value = (this.#view.format as unknown) === BYTES ? new Uint8Array(kv.value) : kv.value;
-    const entry = await this.#view
-      .entry({ ...kv, key: new Uint8Array(kv.key), value })
-      .catch(this.#skipInvalid);
-    return entry === undefined ? this.#without("invalid", kv) : { kind: "put", entry };
+  #send(request: RangeRequest, options: CallOptions): Promise<RangeResponse> {
+    return this.connection.read(
+      (client, attemptOptions) => client.range(request, attemptOptions),
+      options,
+    );
   }
 
-  #without(kind: "invalid" | "delete", { key, modRevision }: KeyValue): Update<Value> {
+  async #decodePut(keyValue: KeyValue): Promise<KeyUpdate<Value>> {
+    // The bytes that the entry keeps are copied. They are a view into the response, and would keep
+    // the whole response in memory.
+    const keepsValueBytes = (this.#view.format as unknown) === BYTES;
+    const value = keepsValueBytes ? new Uint8Array(keyValue.value) : keyValue.value;
+    const copy = { ...keyValue, key: new Uint8Array(keyValue.key), value };
+
+    const entry = await this.#view.decodeEntry(copy).catch(this.#skipInvalid);
+    if (entry === undefined) return this.#updateWithoutEntry("invalid", keyValue);
+    return { kind: "put", entry };
+  }
+
+  #updateWithoutEntry(
+    kind: "invalid" | "delete",
+    { key, modRevision }: KeyValue,
+  ): KeyUpdate<Value> {
     return { kind, keyBytes: key.subarray(this.#view.prefix.length), modRevision };
   }
 }

@@ -1,24 +1,31 @@
 /**
- * Functions that read and write as if they were alone: software transactional memory.
+ * Software transactional memory for `etcd.stm`: it runs a program's function as if no other client
+ * were active. It is the counterpart of `concurrency.NewSTM` in etcd's Go client, always with the
+ * isolation level `SerializableSnapshot`.
  *
- * All reads of an attempt see one revision. The writes are sent in one transaction, on the
- * condition that no key that was read or is written has changed since; if one has, the function is
- * called again. It first waits for the other functions of this client that want the same keys, and
- * for a random time to avoid those of other clients.
+ * All reads of one attempt see the same revision, and its writes are only collected. One etcd
+ * transaction then commits the writes, on the condition that no key that was read or written has
+ * changed since that revision. After a conflict, the function is called again:
+ *
+ * - Before the first retry, it waits for this client's other transactions on the same keys
+ *   (`retry-queues.ts`).
+ * - Before each later retry, it waits for a random time, to avoid the attempts of other clients.
  */
 import { RangeRequest, type RangeResponse } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import { Isolation, StmAttempt, type StmStore, type StmWrite } from "../../stm-attempt.ts";
 import { monotonicNow, pause, within } from "../../timers.ts";
 import type { CallOptions, Connection } from "../connection.ts";
-import { View } from "../entries.ts";
-import { EtcdError } from "../errors.ts";
+import { type KeyspaceView, RAW_VIEW } from "../entries.ts";
+import { EtcdError, hasCode } from "../errors.ts";
 import { Transaction } from "../transaction.ts";
-import { BYTES } from "../values.ts";
-import { type Turn, Turns } from "./turns.ts";
+import { RetryQueues, type RetrySlot } from "./retry-queues.ts";
 
-/** What the function of `stm` reads and writes with. */
+/** The object through which the function of `stm` reads and writes keys. */
 export interface Stm<Value, Input = Value> {
-  /** The value of a key, with the changes of this function; undefined if the key does not exist. */
+  /**
+   * Returns the value of a key, or undefined if the key does not exist. The result includes the
+   * function's own writes.
+   */
   get(key: string | Uint8Array): Promise<Value | undefined>;
   /** Stores a value when the function has ended. */
   put(key: string | Uint8Array, value: Input): void;
@@ -26,21 +33,27 @@ export interface Stm<Value, Input = Value> {
   delete(key: string | Uint8Array): void;
 }
 
+/** The longest random pause before a retry. */
 const BACKOFF_MS_MAX = 1_000;
 
-const TURNS = new WeakMap<Connection, Turns>();
+/** The retry queues of each client, which all of its namespaces share. */
+const RETRY_QUEUES = new WeakMap<Connection, RetryQueues>();
 
+/** A collected write, with the stored key and the encoded value. */
 type Write = StmWrite &
   ({ readonly kind: "put"; readonly value: Uint8Array } | { readonly kind: "delete" });
 
-/** One call of the function, with the keys and values of a namespace. */
+/**
+ * One call of the program's function. `StmAttempt` records the reads and the writes. This class
+ * adds the prefix and the format of a keyspace, and sends the requests.
+ */
 class Attempt<Value, Input> implements Stm<Value, Input> {
   readonly #connection: Connection;
-  readonly #view: View<Value, Input>;
+  readonly #view: KeyspaceView<Value, Input>;
   readonly #options: CallOptions;
   readonly #attempt: StmAttempt<RangeResponse, Write>;
 
-  constructor(connection: Connection, view: View<Value, Input>, options: CallOptions) {
+  constructor(connection: Connection, view: KeyspaceView<Value, Input>, options: CallOptions) {
     this.#connection = connection;
     this.#view = view;
     this.#options = options;
@@ -49,74 +62,78 @@ class Attempt<Value, Input> implements Stm<Value, Input> {
 
   get(key: string | Uint8Array): Promise<Value | undefined> {
     const value = this.#get(key);
-    // When several reads fail together, a function that awaits them in turn never gets to the
-    // second.
+    // The function may start several reads, and await them one after another. If they all fail, it
+    // never awaits the second read, whose error must not become an unhandled rejection.
     value.catch(() => undefined);
     return value;
   }
 
   async #get(key: string | Uint8Array): Promise<Value | undefined> {
-    const stored = this.#view.key(key);
-    const written = this.#attempt.written(stored);
+    const storedKey = this.#view.storedKey(key);
+    const written = this.#attempt.written(storedKey);
     if (written !== undefined) {
-      return written.kind === "put" ? this.#view.value(written) : undefined;
+      return written.kind === "put" ? this.#view.decodeValue(written) : undefined;
     }
-    const { kvs } = await this.#attempt.read(stored).catch((error: unknown) => {
-      this.#attempt.forget(stored); // the function may go on without the key
+
+    const { kvs } = await this.#attempt.read(storedKey).catch((error: unknown) => {
+      // The function may catch the error and continue, so the commit must not depend on this read.
+      this.#attempt.forget(storedKey);
       throw error;
     });
-    return kvs[0] === undefined ? undefined : this.#view.value(kvs[0]);
+    return kvs[0] === undefined ? undefined : this.#view.decodeValue(kvs[0]);
   }
 
   put(key: string | Uint8Array, value: Input): void {
     this.#attempt.write({
       kind: "put",
-      key: this.#view.key(key),
+      key: this.#view.storedKey(key),
       value: this.#view.format.encode(value),
     });
   }
 
   delete(key: string | Uint8Array): void {
-    this.#attempt.write({ kind: "delete", key: this.#view.key(key) });
+    this.#attempt.write({ kind: "delete", key: this.#view.storedKey(key) });
   }
 
   /**
-   * @returns whether the writes were made; without any, the reads were of one revision and nothing
-   *   is left to do
+   * Commits the writes, and returns false after a conflict. An attempt without writes succeeds
+   * without a request, because all of its reads have seen the same revision.
    */
   async commit(): Promise<boolean> {
     if (this.#attempt.writes.length === 0) return true;
-    // The keys have their prefix, and the values are encoded.
-    const stored = new View(new Uint8Array(0), BYTES);
-    let transaction = new Transaction<Uint8Array, unknown[]>(this.#connection, stored);
+
+    let transaction = new Transaction<Uint8Array, unknown[]>(this.#connection, RAW_VIEW);
     for (const { key, operator, modRevision } of await this.#attempt.conditions()) {
       transaction = transaction.if(key, "modRevision", operator, modRevision);
     }
     for (const write of this.#attempt.writes) {
-      if (write.kind === "put") await this.#view.check(write);
-      transaction =
-        write.kind === "put"
-          ? transaction.put(write.key, write.value)
-          : transaction.delete(write.key);
+      if (write.kind === "put") {
+        await this.#view.checkBeforeWrite(write);
+        transaction = transaction.put(write.key, write.value);
+      } else {
+        transaction = transaction.delete(write.key);
+      }
     }
-    return (await transaction.commit(this.#options)).succeeded;
+
+    const { succeeded } = await transaction.commit(this.#options);
+    return succeeded;
   }
 
-  /** A place behind the other functions of the client that write the keys of this one. */
-  takeTurn(): Turn {
-    const turns = TURNS.getOrInsertComputed(this.#connection, () => new Turns());
-    return turns.take(
-      this.#attempt.readKeys,
-      this.#attempt.writes.map(({ key }) => key),
-    );
+  /** Returns a slot behind the client's other transactions that write any key of this attempt. */
+  enqueueForRetry(): RetrySlot {
+    const queues = RETRY_QUEUES.getOrInsertComputed(this.#connection, () => new RetryQueues());
+    const writtenKeys = this.#attempt.writes.map(({ key }) => key);
+    return queues.enqueue(this.#attempt.readKeys, writtenKeys);
   }
 }
 
+/** Returns the store through which an attempt reads its keys. */
 function storeOf(connection: Connection, options: CallOptions): StmStore<RangeResponse> {
   return {
     range: (key, revision = 0) =>
       connection.read(
-        (client, limits) => client.range({ ...RangeRequest.create(), key, revision }, limits),
+        (client, attemptOptions) =>
+          client.range({ ...RangeRequest.create(), key, revision }, attemptOptions),
         options,
       ),
     revisionOf: ({ header }) => header!.revision,
@@ -125,51 +142,58 @@ function storeOf(connection: Connection, options: CallOptions): StmStore<RangeRe
 }
 
 /**
- * Calls a function until its writes were made without a conflict. @throws EtcdError `STM_CONFLICT`
- * after the timeout
+ * Calls `work` until its writes are committed without a conflict, and returns its last result.
+ *
+ * @throws EtcdError, with the code `STM_CONFLICT` if no time is left for another attempt; the error
+ *   of `work`; the signal's reason
  */
 export async function runStm<Value, Input, Result>(
   connection: Connection,
-  view: View<Value, Input>,
+  view: KeyspaceView<Value, Input>,
   work: (stm: Stm<Value, Input>) => Promise<Result> | Result,
   { timeoutMs = connection.timeoutMs, signal }: CallOptions,
 ): Promise<Result> {
   const deadline = monotonicNow() + timeoutMs;
-  let turn: Turn | undefined;
+  let slot: RetrySlot | undefined;
   try {
-    for (let attempts = 1; ; attempts++) {
-      const start = monotonicNow();
+    for (let attemptCount = 1; ; attemptCount++) {
+      // 1. Run the function, and try to commit its writes.
+      const startedAt = monotonicNow();
       const attempt = new Attempt(connection, view, {
-        timeoutMs: deadline - start,
-        ...(signal && { signal }),
+        timeoutMs: deadline - startedAt,
+        ...(signal ? { signal } : {}),
       });
       try {
         const result = await work(attempt);
         if (await attempt.commit()) return result;
       } catch (error) {
-        // The revision of the reads was compacted while the function was busy.
-        if (!(error instanceof EtcdError) || error.code !== "REVISION_COMPACTED") throw error;
+        // If the revision of the reads was compacted while the function ran, a retry helps, too.
+        if (!hasCode(error, "REVISION_COMPACTED")) throw error;
       }
-      const tookMs = Math.min(monotonicNow() - start, BACKOFF_MS_MAX);
-      // An attempt that the deadline interrupts would leave the caller in doubt about its writes.
-      const leftMs = deadline - monotonicNow() - tookMs;
-      if (turn === undefined) {
-        turn = attempt.takeTurn();
-        await within(turn.begun, monotonicNow() + leftMs, signal);
-      } else if (leftMs > 0) {
-        await pause(
-          Math.random() * Math.min(tookMs * 2 ** attempts, BACKOFF_MS_MAX, leftMs),
-          signal,
-        );
+
+      // 2. Wait, but leave as much time for the next attempt as this attempt has taken. An attempt
+      //    that the deadline interrupts would leave the caller in doubt about its writes.
+      const attemptMs = Math.min(monotonicNow() - startedAt, BACKOFF_MS_MAX);
+      const spareMs = deadline - monotonicNow() - attemptMs;
+      if (slot === undefined) {
+        slot = attempt.enqueueForRetry();
+        await within(slot.begun, monotonicNow() + spareMs, signal);
+      } else if (spareMs > 0) {
+        const backoffMs = Math.min(attemptMs * 2 ** attemptCount, BACKOFF_MS_MAX, spareMs);
+        await pause(Math.random() * backoffMs, signal);
       }
       signal?.throwIfAborted();
-      if (monotonicNow() + tookMs < deadline) continue;
-      throw new EtcdError(
-        "STM_CONFLICT",
-        `the keys were changed by others in each of ${attempts} attempts`,
-      );
+
+      // 3. Give up if the next attempt would not end in time.
+      const hasTimeForAttempt = monotonicNow() + attemptMs < deadline;
+      if (!hasTimeForAttempt) {
+        throw new EtcdError(
+          "STM_CONFLICT",
+          `the keys were changed by others in each of ${attemptCount} attempts`,
+        );
+      }
     }
   } finally {
-    turn?.end();
+    slot?.end();
   }
 }

@@ -1,4 +1,7 @@
-/** Users and roles. */
+/**
+ * Users and roles as objects. Such an object has only a name, and each of its methods calls the
+ * Auth service. So the user or the role need not exist at the server until `create` is called.
+ */
 import { toBuffer } from "./keys.ts";
 import type { ICallOptions } from "./options.ts";
 import { Range, strictRange } from "./range.ts";
@@ -16,20 +19,12 @@ export interface IPermissionResult {
   range: Range;
 }
 
-const rangeOf = (request: IPermissionRequest): Range =>
-  strictRange(
-    (request as { readonly range?: Range }).range ??
-      toBuffer((request as { readonly key: string }).key),
-  );
-
 /** A user or a role. */
 interface Named {
   readonly name: string;
 }
 
-const nameOf = (named: string | Named): string => (typeof named === "object" ? named.name : named);
-
-/** A role: permissions for the users that have it. */
+/** A role, which gives its permissions to the users that have it. */
 export class Role {
   readonly name: string;
   readonly #client: AuthClient;
@@ -49,13 +44,13 @@ export class Role {
     return this;
   }
 
-  /** Removes permissions. Their ranges must be those that were granted. */
+  /** Removes permissions, one at a time. Each range must equal a range that was granted. */
   async revoke(
     req: IPermissionRequest | IPermissionRequest[],
     options?: ICallOptions,
   ): Promise<this> {
-    for (const each of [req].flat()) {
-      const { start, end } = rangeOf(each);
+    for (const request of [req].flat()) {
+      const { start, end } = rangeOf(request);
       await this.#client.roleRevokePermission(
         { role: this.name, key: start, range_end: end },
         options,
@@ -64,14 +59,14 @@ export class Role {
     return this;
   }
 
-  /** Adds permissions. */
+  /** Adds permissions, one at a time. */
   async grant(
     req: IPermissionRequest | IPermissionRequest[],
     options?: ICallOptions,
   ): Promise<this> {
-    for (const each of [req].flat()) {
-      const { start, end } = rangeOf(each);
-      const perm = { permType: each.permission, key: start, range_end: end };
+    for (const request of [req].flat()) {
+      const { start, end } = rangeOf(request);
+      const perm = { permType: request.permission, key: start, range_end: end };
       await this.#client.roleGrantPermission({ name: this.name, perm }, options);
     }
     return this;
@@ -136,4 +131,14 @@ export class User {
     await this.#client.userRevokeRole({ name: this.name, role: nameOf(role) }, options);
     return this;
   }
+}
+
+/** Returns the keys that a permission is for: its range, or else its single key. */
+function rangeOf(request: IPermissionRequest): Range {
+  const { range, key } = request as { readonly range?: Range; readonly key: Buffer | string };
+  return strictRange(range ?? toBuffer(key));
+}
+
+function nameOf(userOrRole: string | Named): string {
+  return typeof userOrRole === "object" ? userOrRole.name : userOrRole;
 }

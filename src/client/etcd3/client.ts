@@ -1,4 +1,19 @@
-/** The client: the namespace of all keys, and the services for the cluster. */
+/**
+ * The entry point of `walnut/etcd3`, an adapter that gives Walnut's client the interface of the npm
+ * package `etcd3`. A program that was written for that package only has to change its import.
+ *
+ * The published names and the form of the messages are therefore those of `etcd3`, even where they
+ * are misspelt or misleading. `docs/develop/etcd3.md` lists where the behaviour differs on
+ * purpose.
+ *
+ * A call passes through three layers:
+ *
+ * 1. `Namespace` returns a builder (`builders/`), which collects a request and adds the prefix.
+ * 2. A service client (`rpc/services.ts`) names the gRPC method.
+ * 3. The `ConnectionPool` encodes the request, and sends it through `Client` or to a test's mock.
+ *
+ * Leases, locks, elections and software transactions (`coordination/`) use the same layers.
+ */
 import type { Optional } from "../../base/input/optional.ts";
 import { Role, User } from "./auth.ts";
 import { Namespace } from "./namespace.ts";
@@ -13,7 +28,7 @@ export class Etcd3 extends Namespace {
   readonly maintenance: MaintenanceClient;
   readonly cluster: ClusterClient;
 
-  /** @param options default: one host, `127.0.0.1:2379` */
+  /** Creates a client. Without options, it uses the host `127.0.0.1:2379`. */
   constructor(options?: Optional<IOptions>) {
     const pool = new ConnectionPool(options ?? { hosts: DEFAULT_HOST });
     super(Buffer.alloc(0), pool);
@@ -26,6 +41,7 @@ export class Etcd3 extends Namespace {
     return (await this.auth.roleList()).roles.map((name) => this.role(name));
   }
 
+  /** Returns an object for the role of this name, without a call to the server. */
   role(name: string): Role {
     return new Role(this.auth, name);
   }
@@ -34,11 +50,12 @@ export class Etcd3 extends Namespace {
     return (await this.auth.userList()).users.map((name) => this.user(name));
   }
 
+  /** Returns an object for the user of this name, without a call to the server. */
   user(name: string): User {
     return new User(this.auth, name);
   }
 
-  /** Calls `callable` instead of a server, until `unmock`. For tests without a server. */
+  /** Sends all calls to `callable` instead of a server, until `unmock`. This is meant for tests. */
   mock<T extends Partial<ICallable<never>>>(callable: T): T {
     this.pool.mock(callable);
     return callable;
@@ -49,8 +66,8 @@ export class Etcd3 extends Namespace {
   }
 
   /**
-   * Closes the connections, and ends the watches, leases, locks and campaigns of this client. What
-   * depends on a lease is deleted when its TTL has passed.
+   * Closes the connections, and ends the watches, leases, locks and campaigns of this client. The
+   * leases are not revoked, so their keys remain until the TTL has passed.
    */
   close(): void {
     this.pool.close();

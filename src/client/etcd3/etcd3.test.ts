@@ -177,16 +177,16 @@ test("leases are renewed while a test replaces the global timers", async (t) => 
 });
 
 /**
- * A client whose streams are mocks. @param answers what a stream does with each request, one after
- * the other
+ * A client whose streams are mocks. @param responders what a stream does with each request, one
+ * after the other
  */
-function withMockStreams(answers: ((stream: EventEmitter, request: unknown) => void)[]): Etcd3 {
+function withMockStreams(responders: ((stream: EventEmitter, request: unknown) => void)[]): Etcd3 {
   const client = new Etcd3();
   client.mock({
     exec: () => Promise.resolve({ ID: "7", TTL: "60" }) as never,
     withConnection: () => {
       const stream = new EventEmitter();
-      const write = (request: unknown): void => answers.shift()!(stream, request);
+      const write = (request: unknown): void => responders.shift()!(stream, request);
       return Promise.resolve(Object.assign(stream, { write, cancel: () => undefined })) as never;
     },
   });

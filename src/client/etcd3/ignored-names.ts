@@ -1,23 +1,33 @@
 /**
- * Names that the client ignores, as `etcd3` does. Packages pass their own settings along with the
- * client's, so only a name that the program seems to rely on gets a warning, once in a process.
+ * Warns about options and request fields that have no effect.
+ *
+ * npm `etcd3` ignores unknown names, and packages pass their own settings along with the client's.
+ * So an unknown name cannot be an error here, and most unknown names deserve no warning either.
+ * Only a name that the program seems to rely on gets a warning, once in each process.
  */
 import { closestWord } from "../../base/display/closest-word.ts";
 
-const warned = new Set<string>();
+const emittedWarnings = new Set<string>();
 
-/** @param what such as `the option "x"` */
-export function warnOfIgnored(what: string, advice: string): void {
-  const text = `walnut/etcd3 ignores ${what}; ${advice}`;
-  if (warned.has(text)) return;
-  warned.add(text);
+/**
+ * Emits a process warning that something is ignored, unless the same warning was emitted before.
+ *
+ * @param subject names what is ignored, such as `the option "x"`
+ */
+export function warnOfIgnored(subject: string, advice: string): void {
+  const text = `walnut/etcd3 ignores ${subject}; ${advice}`;
+  if (emittedWarnings.has(text)) return;
+  emittedWarnings.add(text);
   process.emitWarning(text);
 }
 
-/** Warns if an unknown name resembles a known one. @param kind such as `option` */
-export function warnIfMisspelt(kind: string, name: string, known: Iterable<string>): void {
-  const meant = closestWord(name, known);
-  if (meant !== undefined) {
-    warnOfIgnored(`the ${kind} ${JSON.stringify(name)}`, `did you mean "${meant}"?`);
-  }
+/**
+ * Warns if an unknown name resembles a known name.
+ *
+ * @param kind says what the name is, such as "option"
+ */
+export function warnIfMisspelt(kind: string, name: string, knownNames: Iterable<string>): void {
+  const similarName = closestWord(name, knownNames);
+  if (similarName === undefined) return;
+  warnOfIgnored(`the ${kind} ${JSON.stringify(name)}`, `did you mean "${similarName}"?`);
 }

@@ -1,4 +1,7 @@
-/** Keys with a common prefix, and everything that can be done with them. */
+/**
+ * The calls that a program makes on keys. `Etcd3` is the namespace with an empty prefix. Most
+ * methods send nothing: they return a builder or another object, which makes the calls.
+ */
 import type { Optional } from "../../base/input/optional.ts";
 import {
   ComparatorBuilder,
@@ -11,7 +14,7 @@ import { Election } from "./coordination/election.ts";
 import { type ILeaseOptions, Lease } from "./coordination/lease.ts";
 import { Lock } from "./coordination/lock.ts";
 import { Isolation, type ISTMOptions, SoftwareTransaction } from "./coordination/stm.ts";
-import { KeySpace, toBuffer } from "./keys.ts";
+import { NamespacePrefix, toBuffer } from "./keys.ts";
 import type { IOptions } from "./options.ts";
 import { type Rangable, Range } from "./range.ts";
 import type { ConnectionPool } from "./rpc/connection-pool.ts";
@@ -19,19 +22,22 @@ import { KVClient, LeaseClient, WatchClient } from "./rpc/services.ts";
 import { WatchBuilder } from "./watch.ts";
 
 /**
- * Keys with a common prefix, which is added to each key of a call and removed from those of its
- * response.
+ * The keys that have a common prefix. The prefix is added to the keys of each request, and removed
+ * from the keys that `getAll` and watches return.
  */
 export class Namespace {
   readonly prefix: Buffer;
-  /** The options of the client, as the program gave them. Not enumerable: they may have a password. */
+  /**
+   * The options of the client, as the program gave them. The property is not enumerable, because
+   * the options may have a password.
+   */
   declare readonly options: IOptions;
-  /** The calls of the services, without the prefix. */
+  /** The raw calls of the KV service. Like the other service clients, it adds no prefix. */
   readonly kv: KVClient;
   readonly leaseClient: LeaseClient;
   readonly watchClient: WatchClient;
   protected readonly pool: ConnectionPool;
-  readonly #keys: KeySpace;
+  readonly #namespacePrefix: NamespacePrefix;
 
   protected constructor(prefix: Buffer, pool: ConnectionPool) {
     this.prefix = prefix;
@@ -44,44 +50,47 @@ export class Namespace {
     this.kv = new KVClient(pool);
     this.leaseClient = new LeaseClient(pool);
     this.watchClient = new WatchClient(pool);
-    this.#keys = new KeySpace(prefix);
+    this.#namespacePrefix = new NamespacePrefix(prefix);
   }
 
-  /** Reads one key. */
+  /** Begins a read of one key. */
   get(key: string | Buffer): SingleRangeBuilder {
-    return new SingleRangeBuilder(this.kv, this.#keys, key);
+    return new SingleRangeBuilder(this.kv, this.#namespacePrefix, key);
   }
 
-  /** Reads many keys. */
+  /** Begins a read of several keys. */
   getAll(): MultiRangeBuilder {
-    return new MultiRangeBuilder(this.kv, this.#keys);
+    return new MultiRangeBuilder(this.kv, this.#namespacePrefix);
   }
 
+  /** Begins a put. */
   put(key: string | Buffer): PutBuilder {
-    return new PutBuilder(this.kv, this.#keys, key);
+    return new PutBuilder(this.kv, this.#namespacePrefix, key);
   }
 
+  /** Begins a delete. Select its keys with `key`, `prefix`, `inRange` or `all`. */
   delete(): DeleteBuilder {
     if (arguments.length > 0) {
       throw new TypeError("delete() takes no key: continue with key() or prefix()");
     }
-    return new DeleteBuilder(this.kv, this.#keys);
+    return new DeleteBuilder(this.kv, this.#namespacePrefix);
   }
 
   /**
-   * A lease that is renewed until it is revoked or released. @param ttl in seconds, at least 1; a
-   * fraction is dropped
+   * Grants a lease, and renews it until it is revoked or released.
+   *
+   * @param ttl the TTL in seconds, at least 1. A fraction is dropped.
    */
   lease(ttl: number, options?: ILeaseOptions): Lease {
-    return new Lease(this.pool, this.#keys, ttl, options);
+    return new Lease(this.pool, this.#namespacePrefix, ttl, options);
   }
 
-  /** A lock that one client at a time can hold. */
+  /** Returns a lock that one client at a time can hold. Take it with `acquire` or `do`. */
   lock(key: string | Buffer): Lock {
-    return new Lock(this.pool, this.#keys, key);
+    return new Lock(this.pool, this.#namespacePrefix, key);
   }
 
-  /** A software transaction. */
+  /** Returns a software transaction. Run it with `transact`. */
   stm(options?: Optional<ISTMOptions>): SoftwareTransaction {
     const settings = {
       ...options,
@@ -89,7 +98,7 @@ export class Namespace {
       prefetch: options?.prefetch ?? [],
       retries: options?.retries ?? 3,
     };
-    return new SoftwareTransaction(settings, this.#keys, this.kv);
+    return new SoftwareTransaction(settings, this.#namespacePrefix, this.kv);
   }
 
   /** Begins a transaction with a condition. */
@@ -99,23 +108,29 @@ export class Namespace {
     cmp: keyof typeof comparator,
     value: string | Buffer | number,
   ): ComparatorBuilder {
-    return new ComparatorBuilder(this.kv, this.#keys).and(key, column, cmp, value);
+    return new ComparatorBuilder(this.kv, this.#namespacePrefix).and(key, column, cmp, value);
   }
 
+  /** Begins the description of a watch. */
   watch(): WatchBuilder {
-    return new WatchBuilder(this.watchClient, this.#keys);
+    return new WatchBuilder(this.watchClient, this.#namespacePrefix);
   }
 
+  /** Does the same as `Range.from`. The range does not get the namespace's prefix. */
   range(r: Rangable): Range {
     return Range.from(r);
   }
 
-  /** The keys of this namespace that begin with `prefix`. */
+  /** Returns a namespace of those keys of this namespace that begin with `prefix`. */
   namespace(prefix: string | Buffer): Namespace {
     return new Namespace(Buffer.concat([this.prefix, toBuffer(prefix)]), this.pool);
   }
 
-  /** @param ttl how long a leader that has died keeps the leadership, in seconds; default: 60 */
+  /**
+   * Returns the election of this name.
+   *
+   * @param ttl how long a leader that has died keeps the leadership, in seconds; default: 60
+   */
   election(name: string, ttl?: number): Election {
     return new Election(this, name, ttl);
   }

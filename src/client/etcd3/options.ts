@@ -1,8 +1,11 @@
-/** Options of the client and of its calls, and what they mean to the client below. */
+/**
+ * The options of npm `etcd3`, and their translation into the options of `Client`. Like `etcd3`, the
+ * adapter is lenient: it ignores unknown options, and accepts durations as text.
+ */
 import { splitEndpoints } from "../endpoint.ts";
 import type { Optional } from "../../base/input/optional.ts";
 import type { ClientOptions } from "../client.ts";
-import { warnIfMisspelt, warnOfIgnored } from "./ignored.ts";
+import { warnIfMisspelt, warnOfIgnored } from "./ignored-names.ts";
 import type { CallContext } from "./rpc/call-context.ts";
 import { textOf } from "./rpc/field-values.ts";
 
@@ -17,7 +20,7 @@ export interface ICallOptions {
 /** Options of calls, or a function that returns them for each call. */
 export type CallOptionsFactory = ICallOptions | ((context: CallContext) => ICallOptions);
 
-/** Runs calls, for example with retries. The policies of npm `cockatiel` are of this kind. */
+/** Wraps calls, for example to retry them. The policies of npm `cockatiel` have this interface. */
 export interface IFaultPolicy {
   execute<T>(
     call: (context: { signal: AbortSignal }) => PromiseLike<T> | T,
@@ -25,14 +28,14 @@ export interface IFaultPolicy {
   ): Promise<T>;
 }
 
-/** Options of the client. Others are ignored, and `null` is the same as leaving one out. */
+/** Options of the client. Unknown options are ignored, and so is an option that is `null`. */
 export interface IOptions {
   /**
-   * `HOST:PORT`, `http://HOST:PORT` or `https://HOST:PORT`; one or several. Default:
+   * One or several hosts, each as `HOST:PORT`, `http://HOST:PORT` or `https://HOST:PORT`. Default:
    * `127.0.0.1:2379`.
    */
   hosts: string[] | string;
-  /** PEM files for TLS. With them, all hosts use TLS. */
+  /** Certificates and a key in PEM format. If this option is set, all hosts use TLS. */
   credentials?:
     | {
         rootCertificate: Buffer;
@@ -51,19 +54,19 @@ export interface IOptions {
         callOptions?: CallOptionsFactory | undefined;
       }
     | undefined;
-  /** Options of each call. Those of a single call take precedence. */
+  /** Default options of all calls. The options that are passed to a call take precedence. */
   defaultCallOptions?: CallOptionsFactory | undefined;
   /** How long a call waits for a connection, in milliseconds. Default: 5,000. */
   dialTimeout?: number | undefined;
   /**
    * Channel options of gRPC. `grpc.keepalive_time_ms`, `grpc.keepalive_timeout_ms` and
-   * `grpc.ssl_target_name_override` have an effect; the others are ignored.
+   * `grpc.ssl_target_name_override` have an effect, and all other options are ignored.
    */
   grpcOptions?: Readonly<Record<string, unknown>> | undefined;
   /**
-   * `global` runs each call: a policy with retries also repeats writes. `host` and `watchBackoff`
-   * are accepted and ignored, because the client itself prefers hosts that answer, and reopens
-   * watches.
+   * The policy `global` wraps each call, so a policy with retries also repeats writes. `host` and
+   * `watchBackoff` are accepted and ignored, because the client itself prefers hosts that respond,
+   * and reopens watches.
    */
   faultHandling?:
     | {
@@ -74,10 +77,17 @@ export interface IOptions {
     | undefined;
 }
 
+/** The options of one call, in the form that `Client` takes. */
+interface ClientCallOptions {
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
 const DIAL_TIMEOUT_MS = 5_000;
 export const DEFAULT_HOST = "127.0.0.1:2379";
 
-const KNOWN: Readonly<Record<keyof IOptions, true>> = {
+/** The type makes the compiler check that no option is missing here. */
+const KNOWN_OPTIONS: Readonly<Record<keyof IOptions, true>> = {
   hosts: true,
   credentials: true,
   auth: true,
@@ -87,26 +97,48 @@ const KNOWN: Readonly<Record<keyof IOptions, true>> = {
   faultHandling: true,
 };
 
-/** Each address of gRPC's lists, `ipv4:A,B` and `ipv6:A,B`, is a host. */
+const CALL_OPTIONS = ["deadline", "signal"];
+
+/** The call options that have an effect in `etcd3`, because it uses grpc-js, and have none here. */
+const GRPC_JS_OPTIONS = [
+  "credentials",
+  "host",
+  "interceptors",
+  "interceptor_providers",
+  "parent",
+  "propagate_flags",
+];
+
+/** The start of an address list of gRPC. `ipv4:2379` is no list, but a host with a port. */
+const ADDRESS_LIST_SCHEME = /^ipv[46]:(?!\d+$)/;
+
+/** Returns all hosts. Each address in a list of gRPC, `ipv4:A,B` or `ipv6:A,B`, is a host. */
 export function hostsOf({ hosts }: Optional<IOptions>): readonly string[] {
-  return [hosts ?? DEFAULT_HOST]
-    .flat()
-    .flatMap((host) => splitEndpoints(host.replace(/^ipv[46]:(?!\d+$)/, "")));
+  const hostLists = [hosts ?? DEFAULT_HOST].flat();
+  return hostLists.flatMap((list) => splitEndpoints(list.replace(ADDRESS_LIST_SCHEME, "")));
 }
 
-/** @throws TypeError without hosts */
+/**
+ * Translates the program's options for `Client`, and warns about misspelt options.
+ *
+ * @throws TypeError if the list of hosts is empty
+ */
 export function clientOptionsOf(options: Optional<IOptions>): ClientOptions {
   for (const name of Object.keys(options)) {
-    if (!Object.hasOwn(KNOWN, name)) warnIfMisspelt("option", name, Object.keys(KNOWN));
+    if (!Object.hasOwn(KNOWN_OPTIONS, name)) {
+      warnIfMisspelt("option", name, Object.keys(KNOWN_OPTIONS));
+    }
   }
   const hosts = hostsOf(options);
   if (hosts.length === 0) throw new TypeError("hosts is empty: name at least one host");
+
   const { credentials, auth, grpcOptions, defaultCallOptions } = options;
   const dialTimeoutMs = durationOf(options.dialTimeout) ?? DIAL_TIMEOUT_MS;
   const keepAliveMs = durationOf(grpcOptions?.["grpc.keepalive_time_ms"]);
   const keepAliveTimeoutMs = durationOf(grpcOptions?.["grpc.keepalive_timeout_ms"]);
+  const serverName = grpcOptions?.["grpc.ssl_target_name_override"];
   return {
-    // With credentials, a host without https:// uses TLS, too.
+    // With credentials, all hosts use TLS, so the scheme `http://` is dropped.
     endpoints: credentials ? hosts.map((host) => host.replace(/^http:\/\//, "")) : hosts,
     dialTimeoutMs,
     connectTimeoutMs: dialTimeoutMs,
@@ -114,25 +146,27 @@ export function clientOptionsOf(options: Optional<IOptions>): ClientOptions {
     ...(keepAliveMs === undefined ? {} : { keepAliveMs }),
     ...(keepAliveTimeoutMs === undefined ? {} : { keepAliveTimeoutMs }),
     ...(auth ? { user: userOf(auth, defaultCallOptions) } : {}),
-    ...(credentials
-      ? { tls: tlsOf(credentials, grpcOptions?.["grpc.ssl_target_name_override"]) }
-      : {}),
+    ...(credentials ? { tls: tlsOf(credentials, serverName) } : {}),
   };
 }
 
-/** Milliseconds as a number or as text; `undefined` unless they are positive. */
+/** Reads milliseconds from a number or from text. Returns undefined unless they are positive. */
 function durationOf(value: unknown): number | undefined {
   return Number(value) > 0 ? Number(value) : undefined;
 }
 
+/** Returns the user for `Client`. The call options of its login are resolved for each login. */
 function userOf(
   auth: NonNullable<IOptions["auth"]>,
   defaults: CallOptionsFactory | undefined,
 ): NonNullable<ClientOptions["user"]> {
   const params = { name: textOf(auth.username) ?? "", password: textOf(auth.password) ?? "" };
   const context = { service: "Auth", method: "authenticate", isStream: false, params } as const;
-  const own = (): ICallOptions => resolveCallOptions(undefined, auth.callOptions, context);
-  return { ...params, loginOptions: () => timeoutOf(resolveCallOptions(own(), defaults, context)) };
+  const loginOptions = (): ClientCallOptions => {
+    const authOptions = resolveCallOptions(undefined, auth.callOptions, context);
+    return clientCallOptionsOf(resolveCallOptions(authOptions, defaults, context));
+  };
+  return { ...params, loginOptions };
 }
 
 function tlsOf(
@@ -147,48 +181,39 @@ function tlsOf(
   };
 }
 
-/** The options of one call: its own, and the defaults for what it leaves out. */
+/** Returns the options of one call: its own options, and the defaults for all others. */
 export function resolveCallOptions(
-  own: ICallOptions | undefined,
+  ownOptions: ICallOptions | undefined,
   defaults: CallOptionsFactory | undefined,
   context: CallContext,
 ): ICallOptions {
-  return { ...(typeof defaults === "function" ? defaults(context) : defaults), ...own };
+  const defaultOptions = typeof defaults === "function" ? defaults(context) : defaults;
+  return { ...defaultOptions, ...ownOptions };
 }
 
-const CALL_OPTIONS = ["deadline", "signal"];
-/** Call options that have an effect in `etcd3`, and none here. */
-const GRPC_JS_OPTIONS = [
-  "credentials",
-  "host",
-  "interceptors",
-  "interceptor_providers",
-  "parent",
-  "propagate_flags",
-];
-
-/** The options of a call for the client below. */
-export function timeoutOf(options: ICallOptions): {
-  readonly timeoutMs: number;
-  readonly signal?: AbortSignal | undefined;
-} {
+/** Translates the options of a call for `Client`, and warns about options without an effect. */
+export function clientCallOptionsOf(options: ICallOptions): ClientCallOptions {
   for (const [name, value] of Object.entries(options) as [string, unknown][]) {
-    if (CALL_OPTIONS.includes(name) || !value || (Array.isArray(value) && value.length === 0)) {
-      continue;
-    }
+    const isUnset = !value || (Array.isArray(value) && value.length === 0);
+    if (isUnset || CALL_OPTIONS.includes(name)) continue;
+
     if (GRPC_JS_OPTIONS.includes(name)) {
       warnOfIgnored(`the call option "${name}"`, "it does not use grpc-js");
-    } else warnIfMisspelt("call option", name, CALL_OPTIONS);
+    } else {
+      warnIfMisspelt("call option", name, CALL_OPTIONS);
+    }
   }
+
   const { deadline, signal } = options;
   return { timeoutMs: timeLeftUntil(deadline), ...(signal ? { signal } : {}) };
 }
 
-/** In milliseconds. A deadline that is missing, or is no time, sets no limit. */
+/** Returns the milliseconds until a deadline. A missing or invalid deadline sets no limit. */
 function timeLeftUntil(deadline: ICallOptions["deadline"] | null): number {
   if (deadline === undefined || deadline === null) return Number.POSITIVE_INFINITY;
   const time = Number(deadline);
   if (Number.isNaN(time)) return Number.POSITIVE_INFINITY;
-  // The caller's clock, even if a test replaced it: the deadline was computed with it.
+  // A test may have replaced `Date`. It is still the right clock, because the program has computed
+  // the deadline with it.
   return time - Date.now();
 }

@@ -1,4 +1,7 @@
-/** A range of keys, from `start` up to but not including `end`. */
+/**
+ * Ranges of keys, with the conventions of etcd's requests: an empty end selects the single key
+ * `start`, and an end of one zero byte selects all keys from `start` on.
+ */
 import { hasKey } from "../../base/key-ranges.ts";
 import { checkOptions } from "../options.ts";
 import { EMPTY, NO_END, prefixEndOf, toBuffer } from "./keys.ts";
@@ -11,20 +14,8 @@ export type Rangable =
   | { start: string | Buffer; end: string | Buffer }
   | { prefix: string | Buffer };
 
-/** An empty bound is larger than every key. */
-function compareBounds(a: Buffer, b: Buffer): number {
-  if (a.length === 0 || b.length === 0) return Number(a.length === 0) - Number(b.length === 0);
-  return Buffer.compare(a, b);
-}
-
-/** The first key after a range; empty if there is none. */
-function limitOf({ start, end }: Range): Buffer {
-  if (end.length === 0) return Buffer.concat([start, NO_END]);
-  return end.equals(NO_END) ? EMPTY : end;
-}
-
 /**
- * Keys from `start` up to but not including `end`. Without an end, the range is the single key
+ * The keys from `start` up to but not including `end`. Without an end, the range is the single key
  * `start`.
  */
 export class Range {
@@ -36,18 +27,17 @@ export class Range {
     this.end = toBuffer(end);
   }
 
-  /** All keys that begin with `prefix`; every key when it is empty. */
+  /** Returns the range of all keys that begin with `prefix`. An empty prefix selects every key. */
   static prefix(prefix: string | Buffer): Range {
+    // An empty array would be converted to an empty prefix, and so select every key.
     if (Array.isArray(prefix) && prefix.length === 0) {
       throw new TypeError("expected a prefix, found an empty array");
     }
-    return new Range(
-      toBuffer(prefix).length === 0 ? NO_END : prefix,
-      prefixEndOf(toBuffer(prefix)),
-    );
+    const bytes = toBuffer(prefix);
+    return new Range(bytes.length === 0 ? NO_END : bytes, prefixEndOf(bytes));
   }
 
-  /** The range that `value` describes. */
+  /** Returns the range that `value` describes. */
   static from(value: Rangable): Range {
     if (value instanceof Range) return value;
     if (typeof value === "string" || value instanceof Uint8Array) return new Range(value);
@@ -59,21 +49,37 @@ export class Range {
     return hasKey({ key: this.start, rangeEnd: this.end }, toBuffer(value));
   }
 
-  /** -1 if this range is before the other one, 1 if it is after it, 0 if they have a key in common. */
+  /** Returns -1 if this range is before `other`, 1 if it is after `other`, and 0 if they overlap. */
   compare(other: Range): number {
-    if (compareBounds(limitOf(this), other.start) <= 0) return -1;
-    if (compareBounds(limitOf(other), this.start) <= 0) return 1;
+    if (compareBounds(exclusiveEndOf(this), other.start) <= 0) return -1;
+    if (compareBounds(exclusiveEndOf(other), this.start) <= 0) return 1;
     return 0;
   }
 }
 
 /**
- * Like `Range.from`, for keys to delete or to permit. @throws TypeError for a name that it would
- * ignore
+ * Does the same as `Range.from`, for keys to delete or to permit. A misspelt field must not select
+ * other keys than the program intends there.
+ *
+ * @throws TypeError for a field that `Range.from` would ignore
  */
 export function strictRange(value: Rangable): Range {
   if (typeof value === "object" && !ArrayBuffer.isView(value)) {
     checkOptions(value, "prefix" in value ? ["prefix"] : ["start", "end"], "a range");
   }
   return Range.from(value);
+}
+
+/** Returns the first key after a range, or an empty buffer if the range has no upper bound. */
+function exclusiveEndOf({ start, end }: Range): Buffer {
+  const isSingleKey = end.length === 0;
+  if (isSingleKey) return Buffer.concat([start, NO_END]);
+  return end.equals(NO_END) ? EMPTY : end;
+}
+
+/** Compares two bounds as `Buffer.compare` does, except that an empty bound is after every key. */
+function compareBounds(a: Buffer, b: Buffer): number {
+  if (a.length === 0) return b.length === 0 ? 0 : 1;
+  if (b.length === 0) return -1;
+  return Buffer.compare(a, b);
 }

@@ -1,17 +1,22 @@
 /**
- * Watches as event emitters.
+ * Watches as event emitters. A `WatchBuilder` collects the request, and a `Watcher` emits the
+ * changes. Each watcher has its own `WatchStream` (`rpc/watch-stream.ts`), which resumes the watch
+ * after a lost connection, or else the stream of a test's mock.
  *
- * Invariants: events arrive in the order of their revisions, without gaps and without duplicates,
- * also over the loss of a connection. After `error` or `end` nothing more arrives.
+ * Invariants:
+ *
+ * - Events arrive in the order of their revisions, without gaps and without duplicates, even if the
+ *   connection is lost in between.
+ * - No further response is processed after `error` or `end`.
  */
 import { EventEmitter } from "node:events";
 import { startTimer } from "../timers.ts";
 import { WATCH_RETRY_MS } from "../watches/shared-watches.ts";
-import { knownName } from "./builders/known-name.ts";
+import { mustLookUp } from "./builders/must-look-up.ts";
 import { emit, reportError } from "../listeners.ts";
 import { castGrpcErrorMessage } from "./errors/casts.ts";
 import { ClientClosedError, type EtcdError } from "./errors/errors.ts";
-import { type KeySpace, toBuffer } from "./keys.ts";
+import { type NamespacePrefix, toBuffer } from "./keys.ts";
 import { type Rangable, Range } from "./range.ts";
 import type { IDuplexStream } from "./rpc/callable.ts";
 import { FilterType } from "./rpc/enums.ts";
@@ -31,13 +36,13 @@ const FILTERS: Readonly<Record<Operation, FilterType>> = {
   delete: FilterType.Nodelete,
 };
 
-/** Describes a watch; `create` starts it. */
+/** Collects the keys and the options of a watch. `create` starts the watch. */
 export class WatchBuilder {
   readonly #client: WatchClient;
-  readonly #namespace: KeySpace;
+  readonly #namespace: NamespacePrefix;
   readonly #request: IWatchCreateRequest = { progress_notify: true };
 
-  constructor(client: WatchClient, namespace: KeySpace) {
+  constructor(client: WatchClient, namespace: NamespacePrefix) {
     this.#client = client;
     this.#namespace = namespace;
   }
@@ -46,7 +51,7 @@ export class WatchBuilder {
     return this.inRange(new Range(toBuffer(key)));
   }
 
-  /** All keys that begin with `value`. */
+  /** Watches all keys that begin with `value`. */
   prefix(value: string | Buffer): this {
     return this.inRange(Range.prefix(value));
   }
@@ -58,31 +63,39 @@ export class WatchBuilder {
     return this;
   }
 
-  /** Another name of `only`, as in `etcd3`. @deprecated its name says the opposite: use `only` */
+  /**
+   * Does the same as `only`, as it does in `etcd3`.
+   *
+   * @deprecated The name says the opposite of what the method does. Use `only`.
+   */
   ignore(...operations: Operation[]): this {
     return this.only(...operations);
   }
 
   /**
-   * Only changes of these kinds; all changes if none is named. @throws TypeError for an unknown
-   * kind
+   * Watches only changes of these kinds. Without an argument, all changes are watched.
+   *
+   * @throws TypeError for an unknown kind
    */
   only(...operations: Operation[]): this {
-    const needed = operations
+    // etcd's filters name what is left out, so the request gets the filters of all other kinds.
+    const filtersOfWantedKinds = operations
       .flat()
-      .map((name) => knownName(FILTERS, name.toLowerCase() as Operation, "operation"));
-    this.#request.filters =
-      needed.length === 0 ? [] : Object.values(FILTERS).filter((each) => !needed.includes(each));
+      .map((name) => mustLookUp(FILTERS, name.toLowerCase() as Operation, "operation"));
+    const otherFilters = Object.values(FILTERS).filter(
+      (filter) => !filtersOfWantedKinds.includes(filter),
+    );
+    this.#request.filters = filtersOfWantedKinds.length === 0 ? [] : otherFilters;
     return this;
   }
 
-  /** Sends the previous pair with each change. */
+  /** Adds the previous key-value to each change. */
   withPreviousKV(): this {
     this.#request.prev_kv = true;
     return this;
   }
 
-  /** Begins with the changes of this revision; by default with those after the start of the watch. */
+  /** Begins with the changes of this revision. By default, a watch gets only new changes. */
   startRevision(revision: string | number): this {
     this.#request.start_revision = Math.trunc(Number(revision)) || 0;
     return this;
@@ -100,11 +113,16 @@ export class WatchBuilder {
   /** Starts the watch, and waits until the server has confirmed it. */
   create(): Promise<Watcher> {
     const watcher = this.watcher();
-    return new Promise((resolve, reject) => {
-      const closed = (): void => reject(new ClientClosedError("Watch"));
-      watcher.once("error", reject).once("end", closed);
-      watcher.once("connected", () => resolve(watcher.off("error", reject).off("end", closed)));
+    const { promise, resolve, reject } = Promise.withResolvers<Watcher>();
+    const onEnd = (): void => reject(new ClientClosedError("Watch"));
+    watcher.once("error", reject);
+    watcher.once("end", onEnd);
+    watcher.once("connected", () => {
+      watcher.off("error", reject);
+      watcher.off("end", onEnd);
+      resolve(watcher);
     });
+    return promise;
   }
 }
 
@@ -112,17 +130,18 @@ type Stream = IDuplexStream<IWatchRequest, IWatchResponse>;
 
 /** A running watch. */
 export class Watcher extends EventEmitter {
-  /** Once the watch is connected, `start_revision` is the revision with which it continues. */
+  /** The request. Once the watch is connected, `start_revision` is the next revision to deliver. */
   readonly request: IWatchCreateRequest;
   readonly #client: WatchClient;
-  readonly #namespace: KeySpace;
+  readonly #namespace: NamespacePrefix;
+
   #id: string | null = null;
   #stream: Stream | undefined;
   /** The last revision whose changes were all delivered. */
   #lastRevision: number | null = null;
-  #over = false;
+  #hasEnded = false;
 
-  constructor(client: WatchClient, namespace: KeySpace, request: IWatchCreateRequest) {
+  constructor(client: WatchClient, namespace: NamespacePrefix, request: IWatchCreateRequest) {
     super();
     this.#client = client;
     this.#namespace = namespace;
@@ -130,7 +149,7 @@ export class Watcher extends EventEmitter {
     void this.#open();
   }
 
-  /** ID of the watch; `null` while it is not connected. */
+  /** The ID of the watch, or `null` while the watch is not connected. */
   get id(): string | null {
     return this.#id;
   }
@@ -139,7 +158,7 @@ export class Watcher extends EventEmitter {
   override on(event: "connecting", handler: (req: IWatchCreateRequest) => void): this;
   /** The server has confirmed the watch: at the start, and after each loss of the connection. */
   override on(event: "connected", handler: (res: IWatchResponse) => void): this;
-  /** A response of the server; without events when it only reports progress. */
+  /** The server has sent a response. It has no events if it only reports progress. */
   override on(event: "data", handler: (res: IWatchResponse) => void): this;
   override on(event: "put", handler: (kv: IKeyValue, previous?: IKeyValue) => void): this;
   override on(event: "delete", handler: (kv: IKeyValue, previous?: IKeyValue) => void): this;
@@ -154,8 +173,8 @@ export class Watcher extends EventEmitter {
   }
 
   /**
-   * The last revision whose changes were all delivered; `null` before the watch is connected. A new
-   * watch continues with the next one.
+   * Returns the last revision whose changes were all delivered, or `null` before the watch is
+   * connected. To continue with a new watch, start that watch at the next revision.
    */
   lastRevision(): number | null {
     return this.#lastRevision;
@@ -166,79 +185,116 @@ export class Watcher extends EventEmitter {
     this.#end();
   }
 
+  /** Opens a stream, and requests the watch on it. Never rejects. */
   async #open(): Promise<void> {
-    if (this.#over) return;
+    if (this.#hasEnded) return;
     try {
-      this.#listen(await this.#client.watch());
+      const stream = await this.#client.watch();
+      this.#startOn(stream);
     } catch (error) {
-      if (error instanceof ClientClosedError) this.#end(error);
-      else this.#reopen(error as Error);
+      if (error instanceof ClientClosedError) {
+        this.#end(error);
+      } else {
+        this.#reopenLater(error as Error);
+      }
     }
   }
 
   /**
-   * For the stream of a mock. Those of the client do not fail: `client/watches/shared-watches.ts`
-   * reconnects below them.
+   * Opens another stream after a pause. The stream of a mock needs this. The client's own streams
+   * do not fail, because `client/watches/shared-watches.ts` reconnects below them.
    */
-  #reopen(error: Error): void {
-    this.#disconnected(error);
+  #reopenLater(error: Error): void {
+    this.#onDisconnected(error);
     startTimer(WATCH_RETRY_MS, () => void this.#open());
   }
 
-  #listen(stream: Stream): void {
-    if (this.#over) return stream.cancel();
+  #startOn(stream: Stream): void {
+    if (this.#hasEnded) {
+      stream.cancel();
+      return;
+    }
     this.#stream = stream;
+
+    // The published type of a stream does not have the event `disconnected`.
     const emitter = stream as unknown as EventEmitter;
-    emitter.on("data", (response: IWatchResponse) => this.#receive(response));
-    emitter.on("disconnected", (error: Error) => this.#disconnected(error));
+    emitter.on("data", (response: IWatchResponse) => this.#onResponse(response));
+    emitter.on("disconnected", (error: Error) => this.#onDisconnected(error));
     emitter.on("end", () => this.#end());
-    emitter.on("error", (error: Error) => this.#reopen(error));
+    emitter.on("error", (error: Error) => this.#reopenLater(error));
+
     emit(this, "connecting", this.request);
     stream.write({ create_request: { ...this.request } });
   }
 
-  #receive(response: IWatchResponse): void {
-    if (this.#over) return;
-    if (response.canceled) return this.#end(reasonOf(response));
-    if (response.created) {
-      this.#id = response.watch_id;
-      const start = Number(this.request.start_revision ?? 0);
-      this.#delivered(
-        this.#lastRevision ?? (start > 0 ? start - 1 : Number(response.header.revision)),
-      );
-      return emit(this, "connected", response);
+  #onResponse(response: IWatchResponse): void {
+    if (this.#hasEnded) return;
+    if (response.canceled) {
+      this.#end(cancellationError(response));
+    } else if (response.created) {
+      this.#onConfirmed(response);
+    } else {
+      this.#deliverEvents(response);
     }
+  }
+
+  #onConfirmed(response: IWatchResponse): void {
+    this.#id = response.watch_id;
+    // A confirmation delivers no changes, so only the first confirmation sets the last revision.
+    this.#setLastRevision(this.#lastRevision ?? this.#revisionBeforeStart(response));
+    emit(this, "connected", response);
+  }
+
+  /** Returns the revision after which the watch begins. */
+  #revisionBeforeStart(confirmation: IWatchResponse): number {
+    const startRevision = Number(this.request.start_revision ?? 0);
+    return startRevision > 0 ? startRevision - 1 : Number(confirmation.header.revision);
+  }
+
+  #deliverEvents(response: IWatchResponse): void {
     for (const { type, kv, prev_kv: previous } of response.events) {
       kv.key = this.#namespace.unprefix(kv.key);
       if (previous) previous.key = this.#namespace.unprefix(previous.key);
       emit(this, type === "Put" ? "put" : "delete", kv, previous);
     }
     emit(this, "data", response);
+
     // While a watch catches up, the header is ahead of the events.
-    this.#delivered(Number(response.events.at(-1)?.kv.mod_revision ?? response.header.revision));
+    const revision = response.events.at(-1)?.kv.mod_revision ?? response.header.revision;
+    this.#setLastRevision(Number(revision));
   }
 
-  #delivered(revision: number): void {
+  #setLastRevision(revision: number): void {
     this.#lastRevision = revision;
     this.request.start_revision = revision + 1;
   }
 
-  #disconnected(error: Error): void {
-    if (this.#over) return;
+  #onDisconnected(error: Error): void {
+    if (this.#hasEnded) return;
     emit(this, "disconnected", error);
     this.#id = null;
   }
 
+  /** Ends the watch, and emits either `end` or `error`. */
   #end(error?: Error): void {
-    if (this.#over) return;
-    this.#over = true;
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
     this.#stream?.cancel();
-    return error === undefined ? emit(this, "end") : reportError(this, error);
+    if (error === undefined) {
+      emit(this, "end");
+    } else {
+      reportError(this, error);
+    }
   }
 }
 
-function reasonOf({ cancel_reason: reason, compact_revision: compacted }: IWatchResponse): Error {
-  const text =
-    compacted === "0" ? reason : `revision ${compacted} and those before it were compacted`;
-  return castGrpcErrorMessage(`watch canceled: ${reason === "" ? text : reason}`);
+/** Returns the error for a response that cancels a watch. */
+function cancellationError(response: IWatchResponse): Error {
+  const { cancel_reason: reason, compact_revision: compactRevision } = response;
+  // A server gives no reason for a compaction.
+  const isCompacted = reason === "" && compactRevision !== "0";
+  const text = isCompacted
+    ? `revision ${compactRevision} and those before it were compacted`
+    : reason;
+  return castGrpcErrorMessage(`watch canceled: ${text}`);
 }

@@ -1,7 +1,11 @@
-/** A builder that can be awaited: its call is made then. */
+/**
+ * The base class of the builders that can be awaited like a promise, as in `await client.get(key)`.
+ * Unlike a promise, a builder sends nothing until `then`, `catch` or `finally` is called, and it
+ * makes its call again each time.
+ */
 
 export abstract class LazyCall<T> implements PromiseLike<T> {
-  /** Makes the call. */
+  /** Makes the call, and passes its outcome to the handlers. */
   // oxlint-disable-next-line unicorn/no-thenable -- `await client.get("key")` is the interface
   then<R = T, V = never>(
     onFulfilled?: ((value: T) => R | PromiseLike<R>) | null,
@@ -10,15 +14,16 @@ export abstract class LazyCall<T> implements PromiseLike<T> {
     return this.createPromise().then(onFulfilled, onRejected);
   }
 
-  /** Makes the call. */
+  /** Makes the call, and passes its error to the handler. */
   catch<R>(onRejected: (error: unknown) => R | PromiseLike<R>): Promise<T | R> {
     return this.createPromise().catch(onRejected);
   }
 
-  /** Makes the call; `run` is run when it has ended. */
+  /** Makes the call, and calls `run` when the call has ended. */
   finally(run: () => void): Promise<T> {
     return this.createPromise().finally(run);
   }
 
+  /** Makes the call that an `await` of the builder stands for. */
   protected abstract createPromise(): Promise<T>;
 }

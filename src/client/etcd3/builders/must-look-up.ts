@@ -1,13 +1,17 @@
-/** Checks names that the program passes as text. */
+/** Converts a name that a program passes as text, such as a sort order, into its value. */
 
-/** The value for a name. @throws TypeError that lists the names */
-export function knownName<Values extends object>(
-  values: Values,
-  name: keyof Values,
-  what: string,
-): Values[keyof Values] {
-  if (Object.hasOwn(values, name)) return values[name];
-  throw new TypeError(
-    `unknown ${what} "${String(name)}"; use one of ${Object.keys(values).join(", ")}`,
-  );
+/**
+ * Returns the value that a table has for a name.
+ *
+ * @param kind says what the name is, such as "sort order", for the text of the error
+ * @throws TypeError for an unknown name. Its text lists the known names.
+ */
+export function mustLookUp<Table extends object>(
+  table: Table,
+  name: keyof Table,
+  kind: string,
+): Table[keyof Table] {
+  if (Object.hasOwn(table, name)) return table[name];
+  const knownNames = Object.keys(table).join(", ");
+  throw new TypeError(`unknown ${kind} "${String(name)}"; use one of ${knownNames}`);
 }

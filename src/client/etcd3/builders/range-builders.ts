@@ -1,26 +1,30 @@
-/** Reads of one key, and of many. */
-import { type KeySpace, toBuffer } from "../keys.ts";
+/**
+ * Builds requests for etcd's `Range` call. Methods that return `this` change the request. The other
+ * methods send it, and return the response in some form, except `op`, which is for transactions.
+ */
+import { type NamespacePrefix, toBuffer } from "../keys.ts";
 import type { ICallOptions } from "../options.ts";
 import { type Rangable, Range } from "../range.ts";
 import { SortOrder, SortTarget } from "../rpc/enums.ts";
 import type { Int64, IRangeRequest, IRangeResponse, IRequestOp } from "../rpc/messages.ts";
 import type { KVClient } from "../rpc/services.ts";
-import { knownName } from "./known-name.ts";
+import { mustLookUp } from "./must-look-up.ts";
 import { LazyCall } from "./lazy-call.ts";
 
 /** An operation that can be part of a transaction. */
 export interface IOperation {
+  /** Returns the operation's request, without sending it. */
   op(): Promise<IRequestOp>;
 }
 
-/** What reads of one key and of many have in common. */
+/** The base class of the reads of one key and of several keys. */
 export abstract class RangeBuilder<T> extends LazyCall<T> implements IOperation {
   protected readonly kv: KVClient;
-  protected readonly namespace: KeySpace;
+  protected readonly namespace: NamespacePrefix;
   protected request: IRangeRequest = {};
   protected callOptions: ICallOptions | undefined;
 
-  constructor(kv: KVClient, namespace: KeySpace) {
+  constructor(kv: KVClient, namespace: NamespacePrefix) {
     super();
     this.kv = kv;
     this.namespace = namespace;
@@ -32,8 +36,8 @@ export abstract class RangeBuilder<T> extends LazyCall<T> implements IOperation 
   }
 
   /**
-   * Reads from the member that answers, without asking the leader: faster, and possibly out of
-   * date.
+   * Lets the member respond from its own data, without asking the leader. Such a read is faster,
+   * but may be out of date.
    */
   serializable(serializable: boolean): this {
     return this.with({ serializable });
@@ -59,21 +63,24 @@ export abstract class RangeBuilder<T> extends LazyCall<T> implements IOperation 
     return this.with({ max_create_revision: maxCreateRevision });
   }
 
+  /** Sets the options of the call. */
   options(options: ICallOptions | undefined): this {
     this.callOptions = options;
     return this;
   }
 
-  /** The read as an operation of a transaction. */
+  /** Returns the read as an operation of a transaction. */
   async op(): Promise<IRequestOp> {
     return { request_range: this.namespace.applyToRequest(this.request) };
   }
 
+  /** Sets fields of the request. */
   protected with(fields: IRangeRequest): this {
     Object.assign(this.request, fields);
     return this;
   }
 
+  /** Sends the request, with extra fields for this call only. */
   protected read(fields: IRangeRequest = {}): Promise<IRangeResponse> {
     return this.kv.range(
       this.namespace.applyToRequest({ ...this.request, ...fields }),
@@ -82,14 +89,14 @@ export abstract class RangeBuilder<T> extends LazyCall<T> implements IOperation 
   }
 }
 
-/** A read of one key. Awaited, it is the value as text, or `null` without the key. */
+/** A read of one key. Awaiting it gives the value as text, or `null` if the key does not exist. */
 export class SingleRangeBuilder extends RangeBuilder<string | null> {
-  constructor(kv: KVClient, namespace: KeySpace, key: string | Buffer) {
+  constructor(kv: KVClient, namespace: NamespacePrefix, key: string | Buffer) {
     super(kv, namespace);
     this.with({ key: toBuffer(key), limit: 1 });
   }
 
-  /** The value, parsed as JSON; `null` without the key. */
+  /** Reads the value, and parses it as JSON. Returns `null` if the key does not exist. */
   async json(): Promise<unknown> {
     const text = await this.string();
     return text === null ? null : JSON.parse(text);
@@ -99,7 +106,7 @@ export class SingleRangeBuilder extends RangeBuilder<string | null> {
     return (await this.buffer())?.toString(encoding) ?? null;
   }
 
-  /** The value as a number; `NaN` if it is none, `null` without the key. */
+  /** Reads the value as a number. Returns `NaN` for other text, and `null` for a missing key. */
   async number(): Promise<number | null> {
     const text = await this.string();
     return text === null ? null : Number(text);
@@ -113,7 +120,7 @@ export class SingleRangeBuilder extends RangeBuilder<string | null> {
     return (await this.read({ keys_only: true })).count !== "0";
   }
 
-  /** etcd's response. Its keys are the stored ones, with the prefix of the namespace. */
+  /** Returns etcd's response. Its key still has the prefix of the namespace. */
   exec(): Promise<IRangeResponse> {
     return this.read();
   }
@@ -124,16 +131,16 @@ export class SingleRangeBuilder extends RangeBuilder<string | null> {
 }
 
 /**
- * A read of many keys; of all keys unless it is restricted. Awaited, it is an object of values as
- * text.
+ * A read of several keys, by default of all keys in the namespace. Awaiting it gives an object that
+ * has each key with its value as text.
  */
 export class MultiRangeBuilder extends RangeBuilder<{ [key: string]: string }> {
-  constructor(kv: KVClient, namespace: KeySpace) {
+  constructor(kv: KVClient, namespace: NamespacePrefix) {
     super(kv, namespace);
     this.all();
   }
 
-  /** Keys that begin with `value`. */
+  /** Reads the keys that begin with `value`. */
   prefix(value: string | Buffer): this {
     return this.inRange(Range.prefix(value));
   }
@@ -147,15 +154,15 @@ export class MultiRangeBuilder extends RangeBuilder<{ [key: string]: string }> {
     return this.prefix("");
   }
 
-  /** At most `count` keys; 0 or `Infinity` for all. */
+  /** Reads at most `count` keys. 0 and `Infinity` set no limit. */
   limit(count: number | string): this {
     return this.with({ limit: Number.isFinite(Number(count)) ? Number(count) : 0 });
   }
 
   sort(target: keyof typeof SortTarget, order: keyof typeof SortOrder): this {
     return this.with({
-      sort_target: knownName(SortTarget, target, "sort target"),
-      sort_order: knownName(SortOrder, order, "sort order"),
+      sort_target: mustLookUp(SortTarget, target, "sort target"),
+      sort_order: mustLookUp(SortOrder, order, "sort order"),
     });
   }
 
@@ -168,33 +175,32 @@ export class MultiRangeBuilder extends RangeBuilder<{ [key: string]: string }> {
   }
 
   async keyBuffers(): Promise<Buffer[]> {
-    return (await this.read({ keys_only: true })).kvs.map(({ key }) =>
-      this.namespace.unprefix(key),
-    );
+    const { kvs } = await this.read({ keys_only: true });
+    return kvs.map(({ key }) => this.namespace.unprefix(key));
   }
 
-  /** The values, parsed as JSON, by their keys. */
+  /** Returns an object that has each key with its value, parsed as JSON. */
   json(): Promise<{ [key: string]: unknown }> {
-    return this.#values((value) => JSON.parse(value.toString()) as unknown);
+    return this.#readValuesByKey((value) => JSON.parse(value.toString()) as unknown);
   }
 
   strings(encoding: BufferEncoding = "utf8"): Promise<{ [key: string]: string }> {
-    return this.#values((value) => value.toString(encoding));
+    return this.#readValuesByKey((value) => value.toString(encoding));
   }
 
-  /** The values as numbers, by their keys; `NaN` for a value that is none. */
+  /** Returns an object that has each key with its value as a number, or `NaN` for other text. */
   numbers(): Promise<{ [key: string]: number }> {
-    return this.#values((value) => Number(value.toString()));
+    return this.#readValuesByKey((value) => Number(value.toString()));
   }
 
   buffers(): Promise<{ [key: string]: Buffer }> {
-    return this.#values((value) => value);
+    return this.#readValuesByKey((value) => value);
   }
 
-  /** etcd's response, with keys as in the namespace. */
+  /** Returns etcd's response, with the prefix of the namespace removed from its keys. */
   async exec(): Promise<IRangeResponse> {
     const response = await this.read();
-    for (const pair of response.kvs) pair.key = this.namespace.unprefix(pair.key);
+    for (const keyValue of response.kvs) keyValue.key = this.namespace.unprefix(keyValue.key);
     return response;
   }
 
@@ -202,9 +208,11 @@ export class MultiRangeBuilder extends RangeBuilder<{ [key: string]: string }> {
     return this.strings();
   }
 
-  async #values<Value>(parse: (value: Buffer) => Value): Promise<{ [key: string]: Value }> {
+  async #readValuesByKey<Value>(
+    parse: (value: Buffer) => Value,
+  ): Promise<{ [key: string]: Value }> {
     const { kvs } = await this.exec();
-    // Also for a key such as `__proto__`.
+    // Unlike an assignment, `fromEntries` also works for the key `__proto__`.
     return Object.fromEntries(kvs.map(({ key, value }) => [key.toString(), parse(value)]));
   }
 }

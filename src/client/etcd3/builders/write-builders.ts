@@ -1,5 +1,8 @@
-/** Puts and deletes. They are sent when they are awaited or executed, each time again. */
-import { type KeySpace, toBuffer } from "../keys.ts";
+/**
+ * Builds requests for etcd's `Put` and `DeleteRange` calls. A builder sends its request each time
+ * that it is awaited or executed, so awaiting it twice writes twice.
+ */
+import { type NamespacePrefix, toBuffer } from "../keys.ts";
 import type { ICallOptions } from "../options.ts";
 import { type Rangable, Range, strictRange } from "../range.ts";
 import type {
@@ -15,14 +18,14 @@ import type { KVClient } from "../rpc/services.ts";
 import { LazyCall } from "./lazy-call.ts";
 import type { IOperation } from "./range-builders.ts";
 
-/** A delete of one key or of a range. Awaited, it is etcd's response. */
+/** A delete of one key or of a range. Awaiting it gives etcd's response. */
 export class DeleteBuilder extends LazyCall<IDeleteRangeResponse> implements IOperation {
   readonly #kv: KVClient;
-  readonly #namespace: KeySpace;
+  readonly #namespace: NamespacePrefix;
   readonly #request: IDeleteRangeRequest = {};
   #callOptions: ICallOptions | undefined;
 
-  constructor(kv: KVClient, namespace: KeySpace) {
+  constructor(kv: KVClient, namespace: NamespacePrefix) {
     super();
     this.#kv = kv;
     this.#namespace = namespace;
@@ -32,7 +35,7 @@ export class DeleteBuilder extends LazyCall<IDeleteRangeResponse> implements IOp
     return this.inRange(new Range(value));
   }
 
-  /** All keys that begin with `value`. */
+  /** Selects all keys that begin with `value`. */
   prefix(value: string | Buffer): this {
     return this.inRange(Range.prefix(value));
   }
@@ -41,7 +44,7 @@ export class DeleteBuilder extends LazyCall<IDeleteRangeResponse> implements IOp
     return this.inRange(range);
   }
 
-  /** All keys of the namespace. */
+  /** Selects all keys of the namespace. */
   all(): this {
     return this.prefix("");
   }
@@ -53,31 +56,33 @@ export class DeleteBuilder extends LazyCall<IDeleteRangeResponse> implements IOp
     return this;
   }
 
-  /** Deletes, and returns what was deleted. */
+  /** Sends the delete, and returns the deleted key-values. */
   async getPrevious(): Promise<IKeyValue[]> {
     this.#request.prev_kv = true;
     return (await this.exec()).prev_kvs;
   }
 
+  /** Sets the options of the call. */
   options(options: ICallOptions | undefined): this {
     this.#callOptions = options;
     return this;
   }
 
   async exec(): Promise<IDeleteRangeResponse> {
-    return this.#kv.deleteRange(this.#applied(), this.#callOptions);
+    return this.#kv.deleteRange(this.#buildRequest(), this.#callOptions);
   }
 
-  /** The delete as an operation of a transaction. */
+  /** Returns the delete as an operation of a transaction. */
   async op(): Promise<IRequestOp> {
-    return { request_delete_range: this.#applied() };
+    return { request_delete_range: this.#buildRequest() };
   }
 
   protected createPromise(): Promise<IDeleteRangeResponse> {
     return this.exec();
   }
 
-  #applied(): IDeleteRangeRequest {
+  /** Returns the request to send, with the prefix of the namespace. */
+  #buildRequest(): IDeleteRangeRequest {
     if (this.#request.key === undefined) {
       throw new TypeError(
         "nothing to delete is named: call key(), prefix(), inRange() or all() first",
@@ -87,22 +92,22 @@ export class DeleteBuilder extends LazyCall<IDeleteRangeResponse> implements IOp
   }
 }
 
-/** A put of one key. Awaited, it is etcd's response. */
+/** A put of one key. Awaiting it gives etcd's response. */
 export class PutBuilder extends LazyCall<IPutResponse> implements IOperation {
   readonly #kv: KVClient;
-  readonly #namespace: KeySpace;
+  readonly #namespace: NamespacePrefix;
   readonly #request: IPutRequest;
   #lease: string | number | Promise<string | number> | undefined;
   #callOptions: ICallOptions | undefined;
 
-  constructor(kv: KVClient, namespace: KeySpace, key: string | Buffer) {
+  constructor(kv: KVClient, namespace: NamespacePrefix, key: string | Buffer) {
     super();
     this.#kv = kv;
     this.#namespace = namespace;
     this.#request = { key: toBuffer(key) };
   }
 
-  /** Text is stored as UTF-8, a number as decimal text. */
+  /** Sets the value. Text is stored as UTF-8, and a number as decimal text. */
   value(value: string | Buffer | number): this {
     this.#request.value = toBuffer(value);
     return this;
@@ -120,19 +125,20 @@ export class PutBuilder extends LazyCall<IPutResponse> implements IOperation {
     return this;
   }
 
+  /** Sets the options of the call. */
   options(options: ICallOptions | undefined): this {
     this.#callOptions = options;
     return this;
   }
 
-  /** Puts, and returns the previous pair; without one, only the header. */
+  /** Sends the put, and returns the previous key-value. For a new key, only `header` is set. */
   async getPrevious(): Promise<IKeyValue & { header: IResponseHeader }> {
     this.#request.prev_kv = true;
     const { prev_kv: previous, header } = await this.exec();
     return { ...previous, header };
   }
 
-  /** Puts the value that the key has: only its revision and version change. */
+  /** Sends a put that keeps the key's value, and so raises its revision and version. */
   touch(): Promise<IPutResponse> {
     delete this.#request.value;
     this.#request.ignore_value = true;
@@ -140,19 +146,20 @@ export class PutBuilder extends LazyCall<IPutResponse> implements IOperation {
   }
 
   async exec(): Promise<IPutResponse> {
-    return this.#kv.put(await this.#applied(), this.#callOptions);
+    return this.#kv.put(await this.#buildRequest(), this.#callOptions);
   }
 
-  /** The put as an operation of a transaction. */
+  /** Returns the put as an operation of a transaction. */
   async op(): Promise<IRequestOp> {
-    return { request_put: await this.#applied() };
+    return { request_put: await this.#buildRequest() };
   }
 
   protected createPromise(): Promise<IPutResponse> {
     return this.exec();
   }
 
-  async #applied(): Promise<IPutRequest> {
+  /** Returns the request to send, with the lease's ID and the prefix of the namespace. */
+  async #buildRequest(): Promise<IPutRequest> {
     if (this.#lease) this.#request.lease = await this.#lease;
     return this.#namespace.applyToRequest(this.#request);
   }

@@ -1,11 +1,12 @@
 /**
- * A candidacy in an election.
+ * One candidate in an election. It grants a lease, joins the election's queue with a key
+ * (`sessions/session-queue.ts`), and is elected when that key is the oldest.
  *
- * Invariants:
+ * What the loss of the lease or the key means depends on the state:
  *
- * - The leadership ends with its lease or its key: `error` is emitted.
- * - No outage ends a candidacy. A candidate that loses its lease or its key joins again, at the end
+ * - A `candidate` outlasts every outage. After a loss, it joins again with a new lease, at the end
  *   of the queue.
+ * - An `elected` campaign emits `error` and is `over`, because another candidate may lead by then.
  */
 import { EventEmitter } from "node:events";
 import { SessionError } from "../../errors.ts";
@@ -21,13 +22,19 @@ import type { Lease } from "./lease.ts";
 /** How often `proclaim` checks whether the key exists yet. */
 const JOIN_POLL_MS = 20;
 
+/** npm `etcd3` names the key of a candidate after its lease ID in decimal. */
+const LEASE_ID_RADIX = 10;
+
 /** A candidacy, and the leadership if it succeeds. */
 export class Campaign extends EventEmitter {
   readonly #store: ElectionStore;
+  /** The lease of the current attempt. Each new attempt to join has a new lease. */
   #lease: Lease;
-  #place: QueueParticipant | undefined;
+  /** Is undefined until the current attempt's lease is granted. */
+  #participant: QueueParticipant | undefined;
   #value: Buffer;
   #state: "candidate" | "elected" | "over" = "candidate";
+  /** The error that has ended the campaign, which a later `wait` rejects with. */
   #error: Error | undefined;
 
   constructor(store: ElectionStore, value: string | Buffer, ttl: number) {
@@ -60,22 +67,23 @@ export class Campaign extends EventEmitter {
   }
 
   /**
-   * Changes the value without a new election. @throws NotCampaigningError when the candidacy is
-   * over
+   * Changes this candidate's value, without a new election.
+   *
+   * @throws NotCampaigningError if the campaign is over
    */
   async proclaim(value: string | Buffer): Promise<void> {
     if (this.#state === "over") throw new NotCampaigningError();
     const bytes = toBuffer(value);
     if (bytes.equals(this.#value)) return;
-    while (this.#state === "candidate" && this.#place?.hasKey !== true) await pause(JOIN_POLL_MS);
-    // A candidate whose key is gone joins again with the new value.
-    if ((await this.#place?.put(bytes)) !== true && this.#state !== "candidate") {
-      throw new NotCampaigningError();
-    }
+
+    while (this.#isJoining) await pause(JOIN_POLL_MS);
+    const wasStored = (await this.#participant?.put(bytes)) === true;
+    // If the key is gone, a candidate joins again with the new value. A leader cannot do that.
+    if (!wasStored && this.#state !== "candidate") throw new NotCampaigningError();
     this.#value = bytes;
   }
 
-  /** The stored key with the value. */
+  /** Returns the stored key that has this candidate's value. */
   async getCampaignKey(): Promise<string> {
     return this.#store.prefix.toString() + (await this.#lease.grant());
   }
@@ -87,49 +95,70 @@ export class Campaign extends EventEmitter {
     await this.#lease.revoke();
   }
 
+  /** Whether this is a candidate that has no key in the queue yet. */
+  get #isJoining(): boolean {
+    return this.#state === "candidate" && this.#participant?.hasKey !== true;
+  }
+
+  /** Campaigns with one lease after another, until it is elected or the campaign is over. */
   async #run(ttl: number): Promise<void> {
-    while (!(await this.#isElected())) {
-      this.#place = undefined;
+    for (;;) {
+      const isElected = await this.#campaignWithCurrentLease();
+      if (isElected) break;
+
+      // The old lease may still exist at the server, where its key would block the queue.
+      this.#participant = undefined;
       if (this.#state === "candidate") void this.#lease.revokeQuietly();
       await pause(RETRY_PAUSE_MS);
       if (this.#state === "over") return;
       this.#lease = this.#store.lease(ttl);
     }
+
     this.#state = "elected";
     this.#lease.on("lost", (error) => this.#fail(error));
-    void this.#lease.holdKey(this.#place!.key, this.#place!.revision);
+    void this.#lease.holdKey(this.#participant!.key, this.#participant!.revision);
     emit(this, "elected");
   }
 
-  /** Waits with the present lease. @returns false if another lease may succeed */
-  async #isElected(): Promise<boolean> {
+  /**
+   * Joins the queue, and waits until the key is at its head.
+   *
+   * @returns false if the attempt has failed, but an attempt with a new lease may succeed
+   */
+  async #campaignWithCurrentLease(): Promise<boolean> {
     try {
-      this.#place = new QueueParticipant(
+      const session = await this.#lease.candidate();
+      this.#participant = new QueueParticipant(
         "election",
-        await this.#lease.candidate(),
+        session,
         this.#store.prefix,
-        10,
+        LEASE_ID_RADIX,
       );
-      return (await this.#place.take(this.#value, true)) && !this.#lease.revoked();
+      const isAtHead = await this.#participant.take(this.#value, true);
+      return isAtHead && !this.#lease.revoked();
     } catch (error) {
-      const isGone =
-        error instanceof SessionError
-          ? error.code === "SESSION_OVER"
-          : error instanceof EtcdLeaseInvalidError;
-      if (isGone || isOutage(error) || (this.#place !== undefined && this.#lease.revoked())) {
-        return false;
-      }
+      // A lease whose grant has failed counts as revoked, too, but has no participant.
+      const hasGrantedLeaseEnded = this.#participant !== undefined && this.#lease.revoked();
+      if (hasGrantedLeaseEnded || isLeaseOrKeyLost(error) || isOutage(error)) return false;
       throw error;
     }
   }
 
+  /** Ends the campaign, and reports the reason to the program. */
   #fail(reason: Error): void {
     if (this.#state === "over") return;
     this.#error = reason;
-    // The program gets `reason`. A revocation that fails is repeated, or the lease expires.
+    // The program gets `reason`, and not the error of the revocation. A revocation that fails is
+    // retried, or else the lease expires.
     void this.resign().catch(() => undefined);
-    if (!(reason instanceof ClientClosedError) || this.listenerCount("error") > 0) {
-      reportError(this, reason);
-    }
+
+    // Closing the client is a normal end, which deserves no warning if nobody listens.
+    const isSilent = reason instanceof ClientClosedError && this.listenerCount("error") === 0;
+    if (!isSilent) reportError(this, reason);
   }
+}
+
+function isLeaseOrKeyLost(error: unknown): boolean {
+  if (error instanceof SessionError) return error.code === "SESSION_OVER";
+  return error instanceof EtcdLeaseInvalidError;
 }

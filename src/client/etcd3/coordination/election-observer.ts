@@ -1,8 +1,8 @@
 /**
- * Follows the leader of an election.
+ * Follows the leader of an election, which is the candidate with the oldest key.
  *
- * It reads all candidates once and then watches them, so it needs no further call when the leader
- * changes. Invariant: the leader is the candidate whose key is the oldest.
+ * The observer reads all candidates once, and then watches them, so it needs no further call when
+ * the leader changes. If the watch fails, it reads all candidates again.
  */
 import { EventEmitter } from "node:events";
 import { retryDuringOutage } from "../../retries.ts";
@@ -15,18 +15,20 @@ import type { ElectionStore } from "./election-store.ts";
 /** Follows the leader of an election, until it is canceled. */
 export class ElectionObserver extends EventEmitter {
   readonly #store: ElectionStore;
-  /** By their keys. */
+  /** The key-value of each candidate, by its key as latin1. */
   readonly #candidates = new Map<string, IKeyValue>();
   #leader: IKeyValue | undefined;
   #watcher: Watcher | undefined;
-  #over = false;
+  #isCanceled = false;
+  /** Settles when the first read of the candidates has ended. */
   readonly #started: Promise<void>;
 
   constructor(store: ElectionStore) {
     super();
     this.#store = store;
     this.#started = this.#start();
-    this.#started.catch(() => undefined); // reported by `ready`
+    // `ready` throws this error, which must not count as an unhandled rejection until then.
+    this.#started.catch(() => undefined);
   }
 
   /** Whether there is a leader. */
@@ -34,7 +36,7 @@ export class ElectionObserver extends EventEmitter {
     return this.#leader !== undefined;
   }
 
-  /** There is another leader, or it has another value; `undefined` without a leader. */
+  /** The leader's value has changed. The new value is `undefined` if there is no leader. */
   override on(event: "change", handler: (value: string | undefined) => void): this;
   /** The connection was lost. The observer continues by itself. */
   override on(event: "disconnected", handler: (value: Error) => void): this;
@@ -51,11 +53,11 @@ export class ElectionObserver extends EventEmitter {
   }
 
   async cancel(): Promise<void> {
-    this.#over = true;
+    this.#isCanceled = true;
     await this.#watcher?.cancel();
   }
 
-  /** The leader's value; `undefined` without a leader. */
+  /** Returns the leader's value, or `undefined` if there is no leader. */
   leader(encoding?: BufferEncoding): string | undefined;
   leader(encoding: "buffer"): Buffer | undefined;
   leader(encoding: BufferEncoding | "buffer" = "utf8"): string | Buffer | undefined {
@@ -66,48 +68,64 @@ export class ElectionObserver extends EventEmitter {
   /** Reads the candidates, and watches them from the next revision on. */
   async #start(): Promise<void> {
     const { kvs, header } = await this.#store.getAll().exec();
-    if (this.#over) return;
+    if (this.#isCanceled) return;
     this.#candidates.clear();
-    for (const pair of kvs) this.#candidates.set(pair.key.toString("latin1"), pair);
-    this.#update();
-    const watcher = this.#store
-      .watch()
-      .prefix("")
-      .startRevision(String(BigInt(header.revision) + 1n))
-      .watcher();
+    for (const candidate of kvs) this.#candidates.set(idOf(candidate), candidate);
+    this.#updateLeader();
+
+    const nextRevision = String(BigInt(header.revision) + 1n);
+    const watcher = this.#store.watch().prefix("").startRevision(nextRevision).watcher();
     this.#watcher = watcher;
-    watcher.on("put", (pair) => this.#candidates.set(pair.key.toString("latin1"), pair));
-    watcher.on("delete", ({ key }) => this.#candidates.delete(key.toString("latin1")));
-    watcher.on("put", () => this.#update()).on("delete", () => this.#update());
+    watcher.on("put", (candidate) => {
+      this.#candidates.set(idOf(candidate), candidate);
+      this.#updateLeader();
+    });
+    watcher.on("delete", (candidate) => {
+      this.#candidates.delete(idOf(candidate));
+      this.#updateLeader();
+    });
     watcher.on("disconnected", (error) => emit(this, "disconnected", error));
-    watcher.on("error", () => void this.#restart()); // for example compacted
+    watcher.on("error", () => void this.#restart());
   }
 
+  /** Starts again after the watch has failed, for example because its revision was compacted. */
   async #restart(): Promise<void> {
-    const startUnlessOver = async (): Promise<void> => {
-      if (!this.#over) await this.#start();
+    const startUnlessCanceled = async (): Promise<void> => {
+      if (!this.#isCanceled) await this.#start();
     };
     try {
-      await retryDuringOutage(startUnlessOver, undefined);
+      await retryDuringOutage(startUnlessCanceled, undefined);
     } catch (error) {
       // Closing the client is the normal end of an observer.
       if (!(error instanceof ClientClosedError)) reportError(this, error as Error);
     }
   }
 
-  #update(): void {
-    const before = this.#leader;
-    let leader: IKeyValue | undefined;
-    for (const pair of this.#candidates.values()) {
-      if (leader === undefined || BigInt(pair.create_revision) < BigInt(leader.create_revision)) {
-        leader = pair;
-      }
-    }
+  /** Finds the leader, and emits `change` unless its value equals the previous leader's value. */
+  #updateLeader(): void {
+    const previousLeader = this.#leader;
+    const leader = oldestOf(this.#candidates.values());
     this.#leader = leader;
-    const isSame =
-      before === undefined || leader === undefined
-        ? before === leader
-        : before.value.equals(leader.value);
-    if (!isSame) emit(this, "change", leader?.value.toString());
+    if (!haveSameValue(previousLeader, leader)) emit(this, "change", leader?.value.toString());
   }
+}
+
+function idOf({ key }: IKeyValue): string {
+  return key.toString("latin1");
+}
+
+/** Returns the candidate whose key was created first, or undefined if there are no candidates. */
+function oldestOf(candidates: Iterable<IKeyValue>): IKeyValue | undefined {
+  let oldest: IKeyValue | undefined;
+  for (const candidate of candidates) {
+    const isOlder =
+      oldest === undefined || BigInt(candidate.create_revision) < BigInt(oldest.create_revision);
+    if (isOlder) oldest = candidate;
+  }
+  return oldest;
+}
+
+function haveSameValue(a: IKeyValue | undefined, b: IKeyValue | undefined): boolean {
+  if (a === undefined || b === undefined) return a === b;
+  return a.value.equals(b.value);
 }

@@ -1,4 +1,7 @@
-/** The part of a namespace that elections use. */
+/**
+ * The part of a `Namespace` that elections use. They cannot name that class, because it imports
+ * them.
+ */
 import type { MultiRangeBuilder } from "../builders/range-builders.ts";
 import type { WatchBuilder } from "../watch.ts";
 import type { Lease } from "./lease.ts";

@@ -1,7 +1,10 @@
 /**
- * Elections: candidates create keys with their leases, and the oldest key leads. Clients of npm
- * `etcd3` can take part in the same elections. For the Election service and `walnut/client`, their
- * name is `election/NAME`.
+ * Elections. Each candidate creates the key `election/NAME/LEASE` with its own lease, and the
+ * candidate with the oldest key leads. `campaign.ts` takes part in an election, and
+ * `election-observer.ts` follows its leader.
+ *
+ * npm `etcd3` uses the same keys, so its clients can take part in the same elections. For etcd's
+ * Election service and for `walnut/client`, the name of such an election is `election/NAME`.
  */
 import { Campaign } from "./campaign.ts";
 import { ElectionObserver } from "./election-observer.ts";
@@ -14,21 +17,22 @@ export class Election {
   /** Prefix of the keys of all elections in a namespace. */
   static readonly prefix = "election";
   readonly name: string;
-  readonly #ttl: number;
+  readonly #ttlSeconds: number;
+  /** The namespace that has the keys of this election's candidates. */
   readonly #store: ElectionStore;
 
   constructor(parent: ElectionStore, name: string, ttl?: number) {
     this.name = name;
-    this.#ttl = ttl ?? TTL_SECONDS_DEFAULT;
+    this.#ttlSeconds = ttl ?? TTL_SECONDS_DEFAULT;
     this.#store = parent.namespace(`${Election.prefix}/${name}/`);
   }
 
   /** Becomes a candidate with a value, such as the host's name. */
   campaign(value: string | Buffer): Campaign {
-    return new Campaign(this.#store, value, this.#ttl);
+    return new Campaign(this.#store, value, this.#ttlSeconds);
   }
 
-  /** The leader's value; `undefined` without a leader. */
+  /** Reads the leader's value. Returns `undefined` if there is no leader. */
   async leader(encoding?: BufferEncoding): Promise<string | undefined>;
   async leader(encoding: "buffer"): Promise<Buffer | undefined>;
   async leader(encoding: BufferEncoding | "buffer" = "utf8"): Promise<string | Buffer | undefined> {
@@ -38,8 +42,8 @@ export class Election {
   }
 
   /**
-   * Reports each change of the leader, until it is canceled. The leader is known when this
-   * resolves.
+   * Starts an observer, which reports each change of the leader until it is canceled. Resolves when
+   * the observer knows the present leader.
    */
   observe(): Promise<ElectionObserver> {
     return new ElectionObserver(this.#store).ready();

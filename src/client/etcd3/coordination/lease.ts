@@ -1,8 +1,16 @@
 /**
- * A lease that is renewed as long as the program runs.
+ * The lease of npm `etcd3`. Its constructor starts the grant, so a program can use the lease at
+ * once, and each call waits for the ID.
  *
- * Invariant: renewals emit `lost` once, and not after `revoke`, `release` or the closing of the
- * client. As in `etcd3`, each `put` or `keepaliveOnce` that finds the lease gone emits it, too.
+ * `LeaseRenewal` decides when to renew and when the lease is lost, as it does for `walnut/client`.
+ * This class sends the renewals through the service client, so that a test's mock sees them, and
+ * reports each step as an event.
+ *
+ * The state is `Pending` until the grant, and then `Alive`. Every end makes it `Revoked`: `revoke`,
+ * `release`, a failed grant, a loss, and closing the client. Only `revoke` tells the server.
+ *
+ * Invariant: the renewals emit `lost` at most once, and never after another end. But as in `etcd3`,
+ * each `put` or `keepaliveOnce` that finds the lease gone also emits `lost`.
  */
 import { EventEmitter } from "node:events";
 import type { RenewalLine, RenewalListener } from "../../calls/shared-renewals.ts";
@@ -15,7 +23,7 @@ import { monotonicNow } from "../../timers.ts";
 import { PutBuilder } from "../builders/write-builders.ts";
 import { emit } from "../../listeners.ts";
 import { type EtcdError, EtcdLeaseInvalidError, GRPCCancelledError } from "../errors/errors.ts";
-import type { KeySpace } from "../keys.ts";
+import type { NamespacePrefix } from "../keys.ts";
 import type { ICallOptions } from "../options.ts";
 import type { ICallable } from "../rpc/callable.ts";
 import type { ConnectionPool } from "../rpc/connection-pool.ts";
@@ -33,7 +41,7 @@ export type LeaseState = (typeof LeaseState)[keyof typeof LeaseState];
 
 /** Options of a lease, and of the calls that it makes. */
 export interface ILeaseOptions extends ICallOptions {
-  /** Whether the lease is renewed by itself. Default: true. */
+  /** Whether the lease is renewed automatically. Default: true. */
   autoKeepAlive?: boolean | undefined;
 }
 
@@ -41,32 +49,46 @@ export interface ILeaseOptions extends ICallOptions {
 export class Lease extends EventEmitter {
   /** The TTL that the program asked for, in seconds. */
   readonly ttl: number;
-  /** The ID, or why the lease was not granted. It never rejects: nobody may wait for it. */
+  /**
+   * Resolves with the ID, or with the error of the grant. It never rejects, because a rejection
+   * that the program does not await would end the process.
+   */
   readonly leaseID: Promise<string | Error>;
+
   readonly #pool: ConnectionPool;
   readonly #client: LeaseClient;
-  readonly #namespace: KeySpace;
+  readonly #namespace: NamespacePrefix;
+  /** The default options of later calls. They lack the deadline, which is only for the grant. */
   readonly #callOptions: ICallOptions;
-  readonly #forget: () => void;
+  readonly #removeCloseHook: () => void;
   readonly #ended = new AbortController();
+
   #state: LeaseState = LeaseState.Pending;
-  /** Empty until the lease is granted. */
+  /** The ID of the lease, which is empty until the lease is granted. */
   #id = "";
   readonly #renewal = new LeaseRenewal<ILeaseKeepAliveResponse>({
     open: (listener) => this.#openLine(listener),
     onRenewed: (response) => emit(this, "keepaliveSucceeded", response),
     onFailure: (error) => {
       emit(this, "keepaliveFailed", error);
-      // After a denial, the lease still lasts for its TTL, and the permission may return.
+      // The renewals continue unless the client is closed. Even after a denied renewal, the lease
+      // lasts for its TTL, and the permission may return.
       return !isClosed(error.cause);
     },
     onLoss: (loss) =>
-      this.#lose(new EtcdLeaseInvalidError(loss === "not-found" ? this.#id : NOT_RENEWED)),
+      this.#loseUnlessEnded(
+        new EtcdLeaseInvalidError(loss === "not-found" ? this.#id : NOT_RENEWED),
+      ),
     startTimer: startProgramTimer,
   });
 
-  /** @param ttl in seconds, at least 1; a fraction is dropped */
-  constructor(pool: ConnectionPool, namespace: KeySpace, ttl: number, options?: ILeaseOptions) {
+  /** @param ttl the TTL in seconds, at least 1. A fraction is dropped. */
+  constructor(
+    pool: ConnectionPool,
+    namespace: NamespacePrefix,
+    ttl: number,
+    options?: ILeaseOptions,
+  ) {
     super();
     if (!(ttl >= 1)) {
       throw new RangeError(`the TTL of a lease must be at least 1 second, found ${ttl}`);
@@ -76,20 +98,18 @@ export class Lease extends EventEmitter {
     this.#pool = pool;
     this.#client = new LeaseClient(pool);
     this.#namespace = namespace;
-    this.#callOptions = callOptions; // the deadline is for the grant
-    this.#forget = pool.onClose(() => this.release());
-    this.leaseID = this.#grant(
-      ttl,
-      deadline === undefined ? callOptions : { ...callOptions, deadline },
-      autoKeepAlive !== false,
-    );
+    this.#callOptions = callOptions;
+    this.#removeCloseHook = pool.onClose(() => this.release());
+
+    const grantOptions = deadline === undefined ? callOptions : { ...callOptions, deadline };
+    this.leaseID = this.#grant(ttl, grantOptions, autoKeepAlive !== false);
   }
 
   get state(): LeaseState {
     return this.#state;
   }
 
-  /** The lease as a candidate in a queue, as soon as it is granted. */
+  /** Waits for the grant, and returns the session with which a campaign joins its queue. */
   async candidate(): Promise<QueueSession> {
     return {
       client: this.#pool.queueClient,
@@ -98,15 +118,28 @@ export class Lease extends EventEmitter {
     };
   }
 
-  /** Makes this the lease of a lock: it is lost with the key, and revoked when it is lost. */
+  /**
+   * Ties this lease to the key of a lock or a leader. The lease is lost when the key is deleted. A
+   * lost lease is revoked, because it may still exist at the server, and keep its key alive.
+   *
+   * @param revision a revision at which the key existed
+   */
   async holdKey(key: Uint8Array, revision: number): Promise<void> {
     this.once("lost", () => void this.revokeQuietly());
-    if (await untilDeleted(this.#pool.queueClient, key, revision, this.#ended.signal)) {
-      this.#lose(new EtcdLeaseInvalidError(`the key ${Buffer.from(key).toString()} was deleted`));
+    const wasDeleted = await untilDeleted(
+      this.#pool.queueClient,
+      key,
+      revision,
+      this.#ended.signal,
+    );
+    if (wasDeleted) {
+      this.#loseUnlessEnded(
+        new EtcdLeaseInvalidError(`the key ${Buffer.from(key).toString()} was deleted`),
+      );
     }
   }
 
-  /** The ID of the lease, as soon as it is granted. */
+  /** Waits for the grant, and returns the ID of the lease. Rejects if the grant has failed. */
   async grant(): Promise<string> {
     const granted = await this.leaseID;
     if (granted instanceof Error) throw granted;
@@ -114,49 +147,56 @@ export class Lease extends EventEmitter {
   }
 
   /**
-   * Ends the lease, which deletes its keys. If that fails in an outage, it is repeated in the
-   * background.
+   * Revokes the lease, which deletes its keys. If an outage or the signal makes the call fail, it
+   * rejects, and the revocation is retried in the background.
    */
   async revoke(options: ICallOptions = this.#callOptions): Promise<void> {
     this.release();
     const id = await this.leaseID;
     if (id instanceof Error) return;
+
     try {
       await this.#client.leaseRevoke({ ID: id }, options);
     } catch (error) {
+      // A lease that is already gone needs no revocation.
       if (error instanceof EtcdLeaseInvalidError) return;
-      const again = (): Promise<unknown> => this.#client.leaseRevoke({ ID: id });
-      if (isOutage(error) || options?.signal?.aborted === true) {
-        void retryInBackground(again(), again);
-      }
+
+      const sendAgain = (): Promise<unknown> => this.#client.leaseRevoke({ ID: id });
+      const shouldRetry = isOutage(error) || options?.signal?.aborted === true;
+      if (shouldRetry) void retryInBackground(sendAgain(), sendAgain);
       throw error;
     }
   }
 
-  /** Like `revoke`, for a caller that has no use for its error. */
+  /** Does the same as `revoke`, but never rejects. */
   async revokeQuietly(options?: ICallOptions): Promise<void> {
     try {
       await this.revoke(options);
     } catch {
-      // After an outage, `revoke` repeats itself. After any other error, the lease ends with its
-      // TTL.
+      // During an outage, `revoke` retries in the background. After any other error, the lease ends
+      // with its TTL.
     }
   }
 
-  /** Stops the renewals: the lease ends when its TTL has passed. */
+  /** Stops the renewals without revoking the lease, which then ends when its TTL has passed. */
   release(): void {
     this.#state = LeaseState.Revoked;
-    this.#forget();
+    this.#removeCloseHook();
     this.#renewal.stop();
     this.#ended.abort();
   }
 
   /** Puts a key that is deleted when the lease ends. */
   put(key: string | Buffer): PutBuilder {
-    return new PutBuilder(new KVClient(this.#watchful()), this.#namespace, key).lease(this.grant());
+    const kv = new KVClient(this.#callableThatReportsLoss());
+    return new PutBuilder(kv, this.#namespace, key).lease(this.grant());
   }
 
-  /** Renews the lease now. */
+  /**
+   * Renews the lease once, now.
+   *
+   * @throws EtcdLeaseInvalidError if the lease is gone
+   */
   async keepaliveOnce(options: ICallOptions = this.#callOptions): Promise<ILeaseKeepAliveResponse> {
     const id = await this.grant();
     const stream = await this.#client.leaseKeepAlive(options);
@@ -168,7 +208,12 @@ export class Lease extends EventEmitter {
       stream.write({ ID: id });
     });
     stream.end();
-    if (response.TTL === "0") throw this.#reportLoss(new EtcdLeaseInvalidError(id));
+
+    if (response.TTL === "0") {
+      const error = new EtcdLeaseInvalidError(id);
+      this.#reportLoss(error);
+      throw error;
+    }
     this.#renewal.onRenewed(sentAt, Number(response.TTL ?? this.ttl));
     return response;
   }
@@ -185,12 +230,13 @@ export class Lease extends EventEmitter {
   override on(event: "keepaliveSucceeded", handler: (res: ILeaseKeepAliveResponse) => void): this;
   /** A renewal failed and will be tried again. */
   override on(event: "keepaliveFailed", handler: (err: EtcdError) => void): this;
-  /** Renewals can be sent. */
+  /** A stream for the renewals has been opened. */
   override on(event: "keepaliveEstablished", handler: () => void): this;
   override on(event: string, handler: (...args: never[]) => void): this {
     return super.on(event, handler as (...args: unknown[]) => void);
   }
 
+  /** Grants the lease, and starts its renewals. Returns the ID, or the error of the grant. */
   async #grant(
     ttl: number,
     options: ICallOptions,
@@ -199,45 +245,52 @@ export class Lease extends EventEmitter {
     const sentAt = monotonicNow();
     try {
       const { ID, TTL } = await this.#client.leaseGrant({ TTL: ttl }, options);
+      // A lease that has ended meanwhile is not renewed, but `revoke` still needs its ID.
       if (this.revoked()) return ID;
+
       this.#id = ID;
       this.#state = LeaseState.Alive;
       if (autoKeepAlive) {
-        // The server may grant more.
-        this.#renewal.start(BigInt(integerOf(ID) ?? 0), Number(TTL ?? ttl));
-        this.#renewal.onRenewed(sentAt, Number(TTL ?? ttl));
+        // The server may grant a longer TTL than was requested.
+        const grantedTtl = Number(TTL ?? ttl);
+        this.#renewal.start(BigInt(integerOf(ID) ?? 0), grantedTtl);
+        this.#renewal.onRenewed(sentAt, grantedTtl);
       }
       return ID;
     } catch (error) {
-      return this.#lose(error as Error);
+      this.#loseUnlessEnded(error as Error);
+      return error as Error;
     }
   }
 
-  /** The stream may be that of a mock. */
+  /** Opens a keep-alive stream, which may be a mock's, in the form that `LeaseRenewal` takes. */
   async #openLine(listener: RenewalListener<ILeaseKeepAliveResponse>): Promise<RenewalLine> {
     const stream = await this.#client.leaseKeepAlive();
     stream.on("error", (error) => listener.onError(error));
     stream.on("data", (response) => listener.onResponse(response));
     if (!this.revoked()) emit(this, "keepaliveEstablished");
+
     const send = (): void => {
       emit(this, "keepaliveFired");
-      if (!this.revoked()) stream.write({ ID: this.#id }); // a listener may have released the lease
+      // A listener of that event may have released the lease.
+      if (!this.revoked()) stream.write({ ID: this.#id });
     };
     return { send, close: () => stream.cancel() };
   }
 
-  #lose<E extends Error>(error: E): E {
-    return this.revoked() ? error : this.#reportLoss(error);
+  /** Reports the lease as lost, unless it has ended already. */
+  #loseUnlessEnded(error: Error): void {
+    if (!this.revoked()) this.#reportLoss(error);
   }
 
-  #reportLoss<E extends Error>(error: E): E {
+  /** Ends the lease and emits `lost`, even if the lease has ended before. */
+  #reportLoss(error: Error): void {
     this.release();
     emit(this, "lost", error);
-    return error;
   }
 
-  /** Makes the calls of puts, and notices when the server says that the lease has ended. */
-  #watchful(): ICallable<unknown> {
+  /** Wraps the pool for `put`, so that the lease is lost if the server says that it is gone. */
+  #callableThatReportsLoss(): ICallable<unknown> {
     return {
       callOptionsFactory: this.#pool.callOptionsFactory,
       exec: async (...call) => {

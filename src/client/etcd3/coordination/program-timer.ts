@@ -1,30 +1,36 @@
 /**
- * A timer that the fake timers of a test can fire, as they fire those of `etcd3`, and that also
- * fires if they never do.
+ * The timer for the renewals of a lease, which runs on two clocks.
+ *
+ * Tests that were written for npm `etcd3` trigger renewals with fake timers, so the timer uses the
+ * global `setTimeout`. But a test that never advances its fake timers must not lose its leases, so
+ * a real timer runs, too. The timer that fires first wins.
  */
 import { TIMER_MS_MAX } from "../../../base/units.ts";
 import { startTimer, stopTimer } from "../../timers.ts";
 
 /**
- * Calls `run` once, after the delay in real time or on the program's clock. @returns a function
- * that stops the timer
+ * Calls `run` once, when the delay has passed in real time or on the program's clock.
+ *
+ * @returns a function that stops the timer
  */
 export function startProgramTimer(delayMs: number, run: () => void): () => void {
-  // As a pair: the test may restore the global timers before this one is stopped.
+  // Both functions are read now, because a test may restore the globals before the timer stops.
   const { setTimeout, clearTimeout } = globalThis;
   let isRunning = true;
+
   const stop = (): void => {
     if (!isRunning) return;
     isRunning = false;
-    stopTimer(real);
-    clearTimeout(programs);
+    stopTimer(realTimer);
+    clearTimeout(programTimer);
   };
   const fire = (): void => {
     if (!isRunning) return;
     stop();
     run();
   };
-  const real = startTimer(delayMs, fire);
-  const programs = setTimeout(fire, Math.min(delayMs, TIMER_MS_MAX));
+
+  const realTimer = startTimer(delayMs, fire);
+  const programTimer = setTimeout(fire, Math.min(delayMs, TIMER_MS_MAX));
   return stop;
 }

@@ -1,4 +1,11 @@
-/** One run of a software transaction, in the messages of the `etcd3` interface. */
+/**
+ * One attempt of a software transaction, in the messages of npm `etcd3`.
+ *
+ * The program uses the ordinary builders inside a transaction, so their requests arrive here in
+ * place of a server. A read goes on to the store, unless the attempt has written the key. A write
+ * is only recorded, and gets a made-up response. `StmAttempt` computes the conditions of the
+ * commit.
+ */
 import {
   type Isolation,
   StmAttempt,
@@ -21,12 +28,14 @@ import type {
 } from "../rpc/messages.ts";
 import type { KVClient } from "../rpc/services.ts";
 
+/** A recorded write, with the request that the commit sends for it. */
 type Write = StmWrite &
   (
     | { readonly kind: "put"; readonly request: IPutRequest }
     | { readonly kind: "delete"; readonly request: IDeleteRangeRequest }
   );
 
+/** The header of a made-up response. */
 const NO_HEADER: IResponseHeader = {
   cluster_id: "0",
   member_id: "0",
@@ -41,7 +50,12 @@ export class StmRequests {
     this.#attempt = new StmAttempt(storeOf(kv), isolation);
   }
 
-  /** @throws TypeError for a request whose effect is only known after the commit */
+  /**
+   * Serves a request of a builder, whose `method` is `range`, `put` or `deleteRange`.
+   *
+   * @throws TypeError for a read with an unsupported field, and for a write that asks for previous
+   *   values, which are only known after the commit
+   */
   async execute(
     method: string,
     request: object,
@@ -54,8 +68,8 @@ export class StmRequests {
     return this.#delete(request);
   }
 
-  /** The transaction that applies the writes if the conditions hold. */
-  async commit(): Promise<ITxnRequest> {
+  /** Returns the etcd transaction that applies the writes if the conditions hold. */
+  async commitRequest(): Promise<ITxnRequest> {
     return {
       compare: (await this.#attempt.conditions()).map(compareOf),
       success: this.#attempt.writes.map((write) =>
@@ -67,23 +81,26 @@ export class StmRequests {
   }
 
   #read(request: IRangeRequest): Promise<IRangeResponse> {
+    // Each key is read once and in full, so the three fields with an underscore are ignored.
     const {
       key = Buffer.alloc(0),
       limit: _limit,
       keys_only: _keysOnly,
       serializable: _serializable,
-      ...more
+      ...otherFields
     } = request;
-    const [unsupported] = Object.entries(more).find(([, value]) => value !== undefined) ?? [];
-    if (unsupported !== undefined) {
+    const unsupportedField = Object.entries(otherFields).find(
+      ([, value]) => value !== undefined,
+    )?.[0];
+    if (unsupportedField !== undefined) {
       throw new TypeError(
-        `a software transaction reads the newest values: "${unsupported}" is not supported`,
+        `a software transaction reads the newest values: "${unsupportedField}" is not supported`,
       );
     }
-    const written = this.#attempt.written(key);
-    return written === undefined
-      ? this.#attempt.read(key)
-      : Promise.resolve(responseFor(key, written));
+
+    const write = this.#attempt.written(key);
+    if (write === undefined) return this.#attempt.read(key);
+    return Promise.resolve(responseFromWrite(key, write));
   }
 
   #put(request: IPutRequest): IPutResponse {
@@ -102,6 +119,7 @@ export class StmRequests {
   }
 }
 
+/** Returns the store through which an attempt reads its keys. */
 function storeOf(kv: KVClient): StmStore<IRangeResponse> {
   return {
     range: (key, revision) =>
@@ -124,11 +142,11 @@ function compareOf({ key, rangeEnd, operator, modRevision }: StmCondition): ICom
   };
 }
 
-/** The response to a read of a key that the transaction has written. */
-function responseFor(key: Buffer, write: Write): IRangeResponse {
+/** Makes up the response to a read of a key that the attempt has written. */
+function responseFromWrite(key: Buffer, write: Write): IRangeResponse {
   if (write.kind === "delete") return { header: NO_HEADER, kvs: [], more: false, count: "0" };
   const { value = Buffer.alloc(0), lease = 0 } = write.request;
-  const pair = {
+  const keyValue = {
     key,
     value,
     create_revision: "0",
@@ -136,5 +154,5 @@ function responseFor(key: Buffer, write: Write): IRangeResponse {
     version: "0",
     lease: String(lease),
   };
-  return { header: NO_HEADER, kvs: [pair], more: false, count: "1" };
+  return { header: NO_HEADER, kvs: [keyValue], more: false, count: "1" };
 }

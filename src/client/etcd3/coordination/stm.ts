@@ -1,15 +1,16 @@
 /**
- * Software transactions: a function reads and writes keys; its writes are applied together if no
- * other client changed what it read. Otherwise the function runs again.
+ * The software transactions of npm `etcd3`. A program's function reads and writes keys. Its writes
+ * are collected (`stm-requests.ts`), and are applied together if no other client has changed a key
+ * that the isolation level protects. Otherwise the function runs again.
  *
- * Invariant: the writes are applied once or not at all. If the server's answer is lost, the error
- * is thrown, and the function does not run again: the writes may have been applied.
+ * Invariant: the writes are applied once or not at all. If the response to the commit is lost, the
+ * writes may have been applied. So the error is thrown, and the function does not run again.
  */
 import type { Isolation } from "../../stm-attempt.ts";
 import { SingleRangeBuilder } from "../builders/range-builders.ts";
 import { DeleteBuilder, PutBuilder } from "../builders/write-builders.ts";
 import { STMConflictError } from "../errors/errors.ts";
-import type { KeySpace } from "../keys.ts";
+import type { NamespacePrefix } from "../keys.ts";
 import type { ICallOptions } from "../options.ts";
 import type { ICallable } from "../rpc/callable.ts";
 import { KVClient } from "../rpc/services.ts";
@@ -19,11 +20,14 @@ export { Isolation } from "../../stm-attempt.ts";
 
 /** Options of software transactions. */
 export interface ISTMOptions {
-  /** How often the function runs again after a conflict; a negative number sets no limit. Default: 3. */
+  /**
+   * How often the function may run again after a conflict. A negative number sets no limit.
+   * Default: 3.
+   */
   retries: number;
-  /** Keys to read at the start, all at once. */
+  /** The keys to read concurrently at the start of each attempt. */
   prefetch: string[];
-  /** Default: `SerializableSnapshot`. */
+  /** What the transaction is protected from. Default: `SerializableSnapshot`. */
   isolation: Isolation;
   /** Options of the commit. */
   callOptions?: ICallOptions | undefined;
@@ -35,64 +39,79 @@ export interface ISTMOptions {
  */
 export class SoftwareTransaction {
   readonly #options: ISTMOptions;
-  readonly #namespace: KeySpace;
+  readonly #namespace: NamespacePrefix;
+  /** The client whose calls reach the server. */
   readonly #store: KVClient;
-  readonly #kv: KVClient;
+  /** The client for the program's builders, whose calls go to the current attempt. */
+  readonly #attemptKv: KVClient;
+  /** The current attempt. Is undefined outside `transact`. */
   #attempt: StmRequests | undefined;
 
-  constructor(options: ISTMOptions, namespace: KeySpace, store: KVClient) {
+  constructor(options: ISTMOptions, namespace: NamespacePrefix, store: KVClient) {
     this.#options = options;
     this.#namespace = namespace;
     this.#store = store;
+    // The builders of a transaction make only unary calls, so `exec` is all that they need.
     const calls: Pick<ICallable<unknown>, "exec"> = {
-      exec: async <R>(_service: string, method: string, request: unknown): Promise<R> => {
-        if (this.#attempt === undefined) {
-          throw new Error("the transaction has ended: read and write within transact()");
-        }
-        return this.#attempt.execute(method, request as object) as Promise<R>;
-      },
+      exec: (_service, method, request) => this.#executeInAttempt(method, request as object),
     };
-    this.#kv = new KVClient(calls as ICallable<unknown>);
+    this.#attemptKv = new KVClient(calls as ICallable<unknown>);
   }
 
   /**
-   * Runs `fn`, and again after each conflict. Other effects of `fn` are repeated, too.
+   * Runs `fn` and commits its writes. After each conflict, `fn` runs again, with all of its other
+   * effects.
    *
-   * @throws STMConflictError when there was a conflict each time
+   * @throws STMConflictError if each attempt had a conflict
    */
   async transact<T>(fn: (tx: this) => T | PromiseLike<T>): Promise<T> {
     if (this.#attempt !== undefined) {
       throw new Error("the transaction is running: call stm() for another one");
     }
     const { retries, prefetch, isolation, callOptions } = this.#options;
+
     try {
-      for (let repeats = 0; ; repeats++) {
+      for (let retryCount = 0; ; retryCount++) {
         this.#attempt = new StmRequests(this.#store, isolation);
-        for (const key of prefetch) {
-          this.get(key)
-            .exec()
-            .catch(() => undefined);
-        } // reported when `fn` reads it
-        const value = await fn(this);
-        const { succeeded } = await this.#store.txn(await this.#attempt.commit(), callOptions);
-        if (succeeded) return value;
-        if (retries >= 0 && repeats >= retries) throw new STMConflictError();
+        for (const key of prefetch) this.#prefetch(key);
+        const result = await fn(this);
+
+        const request = await this.#attempt.commitRequest();
+        const { succeeded } = await this.#store.txn(request, callOptions);
+        if (succeeded) return result;
+
+        const isOutOfRetries = retries >= 0 && retryCount >= retries;
+        if (isOutOfRetries) throw new STMConflictError();
       }
     } finally {
       this.#attempt = undefined;
     }
   }
 
-  /** Reads one key: as it was put in this transaction, or as it is stored. */
+  /** Reads one key. The result includes the writes of this transaction. */
   get(key: string | Buffer): SingleRangeBuilder {
-    return new SingleRangeBuilder(this.#kv, this.#namespace, key);
+    return new SingleRangeBuilder(this.#attemptKv, this.#namespace, key);
   }
 
   put(key: string | Buffer): PutBuilder {
-    return new PutBuilder(this.#kv, this.#namespace, key);
+    return new PutBuilder(this.#attemptKv, this.#namespace, key);
   }
 
   delete(): DeleteBuilder {
-    return new DeleteBuilder(this.#kv, this.#namespace);
+    return new DeleteBuilder(this.#attemptKv, this.#namespace);
+  }
+
+  /** Starts the read of a key, whose response the attempt keeps for the program's function. */
+  #prefetch(key: string): void {
+    const read = this.get(key).exec();
+    // The attempt also keeps an error, and throws it when the function reads the key.
+    read.catch(() => undefined);
+  }
+
+  async #executeInAttempt<Response>(method: string, request: object): Promise<Response> {
+    if (this.#attempt === undefined) {
+      throw new Error("the transaction has ended: read and write within transact()");
+    }
+    return this.#attempt.execute(method, request) as Promise<Response>;
   }
 }

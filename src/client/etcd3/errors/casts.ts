@@ -1,6 +1,7 @@
 /**
- * Which class of the `etcd3` interface a failed call has: by etcd's text first, then by the gRPC
- * status.
+ * Converts the error of a failed call into one of the error classes of npm `etcd3`. etcd's text
+ * decides first, because several of its errors share a gRPC status. For any other text, the status
+ * decides.
  */
 import { LoginError, RpcError } from "../../errors.ts";
 import {
@@ -35,7 +36,8 @@ import {
 
 type ErrorClass = new (message: string) => Error;
 
-const BY_TEXT: readonly (readonly [text: string, type: ErrorClass])[] = [
+/** The classes for the errors whose message contains one of these texts of etcd. */
+const CLASSES_BY_TEXT: readonly (readonly [text: string, type: ErrorClass])[] = [
   ["etcdserver: role name already exists", EtcdRoleExistsError],
   ["etcdserver: user name already exists", EtcdUserExistsError],
   ["etcdserver: role is not granted to the user", EtcdRoleNotGrantedError],
@@ -48,10 +50,10 @@ const BY_TEXT: readonly (readonly [text: string, type: ErrorClass])[] = [
 ];
 
 /**
- * By gRPC status. Messages have the name as `INVALID_ARGUMENT`, like those of gRPC's clients for
- * Node.
+ * The name and the class of each gRPC status, at the index of its code. Messages show the name as
+ * in `INVALID_ARGUMENT`, as gRPC's clients for Node do.
  */
-const BY_STATUS: readonly (readonly [name: string, type: ErrorClass])[] = [
+const CLASSES_BY_STATUS: readonly (readonly [name: string, type: ErrorClass])[] = [
   ["ok", GRPCGenericError],
   ["cancelled", GRPCCancelledError],
   ["unknown", GRPCUnknownError],
@@ -71,42 +73,51 @@ const BY_STATUS: readonly (readonly [name: string, type: ErrorClass])[] = [
   ["unauthenticated", GRPCUnauthenticatedError],
 ];
 
-function classOfText(text: string): ErrorClass | undefined {
-  return BY_TEXT.find(([known]) => text.includes(known))?.[1];
-}
-
-/** The error for a message of etcd; `EtcdError` if it has no class of its own. */
+/** Returns the error for a message of etcd. It is an `EtcdError` if no other class applies. */
 export function castGrpcErrorMessage(message: string): Error {
-  return new (classOfText(message) ?? EtcdError)(message);
+  const errorClass = classOfText(message) ?? EtcdError;
+  return new errorClass(message);
 }
 
 /**
- * The error of this interface for an error of a gRPC client. Errors with a class are returned
- * unchanged.
+ * Converts a plain `Error` of a gRPC client into an error of this interface. An instance of any
+ * other class is returned unchanged.
  */
 export function castGrpcError(error: Error): Error {
   if (error.constructor !== Error) return error;
+
   const { code } = error as Error & { readonly code?: unknown };
-  const byStatus = typeof code === "number" ? BY_STATUS[code]?.[1] : undefined;
-  const otherwise = error.message.includes("etcdserver:") ? EtcdError : GRPCGenericError;
-  return causedBy(new (classOfText(error.message) ?? byStatus ?? otherwise)(error.message), error);
+  const statusClass = typeof code === "number" ? CLASSES_BY_STATUS[code]?.[1] : undefined;
+  const fallbackClass = error.message.includes("etcdserver:") ? EtcdError : GRPCGenericError;
+  const errorClass = classOfText(error.message) ?? statusClass ?? fallbackClass;
+  return withCause(new errorClass(error.message), error);
 }
 
-/** The error for a failed call of the client. `cause` is the client's own error. */
-export function errorOfCall(thrown: unknown): Error {
+/**
+ * Converts an `RpcError` of `Client` into an error of this interface, with the `RpcError` as its
+ * `cause`. Any other `Error`, such as the reason of a signal, is returned unchanged.
+ */
+export function asEtcd3Error(thrown: unknown): Error {
   if (!(thrown instanceof RpcError)) {
     return thrown instanceof Error ? thrown : new GRPCGenericError(String(thrown));
   }
-  const [name, byStatus] = BY_STATUS[thrown.status] ?? ["", GRPCGenericError];
+  const [statusName, statusClass] = CLASSES_BY_STATUS[thrown.status] ?? ["", GRPCGenericError];
+
   // A login that timed out or found no server says nothing about the password.
-  const isRefusedLogin = thrown instanceof LoginError && !isRecoverableError(new byStatus(""));
-  const type =
-    classOfText(thrown.text) ?? (isRefusedLogin ? EtcdAuthenticationFailedError : byStatus);
-  const code = name.toUpperCase().replaceAll(" ", "_");
-  return causedBy(new type(`${thrown.status} ${code}: ${thrown.text}`), thrown);
+  const isRejectedLogin = thrown instanceof LoginError && !isRecoverableError(new statusClass(""));
+  const fallbackClass = isRejectedLogin ? EtcdAuthenticationFailedError : statusClass;
+  const errorClass = classOfText(thrown.text) ?? fallbackClass;
+
+  const shownName = statusName.toUpperCase().replaceAll(" ", "_");
+  return withCause(new errorClass(`${thrown.status} ${shownName}: ${thrown.text}`), thrown);
 }
 
-function causedBy(error: Error, cause: Error): Error {
+function classOfText(text: string): ErrorClass | undefined {
+  return CLASSES_BY_TEXT.find(([knownText]) => text.includes(knownText))?.[1];
+}
+
+/** Sets `cause` as the constructor of `Error` would. Not all of these classes take that option. */
+function withCause(error: Error, cause: Error): Error {
   return Object.defineProperty(error, "cause", {
     value: cause,
     configurable: true,

@@ -1,8 +1,8 @@
 /**
- * The errors of the `etcd3` interface. `name` is the name of the class.
+ * The error classes of npm `etcd3`, under the same names. The `name` of an error is its class's.
  *
- * Those with `RecoverableError` are failures of the connection or of a member: another attempt may
- * succeed. After one of them, a write may have happened.
+ * An error with the property `RecoverableError` is a failure of the connection or of a member, so
+ * another attempt may succeed. A write that fails with such an error may have been executed.
  */
 
 /** Marks errors after which another attempt may succeed. */
@@ -75,7 +75,7 @@ export class GRPCUnauthenticatedError extends GRPCGenericError {}
 export class EtcdError extends Error {}
 /** The lease has expired or was revoked. */
 export class EtcdLeaseInvalidError extends Error {
-  /** @param leaseID the lease, or a whole message of etcd */
+  /** @param leaseID the ID of the lease. A text with a space is taken as the whole message. */
   constructor(leaseID: string) {
     super(leaseID.includes(" ") ? leaseID : `lease ${leaseID} has expired or was revoked`);
   }
@@ -94,11 +94,11 @@ export class EtcdUserNotFoundError extends Error {}
 export class EtcdLockFailedError extends Error {}
 /** The user's name or password is wrong. */
 export class EtcdAuthenticationFailedError extends Error {}
-/** The token is not valid any more. The client requests a new one by itself. */
+/** The token is not valid any more. The client requests a new token by itself. */
 export class EtcdInvalidAuthTokenError extends Error {}
 /** The user lacks the permission for this call. */
 export class EtcdPermissionDeniedError extends Error {}
-/** The server ended a watch stream. The watch continues on a new one. */
+/** The server ended a watch stream. The watch continues on a new stream. */
 export class EtcdWatchStreamEnded extends Error {
   constructor() {
     super("the server ended the watch stream");
@@ -117,8 +117,8 @@ export class STMConflictError extends Error {
   }
 }
 
-// On the prototype, so that bundlers that rename classes keep the names.
-const NAMED = {
+// Each class gets its `name` from a key of this object, because a bundler may rename the classes.
+const CLASSES_BY_NAME = {
   ClientRuntimeError,
   ClientClosedError,
   GRPCGenericError,
@@ -153,8 +153,8 @@ const NAMED = {
   NotCampaigningError,
   STMConflictError,
 };
-for (const [name, type] of Object.entries(NAMED)) {
-  Object.defineProperty(type.prototype, "name", {
+for (const [name, errorClass] of Object.entries(CLASSES_BY_NAME)) {
+  Object.defineProperty(errorClass.prototype, "name", {
     value: name,
     configurable: true,
     writable: true,

@@ -18,7 +18,7 @@ export interface IMember {
   isLearner: boolean;
 }
 
-/** The members after the call. */
+/** A response that lists the members as they are after the call. */
 interface Members extends HeaderOnly {
   members: IMember[];
 }
@@ -91,7 +91,7 @@ export type IMoveLeaderResponse = HeaderOnly;
 
 export interface IAlarmRequest {
   action?: AlarmAction | keyof typeof AlarmAction;
-  /** 0 for all members. */
+  /** The ID of the member, or 0 for all members. */
   memberID?: Int64;
   alarm?: AlarmType | keyof typeof AlarmType;
 }

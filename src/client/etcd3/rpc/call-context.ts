@@ -33,7 +33,7 @@ import type {
   ITxnRequest,
 } from "./messages.ts";
 
-/** The requests of unary calls; `undefined` for those without fields. */
+/** The request type of each unary call, or `undefined` if the request has no fields. */
 interface UnaryRequests {
   KV: {
     range: IRangeRequest;
@@ -85,6 +85,7 @@ interface UnaryRequests {
   };
 }
 
+/** A union with one member for each method in `UnaryRequests`. */
 type UnaryContext = {
   [Service in keyof UnaryRequests]: {
     [Method in keyof UnaryRequests[Service]]: UnaryRequests[Service][Method] extends undefined
@@ -98,7 +99,7 @@ type UnaryContext = {
   }[keyof UnaryRequests[Service]];
 }[keyof UnaryRequests];
 
-/** A call: its service, its method, and its request if it has one. */
+/** Describes a call by its service and its method, and by its request if that has fields. */
 export type CallContext =
   | UnaryContext
   | { service: "Watch"; method: "watch"; isStream: true }

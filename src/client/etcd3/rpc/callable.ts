@@ -1,4 +1,7 @@
-/** What the clients of the services need: something that makes calls. A mock is one, too. */
+/**
+ * The interface between the service clients and whatever makes their calls. That is normally the
+ * `ConnectionPool`, but can also be a test's mock, or a software transaction that collects writes.
+ */
 import type { CallOptionsFactory, ICallOptions } from "../options.ts";
 import type { ISnapshotResponse } from "./admin-messages.ts";
 import type {
@@ -11,7 +14,7 @@ import type {
 /** The services of etcd. */
 export type ServiceName = "KV" | "Watch" | "Lease" | "Cluster" | "Maintenance" | "Auth";
 
-/** Responses of a stream, as events. */
+/** The receiving side of a stream, which emits each response as an event. */
 export interface IResponseStream<T> {
   on(event: "data", fn: (item: T) => void): this;
   on(event: "end", fn: () => void): this;
@@ -19,18 +22,19 @@ export interface IResponseStream<T> {
   on(event: "error", fn: (err: Error) => void): this;
 }
 
-/** Requests of a stream. */
+/** The sending side of a stream. */
 export interface IRequestStream<T> {
   write(item: T): void;
-  /** Ends the requests; a call without pending responses ends. */
+  /** Says that no further request follows. The call ends when no response is pending. */
   end(): void;
+  /** Ends the call at once. */
   cancel(): void;
 }
 
 /** A stream in both directions. */
 export interface IDuplexStream<T, R> extends IRequestStream<T>, IResponseStream<R> {}
 
-/** Opens streams. */
+/** Opens the streams of etcd's streaming calls. */
 export interface IStreamClient {
   watch(metadata: unknown, options: ICallOptions): IDuplexStream<IWatchRequest, IWatchResponse>;
   leaseKeepAlive(
@@ -46,16 +50,20 @@ export interface IStreamClient {
 
 /** Makes calls. `T` identifies a host. */
 export interface ICallable<T> {
+  /** Makes a unary call. `method` begins with a small letter, as in `leaseGrant`. */
   exec<R>(
     service: ServiceName,
     method: string,
     params: unknown,
     options?: ICallOptions,
   ): Promise<R>;
+  /** Calls `fn` with a client that opens streams, and returns the result of `fn`. */
   withConnection<R>(
     service: ServiceName,
     fn: (connection: { resource: T; client: IStreamClient; metadata: unknown }) => Promise<R> | R,
   ): Promise<R>;
+  /** Reports that a host has failed. */
   markFailed(resource: T, error: Error): void;
+  /** The client's option `defaultCallOptions`. */
   readonly callOptionsFactory: CallOptionsFactory | undefined;
 }

@@ -1,10 +1,15 @@
 /**
- * Makes the calls of the `etcd3` interface with the client of `walnut/client`, or with a mock.
+ * Makes all calls of one `Etcd3` and its namespaces. The name is that of npm `etcd3`, but this
+ * class pools nothing: `Client` owns the connections, and chooses the member.
+ *
+ * A unary call goes to the test's mock, if there is a mock. Otherwise the program's fault policy
+ * wraps the call, `codec.ts` encodes its request, and its error gets a class of `etcd3`.
  *
  * Invariants:
  *
- * - A write is sent once, unless the program's own fault policy repeats it.
- * - Closing ends all streams, and everything that was registered with `onClose`.
+ * - A write that may have been executed is not sent again, unless the program's own fault policy
+ *   retries it.
+ * - `close` ends all streams, and calls every function that was registered with `onClose`.
  */
 import { Readable } from "node:stream";
 import type { Optional } from "../../../base/input/optional.ts";
@@ -16,15 +21,16 @@ import { unlessAborted } from "../../timers.ts";
 import { Watch } from "../../watches/watch.ts";
 import { type Method, methodOf } from "../../../base/proto/descriptors.ts";
 import { ClientClosedError, GRPCUnavailableError } from "../errors/errors.ts";
-import { errorOfCall } from "../errors/casts.ts";
+import { asEtcd3Error } from "../errors/casts.ts";
 import {
   type CallOptionsFactory,
   clientOptionsOf,
   hostsOf,
   type ICallOptions,
+  type IFaultPolicy,
   type IOptions,
   resolveCallOptions,
-  timeoutOf,
+  clientCallOptionsOf,
 } from "../options.ts";
 import type { ISnapshotResponse } from "./admin-messages.ts";
 import type { CallContext } from "./call-context.ts";
@@ -33,34 +39,72 @@ import { bufferOf, decodeMessage, encodeMessage, type Message } from "./codec.ts
 import { KeepAliveStream } from "./keep-alive-stream.ts";
 import { headerOf, WatchStream } from "./watch-stream.ts";
 
-/** With a mock, no server is asked to watch the key of a lock. */
-const NO_STREAMS = { open: () => new Promise<never>(() => undefined), asError: errorOfCall };
+/** Watch streams that never open. With a mock, no server may be asked to watch a lock's key. */
+const NO_STREAMS = { open: () => new Promise<never>(() => undefined), asError: asEtcd3Error };
 
-interface Stream {
+/** A stream that the pool cancels when it is closed. */
+interface CancelableStream {
   cancel(): void;
-  /** Emitted last, also after an error. */
+  /** `close` is the last event of a stream, even after an error. */
   on(event: "close", listener: () => void): unknown;
 }
 
+/** Encodes and decodes one type of message, in the form of npm `etcd3`. */
+interface Codec {
+  encode(message: Message): ReturnType<typeof encodeMessage>;
+  decode(bytes: Uint8Array): Message;
+}
+
+/** A unary method in the form that `Client.call` takes. */
+type UnaryMethod = Readonly<{ name: string; requestType: Codec; responseType: Codec }>;
+
+/** The methods that have been called so far, by their gRPC paths. */
+const methodsByPath = new Map<string, UnaryMethod>();
+
 export class ConnectionPool implements ICallable<string> {
   readonly callOptionsFactory: CallOptionsFactory | undefined;
+
+  /**
+   * The calls of `Client` that the shared code for locks and elections needs. Their requests go
+   * through `exec`, so they obey the program's mock, fault policy and call options.
+   */
+  readonly queueClient: QueueSession["client"] = {
+    range: (request, options) =>
+      this.#execKv("range", KVDefinition.methods.range, request, options),
+    txn: (request, options) => this.#execKv("txn", KVDefinition.methods.txn, request, options),
+    deleteRange: (request) =>
+      this.#execKv("deleteRange", KVDefinition.methods.deleteRange, request),
+    watch: (request) =>
+      this.#mock === undefined ? this.#client.watch(request) : new Watch(request, NO_STREAMS),
+  };
+
   readonly #options: Optional<IOptions>;
   readonly #client: Client;
   readonly #hosts: readonly string[];
-  readonly #policy: NonNullable<IOptions["faultHandling"]>["global"];
-  readonly #closers = new Set<() => void>();
+  readonly #faultPolicy: IFaultPolicy | undefined;
+  readonly #closeHooks = new Set<() => void>();
   #mock: Partial<ICallable<never>> | undefined;
-  #closed = false;
+  #isClosed = false;
+
+  /** Opens streams. They ignore the call options, because a deadline would cut their work short. */
+  readonly #streamClient: IStreamClient = {
+    watch: () => this.#cancelOnClose(new WatchStream(this.#client)),
+    leaseKeepAlive: () => this.#cancelOnClose(new KeepAliveStream(this.#client)),
+    snapshot: () => {
+      const stream = Readable.from(this.#readSnapshot());
+      return this.#cancelOnClose(Object.assign(stream, { cancel: () => void stream.destroy() }));
+    },
+  };
 
   constructor(options: Optional<IOptions>) {
     this.#options = options;
     this.#client = new Client(clientOptionsOf(options));
     this.#hosts = hostsOf(options);
-    this.#policy = options.faultHandling?.global ?? undefined;
+    this.#faultPolicy = options.faultHandling?.global ?? undefined;
     this.callOptionsFactory = options.defaultCallOptions;
   }
 
-  /** As the program gave them. */
+  /** The options of the client, as the program gave them. */
   get options(): Optional<IOptions> {
     return this.#options;
   }
@@ -75,21 +119,21 @@ export class ConnectionPool implements ICallable<string> {
   }
 
   close(): void {
-    if (this.#closed) return;
-    this.#closed = true;
-    for (const close of this.#closers) close();
-    this.#closers.clear();
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    for (const hook of this.#closeHooks) hook();
+    this.#closeHooks.clear();
     this.#client.close();
   }
 
   get isClosed(): boolean {
-    return this.#closed;
+    return this.#isClosed;
   }
 
-  /** Runs `close` when the client is closed. @returns a function that removes it */
-  onClose(close: () => void): () => void {
-    this.#closers.add(close);
-    return () => void this.#closers.delete(close);
+  /** Calls `hook` when the client is closed. Returns a function that removes the hook. */
+  onClose(hook: () => void): () => void {
+    this.#closeHooks.add(hook);
+    return () => void this.#closeHooks.delete(hook);
   }
 
   async exec<R>(
@@ -99,9 +143,9 @@ export class ConnectionPool implements ICallable<string> {
     options?: ICallOptions,
   ): Promise<R> {
     if (this.#mock?.exec !== undefined) return this.#mock.exec(service, method, params);
-    if (this.#closed) throw new ClientClosedError(service);
+    if (this.#isClosed) throw new ClientClosedError(service);
     const call = (): Promise<R> => this.#call(service, method, (params ?? {}) as Message, options);
-    return this.#policy === undefined ? call() : this.#policy.execute(call);
+    return this.#faultPolicy === undefined ? call() : this.#faultPolicy.execute(call);
   }
 
   async withConnection<R>(
@@ -113,24 +157,17 @@ export class ConnectionPool implements ICallable<string> {
     }) => Promise<R> | R,
   ): Promise<R> {
     if (this.#mock?.withConnection !== undefined) return this.#mock.withConnection(service, fn);
-    if (this.#closed) throw new ClientClosedError(service);
-    return fn({ resource: this.#hosts[0]!, client: this.#streams, metadata: {} });
+    if (this.#isClosed) throw new ClientClosedError(service);
+    return fn({ resource: this.#hosts[0]!, client: this.#streamClient, metadata: {} });
   }
 
-  /**
-   * The calls of locks and elections. Like all others, they obey the program's mock, fault policy
-   * and call options.
-   */
-  readonly queueClient: QueueSession["client"] = {
-    range: (request, options) =>
-      this.#execKv("range", KVDefinition.methods.range, request, options),
-    txn: (request, options) => this.#execKv("txn", KVDefinition.methods.txn, request, options),
-    deleteRange: (request) =>
-      this.#execKv("deleteRange", KVDefinition.methods.deleteRange, request),
-    watch: (request) =>
-      this.#mock === undefined ? this.#client.watch(request) : new Watch(request, NO_STREAMS),
-  };
+  /** Does nothing, because `Client` itself notices which hosts respond. */
+  markFailed(_host: string, _error: Error): void {}
 
+  /**
+   * Makes a KV call through `exec`, for a caller that uses Walnut's own message types. The request
+   * and the response are converted by encoding them in one form, and decoding them in the other.
+   */
   async #execKv<Request, Response>(
     name: string,
     { requestType, responseType }: Codecs<Request, Response>,
@@ -143,9 +180,7 @@ export class ConnectionPool implements ICallable<string> {
     return responseType.decode(method.responseType.encode(response).finish());
   }
 
-  /** Does nothing: the client itself notices which hosts answer. */
-  markFailed(_host: string, _error: Error): void {}
-
+  /** Sends one unary call through `Client`. */
   async #call<R>(
     service: ServiceName,
     name: string,
@@ -153,45 +188,32 @@ export class ConnectionPool implements ICallable<string> {
     options?: ICallOptions,
   ): Promise<R> {
     const context = { service, method: name, params, isStream: false } as unknown as CallContext;
-    const call = timeoutOf(resolveCallOptions(options, this.callOptionsFactory, context));
+    const resolvedOptions = resolveCallOptions(options, this.callOptionsFactory, context);
+    const callOptions = clientCallOptionsOf(resolvedOptions);
     const method = unaryMethod(service, name);
+    const serviceDefinition = { fullName: `etcdserverpb.${service}` };
     try {
-      return (await this.#client.call(
-        { fullName: `etcdserverpb.${service}` },
-        method,
-        params,
-        call,
-      )) as R;
+      return (await this.#client.call(serviceDefinition, method, params, callOptions)) as R;
     } catch (error) {
-      if (this.#closed) throw new ClientClosedError(service);
-      throw errorOfCall(error);
+      if (this.#isClosed) throw new ClientClosedError(service);
+      throw asEtcd3Error(error);
     }
   }
 
-  /** Streams have no deadline: they would end in the middle of their work. */
-  readonly #streams: IStreamClient = {
-    watch: () => this.#untilClosed(new WatchStream(this.#client)),
-    leaseKeepAlive: () => this.#untilClosed(new KeepAliveStream(this.#client)),
-    snapshot: () => {
-      const stream = Readable.from(this.#snapshot());
-      return this.#untilClosed(Object.assign(stream, { cancel: () => void stream.destroy() }));
-    },
-  };
-
-  #untilClosed<S extends Stream>(stream: S): S {
-    const forget = this.onClose(() => stream.cancel());
-    stream.on("close", forget);
+  #cancelOnClose<Stream extends CancelableStream>(stream: Stream): Stream {
+    const removeHook = this.onClose(() => stream.cancel());
+    stream.on("close", removeHook);
     return stream;
   }
 
-  /** From the first host that sends one. */
-  async *#snapshot(): AsyncGenerator<ISnapshotResponse> {
+  /** Yields the chunks of a snapshot, from the first host that sends a chunk. */
+  async *#readSnapshot(): AsyncGenerator<ISnapshotResponse> {
     let failure: unknown = new GRPCUnavailableError("no host sent a snapshot");
     for (const host of this.#hosts) {
-      let begun = false;
+      let hasYielded = false;
       try {
         for await (const { header, remainingBytes, blob } of this.#client.snapshot(host)) {
-          begun = true;
+          hasYielded = true;
           yield {
             header: headerOf(header),
             remaining_bytes: String(remainingBytes),
@@ -201,42 +223,42 @@ export class ConnectionPool implements ICallable<string> {
         return;
       } catch (error) {
         failure = error;
-        if (begun) break;
+        // The chunks of two hosts would not form one file.
+        if (hasYielded) break;
       }
     }
-    throw errorOfCall(failure);
+    throw asEtcd3Error(failure);
   }
 }
 
-interface Codec {
-  encode(message: Message): ReturnType<typeof encodeMessage>;
-  decode(bytes: Uint8Array): Message;
-}
-
-type UnaryMethod = Readonly<{ name: string; requestType: Codec; responseType: Codec }>;
-
-const codecOf = (type: Method["request"]): Codec => ({
-  encode: (message) => encodeMessage(type, message),
-  decode: (bytes) => decodeMessage(type, bytes),
-});
-
-const methods = new Map<string, UnaryMethod>();
-
-/** @param name as in this interface: `leaseGrant` @throws TypeError if there is no such call */
+/**
+ * Returns a unary method with its codecs.
+ *
+ * @param name the method's name in npm `etcd3`, such as `leaseGrant` for etcd's `LeaseGrant`
+ * @throws TypeError if the service has no such unary method
+ */
 function unaryMethod(service: ServiceName, name: string): UnaryMethod {
-  const path = `/etcdserverpb.${service}/${name.charAt(0).toUpperCase()}${name.slice(1)}`;
-  const known = methods.get(path);
-  if (known !== undefined) return known;
-  const described: Method | undefined = methodOf(path);
-  if (described?.kind !== "unary") {
+  const grpcName = `${name.charAt(0).toUpperCase()}${name.slice(1)}`;
+  const path = `/etcdserverpb.${service}/${grpcName}`;
+  const cachedMethod = methodsByPath.get(path);
+  if (cachedMethod !== undefined) return cachedMethod;
+
+  const descriptor: Method | undefined = methodOf(path);
+  if (descriptor?.kind !== "unary") {
     throw new TypeError(`the service ${service} has no call "${name}"`);
   }
-  const { request, response } = described;
   const method = {
-    name: path.split("/").at(-1)!,
-    requestType: codecOf(request),
-    responseType: codecOf(response),
+    name: grpcName,
+    requestType: codecOf(descriptor.request),
+    responseType: codecOf(descriptor.response),
   };
-  methods.set(path, method);
+  methodsByPath.set(path, method);
   return method;
+}
+
+function codecOf(type: Method["request"]): Codec {
+  return {
+    encode: (message) => encodeMessage(type, message),
+    decode: (bytes) => decodeMessage(type, bytes),
+  };
 }

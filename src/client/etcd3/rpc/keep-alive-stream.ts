@@ -1,13 +1,15 @@
 /**
- * A stream of lease renewals in the form of the `etcd3` interface: each request renews a lease
- * once, on any host that answers.
+ * Presents lease renewals as the duplex stream that `leaseKeepAlive` of npm `etcd3` returns. Each
+ * request renews one lease once. The object is no gRPC stream of its own: its requests travel on
+ * the stream that all renewals of the client share (`calls/shared-renewals.ts`).
  */
 import { EventEmitter } from "node:events";
 import { inspect } from "node:util";
+import type { LeaseKeepAliveResponse } from "../../../base/proto/generated/etcdserverpb/lease.ts";
 import type { Client } from "../../client.ts";
 import type { RenewalLine } from "../../calls/shared-renewals.ts";
 import { emit } from "../../listeners.ts";
-import { errorOfCall } from "../errors/casts.ts";
+import { asEtcd3Error } from "../errors/casts.ts";
 import type { IDuplexStream } from "./callable.ts";
 import { integerOf } from "./field-values.ts";
 import type { ILeaseKeepAliveRequest, ILeaseKeepAliveResponse } from "./messages.ts";
@@ -17,30 +19,18 @@ export class KeepAliveStream
   extends EventEmitter
   implements IDuplexStream<ILeaseKeepAliveRequest, ILeaseKeepAliveResponse>
 {
+  /** This stream's share of the client's renewal stream. */
   readonly #line: RenewalLine;
-  #pending = 0;
-  /** While it is `ending`, it takes no requests, and waits for the responses to those that it has. */
+  /** The number of requests that have no response yet. */
+  #pendingCount = 0;
+  /** An `ending` stream takes no further requests, and waits for the pending responses. */
   #state: "open" | "ending" | "closed" = "open";
 
   constructor(client: Client) {
     super();
     this.#line = client.renewals.open({
-      onResponse: ({ header, ID, TTL }) => {
-        emit(this, "data", {
-          header: headerOf(header),
-          ID: String(ID),
-          TTL: String(Math.max(TTL, 0)),
-        });
-        if (this.#pending === 0) return; // a response that nobody has asked for
-        this.#pending--;
-        if (this.#pending === 0 && this.#state === "ending") this.cancel();
-      },
-      // A program that waits for no response need not listen for errors.
-      onError: (error) =>
-        this.#close(
-          this.#pending + this.listenerCount("error") > 0 ? "error" : "end",
-          errorOfCall(error),
-        ),
+      onResponse: (response) => this.#onResponse(response),
+      onError: (error) => this.#onError(error),
     });
   }
 
@@ -50,19 +40,34 @@ export class KeepAliveStream
     if (id === undefined) {
       throw new TypeError(`the ID of a lease must be an integer, found ${inspect(ID)}`);
     }
-    this.#pending++;
+    this.#pendingCount++;
     this.#line.send(BigInt(id));
   }
 
-  /** Ends the stream after the responses to all requests. */
+  /** Ends the stream when all requests have their responses. */
   end(): void {
     if (this.#state === "open") this.#state = "ending";
-    if (this.#pending === 0) this.cancel();
+    if (this.#pendingCount === 0) this.cancel();
   }
 
-  /** Ends the stream without them. */
+  /** Ends the stream at once, without waiting for pending responses. */
   cancel(): void {
     this.#close("end");
+  }
+
+  #onResponse({ header, ID, TTL }: LeaseKeepAliveResponse): void {
+    emit(this, "data", { header: headerOf(header), ID: String(ID), TTL: String(Math.max(TTL, 0)) });
+
+    // A response that nobody has asked for must not make the count negative.
+    if (this.#pendingCount === 0) return;
+    this.#pendingCount--;
+    if (this.#pendingCount === 0 && this.#state === "ending") this.cancel();
+  }
+
+  #onError(error: unknown): void {
+    // A program that waits for no response need not listen for errors, so its stream just ends.
+    const isErrorExpected = this.#pendingCount > 0 || this.listenerCount("error") > 0;
+    this.#close(isErrorExpected ? "error" : "end", asEtcd3Error(error));
   }
 
   #close(event: "end" | "error", error?: Error): void {

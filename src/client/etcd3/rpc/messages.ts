@@ -37,14 +37,14 @@ export interface IKeyValue {
   /** How often the key was put since it was created. */
   version: string;
   value: Buffer;
-  /** The lease of the key; "0" without one. */
+  /** The ID of the key's lease, or "0" if the key has no lease. */
   lease: string;
 }
 
 export interface IEvent {
   type: keyof typeof EventType;
   kv: IKeyValue;
-  /** `null` unless the watch asked for it. */
+  /** The key-value before the change. Is `null` unless the watch has asked for it. */
   prev_kv: IKeyValue;
 }
 
@@ -66,7 +66,7 @@ export interface IRangeRequest {
 
 export interface IRangeResponse extends HeaderOnly {
   kvs: IKeyValue[];
-  /** Whether `limit` left some out. */
+  /** Whether `limit` has left keys out. */
   more: boolean;
   count: string;
 }
@@ -95,7 +95,7 @@ export interface IDeleteRangeResponse extends HeaderOnly {
   prev_kvs: IKeyValue[];
 }
 
-/** One operation of a transaction: exactly one of the fields. */
+/** One operation of a transaction. Exactly one of the fields is set. */
 export interface IRequestOp {
   request_range?: IRangeRequest;
   request_put?: IPutRequest;
@@ -103,7 +103,7 @@ export interface IRequestOp {
   request_txn?: ITxnRequest;
 }
 
-/** The response to one operation: the field for its kind. */
+/** The response to one operation. Only the field for that kind of operation is set. */
 export interface IResponseOp {
   response_range: IRangeResponse;
   response_put: IPutResponse;
@@ -142,7 +142,7 @@ export interface ICompactionRequest {
 
 export type ICompactionResponse = HeaderOnly;
 
-/** One of the fields. */
+/** A request on a watch stream. One of the fields is set. */
 export interface IWatchRequest {
   create_request?: IWatchCreateRequest;
   cancel_request?: IWatchCancelRequest;
@@ -177,9 +177,9 @@ export interface IWatchResponse extends HeaderOnly {
 }
 
 export interface ILeaseGrantRequest {
-  /** In seconds. */
+  /** The requested TTL, in seconds. */
   TTL?: Int64;
-  /** Chosen by the server when it is 0 or missing. */
+  /** The ID of the new lease. If it is 0 or missing, the server chooses an ID. */
   ID?: Int64;
 }
 
@@ -214,7 +214,7 @@ export interface ILeaseKeepAliveRequest {
 
 export interface ILeaseKeepAliveResponse extends HeaderOnly {
   ID: string;
-  /** "0" when the lease does not exist any more. */
+  /** The new TTL in seconds, or "0" if the lease does not exist any more. */
   TTL: string;
 }
 
@@ -225,7 +225,7 @@ export interface ILeaseTimeToLiveRequest {
 
 export interface ILeaseTimeToLiveResponse extends HeaderOnly {
   ID: string;
-  /** Remaining seconds; "-1" when the lease does not exist. */
+  /** The remaining seconds, or "-1" if the lease does not exist. */
   TTL: string;
   grantedTTL: string;
   keys: Buffer[];

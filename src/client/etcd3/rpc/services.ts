@@ -1,13 +1,14 @@
 /**
- * The services of etcd, with a method for each call. `options` of a call take precedence over the
- * client's.
+ * A client for each gRPC service of etcd, with a method for each call. These are the raw calls:
+ * they add no namespace prefix, and return etcd's whole response. The `options` of a call take
+ * precedence over the client's `defaultCallOptions`.
  */
 import { type ICallOptions, resolveCallOptions } from "../options.ts";
 import type * as A from "./admin-messages.ts";
 import type { ICallable, IDuplexStream, IResponseStream } from "./callable.ts";
 import type * as M from "./messages.ts";
 
-/** A service whose calls are made by `client`. */
+/** The base class of the service clients. `client` makes their calls. */
 class ServiceClient {
   protected readonly client: ICallable<unknown>;
 
@@ -16,7 +17,7 @@ class ServiceClient {
   }
 }
 
-/** Keys and transactions. */
+/** The calls of the KV service: reads, writes, transactions and compaction. */
 export class KVClient extends ServiceClient {
   range(req: M.IRangeRequest, options?: ICallOptions): Promise<M.IRangeResponse> {
     return this.client.exec("KV", "range", req, options);
@@ -39,9 +40,9 @@ export class KVClient extends ServiceClient {
   }
 }
 
-/** Watches. */
+/** The call of the Watch service. */
 export class WatchClient extends ServiceClient {
-  /** A stream for any number of watches. It survives the loss of a connection. */
+  /** Opens a stream for any number of watches. It survives the loss of a connection. */
   watch(options?: ICallOptions): Promise<IDuplexStream<M.IWatchRequest, M.IWatchResponse>> {
     const context = { service: "Watch", method: "watch", isStream: true } as const;
     return this.client.withConnection("Watch", ({ client, metadata }) =>
@@ -50,7 +51,7 @@ export class WatchClient extends ServiceClient {
   }
 }
 
-/** Leases. */
+/** The calls of the Lease service. */
 export class LeaseClient extends ServiceClient {
   leaseGrant(req: M.ILeaseGrantRequest, options?: ICallOptions): Promise<M.ILeaseGrantResponse> {
     return this.client.exec("Lease", "leaseGrant", req, options);
@@ -71,7 +72,7 @@ export class LeaseClient extends ServiceClient {
     return this.client.exec("Lease", "leaseLeases", {}, options);
   }
 
-  /** A stream that renews leases: each request renews one. */
+  /** Opens a stream on which each request renews one lease. */
   leaseKeepAlive(
     options?: ICallOptions,
   ): Promise<IDuplexStream<M.ILeaseKeepAliveRequest, M.ILeaseKeepAliveResponse>> {
@@ -85,7 +86,7 @@ export class LeaseClient extends ServiceClient {
   }
 }
 
-/** The members of the cluster. */
+/** The calls of the Cluster service, which list and change the members. */
 export class ClusterClient extends ServiceClient {
   memberAdd(req: A.IMemberAddRequest, options?: ICallOptions): Promise<A.IMemberAddResponse> {
     return this.client.exec("Cluster", "memberAdd", req, options);
@@ -117,7 +118,7 @@ export class ClusterClient extends ServiceClient {
   }
 }
 
-/** Status and upkeep of a member: the one that the client is connected to. */
+/** The calls of the Maintenance service. They go to the member that the client is connected to. */
 export class MaintenanceClient extends ServiceClient {
   alarm(req: A.IAlarmRequest, options?: ICallOptions): Promise<A.IAlarmResponse> {
     return this.client.exec("Maintenance", "alarm", req, options);
@@ -147,7 +148,7 @@ export class MaintenanceClient extends ServiceClient {
     return this.client.exec("Maintenance", "downgrade", req, options);
   }
 
-  /** The parts of the database file, as they arrive. */
+  /** Opens a stream that emits the chunks of the database file as they arrive. */
   snapshot(options?: ICallOptions): Promise<IResponseStream<A.ISnapshotResponse>> {
     const context = { service: "Maintenance", method: "snapshot", isStream: true } as const;
     return this.client.withConnection("Maintenance", ({ client, metadata }) =>
@@ -160,7 +161,7 @@ export class MaintenanceClient extends ServiceClient {
   }
 }
 
-/** Users, roles and authentication. */
+/** The calls of the Auth service: users, roles and authentication. */
 export class AuthClient extends ServiceClient {
   authEnable(options?: ICallOptions): Promise<A.IAuthEnableResponse> {
     return this.client.exec("Auth", "authEnable", {}, options);
@@ -255,7 +256,7 @@ export class AuthClient extends ServiceClient {
   }
 }
 
-/** The clients by the names of their services. */
+/** The client classes, by the names of their services. */
 export const Services = {
   KV: KVClient,
   Watch: WatchClient,

@@ -1,7 +1,9 @@
 /**
- * A stream of watches in the form of the `etcd3` interface. Each watch continues at its revision
- * when the connection is lost; the event `disconnected` reports the loss, and another `created`
- * response the new connection.
+ * Presents watches as the duplex stream that `watchClient.watch` of npm `etcd3` returns. The object
+ * is no gRPC stream of its own: each create request starts a `Watch` of the client.
+ *
+ * So, unlike a real stream, it survives a lost connection, and each watch resumes at its revision.
+ * The event `disconnected` reports the loss, and another `created` response reports the reconnect.
  *
  * Invariant: a watch that cannot continue ends with a `canceled` response that has the reason.
  */
@@ -16,7 +18,7 @@ import {
 import { Event_EventType, type KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
 import { messageType } from "../../../base/proto/descriptors.ts";
 import { emit } from "../../listeners.ts";
-import { errorOfCall } from "../errors/casts.ts";
+import { asEtcd3Error } from "../errors/casts.ts";
 import type { IDuplexStream } from "./callable.ts";
 import { bufferOf, encodeMessage } from "./codec.ts";
 import type {
@@ -35,25 +37,25 @@ export class WatchStream
   implements IDuplexStream<IWatchRequest, IWatchResponse>
 {
   readonly #client: Client;
-  /** By the ID in responses. */
+  /** The running watches, by the ID that their responses have. */
   readonly #watches = new Map<string, Watch>();
+  /** The ID for the next create request that has no ID of its own. */
   #nextId = 0;
-  #ended = false;
+  #hasEnded = false;
 
   constructor(client: Client) {
     super();
     this.#client = client;
   }
 
-  write({
-    create_request: create,
-    cancel_request: cancel,
-    progress_request: progress,
-  }: IWatchRequest): void {
-    if (this.#ended) return;
-    if (create) this.#create(create);
+  write(request: IWatchRequest): void {
+    const { create_request: create, cancel_request: cancel, progress_request: progress } = request;
+    if (this.#hasEnded) return;
+    if (create) this.#createWatch(create);
     if (cancel) this.#cancelWatch(String(cancel.watch_id ?? 0));
-    if (progress) for (const watch of this.#watches.values()) watch.requestProgress();
+    if (progress) {
+      for (const watch of this.#watches.values()) watch.requestProgress();
+    }
   }
 
   end(): void {
@@ -62,78 +64,90 @@ export class WatchStream
 
   /** Ends all watches. */
   cancel(): void {
-    if (this.#ended) return;
-    this.#ended = true;
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
     for (const watch of this.#watches.values()) watch.close();
     this.#watches.clear();
     emit(this, "end");
     emit(this, "close");
   }
 
-  #create(create: IWatchCreateRequest): void {
+  #createWatch(create: IWatchCreateRequest): void {
+    // Encoding and decoding converts the request into Walnut's own type.
     const request = WatchCreateRequest.decode(encodeMessage(CREATE_REQUEST, create).finish());
-    const id = String(create.watch_id ?? this.#nextId++);
+    const id = this.#idOf(create);
     const watch = this.#client.watch(request, {
-      connected: (answer) => emit(this, "data", responseOf(id, answer)),
-      disconnected: (error) => emit(this, "disconnected", errorOfCall(error)),
+      connected: (response) => emit(this, "data", responseOf(id, response)),
+      disconnected: (error) => emit(this, "disconnected", asEtcd3Error(error)),
     });
     this.#watches.set(id, watch);
-    void this.#forward(id, watch);
+    void this.#forwardResponses(id, watch);
   }
 
-  async #forward(id: string, watch: Watch): Promise<void> {
+  /** Returns the ID that a create request has chosen, or else assigns the next ID. */
+  #idOf({ watch_id: chosenId }: IWatchCreateRequest): string {
+    if (chosenId !== undefined && chosenId !== null) return String(chosenId);
+    return String(this.#nextId++);
+  }
+
+  /** Emits the responses of a watch, until the watch ends or its ID belongs to another watch. */
+  async #forwardResponses(id: string, watch: Watch): Promise<void> {
     try {
-      for await (const answer of watch.answers()) {
+      for await (const response of watch.answers()) {
         if (this.#watches.get(id) !== watch) return;
-        if (answer.canceled) this.#watches.delete(id);
-        emit(this, "data", responseOf(id, answer));
+        if (response.canceled) this.#watches.delete(id);
+        emit(this, "data", responseOf(id, response));
       }
     } catch (error) {
-      if (this.#watches.delete(id)) emit(this, "data", canceled(id, errorOfCall(error).message));
+      const wasRunning = this.#watches.delete(id);
+      if (wasRunning) emit(this, "data", cancellationOf(id, asEtcd3Error(error).message));
     }
   }
 
   #cancelWatch(id: string): void {
     this.#watches.get(id)?.close();
-    if (this.#watches.delete(id)) emit(this, "data", canceled(id));
+    const wasRunning = this.#watches.delete(id);
+    if (wasRunning) emit(this, "data", cancellationOf(id));
   }
 }
 
-/** The end of a watch that the server did not send. */
-const canceled = (id: string, cancelReason = ""): IWatchResponse =>
-  responseOf(id, WatchResponse.create({ canceled: true, cancelReason }));
+/** Makes up the last response of a watch that the server has not canceled itself. */
+function cancellationOf(id: string, cancelReason = ""): IWatchResponse {
+  return responseOf(id, WatchResponse.create({ canceled: true, cancelReason }));
+}
 
-function responseOf(id: string, answer: WatchResponse): IWatchResponse {
+/** Converts a response into the form of npm `etcd3`, and gives it the watch ID of this stream. */
+function responseOf(id: string, response: WatchResponse): IWatchResponse {
   return {
-    header: headerOf(answer.header),
+    header: headerOf(response.header),
     watch_id: id,
-    created: answer.created,
-    canceled: answer.canceled,
-    compact_revision: String(answer.compactRevision),
-    cancel_reason: answer.cancelReason,
-    fragment: answer.fragment,
-    events: answer.events.map(({ type, kv, prevKv }): IEvent => ({
+    created: response.created,
+    canceled: response.canceled,
+    compact_revision: String(response.compactRevision),
+    cancel_reason: response.cancelReason,
+    fragment: response.fragment,
+    events: response.events.map(({ type, kv, prevKv }): IEvent => ({
       type: type === Event_EventType.DELETE ? "Delete" : "Put",
-      kv: pairOf(kv),
-      prev_kv: pairOf(prevKv),
+      kv: keyValueOf(kv),
+      prev_kv: keyValueOf(prevKv),
     })),
   };
 }
 
-/** A missing message is `null`, as in every response of this interface. */
-function pairOf(pair: KeyValue | undefined): IKeyValue {
-  if (pair === undefined) return null as unknown as IKeyValue;
+/** Converts a key-value. A missing key-value becomes `null`, like any missing message. */
+function keyValueOf(keyValue: KeyValue | undefined): IKeyValue {
+  if (keyValue === undefined) return null as unknown as IKeyValue;
   return {
-    key: bufferOf(pair.key),
-    create_revision: String(pair.createRevision),
-    mod_revision: String(pair.modRevision),
-    version: String(pair.version),
-    value: bufferOf(pair.value),
-    lease: String(pair.lease),
+    key: bufferOf(keyValue.key),
+    create_revision: String(keyValue.createRevision),
+    mod_revision: String(keyValue.modRevision),
+    version: String(keyValue.version),
+    value: bufferOf(keyValue.value),
+    lease: String(keyValue.lease),
   };
 }
 
-/** The header of a response; of one that the client made up, all zeros. */
+/** Converts the header of a response. A response that the client has made up gets all zeros. */
 export function headerOf(header: ResponseHeader | undefined): IResponseHeader {
   const { clusterId = 0n, memberId = 0n, revision = 0, raftTerm = 0 } = header ?? {};
   return {

@@ -1,17 +1,20 @@
 /**
- * Constants that work like a TypeScript enum: `SortOrder.Ascend` is the number, and `SortOrder[1]`
- * the name.
+ * Creates constants that work like the TypeScript enums of npm `etcd3`: `SortOrder.Ascend` is a
+ * number, and `SortOrder[1]` is the name of that number.
  */
 
-type Names<Values> = Values & { readonly [number: number]: string };
+type WithNames<Values> = Values & { readonly [number: number]: string };
 
-/** Adds the names by number; they are not enumerable, so that `Object.keys` has the names only. */
+/**
+ * Returns a copy of the constants that also maps each number to its name. The added properties are
+ * not enumerable, so that `Object.keys` returns only the names.
+ */
 export function withNames<const Values extends Readonly<Record<string, number>>>(
   values: Values,
 ): Values {
-  const both: Record<string, number | string> = { ...values };
+  const constants: Record<string, number | string> = { ...values };
   for (const [name, number] of Object.entries(values)) {
-    Object.defineProperty(both, number, { value: name, enumerable: false });
+    Object.defineProperty(constants, number, { value: name, enumerable: false });
   }
-  return both as Names<Values>;
+  return constants as WithNames<Values>;
 }

@@ -105,7 +105,7 @@ function classify(error: RpcError, isRead: boolean): [code: EtcdErrorCode, detai
     return ["WRITE_UNCERTAIN", detail];
   }
   if (reasonOf(error) === "DATABASE_FULL") return ["CALL_REJECTED", text];
-  return ["CALL_TIMEOUT", `no answer in time: ${text}`];
+  return ["CALL_TIMEOUT", `no response in time: ${text}`];
 }
 
 /** Whether a call lacks a permission or a valid token. Some denials show only in their text. */

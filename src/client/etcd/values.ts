@@ -44,7 +44,7 @@ export const TEXT: ValueFormat<string> = {
   encode: (value) => {
     if (typeof value === "string") return bytesOf(value, "the value");
     throw new TypeError(
-      `the value must be a string, found ${describeValue(value)}: use etcd.json or etcd.bytes for others`,
+      `the value must be a string, found ${describeValue(value)}: use etcd.json or etcd.bytes for other types`,
     );
   },
   decode: (bytes) => {
@@ -112,5 +112,5 @@ export function describeValue(value: unknown): string {
 
   if (typeof value !== "object") return `a ${typeof value}`;
   const className = (value.constructor as { name?: string } | undefined)?.name;
-  return className === undefined ? "a object" : `an object (${className})`;
+  return className === undefined ? "an object" : `an object (${className})`;
 }

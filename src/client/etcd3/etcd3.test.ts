@@ -112,7 +112,7 @@ test("wrong options are rejected at once", async () => {
     () => client.put("a").value(undefined as unknown as string),
     /expected a string, .* found undefined/,
   );
-  await assert.rejects(client.delete().exec(), /nothing to delete is named/);
+  await assert.rejects(client.delete().exec(), /no keys to delete are selected/);
   client.close();
 });
 

@@ -141,7 +141,7 @@ export class Lease {
   #onSessionEnded(): void {
     // A revocation in flight keeps its hook, so that `close` waits for it.
     if (this.#released === undefined) this.#connection.closeHooks.delete(this.#closeHook);
-    this.lose(`the lease ${this.id.toString(16)} has ended, and its keys`);
+    this.lose(`the lease ${this.id.toString(16)} has ended, together with its keys`);
   }
 
   /** Stops the renewals and revokes the lease, with retries during an outage. Never rejects. */

@@ -85,7 +85,7 @@ export class DeleteBuilder extends LazyCall<IDeleteRangeResponse> implements IOp
   #buildRequest(): IDeleteRangeRequest {
     if (this.#request.key === undefined) {
       throw new TypeError(
-        "nothing to delete is named: call key(), prefix(), inRange() or all() first",
+        "no keys to delete are selected: call key(), prefix(), inRange() or all() first",
       );
     }
     return this.#namespace.applyToRequest(this.#request);

@@ -106,7 +106,8 @@ export class Lock {
   }
 
   /**
-   * Frees the lock by revoking its lease. After a failed `acquire`, this method does not fail.
+   * Frees the lock by revoking its lease. If the lock is not held because `acquire` has failed,
+   * this method does not fail.
    *
    * @throws Error if `acquire` was never called
    */

@@ -1,10 +1,10 @@
-/** Lends an open file to a reader that closes what it has opened. */
+/** Shares an open file with code that expects to own it, and so would lock and close it. */
 import type { DiskFile } from "./disk.ts";
 import { diskErrorOf } from "./disk-error.ts";
 
 /**
- * An open file for one more reader. It cannot be written. Its locks are the owner's concern, and
- * only the owner closes it.
+ * A read-only view of an open file. Writes and syncs fail with `DISK_READ_ONLY`. Locking, unlocking
+ * and closing succeed without an effect, because they are left to the file's owner.
  */
 export class BorrowedFile implements DiskFile {
   readonly path: string;

@@ -1,83 +1,115 @@
 /**
- * A budget of bytes for the calls in progress (docs/operate/memory-limit.md). Each large call has a
- * room in it. The call waits once for the bytes that it cannot do without, and may keep further
- * bytes as long as the budget is half empty.
+ * Limits the memory that the calls in progress use together (docs/operate/memory-limit.md).
+ *
+ * Without a limit, many large requests or responses at the same time could exceed the memory of the
+ * process. So each large call has a reservation in a budget, which holds two kinds of bytes:
+ *
+ * - Required bytes (`take`), without which the call cannot proceed. A call asks for them once, and
+ *   waits in a queue until the budget grants them.
+ * - Optional bytes (`tryKeep`), such as those for a compressed copy of a response. They are granted
+ *   at once or not at all, and only within the first half of the budget.
  *
  * Invariants:
  *
- * - Every wait ends: calls that wait hold at most half of the budget, and while no more than that
- *   is in use, a call of any size is admitted.
- * - Hosts take turns, and so do the connections of a host.
- * - While calls wait, a call loses its room if its client neither sends nor reads.
+ * - Every wait ends. A waiting call holds only optional bytes, so all waiting calls together hold
+ *   at most half of the budget. While no more than half is in use, a call of any size is admitted.
+ * - The queue is fair: it serves hosts round-robin, and likewise the connections of each host.
+ * - A stalled client cannot block the queue. While calls wait, the budget revokes the reservation
+ *   of each call whose client neither sends nor reads.
  */
 import { kibibytes } from "../units.ts";
 import type { Clock, Timer } from "./clock.ts";
 
-/** A client is stalled if it moves fewer than `PROGRESS_BYTES` in this time. */
+/** A client is stalled if it transfers fewer than `PROGRESS_BYTES` in this time. */
 export const CLIENT_STALL_MS = 5_000;
 export const PROGRESS_BYTES = kibibytes(32);
-const SWEEP_MS = 1_000;
-const REPORT_MS = 60_000;
+/** While calls wait, the budget checks for stalled clients at this interval. */
+const STALL_CHECK_INTERVAL_MS = 1_000;
+/** The minimum time between two calls of `onCrowded`. */
+const REPORT_INTERVAL_MS = 60_000;
 const REPORTED_CLIENTS_MAX = 5;
 /**
- * A larger call counts with this share, so that others can run beside it, but no second one of its
- * size.
+ * The largest share of the budget that a call is charged for. Small calls can then still run beside
+ * a huge call, but a second huge call has to wait.
  */
 const GRANT_SHARE_MAX = 3 / 4;
 
-/** A call whose signal is read only if it has to wait, because creating a signal takes time. */
+/**
+ * A call that its client can cancel. `signal` is read only if the call has to wait, because
+ * creating a signal takes time.
+ */
 interface Cancelable {
   readonly signal?:
     | { readonly aborted: boolean; addEventListener(type: "abort", listener: () => void): void }
     | undefined;
 }
 
-/** The rooms that wait, by host and by connection, in the order of their turns. */
-class Turns {
+/** The queue of the waiting reservations. It serves hosts and their connections round-robin. */
+class FairQueue {
+  /** The reservations by host, and then by connection. The insertion order is the order of service. */
   readonly #hosts = new Map<string, Map<string, Set<Room>>>();
 
+  /** The oldest reservation of the first connection of the first host. */
   get next(): Room | undefined {
     for (const connections of this.#hosts.values()) {
-      for (const rooms of connections.values()) for (const room of rooms) return room;
+      for (const reservations of connections.values()) {
+        for (const reservation of reservations) return reservation;
+      }
     }
     return undefined;
   }
 
-  add(room: Room): void {
-    const connections = this.#hosts.get(hostOf(room)) ?? new Map<string, Set<Room>>();
-    connections.set(room.peer, (connections.get(room.peer) ?? new Set<Room>()).add(room));
-    this.#hosts.set(hostOf(room), connections);
+  add(reservation: Room): void {
+    const host = hostOf(reservation);
+    const connections = this.#hosts.get(host) ?? new Map<string, Set<Room>>();
+    const reservations = connections.get(reservation.peer) ?? new Set<Room>();
+    reservations.add(reservation);
+    connections.set(reservation.peer, reservations);
+    this.#hosts.set(host, connections);
   }
 
-  /** Also moves the room's host and connection to the end. */
-  remove(room: Room): void {
-    const connections = this.#hosts.get(hostOf(room))!;
-    const rooms = connections.get(room.peer)!;
-    rooms.delete(room);
-    connections.delete(room.peer);
-    if (rooms.size > 0) connections.set(room.peer, rooms);
-    this.#hosts.delete(hostOf(room));
-    if (connections.size > 0) this.#hosts.set(hostOf(room), connections);
+  /** Removes a reservation, and moves its connection and its host to the end of their queues. */
+  remove(reservation: Room): void {
+    const host = hostOf(reservation);
+    const connections = this.#hosts.get(host)!;
+    const reservations = connections.get(reservation.peer)!;
+    reservations.delete(reservation);
+
+    connections.delete(reservation.peer);
+    if (reservations.size > 0) connections.set(reservation.peer, reservations);
+
+    this.#hosts.delete(host);
+    if (connections.size > 0) this.#hosts.set(host, connections);
   }
 }
 
-const hostOf = ({ peer }: Room): string => peer.slice(0, peer.lastIndexOf(":"));
+/** Returns the address of a reservation's client without its port. */
+function hostOf({ peer }: Room): string {
+  return peer.slice(0, peer.lastIndexOf(":"));
+}
 
-/** Calls use it through `roomFor`; the other methods are for their rooms. */
+/**
+ * A number of bytes that calls share. A call uses the budget only through its reservation, which
+ * `roomFor` creates. The methods below `roomFor` are for the reservations.
+ */
 export class ByteBudget {
   readonly bytesMax: number;
   readonly clock: Pick<Clock, "now" | "after">;
-  /** The rooms whose calls depend on their clients now. */
+  /** The reservations whose calls are waiting for their clients to send or to read. */
   readonly watched = new Set<Room>();
-  readonly #turns = new Turns();
-  #usedBytes = 0;
-  #sweeper: Timer | undefined;
-  #reportedAt = -Infinity;
+  readonly #queue = new FairQueue();
   readonly #onCrowded: ((clients: string[]) => void) | undefined;
 
+  /** The required and optional bytes of all reservations. */
+  #usedBytes = 0;
+  /** The timer of the next check for stalled clients. It is set exactly while calls wait. */
+  #stallCheck: Timer | undefined;
+  /** When `onCrowded` was last called. */
+  #reportedAt = -Infinity;
+
   /**
-   * @param onCrowded called at most once a minute when calls have been waiting for a second, with
-   *   some clients that hold rooms
+   * @param onCrowded is called at most once a minute, when calls have been waiting for a second. It
+   *   receives the addresses of some clients whose transfers hold reservations.
    */
   constructor(
     bytesMax: number,
@@ -93,74 +125,102 @@ export class ByteBudget {
     return this.#usedBytes;
   }
 
-  /** An empty room for a call. @param peer host and port of its client */
+  /**
+   * Creates an empty reservation for a call.
+   *
+   * @param peer the host and port of the call's client
+   */
   roomFor(peer: string): Room {
     return new Room(this, peer);
   }
 
+  /** Charges optional bytes, and returns true, if at most half of the budget is then in use. */
   tryAdd(bytes: number): boolean {
     if (this.#usedBytes + bytes > this.bytesMax / 2) return false;
     this.#usedBytes += bytes;
     return true;
   }
 
-  enqueue(room: Room): void {
-    this.#turns.add(room);
-    this.#admit();
+  /** Queues a reservation for its required bytes, which may be granted before this returns. */
+  enqueue(reservation: Room): void {
+    this.#queue.add(reservation);
+    this.#admitWaiting();
   }
 
-  dequeue(room: Room): void {
-    this.#turns.remove(room);
+  /** Removes a waiting reservation from the queue. */
+  dequeue(reservation: Room): void {
+    this.#queue.remove(reservation);
   }
 
+  /** Takes bytes back from a reservation, and admits the waiting calls that now fit. */
   subtract(bytes: number): void {
     this.#usedBytes -= bytes;
-    if (this.#sweeper !== undefined) this.#admit();
+    if (this.#stallCheck !== undefined) this.#admitWaiting();
   }
 
-  #admit(): void {
-    for (let room = this.#turns.next; room !== undefined; room = this.#turns.next) {
-      if (this.#usedBytes > Math.max(this.bytesMax / 2, this.bytesMax - room.wantedBytes)) {
-        if (this.#sweeper === undefined) this.#sweepLater();
+  /** Grants the required bytes of waiting calls in the queue's order, until a call does not fit. */
+  #admitWaiting(): void {
+    for (let next = this.#queue.next; next !== undefined; next = this.#queue.next) {
+      const usedBytesMax = Math.max(this.bytesMax / 2, this.bytesMax - next.wantedBytes);
+      if (this.#usedBytes > usedBytesMax) {
+        if (this.#stallCheck === undefined) this.#scheduleStallCheck();
         return;
       }
-      this.#turns.remove(room);
-      this.#usedBytes += room.wantedBytes;
-      room.onGranted();
+      this.#queue.remove(next);
+      this.#usedBytes += next.wantedBytes;
+      next.onGranted();
     }
-    this.#sweeper?.cancel();
-    this.#sweeper = undefined;
+
+    this.#stallCheck?.cancel();
+    this.#stallCheck = undefined;
   }
 
-  #sweepLater(): void {
-    const since = this.clock.now();
-    this.#sweeper = this.clock.after(SWEEP_MS, () => {
-      this.#sweepLater();
+  #scheduleStallCheck(): void {
+    const scheduledAt = this.clock.now();
+    this.#stallCheck = this.clock.after(STALL_CHECK_INTERVAL_MS, () => {
+      this.#scheduleStallCheck();
       const now = this.clock.now();
-      // This process did not run, which is no fault of the clients.
-      if (now - since > 2 * SWEEP_MS) return;
-      if (now - this.#reportedAt >= REPORT_MS) {
-        this.#reportedAt = now;
-        this.#onCrowded?.([...this.watched].slice(0, REPORTED_CLIENTS_MAX).map(({ peer }) => peer));
-      }
-      for (const room of this.watched) if (this.#sweeper !== undefined) room.revokeIfStalled(now);
+      // A very late timer means that this process did not run, which is no fault of the clients.
+      if (now - scheduledAt > 2 * STALL_CHECK_INTERVAL_MS) return;
+      this.#maybeReportCrowding(now);
+      this.#revokeStalled(now);
     });
+  }
+
+  #maybeReportCrowding(now: number): void {
+    if (now - this.#reportedAt < REPORT_INTERVAL_MS) return;
+    this.#reportedAt = now;
+    this.#onCrowded?.([...this.watched].slice(0, REPORTED_CLIENTS_MAX).map(({ peer }) => peer));
+  }
+
+  /** Revokes the reservations of stalled clients, but only until no call waits any more. */
+  #revokeStalled(now: number): void {
+    for (const reservation of this.watched) {
+      const hasWaitingCalls = this.#stallCheck !== undefined;
+      if (hasWaitingCalls) reservation.revokeIfStalled(now);
+    }
   }
 }
 
-/** The part of a budget that one call has. Its owner must release it. */
+/** The share of a budget that one call holds. The call must release it when it ends. */
 export class Room {
+  /** The host and port of the call's client. */
   readonly peer: string;
-  /** The bytes for which it waits, or that it was granted. */
+  /** The required bytes, for which the reservation waits or which it was granted. */
   wantedBytes = 0;
   readonly #budget: ByteBudget;
+
+  /** `take` leads from `new` through `waiting` to `granted`. Any state can lead to `released`. */
   #state: "new" | "waiting" | "granted" | "released" = "new";
   #keptBytes = 0;
-  #wake: (() => void) | undefined;
+  /** Resolves the promise that `take` has returned. */
+  #endWait: (() => void) | undefined;
   #onRevoked: (() => void) | undefined;
   #onReleased: (() => void) | undefined;
+
+  /** When the client last made progress, and the bytes that it has transferred since then. */
   #progressAt = 0;
-  #movedBytes = 0;
+  #bytesSinceProgress = 0;
 
   constructor(budget: ByteBudget, peer: string) {
     this.#budget = budget;
@@ -171,17 +231,17 @@ export class Room {
     return this.#state === "waiting";
   }
 
-  /** The bytes that it has from `tryKeep`. */
+  /** The optional bytes that the reservation holds. */
   get keptBytes(): number {
     return this.#keptBytes;
   }
 
   /**
-   * Takes the bytes that the call cannot do without. Only the first use has an effect.
+   * Asks for the bytes that the call cannot do without. Only the first request has an effect.
    *
-   * @param call releases the room if it ends during the wait
-   * @returns undefined if the call can go on at once. Otherwise it resolves when the bytes are
-   *   granted, or the room is released
+   * @param call if it is canceled during the wait, the reservation is released
+   * @returns undefined if the call can proceed at once. Otherwise returns a promise that resolves
+   *   when the bytes are granted or the reservation is released.
    */
   take(bytes: number, call?: Cancelable): Promise<void> | undefined {
     if (this.#state !== "new") return undefined;
@@ -189,21 +249,29 @@ export class Room {
     this.wantedBytes = Math.floor(Math.min(bytes, this.#budget.bytesMax * GRANT_SHARE_MAX));
     this.#budget.enqueue(this);
     if (!this.isWaiting) return undefined;
+
     return new Promise((resolve) => {
-      this.#wake = resolve;
-      if (call?.signal?.aborted === true) this.release();
-      else call?.signal?.addEventListener("abort", () => this.isWaiting && this.release());
+      this.#endWait = resolve;
+      const signal = call?.signal;
+      if (signal?.aborted === true) {
+        this.release();
+        return;
+      }
+      signal?.addEventListener("abort", () => {
+        if (this.isWaiting) this.release();
+      });
     });
   }
 
-  /** Adds bytes that the call can do without, if there are enough to spare. */
+  /** Adds optional bytes if the budget has enough to spare, and returns whether it has. */
   tryKeep(bytes: number): boolean {
-    if (this.#state === "released" || !this.#budget.tryAdd(bytes)) return false;
+    if (this.#state === "released") return false;
+    if (!this.#budget.tryAdd(bytes)) return false;
     this.#keptBytes += bytes;
     return true;
   }
 
-  /** Returns bytes from `tryKeep`. */
+  /** Returns optional bytes to the budget. */
   giveBack(bytes: number): void {
     if (this.#state === "released") return;
     this.#keptBytes -= bytes;
@@ -211,8 +279,10 @@ export class Room {
   }
 
   /**
-   * From now on the client has to send or to read. @param onRevoked ends the call and frees its
-   * memory
+   * Notes that the call now waits for its client to send or to read. If the client stalls while
+   * other calls wait, the reservation is revoked.
+   *
+   * @param onRevoked must end the call and free its memory
    */
   watchClient(onRevoked: () => void): void {
     if (this.#state === "released") return;
@@ -221,52 +291,58 @@ export class Room {
     this.#budget.watched.add(this);
   }
 
-  /** The client has sent or read so many bytes. */
+  /** Notes that the client has sent or read this many bytes. */
   onProgress(bytes: number): void {
-    this.#movedBytes += bytes;
-    if (this.#movedBytes < PROGRESS_BYTES) return;
-    this.#movedBytes = 0;
+    this.#bytesSinceProgress += bytes;
+    if (this.#bytesSinceProgress < PROGRESS_BYTES) return;
+    this.#bytesSinceProgress = 0;
     this.#progressAt = this.#budget.clock.now();
   }
 
-  /** The call no longer depends on its client. */
+  /** Notes that the call no longer waits for its client, so the reservation cannot be revoked. */
   unwatchClient(): void {
     if (this.#onRevoked !== undefined) this.#budget.watched.delete(this);
     this.#onRevoked = undefined;
   }
 
   /**
-   * Frees what else the call keeps when the room is released, or at once if it has been. It
-   * replaces an earlier listener.
+   * Calls `listener` when the reservation is released, or at once if it already is. The listener
+   * frees what else the call holds. It replaces an earlier listener.
    */
   whenReleased(listener: () => void): void {
     if (this.#state === "released") listener();
     else this.#onReleased = listener;
   }
 
-  /** Returns all bytes, and ends a wait. It may be called again. */
+  /** Returns all bytes to the budget, and ends a wait. Further calls have no effect. */
   release(): void {
     const state = this.#state;
     if (state === "released") return;
     this.#state = "released";
     this.unwatchClient();
+
     if (state === "waiting") this.#budget.dequeue(this);
-    this.#budget.subtract(this.#keptBytes + (state === "granted" ? this.wantedBytes : 0));
+    const grantedBytes = state === "granted" ? this.wantedBytes : 0;
+    this.#budget.subtract(this.#keptBytes + grantedBytes);
+
     this.#onReleased?.();
-    this.#wake?.();
+    this.#endWait?.();
   }
 
-  /** Called by the budget. */
+  /** Called by the budget when it has charged the required bytes. */
   onGranted(): void {
     this.#state = "granted";
-    this.#wake?.();
+    this.#endWait?.();
   }
 
-  /** Called by the budget while other calls wait. */
+  /**
+   * Ends the call if its client has stalled and it has bytes. Called by the budget while other
+   * calls wait.
+   */
   revokeIfStalled(now: number): void {
-    if (now - this.#progressAt < CLIENT_STALL_MS || this.wantedBytes + this.#keptBytes === 0) {
-      return;
-    }
+    const isStalled = now - this.#progressAt >= CLIENT_STALL_MS;
+    const hasBytes = this.wantedBytes + this.#keptBytes !== 0;
+    if (!isStalled || !hasBytes) return;
     this.#onRevoked?.();
     this.release();
   }

@@ -3,28 +3,28 @@
  * because it may jump.
  */
 export interface Clock {
-  /** Monotonic milliseconds, with fractions, from an arbitrary beginning. */
+  /** Returns monotonic milliseconds, with fractions, from an arbitrary origin. */
   now(): number;
-  /** Milliseconds since 1970. May jump. */
+  /** Returns the milliseconds since 1970. The value may jump in either direction. */
   wallNow(): number;
   /**
    * Calls `run` once after `delayMs`.
    *
-   * @param holds by default a pending timer does not keep the process alive. A pause in work with a
-   *   caller must use "process": otherwise a process without other work exits in the middle of it,
-   *   without an error
+   * @param holds with "process", the pending timer keeps the process alive; by default it does not.
+   *   A pause in work that a caller awaits needs "process". Otherwise a process with nothing else
+   *   to do would exit in the middle of that work, without an error.
    */
   after(delayMs: number, run: () => void, holds?: "process"): Timer;
-  /** Calls every `intervalMs`. */
+  /** Calls `run` every `intervalMs`, until the timer is canceled. */
   every(intervalMs: number, run: () => void): Timer;
   /**
-   * Resolves after the event loop has processed pending work. For long work that is split into
-   * slices.
+   * Resolves after the event loop has processed its pending work. Long work awaits this between its
+   * time slices.
    */
   yield(): Promise<void>;
 }
 
-/** A pending call of a clock. */
+/** A call that a clock has scheduled, and that can be canceled. */
 export interface Timer {
   cancel(): void;
 }

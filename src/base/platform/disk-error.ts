@@ -2,10 +2,18 @@
 import { CodedError } from "../errors.ts";
 
 /**
- * `DISK_NOT_FOUND` ENOENT/ENOTDIR, `DISK_EXISTS` EEXIST/ENOTEMPTY/EISDIR, `DISK_FULL`
- * ENOSPC/EDQUOT, `DISK_DENIED` EACCES/EPERM, `DISK_READ_ONLY` EROFS, `DISK_DESCRIPTORS`
- * EMFILE/ENFILE, `DISK_LOCKED` another process holds the lock, `DISK_UNSUPPORTED` a mount point, a
- * feature that the file system lacks, or a data directory on Windows, `DISK_IO` anything else.
+ * The kind of a disk's failure.
+ *
+ * - `DISK_NOT_FOUND`: ENOENT or ENOTDIR.
+ * - `DISK_EXISTS`: EEXIST, ENOTEMPTY or EISDIR.
+ * - `DISK_FULL`: ENOSPC or EDQUOT.
+ * - `DISK_DENIED`: EACCES or EPERM.
+ * - `DISK_READ_ONLY`: EROFS.
+ * - `DISK_DESCRIPTORS`: EMFILE or ENFILE.
+ * - `DISK_LOCKED`: another process holds the lock.
+ * - `DISK_UNSUPPORTED`: the path is a mount point, the file system lacks a feature, or the path is
+ *   a data directory on Windows.
+ * - `DISK_IO`: any other failure.
  */
 export type DiskErrorCode =
   | "DISK_NOT_FOUND"
@@ -61,27 +69,29 @@ const ADVICE: Readonly<Record<DiskErrorCode, string>> = {
   DISK_IO: "the disk or the file system failed; check the system log (dmesg)",
 };
 
-/** Node denies every sync under `--permission`, whichever paths it allows. */
-const PERMISSION_MODEL =
+/** The advice under Node's `--permission`, which denies every sync, whichever paths it allows. */
+const PERMISSION_MODEL_ADVICE =
   "Node's permission model denies it, and no flag allows the syncs that a member needs; run Node without --permission";
 
+/** The errors with which a file system rejects any attempt to lock a file. */
+const NO_LOCKS_CODES: readonly string[] = ["ENOLCK", "EINVAL", "ENOSYS", "ENOTSUP", "EOPNOTSUPP"];
+
 /**
- * Errors that mean a limit of the file system only for some operations, by the operation's first
- * word.
+ * Returns the advice for an error that shows a limitation of the environment, or undefined for any
+ * other error. Most of these system codes have that meaning only for certain operations, which are
+ * recognized by their first word.
  */
 function maybeLimitation(systemCode: string, operation: string): string | undefined {
-  const kind = operation.split(" ")[0];
-  if (systemCode === "ERR_ACCESS_DENIED") return PERMISSION_MODEL;
-  if (
-    kind === "lock" &&
-    ["ENOLCK", "EINVAL", "ENOSYS", "ENOTSUP", "EOPNOTSUPP"].includes(systemCode)
-  ) {
+  if (systemCode === "ERR_ACCESS_DENIED") return PERMISSION_MODEL_ADVICE;
+
+  const [verb] = operation.split(" ");
+  if (verb === "lock" && NO_LOCKS_CODES.includes(systemCode)) {
     return "the file system has no file locks; use a local one, such as ext4 or XFS, or enable the locks of NFS";
   }
-  if ((kind === "fsync" || kind === "fdatasync") && systemCode === "EINVAL") {
+  if ((verb === "fsync" || verb === "fdatasync") && systemCode === "EINVAL") {
     return ADVICE.DISK_UNSUPPORTED;
   }
-  if (kind === "rename" && (systemCode === "EBUSY" || systemCode === "EXDEV")) {
+  if (verb === "rename" && (systemCode === "EBUSY" || systemCode === "EXDEV")) {
     return "a mount point cannot be renamed or replaced, and nothing can be renamed across mounts; use a folder inside the mounted volume";
   }
   return undefined;

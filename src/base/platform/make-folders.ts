@@ -1,12 +1,15 @@
-/** Creates a folder durably, with the folders above it. */
+/** Creates directories durably, like `mkdir -p` followed by syncs. */
 import type { Disk } from "./disk.ts";
 import { parentPath } from "./paths.ts";
 
-/** Nothing happens if it exists. */
-export async function makeFolders(disk: Disk, folder: string): Promise<void> {
-  if ((await disk.stat(folder)) !== undefined) return;
-  const parent = parentPath(folder);
-  if (parent !== folder) await makeFolders(disk, parent);
-  await disk.makeFolder(folder);
+/**
+ * Creates a directory and its missing parents, and syncs each new name. Does nothing if the path
+ * exists.
+ */
+export async function makeFolders(disk: Disk, directory: string): Promise<void> {
+  if ((await disk.stat(directory)) !== undefined) return;
+  const parent = parentPath(directory);
+  if (parent !== directory) await makeFolders(disk, parent);
+  await disk.makeFolder(directory);
   await disk.syncFolder(parent);
 }

@@ -1,18 +1,21 @@
 /**
- * Creates named files: writes a temporary file, syncs it, renames it and syncs the folder. All
- * named files are created this way, so that after a crash a file is either complete or does not
- * exist.
+ * Creates files and directories atomically, so that after a crash they are either complete or
+ * absent.
+ *
+ * A file is written under a temporary name, synced and renamed, and then its directory is synced.
+ * Every file that Walnut relies on after a crash gets its name in this way.
  */
 import type { Disk, DiskFile, LockKind } from "./disk.ts";
-import { DiskError } from "./disk-error.ts";
+import { DiskError, type DiskErrorCode } from "./disk-error.ts";
 import { parentPath } from "./paths.ts";
 
 /**
- * Publishes a file. `write` writes the contents of the temporary file; it is synced here. When
- * anything fails, the temporary file is removed (if the disk still allows it) and the first error
- * is thrown.
+ * Creates or replaces the file `final` atomically and durably. If a step up to the rename fails,
+ * the temporary file is removed where the disk still allows it, and the step's error is thrown.
  *
- * @param temporary a name in the same folder that the module removes at startup
+ * @param temporary a path in the same directory. A crash may leave a file there, which the caller
+ *   should remove at startup.
+ * @param write writes the contents to the temporary file. It need not sync them.
  */
 export async function publishFile(
   disk: Disk,
@@ -30,7 +33,7 @@ export async function publishFile(
     }
     await disk.rename(temporary, final);
   } catch (error) {
-    // The first failure is the one to report.
+    // A failure of the cleanup must not hide the original error.
     await disk.removeFile(temporary).catch(() => undefined);
     throw error;
   }
@@ -38,10 +41,14 @@ export async function publishFile(
 }
 
 /**
- * Opens and locks a temporary file that a rival may want too, or that a crash has left. A rival may
- * have renamed it meanwhile, so check that the final name is still free before the first write.
+ * Opens and locks a temporary file, which it creates if necessary. The file may be left over from a
+ * crash, or another process may be trying to create the same file.
  *
- * @returns undefined if a rival has locked or renamed it
+ * That process may have finished, and renamed the opened file, before the lock is taken. So before
+ * its first write, the caller must check that the final name is still free.
+ *
+ * @returns undefined if another process holds the lock, or has renamed the file before it could be
+ *   opened
  */
 export async function claimFile(
   disk: Disk,
@@ -53,21 +60,24 @@ export async function claimFile(
     file = await disk.open(path, "create");
   } catch (error) {
     if (!hasCode(error, "DISK_EXISTS")) throw error;
-    file = await disk
-      .open(path, "write")
-      .catch((again: Error) =>
-        hasCode(again, "DISK_NOT_FOUND") ? undefined : Promise.reject(again),
-      );
+    file = await disk.open(path, "write").catch((openError: Error) => {
+      const wasRenamed = hasCode(openError, "DISK_NOT_FOUND");
+      return wasRenamed ? undefined : Promise.reject(openError);
+    });
   }
+
   if (file?.tryLock(kind) === true) return file;
   await file?.close();
   return undefined;
 }
 
 /**
- * Renames a folder in which the caller has locked files. Windows' folders in WSL or a container,
- * and SMB shares, refuse that while any process has a file in the folder open. Only there are the
- * files closed first, and that refusal then keeps the folder of a rival in its place.
+ * Renames a directory in which the caller holds locked files, and keeps the locks if possible.
+ *
+ * Some file systems deny the rename while any process has a file in the directory open: SMB shares,
+ * and Windows directories in WSL or a container. Only after such a denial are the files closed, and
+ * the rename repeated. The locks are then not needed: if another process opens a file in the
+ * directory meanwhile, the same rule denies the second rename.
  */
 export async function renameLockedFolder<Result>(
   rename: () => Promise<Result>,
@@ -82,5 +92,6 @@ export async function renameLockedFolder<Result>(
   }
 }
 
-const hasCode = (error: unknown, code: string): boolean =>
-  error instanceof DiskError && error.code === code;
+function hasCode(error: unknown, code: DiskErrorCode): boolean {
+  return error instanceof DiskError && error.code === code;
+}

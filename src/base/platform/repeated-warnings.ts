@@ -7,22 +7,26 @@ import type { Log, LogFields } from "./log.ts";
 
 const INTERVAL_MS = 60_000;
 /**
- * Beyond this number of different warnings in an interval, warnings are distinguished only by their
- * message.
+ * Once an interval has had this many different causes, further warnings are grouped by their
+ * message alone.
  */
 const CAUSES_MAX = 100;
 
 /**
- * Logs a warning or an error once a minute for each sender and error, and its repetitions at the
- * level `debug`.
+ * A log that writes a warning or an error only once a minute for each cause. A cause is the
+ * combination of message, sender and error text.
+ *
+ * Repetitions are logged at the level `debug`. The first line of a cause in the next interval has
+ * their number in the field `omitted-repetitions`.
  */
 export class RepeatedWarnings implements Pick<Log, "warn" | "error" | "debug"> {
   readonly #log: Log;
   readonly #clock: Pick<Clock, "now">;
-  #since = -Infinity;
-  /** The repetitions of each warning in this interval, and in the one before it. */
-  #counts = new Map<string, number>();
-  #earlierCounts = new Map<string, number>();
+  #intervalStartedAt = -Infinity;
+  /** For each cause in the current interval, how often it was repeated after its first line. */
+  #repetitions = new Map<string, number>();
+  /** The same counts for the previous interval. */
+  #earlierRepetitions = new Map<string, number>();
 
   constructor(log: Log, clock: Pick<Clock, "now">) {
     this.#log = log;
@@ -37,36 +41,43 @@ export class RepeatedWarnings implements Pick<Log, "warn" | "error" | "debug"> {
     this.#write("error", message, fields);
   }
 
-  #write(level: "warn" | "error", message: string, fields: LogFields): void {
-    const now = this.#clock.now();
-    if (now - this.#since >= INTERVAL_MS) {
-      this.#since = now;
-      this.#earlierCounts = this.#counts;
-      this.#counts = new Map();
-    }
-    const cause = causeOf(message, fields);
-    const key = this.#counts.has(cause) || this.#counts.size < CAUSES_MAX ? cause : message;
-    const count = this.#counts.get(key);
-    this.#counts.set(key, count === undefined ? 0 : count + 1);
-    const omitted = this.#earlierCounts.get(key) ?? 0;
-    if (count !== undefined) this.debug(message, fields);
-    else {
-      this.#log[level](
-        message,
-        omitted === 0 ? fields : { ...fields, "omitted-repetitions": omitted },
-      );
-    }
-  }
-
   debug(message: string, fields?: LogFields): void {
     this.#log.debug(message, fields);
   }
+
+  #write(level: "warn" | "error", message: string, fields: LogFields): void {
+    this.#maybeStartInterval();
+    const cause = causeOf(message, fields);
+    const isTracked = this.#repetitions.has(cause) || this.#repetitions.size < CAUSES_MAX;
+    const key = isTracked ? cause : message;
+
+    const repetitions = this.#repetitions.get(key);
+    if (repetitions !== undefined) {
+      this.#repetitions.set(key, repetitions + 1);
+      this.debug(message, fields);
+      return;
+    }
+
+    this.#repetitions.set(key, 0);
+    const omitted = this.#earlierRepetitions.get(key) ?? 0;
+    const allFields = omitted === 0 ? fields : { ...fields, "omitted-repetitions": omitted };
+    this.#log[level](message, allFields);
+  }
+
+  #maybeStartInterval(): void {
+    const now = this.#clock.now();
+    if (now - this.#intervalStartedAt < INTERVAL_MS) return;
+    this.#intervalStartedAt = now;
+    this.#earlierRepetitions = this.#repetitions;
+    this.#repetitions = new Map();
+  }
 }
 
+/** Returns a key that is equal for all repetitions of a warning. */
 function causeOf(message: string, fields: LogFields): string {
-  // Each connection has another port.
+  // The port differs for each connection of a sender.
   const host = String(fields["remote-addr"]).replace(/:\d+$/, "");
-  // In Go's wording of an expired certificate.
+  // Go's text for an expired certificate contains the current time.
   const error = String(fields["error"]).replace(/current time \S+/, "");
   return [message, host, fields["remote-peer-id"], fields["removed-member-id"], error]
     .map(String)

@@ -1,38 +1,50 @@
-/** Runs long work without blocking the event loop. */
+/** Runs cooperative tasks in time slices, so that long work does not block the event loop. */
 import { REQUEST_SLICE_MS } from "../limits.ts";
 import type { Steps } from "../steps.ts";
 import type { Clock } from "./clock.ts";
 
 /**
- * Runs steps and yields to the event loop every millisecond.
+ * Runs a cooperative task to its end, and yields to the event loop every millisecond. If a step
+ * yields the promise of a disk read, that promise is awaited instead.
  *
- * @param stepsMax number of steps after which it yields in any case
+ * @param stepsMax the number of steps after which a slice ends even if it has time left
  */
 export async function runInSlices<Result>(
   steps: Steps<Result>,
   clock: Pick<Clock, "now" | "yield">,
   stepsMax = Infinity,
 ): Promise<Result> {
-  let taken = 0;
-  for (let until = clock.now() + REQUEST_SLICE_MS; ;) {
+  let stepsInSlice = 0;
+  let sliceEndsAt = clock.now() + REQUEST_SLICE_MS;
+  for (;;) {
     const step = steps.next();
     if (step.done === true) return step.value;
-    if (step.value === undefined && ++taken < stepsMax && clock.now() < until) continue;
-    await (step.value ?? clock.yield());
-    taken = 0;
-    until = clock.now() + REQUEST_SLICE_MS;
+
+    const diskRead = step.value;
+    if (diskRead === undefined) {
+      stepsInSlice++;
+      if (stepsInSlice < stepsMax && clock.now() < sliceEndsAt) continue;
+      await clock.yield();
+    } else {
+      await diskRead;
+    }
+    stepsInSlice = 0;
+    sliceEndsAt = clock.now() + REQUEST_SLICE_MS;
   }
 }
 
-/** Runs steps, and decides where other work comes between them. The first step runs at once. */
+/**
+ * A scheduler for cooperative tasks, which decides when other work runs between their steps. A
+ * task's first step runs at once.
+ */
 export interface StepRunner {
   runSteps<Result>(steps: Steps<Result>): Promise<Result>;
 }
 
-/** What paces the steps of a read: a runner, or only a clock. */
+/** What schedules the steps of a read: a scheduler, or only a clock for plain time slices. */
 export type Pace = StepRunner | Pick<Clock, "now" | "yield">;
 
-/** Runs steps with the runner, or else in slices. */
+/** Runs a cooperative task with the scheduler if `pace` is one, and otherwise with `runInSlices`. */
 export function runAtPace<Result>(steps: Steps<Result>, pace: Pace): Promise<Result> {
   return "runSteps" in pace ? pace.runSteps(steps) : runInSlices(steps, pace);
 }

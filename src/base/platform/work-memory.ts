@@ -1,41 +1,46 @@
 /**
- * Divides the memory for calls in progress, so that reads, writes and watchers never wait for each
- * other (docs/operate/memory-limit.md).
+ * Divides the memory for calls in progress into separate budgets, so that reads, writes and
+ * watchers never wait for each other. docs/internals/memory.md has the table of these budgets.
  */
 import { kibibytes } from "../units.ts";
 import { ByteBudget, type Room } from "./byte-budget.ts";
 import type { Clock } from "./clock.ts";
 import type { Log } from "./log.ts";
 
-/** Requests and responses up to these sizes need no room, and never wait. */
+/** Requests and responses up to these sizes need no reservation, and so never wait. */
 export const SMALL_REQUEST_BYTES = kibibytes(16);
 export const SMALL_RESPONSE_BYTES = kibibytes(64);
 
 /**
- * Requests up to this size do not wait behind larger ones, which a slow client may take minutes to
- * send.
+ * Requests up to this size have a budget of their own. They then do not wait behind larger
+ * requests, which a slow client may take minutes to send.
  */
 const MEDIUM_REQUEST_BYTES = kibibytes(128);
 
-/** A connection with more bytes of waiting requests is rejected before the others. */
+/**
+ * A connection with more waiting bytes than this may use only `HEAVY_CONNECTION_SHARE` of
+ * `waitingBytesMax`. Its requests are thus rejected before those of modest connections.
+ */
 const MODEST_CONNECTION_BYTES = kibibytes(256);
+const HEAVY_CONNECTION_SHARE = 7 / 8;
 
-/** Shared by all client ports of a member. */
+/** The memory budgets of a member, which all its client ports share. */
 export class WorkMemory {
-  /** For reads of many keys, and for large responses until they are sent. */
+  /** The budget for reads of many keys, and for large responses until they are sent. */
   readonly responses: ByteBudget;
-  /** For large requests, from their first bytes until they are applied. */
-  readonly #large: ByteBudget;
-  readonly #medium: ByteBudget;
-  /** For the large responses of the watchers on one port. */
+  /** The budgets for requests, from their first bytes until they are applied. */
+  readonly #largeRequests: ByteBudget;
+  readonly #mediumRequests: ByteBudget;
+  /** The limit for the large responses of all watchers on one port. */
   readonly eventBytesMax: number;
   /**
-   * What clients have sent of the requests that have no room yet. Nothing can make a client hold
-   * back these first bytes.
+   * The bytes that have arrived of the requests that still wait for a reservation. Flow control
+   * cannot hold back these first bytes. The transports update the count.
    */
   waitingBytes = 0;
   readonly waitingBytesMax: number;
 
+  /** @param workBytes the budget for work in progress, of which each limit here is a multiple */
   constructor(workBytes: number, clock: Pick<Clock, "now" | "after">, log: Log) {
     const budget = (bytes: number, calls: string): ByteBudget =>
       new ByteBudget(bytes, clock, (clients) =>
@@ -45,26 +50,31 @@ export class WorkMemory {
         }),
       );
     this.responses = budget(workBytes, "reads");
-    this.#medium = budget(workBytes / 16, "writes");
-    // A write is copied for its entry, the log and `db`.
-    this.#large = budget(workBytes / 4, "writes");
+    this.#mediumRequests = budget(workBytes / 16, "writes");
+    // The budget is small because a write is copied for its raft entry, the WAL and `db`.
+    this.#largeRequests = budget(workBytes / 4, "writes");
     this.eventBytesMax = workBytes / 2;
     this.waitingBytesMax = workBytes * 2;
   }
 
-  /** An empty room for a request of this size. @param peer host and port of its client */
+  /**
+   * Creates an empty reservation in the budget for requests of this size.
+   *
+   * @param peer the host and port of the request's client
+   */
   requestRoom(peer: string, bytes: number): Room {
-    return (bytes <= MEDIUM_REQUEST_BYTES ? this.#medium : this.#large).roomFor(peer);
+    const budget = bytes <= MEDIUM_REQUEST_BYTES ? this.#mediumRequests : this.#largeRequests;
+    return budget.roomFor(peer);
   }
 
   /**
-   * Whether another large request may wait. @param connectionBytes the part of `waitingBytes` that
-   * its connection has
+   * Returns whether another large request may wait for a reservation. Otherwise it must be
+   * rejected.
+   *
+   * @param connectionBytes the part of `waitingBytes` that belongs to the request's connection
    */
   mayWait(connectionBytes: number): boolean {
-    return (
-      this.waitingBytes <
-      this.waitingBytesMax * (connectionBytes > MODEST_CONNECTION_BYTES ? 7 / 8 : 1)
-    );
+    const share = connectionBytes > MODEST_CONNECTION_BYTES ? HEAVY_CONNECTION_SHARE : 1;
+    return this.waitingBytes < this.waitingBytesMax * share;
   }
 }

@@ -1,73 +1,76 @@
 /**
- * A disk in memory, for members whose data need not outlive the process. It obeys `Disk` fully:
- * errors, locks and open files are those of Linux. There is no power to lose, so every write is
- * durable, and every sync has nothing left to do.
+ * A disk in memory, for members whose data need not outlive the process, as in `walnut/testing`. It
+ * implements `Disk` with the errors, locks and open files of Linux. It cannot lose power, so every
+ * write is durable at once, and a sync has nothing to do.
  *
- * An image is the contents at one moment: all writes until then, as another process would find them
- * if this one had been killed. Disks made from an image share its memory until they write.
+ * An image is a snapshot of the disk. It contains all writes so far, as another process would find
+ * them if this process had been killed. Disks that are made from an image share its memory until
+ * they write.
  */
 import type { Disk, DiskEntry, DiskFile, OpenMode } from "../disk.ts";
-import { diskErrorOf } from "../disk-error.ts";
+import { type DiskError, diskErrorOf } from "../disk-error.ts";
 import { baseName, parentPath } from "../paths.ts";
 import { Inode, MemoryFile } from "./file.ts";
 
-type Folder = Map<string, Node>;
-type Node = Inode | Folder;
+/** The entries of a directory, by name. */
+type Directory = Map<string, Node>;
+type Node = Inode | Directory;
 
-const isFolder = (node: Node): node is Folder => node instanceof Map;
+const isDirectory = (node: Node): node is Directory => node instanceof Map;
 
-/** The contents of a disk at one moment. It does not change. */
+/** An immutable snapshot of a `MemoryDisk`. */
 export class DiskImage {
-  readonly #root: Folder;
+  readonly #root: Directory;
 
-  /** Made by `MemoryDisk.image`. */
-  constructor(root: Folder) {
+  /** Use `MemoryDisk.image` to create an image. */
+  constructor(root: Directory) {
     this.#root = root;
   }
 
-  /** An independent disk with these contents. */
+  /** Returns an independent disk with these contents. */
   mount(): MemoryDisk {
-    return new MemoryDisk(copyFolder(this.#root));
+    return new MemoryDisk(copyDirectory(this.#root));
   }
 }
 
 export class MemoryDisk implements Disk {
-  readonly #root: Folder;
+  readonly #root: Directory;
 
-  constructor(root: Folder = new Map()) {
+  constructor(root: Directory = new Map()) {
     this.#root = root;
   }
 
-  /** The contents now. Takes a moment even for large files, since memory is shared. */
+  /** Takes a snapshot of the disk. This is fast even for large files, because no chunk is copied. */
   image(): DiskImage {
-    return new DiskImage(copyFolder(this.#root));
+    return new DiskImage(copyDirectory(this.#root));
   }
 
   /**
-   * Memory for all named files in bytes. What disks made from one image share counts for each of
-   * them.
+   * The memory of all files that have a name, in bytes. Chunks that several disks share count for
+   * each of them.
    */
   get usedBytes(): number {
     return usedBytes(this.#root);
   }
 
   async open(path: string, mode: OpenMode): Promise<DiskFile> {
-    let node = this.#find(path);
-    if (node !== undefined && isFolder(node)) {
-      throw diskErrorOf(mode === "create" ? "EEXIST" : "EISDIR", "open", path);
-    }
-    if (node !== undefined && mode === "create") throw diskErrorOf("EEXIST", "open", path);
+    const node = this.#find(path);
     if (node === undefined) {
       if (mode === "read" || mode === "write") throw diskErrorOf("ENOENT", "open", path);
-      node = new Inode();
-      this.#parentOf(path, "open").set(baseName(path), node);
-    } else if (mode === "replace") node.content.resize(0);
+      const inode = new Inode();
+      this.#parentOf(path, "open").set(baseName(path), inode);
+      return new MemoryFile(path, inode, true);
+    }
+
+    if (mode === "create") throw diskErrorOf("EEXIST", "open", path);
+    if (isDirectory(node)) throw diskErrorOf("EISDIR", "open", path);
+    if (mode === "replace") node.content.resize(0);
     return new MemoryFile(path, node, mode !== "read");
   }
 
   async list(path: string): Promise<DiskEntry[]> {
-    return [...this.#folderAt(path, "readdir")]
-      .map(([name, node]): DiskEntry => ({ name, kind: isFolder(node) ? "folder" : "file" }))
+    return [...this.#directoryAt(path, "readdir")]
+      .map(([name, node]): DiskEntry => ({ name, kind: isDirectory(node) ? "folder" : "file" }))
       .sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
@@ -76,41 +79,46 @@ export class MemoryDisk implements Disk {
   ): Promise<{ readonly kind: DiskEntry["kind"]; readonly size: number } | undefined> {
     const node = this.#find(path);
     if (node === undefined) return undefined;
-    return isFolder(node) ? { kind: "folder", size: 0 } : { kind: "file", size: node.content.size };
+    return isDirectory(node)
+      ? { kind: "folder", size: 0 }
+      : { kind: "file", size: node.content.size };
   }
 
   async makeFolder(path: string): Promise<boolean> {
     const node = this.#find(path);
-    if (node !== undefined && isFolder(node)) return false;
+    if (node !== undefined && isDirectory(node)) return false;
     if (node !== undefined) throw diskErrorOf("EEXIST", "mkdir", path);
     this.#parentOf(path, "mkdir").set(baseName(path), new Map());
     return true;
   }
 
   async rename(from: string, to: string): Promise<void> {
-    const fail = (code: string): never => {
-      throw diskErrorOf(code, `rename to ${to}`, from);
-    };
-    const node = this.#find(from) ?? fail("ENOENT");
-    const target = this.#find(parentPath(to));
-    if (target === undefined || !isFolder(target)) return fail("ENOENT");
-    if (to.startsWith(`${from}/`)) fail("EINVAL");
+    const failure = (code: string): DiskError => diskErrorOf(code, `rename to ${to}`, from);
+    const node = this.#find(from);
+    if (node === undefined) throw failure("ENOENT");
+    const newParent = this.#find(parentPath(to));
+    if (newParent === undefined || !isDirectory(newParent)) throw failure("ENOENT");
+    if (to.startsWith(`${from}/`)) throw failure("EINVAL");
+
+    // A file can replace a file, and a directory can replace an empty directory.
     const replaced = this.#find(to);
     if (replaced === node) return;
     if (replaced !== undefined) {
-      if (isFolder(replaced) && !isFolder(node)) fail("EISDIR");
-      if (!isFolder(replaced) && isFolder(node)) fail("ENOTDIR");
-      if (isFolder(replaced) && replaced.size > 0) fail("ENOTEMPTY");
+      if (isDirectory(replaced) && !isDirectory(node)) throw failure("EISDIR");
+      if (!isDirectory(replaced) && isDirectory(node)) throw failure("ENOTDIR");
+      if (isDirectory(replaced) && replaced.size > 0) throw failure("ENOTEMPTY");
     }
+
     this.#parentOf(from, "rename").delete(baseName(from));
-    target.set(baseName(to), node);
+    newParent.set(baseName(to), node);
   }
 
   async removeFile(path: string): Promise<void> {
     const node = this.#find(path);
     if (node === undefined) throw diskErrorOf("ENOENT", "unlink", path);
-    if (isFolder(node)) throw diskErrorOf("EISDIR", "unlink", path);
-    this.#parentOf(path, "unlink").delete(baseName(path)); // open files keep their contents
+    if (isDirectory(node)) throw diskErrorOf("EISDIR", "unlink", path);
+    // Open handles keep the inode, and so the file's contents.
+    this.#parentOf(path, "unlink").delete(baseName(path));
   }
 
   async removeTree(path: string): Promise<void> {
@@ -118,49 +126,49 @@ export class MemoryDisk implements Disk {
   }
 
   async syncFolder(path: string): Promise<void> {
-    this.#folderAt(path, "fsync of the folder");
+    // There is nothing to sync, but a missing directory is an error.
+    this.#directoryAt(path, "fsync of the folder");
   }
 
   #find(path: string): Node | undefined {
     let node: Node = this.#root;
     for (const part of path.split("/")) {
       if (part === "") continue;
-      const next: Node | undefined = isFolder(node) ? node.get(part) : undefined;
+      const next: Node | undefined = isDirectory(node) ? node.get(part) : undefined;
       if (next === undefined) return undefined;
       node = next;
     }
     return node;
   }
 
-  #folderAt(path: string, operation: string): Folder {
+  #directoryAt(path: string, operation: string): Directory {
     const node = this.#find(path);
     if (node === undefined) throw diskErrorOf("ENOENT", operation, path);
-    if (!isFolder(node)) throw diskErrorOf("ENOTDIR", operation, path);
+    if (!isDirectory(node)) throw diskErrorOf("ENOTDIR", operation, path);
     return node;
   }
 
-  /** The folder that has the last name of the path. */
-  #parentOf(path: string, operation: string): Folder {
+  /** Returns the directory that contains the last part of the path. */
+  #parentOf(path: string, operation: string): Directory {
     const node = this.#find(parentPath(path));
-    if (node === undefined || !isFolder(node)) throw diskErrorOf("ENOENT", operation, path);
+    if (node === undefined || !isDirectory(node)) throw diskErrorOf("ENOENT", operation, path);
     return node;
   }
 }
 
-/**
- * An independent copy, whose files share their memory with the original until one of them is
- * written.
- */
-function copyFolder(folder: Folder): Folder {
-  return new Map(
-    [...folder].map(([name, node]) => [name, isFolder(node) ? copyFolder(node) : node.copy()]),
-  );
+/** Returns an independent copy of a directory tree, whose files are copy-on-write. */
+function copyDirectory(directory: Directory): Directory {
+  const copy: Directory = new Map();
+  for (const [name, node] of directory) {
+    copy.set(name, isDirectory(node) ? copyDirectory(node) : node.copy());
+  }
+  return copy;
 }
 
-function usedBytes(folder: Folder): number {
-  let sum = 0;
-  for (const node of folder.values()) {
-    sum += isFolder(node) ? usedBytes(node) : node.content.usedBytes;
+function usedBytes(directory: Directory): number {
+  let total = 0;
+  for (const node of directory.values()) {
+    total += isDirectory(node) ? usedBytes(node) : node.content.usedBytes;
   }
-  return sum;
+  return total;
 }

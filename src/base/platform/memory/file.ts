@@ -1,34 +1,36 @@
-/** A file of a disk in memory, and its open handles with their locks. */
+/** The files of a `MemoryDisk`, and their open handles with their locks. */
 import type { DiskFile, LockKind } from "../disk.ts";
 import { diskErrorOf } from "../disk-error.ts";
 import { Content } from "./content.ts";
 
-type WholeLock = "none" | "shared" | "exclusive";
+/** The state of a handle's `flock`. */
+type FlockMode = "none" | "shared" | "exclusive";
 
-/** A file, whatever its name: an open handle keeps it when it is renamed or removed. */
+/** A file apart from its name. An open handle keeps it when the file is renamed or removed. */
 export class Inode {
   readonly content: Content;
-  /** Handles that hold a lock. */
+  /** The open handles that hold a lock on this file. */
   readonly lockedBy = new Set<MemoryFile>();
 
   constructor(content = new Content()) {
     this.content = content;
   }
 
-  /** Without the locks, which belong to open handles. */
+  /** Copies the contents but not the locks, which belong to open handles. */
   copy(): Inode {
     return new Inode(this.content.copy());
   }
 }
 
+/** An open handle of a file in memory. */
 export class MemoryFile implements DiskFile {
   readonly path: string;
   readonly #inode: Inode;
   readonly #isWritable: boolean;
   #isOpen = true;
-  /** Record locks and locks of the whole file are independent of each other, as on Linux. */
+  /** Record locks (`fcntl`) and `flock`s are independent of each other, as on Linux. */
   #hasRecordLock = false;
-  #wholeLock: WholeLock = "none";
+  #flockMode: FlockMode = "none";
 
   constructor(path: string, inode: Inode, isWritable: boolean) {
     this.path = path;
@@ -68,7 +70,7 @@ export class MemoryFile implements DiskFile {
     this.#contentToWrite("ftruncate").resize(size);
   }
 
-  /** Only the size grows: space that is never written takes no memory. */
+  /** Only increases the size, because space that is never written takes no memory. */
   async allocate(size: number): Promise<boolean> {
     const content = this.#contentToWrite("fallocate");
     if (size > content.size) content.resize(size);
@@ -76,33 +78,42 @@ export class MemoryFile implements DiskFile {
   }
 
   tryLock(kind: LockKind): boolean {
-    // An exclusive record lock needs a file that is open for writing.
-    if (kind === "segment") this.#contentToWrite("lock");
-    else this.#contentFor("lock");
-    const others = [...this.#inode.lockedBy].filter((file) => file !== this);
-    if (kind === "segment") {
-      if (others.some((file) => file.#hasRecordLock)) return false;
-      this.#hasRecordLock = true;
-    } else {
-      const wanted = kind === "database" ? "exclusive" : "shared";
-      const conflicts = (held: WholeLock): boolean =>
-        held === "exclusive" || (held === "shared" && wanted === "exclusive");
-      if (others.some((file) => conflicts(file.#wholeLock))) return false;
-      this.#wholeLock = wanted;
-    }
-    this.#inode.lockedBy.add(this);
-    return true;
+    const isLocked = kind === "segment" ? this.#tryRecordLock() : this.#tryFlock(kind);
+    if (isLocked) this.#inode.lockedBy.add(this);
+    return isLocked;
   }
 
   unlock(): void {
     this.#hasRecordLock = false;
-    this.#wholeLock = "none";
+    this.#flockMode = "none";
     this.#inode.lockedBy.delete(this);
   }
 
   async close(): Promise<void> {
     this.#isOpen = false;
     this.unlock();
+  }
+
+  #tryRecordLock(): boolean {
+    // An exclusive record lock needs a file that is open for writing.
+    this.#contentToWrite("lock");
+    if (this.#otherLockHolders().some((file) => file.#hasRecordLock)) return false;
+    this.#hasRecordLock = true;
+    return true;
+  }
+
+  #tryFlock(kind: "database" | "database-shared"): boolean {
+    this.#contentFor("lock");
+    const wanted = kind === "database" ? "exclusive" : "shared";
+    const conflicts = (held: FlockMode): boolean =>
+      held === "exclusive" || (held === "shared" && wanted === "exclusive");
+    if (this.#otherLockHolders().some((file) => conflicts(file.#flockMode))) return false;
+    this.#flockMode = wanted;
+    return true;
+  }
+
+  #otherLockHolders(): MemoryFile[] {
+    return [...this.#inode.lockedBy].filter((file) => file !== this);
   }
 
   #write(chunks: readonly Uint8Array[], offset: number): void {
@@ -114,11 +125,13 @@ export class MemoryFile implements DiskFile {
     }
   }
 
+  /** Returns the file's contents. Throws unless the handle is open for writing. */
   #contentToWrite(operation: string): Content {
     if (!this.#isWritable) throw diskErrorOf("EBADF", operation, this.path);
     return this.#contentFor(operation);
   }
 
+  /** Returns the file's contents. Throws if the handle is closed. */
   #contentFor(operation: string): Content {
     if (!this.#isOpen) throw diskErrorOf("EBADF", operation, this.path);
     return this.#inode.content;

@@ -4,10 +4,10 @@
  * written and read as zeros, so this causes no disk writes.
  */
 import { diskErrorOf } from "../disk-error.ts";
-import { cLibrary, errorNameOf, hasWideOffsets, type NativeFunction } from "./libc.ts";
+import { errorNameOf, type NativeFunction, optionalLinuxFunction } from "./libc.ts";
 
-/** The errors of libc when the operating system or the file system does not support it. */
-const NOT_POSSIBLE: ReadonlySet<string> = new Set([
+/** The errors that mean that the operating system or the file system cannot allocate in advance. */
+const UNSUPPORTED_CODES: ReadonlySet<string> = new Set([
   "EOPNOTSUPP",
   "ENOTSUP",
   "ENOSYS",
@@ -16,43 +16,34 @@ const NOT_POSSIBLE: ReadonlySet<string> = new Set([
   "EPERM",
 ]);
 
-let loaded: NativeFunction | "none" | undefined;
-
 /**
- * The C function, which returns 0 or an error number, and does not set `errno`; `none` where it
- * cannot be called.
+ * Returns the C function, or undefined where it is not available. The function returns 0 or an
+ * error number, and does not set `errno`.
  */
-export function posixFallocate(): NativeFunction | "none" {
-  if (loaded !== undefined) return loaded;
-  loaded = "none";
-  if (hasWideOffsets()) {
-    try {
-      loaded = cLibrary().declare("int posix_fallocate(int fd, int64_t offset, int64_t length)");
-    } catch {
-      // Not an error: the caller writes zeros instead.
-    }
-  }
-  return loaded;
-}
+export const posixFallocate: () => NativeFunction | undefined = optionalLinuxFunction(
+  "int posix_fallocate(int fd, int64_t offset, int64_t length)",
+);
 
 /**
- * Extends a file to `size` and allocates all of it; returns false, without effect, when the system
- * does not support it.
+ * Extends a file to `size`, and allocates all of it. Returns false, without an effect, if the
+ * system does not support that. The caller then writes zeros instead.
  */
 export async function allocateDescriptor(fd: number, path: string, size: number): Promise<boolean> {
   const allocate = posixFallocate();
-  if (allocate === "none") return false;
+  if (allocate === undefined) return false;
+
   for (;;) {
-    const code = await new Promise<number>((resolve, reject) => {
+    const errno = await new Promise<number>((resolve, reject) => {
       allocate.async(fd, 0, size, (error: Error | null, result: number) => {
         if (error === null) resolve(result);
         else reject(error);
       });
     });
-    if (code === 0) return true;
-    const name = errorNameOf(code);
-    if (name === "EINTR") continue;
-    if (NOT_POSSIBLE.has(name)) return false;
-    throw diskErrorOf(name, "fallocate", path);
+    if (errno === 0) return true;
+
+    const code = errorNameOf(errno);
+    if (code === "EINTR") continue;
+    if (UNSUPPORTED_CODES.has(code)) return false;
+    throw diskErrorOf(code, "fallocate", path);
   }
 }

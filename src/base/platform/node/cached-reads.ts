@@ -1,57 +1,54 @@
 /**
- * Reads what the system has cached of a file, without waiting for the disk: libc's `preadv2` with
- * `RWF_NOWAIT`. It costs as much as `readSync`.
+ * Reads what the system has cached of a file, without ever waiting for the disk. It calls libc's
+ * `preadv2` with `RWF_NOWAIT`, which costs as much as `readSync`. Where that is not available, the
+ * caller measures how long its ordinary reads take instead.
  */
 import { constants } from "node:fs";
-import { cLibrary, hasWideOffsets, type NativeFunction } from "./libc.ts";
+import { cLibrary, type NativeFunction, optionalLinuxFunction } from "./libc.ts";
 
-/** Linux's values. */
+// Constants of Linux.
 const F_SETFL = 4;
 const RWF_NOWAIT = 8;
 
-/** A `struct iovec`: address and length. */
-const vector = new BigUint64Array(2);
-let loaded: NativeFunction | "none" | undefined;
+/** The `struct iovec` that every read reuses: the address and the length of the target buffer. */
+const iovec = new BigUint64Array(2);
+
+const preadv2 = optionalLinuxFunction(
+  "int64_t preadv2(int fd, const void *vector, int count, int64_t offset, int flags)",
+);
 let fcntl: NativeFunction | undefined;
 
-function preadv2(): NativeFunction | "none" {
-  if (loaded !== undefined) return loaded;
-  loaded = "none";
-  try {
-    if (hasWideOffsets()) {
-      loaded = cLibrary().declare(
-        "int64_t preadv2(int fd, const void *vector, int count, int64_t offset, int flags)",
-      );
-    }
-  } catch {
-    // Not an error: the caller measures how long its reads take instead.
-  }
-  return loaded;
-}
-
 /**
- * Keeps reads from updating the file's access time, for which even a cached read waits while the
- * file system's journal is being written. It has no effect for a user who does not own the file.
+ * Keeps reads from updating the file's access time. Even a cached read would wait for that update
+ * while the file system's journal is being written. This has no effect for a user who does not own
+ * the file.
  */
 export function omitAccessTimes(fd: number): void {
-  if (preadv2() === "none") return;
+  if (preadv2() === undefined) return;
   fcntl ??= cLibrary().declare("int fcntl(int fd, int command, ...)");
   fcntl(fd, F_SETFL, "int", constants.O_NOATIME);
 }
 
-/** See `DiskFile.readCached`. @throws an error with the `code` of the system */
+/**
+ * Implements `DiskFile.readCached`.
+ *
+ * @throws Error with the code `EIO` if the read has failed
+ */
 export function readCached(fd: number, into: Uint8Array, offset: number): number | undefined {
   const read = preadv2();
-  if (read === "none") return undefined;
+  if (read === undefined) return undefined;
+
   const { koffi, errorName } = cLibrary();
-  vector[0] = koffi.address(into);
-  vector[1] = BigInt(into.length);
-  const count = read(fd, vector, 1, offset, RWF_NOWAIT);
+  iovec[0] = koffi.address(into);
+  iovec[1] = BigInt(into.length);
+  const count = read(fd, iovec, 1, offset, RWF_NOWAIT);
   if (count >= 0) return count;
+
   const code = errorName();
   if (code === "EAGAIN" || code === "EINTR") return 0;
-  // The kernel, the file system or a filter of system calls does not offer the flag.
-  if (code !== "EIO") return undefined;
-  // A second read could hide the failure.
-  throw Object.assign(new Error(`${code}: preadv2 has failed`), { code });
+  // The caller must not fall back to an ordinary read, because a second read could hide the
+  // failure.
+  if (code === "EIO") throw Object.assign(new Error(`${code}: preadv2 has failed`), { code });
+  // The kernel, the file system or a filter of system calls does not support the flag.
+  return undefined;
 }

@@ -4,14 +4,17 @@ import type { Clock, Timer } from "../clock.ts";
 import { clearTimeout, monotonicNow, nextTurn, setTimeout, wallNow } from "./real-time.ts";
 
 /**
- * Timers whose interval is a multiple of this are due together, because waking the thread costs
- * more than most of them do.
+ * Repeating timers whose interval is a multiple of this value are aligned to a common beat, so that
+ * they fire together. Waking the thread costs more than most of their callbacks do.
  */
 const BEAT_MS = 100;
 
 /** Node's clock and timers. */
 export class NodeClock implements Clock {
-  /** Random, because members that tick at the same moments would split their votes more often. */
+  /**
+   * The phase of the beat. It is random, because members that tick at the same time would split
+   * their votes more often.
+   */
   readonly #beatAt = -BEAT_MS * Math.random();
 
   now(): number {
@@ -24,9 +27,13 @@ export class NodeClock implements Clock {
 
   after(delayMs: number, run: () => void, holds?: "process"): Timer {
     let timer: NodeJS.Timeout;
-    const sleep = (leftMs: number): void => {
-      const turn = Math.min(leftMs, TIMER_MS_MAX);
-      timer = setTimeout(() => (leftMs > turn ? sleep(leftMs - turn) : run()), turn);
+    // Node's timers have a maximum delay, so a longer delay is a chain of timers.
+    const sleep = (remainingMs: number): void => {
+      const sleepMs = Math.min(remainingMs, TIMER_MS_MAX);
+      timer = setTimeout(() => {
+        if (remainingMs > sleepMs) sleep(remainingMs - sleepMs);
+        else run();
+      }, sleepMs);
       if (holds === undefined) timer.unref();
     };
     sleep(Math.max(0, delayMs));
@@ -34,18 +41,19 @@ export class NodeClock implements Clock {
   }
 
   /**
-   * Does not use `setInterval`, which measures each interval from the end of the previous call, so
-   * that delays add up.
+   * Calls `run` every `intervalMs`. It avoids `setInterval`, which measures each interval from the
+   * previous call, so that delays add up.
    */
   every(intervalMs: number, run: () => void): Timer {
-    let due =
-      (intervalMs % BEAT_MS === 0 ? nextDue(this.#beatAt, this.now(), BEAT_MS) : this.now()) +
-      intervalMs;
+    const isOnBeat = intervalMs % BEAT_MS === 0;
+    const startsAt = isOnBeat ? nextDue(this.#beatAt, this.now(), BEAT_MS) : this.now();
+    let due = startsAt + intervalMs;
     let timer: Timer;
     const sleep = (): void => {
       timer = this.after(Math.ceil(due - this.now()), () => {
         due = nextDue(due, this.now(), intervalMs);
-        sleep(); // first, so that `run` may cancel
+        // Schedule the next call first, so that `run` can cancel it.
+        sleep();
         run();
       });
     };
@@ -59,8 +67,8 @@ export class NodeClock implements Clock {
 }
 
 /**
- * Returns the next time for a timer that was due at `due` and runs now: a delay does not move later
- * runs, and missed runs are skipped.
+ * Returns when a repeating timer is due next, if it was due at `due` and fires at `now`. A delay
+ * does not shift later calls, and missed calls are skipped.
  */
 export function nextDue(due: number, now: number, intervalMs: number): number {
   const missed = Math.max(0, Math.floor((now - due) / intervalMs));

@@ -4,23 +4,44 @@
  */
 import { Resolver } from "node:dns/promises";
 import { isIP } from "node:net";
-import { candidatesOf, readSystemFile, systemSettings } from "./srv-lookup.ts";
+import {
+  candidatesOf,
+  isNameAbsent,
+  linesOfHosts,
+  sourcesOfHosts,
+  systemSettings,
+} from "./resolver-config.ts";
+import { readSystemFile } from "./system-files.ts";
 
-/** A lookup that gets no response ends soon, so that the next one notices a name that is back. */
+/** A lookup without a response ends soon, so that the next lookup notices when the name is back. */
 const RESOLVER_OPTIONS = { timeout: 1_000, tries: 1 };
 /**
- * Sources of nsswitch.conf that know only this machine and its link, or that ask the same name
- * servers.
+ * Matches the sources of nsswitch.conf that know only this machine and its link, or that ask the
+ * same name servers as `dns`.
  */
 const LOCAL_SOURCE = /^(?:files|myhostname|mymachines|mdns[46]?_minimal|resolve)$/;
+/** Matches the names that must not be sent to a name server (RFC 6761). */
+const LOCALHOST = /(?:^|\.)localhost\.?$/i;
+/** The environment variables that change how the system's resolver looks names up. */
+const RESOLVER_VARIABLES = ["LOCALDOMAIN", "RES_OPTIONS", "HOSTALIASES"];
 
-/** The addresses of a name, those of IPv4 first. @throws Error if none is found */
+/**
+ * Returns the addresses of a name. Of the addresses from DNS, the IPv4 addresses come first.
+ *
+ * @throws Error if no address is found, or if the system may look the name up differently
+ */
 export async function lookUpDirectly(name: string): Promise<string[]> {
-  const listed = addressesInHosts(hostsFile(), name);
+  if (!matchesSystemResolver()) {
+    throw new Error("only the system's resolver knows where names are looked up");
+  }
+
+  const listed = addressesInHosts(readSystemFile("/etc/hosts"), name);
   if (listed.length > 0) return listed;
-  const resolver = new Resolver(RESOLVER_OPTIONS); // reads resolv.conf again
-  const isLocal = /(?:^|\.)localhost\.?$/i.test(name); // not to be sent to a name server (RFC 6761)
-  for (const candidate of isLocal ? [] : candidatesOf(name, systemSettings())) {
+
+  // A new resolver reads resolv.conf again.
+  const resolver = new Resolver(RESOLVER_OPTIONS);
+  const candidates = LOCALHOST.test(name) ? [] : candidatesOf(name, systemSettings());
+  for (const candidate of candidates) {
     const outcomes = await Promise.allSettled([
       resolver.resolve4(candidate),
       resolver.resolve6(candidate),
@@ -29,61 +50,43 @@ export async function lookUpDirectly(name: string): Promise<string[]> {
       outcome.status === "fulfilled" ? outcome.value : [],
     );
     if (found.length > 0) return found;
-    // After no response, the next search domain could give the address of another host.
+    // Go on only if the candidate certainly does not exist. After a timeout, the next search domain
+    // could give the address of another host.
     if (!outcomes.every(isAbsent)) break;
   }
   throw new Error(`no address of ${name} was found`);
 }
 
 /**
- * Whether the system, with this nsswitch.conf, asks /etc/hosts and then DNS, and no directory such
- * as LDAP or NIS before them.
+ * Returns whether the system finds names in the same places as this lookup. Otherwise only the
+ * system's resolver can be trusted.
  */
-export function usesHostsThenDns(nsswitch: string): boolean {
-  const sources = sourcesOfHosts(nsswitch);
-  const before = sources.slice(0, Math.max(0, sources.indexOf("dns")));
-  return before.includes("files") && before.every((source) => LOCAL_SOURCE.test(source));
-}
-
-/** The sources of host names that the text of nsswitch.conf lists. */
-export function sourcesOfHosts(nsswitch: string): string[] {
-  const line = /^\s*hosts\s*:([^#\n]*)/m.exec(nsswitch)?.[1] ?? "files dns";
-  return line.replaceAll(/\[.*?\]/g, " ").match(/\S+/g) ?? [];
-}
-
-/** The addresses that the text of a hosts file gives to a name. */
-export function addressesInHosts(hosts: string, name: string): string[] {
-  const wanted = name.toLowerCase();
-  return linesOfHosts(hosts).flatMap(([address = "", ...names]) =>
-    isIP(address) !== 0 && names.some((each) => each.toLowerCase() === wanted) ? [address] : [],
-  );
+function matchesSystemResolver(): boolean {
+  if (process.platform !== "linux") return false;
+  if (RESOLVER_VARIABLES.some((variable) => process.env[variable] !== undefined)) return false;
+  return usesHostsThenDns(readSystemFile("/etc/nsswitch.conf"));
 }
 
 /**
- * @throws Error if the system may find names elsewhere, so that only its own resolver can be
- *   trusted
+ * Returns whether a system with this nsswitch.conf asks /etc/hosts before DNS, and no directory
+ * service such as LDAP or NIS before DNS.
  */
-function hostsFile(): string {
-  const { platform, env } = process;
-  const hasOwnRules = ["LOCALDOMAIN", "RES_OPTIONS", "HOSTALIASES"].some(
-    (variable) => env[variable] !== undefined,
-  );
-  if (
-    platform !== "linux" ||
-    hasOwnRules ||
-    !usesHostsThenDns(readSystemFile("/etc/nsswitch.conf"))
-  ) {
-    throw new Error("only the system's resolver knows where names are looked up");
-  }
-  return readSystemFile("/etc/hosts");
+export function usesHostsThenDns(nsswitch: string): boolean {
+  const sources = sourcesOfHosts(nsswitch);
+  const beforeDns = sources.slice(0, Math.max(0, sources.indexOf("dns")));
+  return beforeDns.includes("files") && beforeDns.every((source) => LOCAL_SOURCE.test(source));
 }
 
-/** The words of each line of a hosts file: an address, and then its names. */
-export function linesOfHosts(hosts: string): string[][] {
-  return hosts.split("\n").map((line) => line.replace(/#.*/, "").match(/\S+/g) ?? []);
+/** Returns the addresses that the text of a hosts file gives to a name. */
+export function addressesInHosts(hosts: string, name: string): string[] {
+  const wanted = name.toLowerCase();
+  return linesOfHosts(hosts).flatMap(([address = "", ...names]) => {
+    const isMatch = isIP(address) !== 0 && names.some((listed) => listed.toLowerCase() === wanted);
+    return isMatch ? [address] : [];
+  });
 }
 
+/** Returns whether a query that gave no address was answered, and did not time out or fail. */
 function isAbsent(outcome: PromiseSettledResult<unknown>): boolean {
-  if (outcome.status === "fulfilled") return true;
-  return ["ENOTFOUND", "ENODATA"].includes((outcome.reason as NodeJS.ErrnoException).code ?? "");
+  return outcome.status === "fulfilled" || isNameAbsent(outcome.reason);
 }

@@ -1,7 +1,7 @@
 /**
- * Memory that is mapped from a file without a name. The kernel writes pages of it to the disk when
- * it needs memory for something else, and reads them again when they are used. Node has no such
- * function, so `mmap` is called in the C library.
+ * Implements `FileMemory` by mapping a file that has no name. The kernel writes its pages to the
+ * disk when it needs the memory for something else, and reads them again when they are used. Node
+ * has no such function, so this calls `mmap` in the C library.
  */
 import { closeSync, openSync, rmSync } from "node:fs";
 import { mebibytes } from "../../units.ts";
@@ -9,11 +9,11 @@ import type { FileMemory } from "../file-memory.ts";
 import { posixFallocate } from "./allocate.ts";
 import { cLibrary, type NativeFunction } from "./libc.ts";
 
-/** Bytes that are mapped at once; a larger block gets a multiple. */
+/** The file grows, and is mapped, in chunks of this size. A larger block gets a multiple of it. */
 const CHUNK_BYTES = mebibytes(64);
-/** Small tables stay in the memory of the process. */
+/** The default of `ProcessBudget.ordinaryBytes`, so that small tables need no file. */
 const ORDINARY_BYTES = mebibytes(16);
-/** Blocks begin at whole numbers of this size. */
+/** Each block begins at a multiple of this many bytes. */
 const ALIGNMENT = 64;
 
 // Constants of Linux.
@@ -23,38 +23,41 @@ const MADV_NORMAL = 0;
 const MADV_RANDOM = 1;
 const MADV_REMOVE = 9;
 
-/** How much is allocated in the process before the file is used. */
+/** How much memory is allocated in the process before the file is used. */
 export interface ProcessBudget {
-  /** For blocks of any kind. */
+  /** The allowance for blocks of any kind. */
   readonly ordinaryBytes?: number;
-  /** For scattered blocks alone, which use this up first. */
+  /**
+   * A separate allowance for blocks with the pattern `scattered`. They use it before
+   * `ordinaryBytes`.
+   */
   readonly scatteredBytes?: number;
 }
 
 /**
- * Where the file cannot be mapped, because of the operating system, a missing native library or a
- * full disk, the memory is that of the process.
+ * Creates a `FileMemory`. It falls back to the memory of the process where the file cannot be
+ * mapped, because of the operating system, a missing native library or a full disk.
  *
- * @param path for the file, which has this name only for a moment
+ * @param path where the file is created. It is unlinked as soon as it is open.
  */
 export function openFileMemory(
   path: string,
   { ordinaryBytes = ORDINARY_BYTES, scatteredBytes = 0 }: ProcessBudget = {},
 ): FileMemory {
   const chunks = new MappedChunks(path);
-  let ordinary = 0;
-  let scattered = 0;
+  let usedOrdinaryBytes = 0;
+  let usedScatteredBytes = 0;
   return {
     allocate: (bytes, pattern) => {
-      if (pattern === "scattered" && scattered + bytes <= scatteredBytes) {
-        scattered += bytes;
+      if (pattern === "scattered" && usedScatteredBytes + bytes <= scatteredBytes) {
+        usedScatteredBytes += bytes;
         return new ArrayBuffer(bytes);
       }
-      if (ordinary + bytes > ordinaryBytes) {
+      if (usedOrdinaryBytes + bytes > ordinaryBytes) {
         const mapped = chunks.take(bytes);
         if (mapped !== undefined) return mapped;
       }
-      ordinary += bytes;
+      usedOrdinaryBytes += bytes;
       return new ArrayBuffer(bytes);
     },
     expectReads: () => chunks.expectReads(),
@@ -62,27 +65,30 @@ export function openFileMemory(
   };
 }
 
+/** The mapped file. It hands out consecutive blocks, and never reuses one. */
 class MappedChunks {
   readonly #path: string;
   #descriptor: number | undefined;
   readonly #chunks: { readonly address: number; readonly bytes: number }[] = [];
   #fileBytes = 0;
-  /** The unused part of the last chunk is `[next, end)`. */
+  /** The unused addresses of the last chunk are `[#next, #end)`. */
   #next = 0;
   #end = 0;
-  #isPossible = true;
+  /** False after a mapping has failed, and after `close`. */
+  #isUsable = true;
 
   constructor(path: string) {
     this.#path = path;
   }
 
+  /** Returns a block of zeros, or undefined if the file cannot provide one. */
   take(bytes: number): ArrayBuffer | undefined {
-    if (!this.#isPossible) return undefined;
+    if (!this.#isUsable) return undefined;
     if (this.#next + bytes > this.#end) {
       const chunkBytes = Math.ceil(bytes / CHUNK_BYTES) * CHUNK_BYTES;
       const address = this.#map(chunkBytes);
       if (address === undefined) {
-        this.#isPossible = false;
+        this.#isUsable = false;
         return undefined;
       }
       this.#chunks.push({ address, bytes: chunkBytes });
@@ -90,51 +96,65 @@ class MappedChunks {
       this.#next = address;
       this.#end = address + chunkBytes;
     }
+
     const start = this.#next;
     this.#next += Math.ceil(bytes / ALIGNMENT) * ALIGNMENT;
     return cLibrary().koffi.view(start, bytes);
   }
 
-  /** With the advice for random access, the kernel also evicts the pages that are used often. */
+  /**
+   * Withdraws the advice for random access, under which the kernel also evicts pages that are used
+   * often.
+   */
   expectReads(): void {
     for (const { address, bytes } of this.#chunks) mapping().advise(address, bytes, MADV_NORMAL);
   }
 
-  /** The addresses stay valid, and read as zeros. */
+  /** Frees the memory and the file's space. The addresses stay valid, and read as zeros. */
   close(): void {
-    this.#isPossible = false;
+    this.#isUsable = false;
     for (const { address, bytes } of this.#chunks) mapping().advise(address, bytes, MADV_REMOVE);
     if (this.#descriptor !== undefined) closeSync(this.#descriptor);
     this.#descriptor = undefined;
   }
 
-  /** Returns the address of a new chunk; undefined if there cannot be one. */
+  /** Extends the file by a chunk, and maps it. Returns its address, or undefined if a step fails. */
   #map(bytes: number): number | undefined {
     const allocate = posixFallocate();
-    if (allocate === "none") return undefined;
+    if (allocate === undefined) return undefined;
     if (this.#descriptor === undefined) {
       try {
         this.#descriptor = openSync(this.#path, "w+", 0o600);
         rmSync(this.#path);
       } catch {
+        // The caller falls back to the memory of the process.
         return undefined;
       }
     }
+
+    // Allocate the space first, because a write to a page without disk space would kill the
+    // process.
     const offset = this.#fileBytes;
-    // A write to a page without space on the disk would end the process.
     if (allocate(this.#descriptor, offset, bytes) !== 0) return undefined;
     const address = mapping().map(0, bytes, READ_AND_WRITE, MAP_SHARED, this.#descriptor, offset);
     if (address === -1) return undefined;
-    // Otherwise Linux caches the file in units of up to 2 MiB, and writes a whole unit for each
-    // number that changes. A kernel that rejects the advice only writes more.
+
+    // Without this advice, Linux caches the file in units of up to 2 MiB, and writes a whole unit
+    // for each number that changes. A kernel that rejects the advice only writes more.
     mapping().advise(address, bytes, MADV_RANDOM);
     return address;
   }
 }
 
-let loaded: { readonly map: NativeFunction; readonly advise: NativeFunction } | undefined;
+interface MappingCalls {
+  readonly map: NativeFunction;
+  readonly advise: NativeFunction;
+}
 
-function mapping(): NonNullable<typeof loaded> {
+let loaded: MappingCalls | undefined;
+
+/** Returns `mmap` and `madvise`, which are declared at their first use. */
+function mapping(): MappingCalls {
   const { declare } = cLibrary();
   loaded ??= {
     map: declare(

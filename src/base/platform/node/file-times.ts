@@ -1,12 +1,12 @@
 /**
- * The times of files. They are not part of `Disk`: nothing that a server decides may depend on
- * them.
+ * Reads the timestamps of files. They are deliberately not part of `Disk`, because nothing that a
+ * server decides may depend on them.
  */
 import { stat } from "node:fs/promises";
 
 /**
- * When a file was last changed and when it was created, in milliseconds since 1970; 0 where the
- * file system does not have it. Undefined without a file.
+ * Returns when a file was last modified and when it was created, in milliseconds since 1970. A time
+ * that the file system does not record is 0. Returns undefined if the file does not exist.
  */
 export async function fileTimes(
   path: string,

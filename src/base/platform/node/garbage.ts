@@ -1,13 +1,15 @@
 /**
- * Collects garbage on demand. The C library keeps the memory of freed buffers until it is asked to
- * return it.
+ * Collects garbage on demand, and returns the freed memory to the system. The second step is needed
+ * because the C library keeps the memory of freed buffers until it is asked to return it.
  */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { cLibrary } from "./libc.ts";
 import { IS_NODE } from "./runtime.ts";
 
+/** V8's `gc` function. Without options, it runs a full collection. */
 type Collect = (options: { readonly type: "minor" } | void) => void;
+/** glibc's `malloc_trim`. */
 type Trim = (keptBytes: number) => unknown;
 
 let collect: Collect | undefined;
@@ -15,38 +17,49 @@ let trim: Trim | undefined;
 
 /** Collects the young generation of the heap. */
 export function collectYoungGarbage(): void {
-  collect ??= collectorOfNode();
+  collect ??= loadCollect();
   collect({ type: "minor" });
 }
 
-/** Returns the memory of freed buffers to the system. It takes longer the more the process has. */
+/**
+ * Returns the memory of freed buffers to the system. This takes longer the more memory the process
+ * has.
+ */
 export function returnFreedMemory(): void {
-  trim ??= trimOfLibrary();
+  trim ??= loadTrim();
   trim(0);
 }
 
-/** Frees all that is unused, and returns it to the system. */
+/** Runs a full, blocking collection, and returns the freed memory to the system. */
 export function releaseGarbage(): void {
-  collect ??= collectorOfNode();
+  collect ??= loadCollect();
   collect();
-  collectYoungGarbage(); // waits until the buffers that the full collection has found are freed
+  // A further collection waits until the buffers that the full collection has found are freed.
+  collectYoungGarbage();
   returnFreedMemory();
 }
 
-/** Node has the function only in contexts that are created while the flag is set. */
-function collectorOfNode(): Collect {
+/**
+ * Returns V8's `gc`, which exists only in contexts that are created while `--expose-gc` is set.
+ * Other runtimes get a function that does nothing.
+ */
+function loadCollect(): Collect {
   if (!IS_NODE) return () => undefined;
   const exposed = runInNewContext("this.gc") as Collect | undefined;
   if (exposed !== undefined) return exposed;
+
   setFlagsFromString("--expose-gc");
-  const found = runInNewContext("gc") as Collect;
-  // Compiled code is valid only for the flags that it was made with.
+  const gc = runInNewContext("gc") as Collect;
+  // Reset the flag, because compiled code is valid only for the flags that it was made with.
   setFlagsFromString("--no-expose-gc");
-  return found;
+  return gc;
 }
 
-/** Only glibc has the function. Others return memory on their own. */
-function trimOfLibrary(): Trim {
+/**
+ * Returns `malloc_trim`, or a function that does nothing. Only glibc has it. Other C libraries
+ * return memory on their own.
+ */
+function loadTrim(): Trim {
   try {
     return cLibrary().declare("int malloc_trim(size_t pad)");
   } catch {

@@ -1,40 +1,30 @@
 /**
- * Finds the part at the end of a file that was never written, with libc's `lseek`. Reading it would
- * fill the system's cache with zeros.
+ * Finds the part at the end of a file that was never written, with libc's `lseek`. A reader can
+ * skip that part, which would only fill the system's cache with zeros.
  */
-import { cLibrary, hasWideOffsets, type NativeFunction } from "./libc.ts";
+import { cLibrary, optionalLinuxFunction } from "./libc.ts";
 
-/** Linux's values. */
+// Constants of Linux.
 const SEEK_DATA = 3;
 const SEEK_HOLE = 4;
 
-let loaded: NativeFunction | "none" | undefined;
-
-function lseek(): NativeFunction | "none" {
-  if (loaded !== undefined) return loaded;
-  loaded = "none";
-  try {
-    if (hasWideOffsets()) {
-      loaded = cLibrary().declare("int64_t lseek(int fd, int64_t offset, int whence)");
-    }
-  } catch {
-    // Not an error: the caller reads the zeros instead.
-  }
-  return loaded;
-}
+const lseek = optionalLinuxFunction("int64_t lseek(int fd, int64_t offset, int whence)");
 
 /**
- * An offset, at least `from`, after which a file reads as zeros; undefined if the system cannot
- * tell. It moves the descriptor's position, which reads and writes with an offset do not use.
+ * Implements `DiskFile.endOfData`. It moves the descriptor's position, which does no harm, because
+ * all reads and writes have explicit offsets.
  */
 export function endOfData(fd: number, from: number): number | undefined {
   const seek = lseek();
-  if (seek === "none") return undefined;
-  for (let end = from; ;) {
-    const data = seek(fd, end, SEEK_DATA);
-    if (data < 0) return cLibrary().errorName() === "ENXIO" ? end : undefined;
-    const hole = seek(fd, data, SEEK_HOLE);
-    if (hole <= end) return undefined;
-    end = hole;
+  if (seek === undefined) return undefined;
+
+  // Jump over one range of data after another, until ENXIO says that no data follows.
+  let end = from;
+  for (;;) {
+    const dataStart = seek(fd, end, SEEK_DATA);
+    if (dataStart < 0) return cLibrary().errorName() === "ENXIO" ? end : undefined;
+    const holeStart = seek(fd, dataStart, SEEK_HOLE);
+    if (holeStart <= end) return undefined;
+    end = holeStart;
   }
 }

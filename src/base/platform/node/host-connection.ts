@@ -18,72 +18,119 @@ export interface HostConnectionDependencies {
   readonly resolve?: (host: string) => Promise<readonly string[]>;
 }
 
+/** How long an attempt runs alone before the next address is tried, too. */
 const NEXT_ADDRESS_MS = 300;
 
 /**
- * Resolves with a connected socket; after an abort no socket is left open.
+ * Resolves with a connected socket. After an abort, no socket is left open.
  *
- * @throws the error of the first address when all fail, the resolver's error, or the signal's
- *   reason
+ * @throws the error of the attempt that failed first if all attempts fail, the resolver's error, or
+ *   the signal's reason
  */
 export async function connectToHost(
   { host, port }: { readonly host: string; readonly port: number },
   signal: AbortSignal,
   { clock, open = openSocket, resolve = resolveHost }: HostConnectionDependencies,
 ): Promise<Socket> {
-  // Name resolution may take long and cannot be canceled.
-  const addresses =
-    isIP(host) === 0
-      ? alternateFamilies(await Promise.race([resolve(host), aborted(signal)]))
-      : [host];
+  let addresses = [host];
+  if (isIP(host) === 0) {
+    // Name resolution may take long and cannot be canceled, so an abort only ends the wait for it.
+    addresses = alternateFamilies(await Promise.race([resolve(host), rejectOnAbort(signal)]));
+  }
   signal.throwIfAborted();
   if (addresses.length === 0) throw new Error("no address to connect to");
-  if (host === "::") addresses.push("0.0.0.0"); // as in Go, it means this machine in both families
-  return new Promise((settle, reject) => {
-    const attempts = new Set<Socket>();
-    const failures: Error[] = [];
-    let tried = 0;
-    let timer: Timer | undefined;
 
-    const finish = (winner?: Socket): void => {
-      timer?.cancel();
-      tried = addresses.length;
-      signal.removeEventListener("abort", onAbort);
-      for (const socket of attempts) if (socket !== winner) socket.destroy();
-    };
-    const onAbort = (): void => {
-      finish();
-      reject(signal.reason as Error);
-    };
-    const tryNext = (): void => {
-      timer?.cancel();
-      if (tried === addresses.length) return;
-      const socket = open(addresses[tried++]!, port);
-      attempts.add(socket);
-      const onError = (error: Error): void => {
-        attempts.delete(socket);
-        failures.push(error);
-        if (tried < addresses.length) tryNext();
-        else if (attempts.size === 0) {
-          finish();
-          reject(failures[0]!);
-        }
-      };
-      socket.on("error", onError);
-      socket.once("connect", () => {
-        socket.off("error", onError);
-        finish(socket);
-        settle(socket);
-      });
-      if (tried < addresses.length) timer = clock.after(NEXT_ADDRESS_MS, tryNext);
-    };
-    signal.addEventListener("abort", onAbort);
-    tryNext();
-  });
+  // As in Go, the unspecified IPv6 address means this machine in both families.
+  if (host === "::") addresses.push("0.0.0.0");
+  return new ConnectionRace(addresses, (address) => open(address, port), signal, clock).run();
 }
 
-/** Rejects with the signal's reason. */
-function aborted(signal: AbortSignal): Promise<never> {
+/** The attempts to connect to the addresses of one host, of which the first to succeed wins. */
+class ConnectionRace {
+  readonly #untriedAddresses: string[];
+  readonly #open: (address: string) => Socket;
+  readonly #signal: AbortSignal;
+  readonly #clock: Clock;
+
+  readonly #result = Promise.withResolvers<Socket>();
+  /** The sockets that are still connecting. */
+  readonly #attempts = new Set<Socket>();
+  #firstError: Error | undefined;
+  /** The timer that starts the next attempt. */
+  #timer: Timer | undefined;
+
+  constructor(
+    addresses: readonly string[],
+    open: (address: string) => Socket,
+    signal: AbortSignal,
+    clock: Clock,
+  ) {
+    this.#untriedAddresses = [...addresses];
+    this.#open = open;
+    this.#signal = signal;
+    this.#clock = clock;
+  }
+
+  run(): Promise<Socket> {
+    this.#signal.addEventListener("abort", this.#onAbort);
+    try {
+      this.#tryNextAddress();
+    } catch (error) {
+      // Opening a socket throws at once for an invalid port.
+      this.#result.reject(error);
+    }
+    return this.#result.promise;
+  }
+
+  #tryNextAddress(): void {
+    this.#timer?.cancel();
+    const address = this.#untriedAddresses.shift();
+    if (address === undefined) return;
+
+    const socket = this.#open(address);
+    this.#attempts.add(socket);
+    const onError = (error: Error): void => this.#onAttemptFailed(socket, error);
+    socket.on("error", onError);
+    socket.once("connect", () => {
+      socket.off("error", onError);
+      this.#finish(socket);
+      this.#result.resolve(socket);
+    });
+
+    if (this.#untriedAddresses.length > 0) {
+      this.#timer = this.#clock.after(NEXT_ADDRESS_MS, () => this.#tryNextAddress());
+    }
+  }
+
+  #onAttemptFailed(socket: Socket, error: Error): void {
+    this.#attempts.delete(socket);
+    this.#firstError ??= error;
+    if (this.#untriedAddresses.length > 0) {
+      this.#tryNextAddress();
+    } else if (this.#attempts.size === 0) {
+      this.#finish();
+      this.#result.reject(this.#firstError);
+    }
+  }
+
+  readonly #onAbort = (): void => {
+    this.#finish();
+    this.#result.reject(this.#signal.reason);
+  };
+
+  /** Starts no further attempt, and closes all sockets except the winner. */
+  #finish(winner?: Socket): void {
+    this.#timer?.cancel();
+    this.#untriedAddresses.length = 0;
+    this.#signal.removeEventListener("abort", this.#onAbort);
+    for (const socket of this.#attempts) {
+      if (socket !== winner) socket.destroy();
+    }
+  }
+}
+
+/** Returns a promise that rejects with the signal's reason when the signal is aborted. */
+function rejectOnAbort(signal: AbortSignal): Promise<never> {
   return new Promise((_resolve, reject) => {
     signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
   });

@@ -9,7 +9,7 @@ import type { LogLevel } from "../log.ts";
 /** The name of the journal in `--log-outputs`. */
 export const JOURNAL_OUTPUT = "systemd/journal";
 
-/** The priorities of syslog that etcd gives to its levels. */
+/** The line prefixes with the syslog priorities that etcd gives to its log levels. */
 export const PRIORITY_PREFIXES: Readonly<Record<LogLevel, string>> = {
   debug: "<7>",
   info: "<6>",
@@ -18,8 +18,9 @@ export const PRIORITY_PREFIXES: Readonly<Record<LogLevel, string>> = {
 };
 
 /**
- * Whether standard error leads to the journal. The variable alone does not say so: a process
- * inherits it even if its output is redirected.
+ * Returns whether standard error leads to the journal. systemd sets `JOURNAL_STREAM` to the device
+ * and inode of its stream. The variable's presence alone proves nothing, because a process inherits
+ * it even if its output is redirected.
  */
 export function isStderrJournal(): boolean {
   const stream = process.env["JOURNAL_STREAM"];
@@ -29,17 +30,21 @@ export function isStderrJournal(): boolean {
 }
 
 /**
- * Escapes what looks like a priority, in a way that keeps the meaning of JSON. The journal cuts a
- * long line, at a length that its administrator chooses, and reads a priority from each part. So a
- * client's `<0>` could become an emergency, which is shown on every terminal.
+ * Escapes any text that looks like a priority prefix, in a way that keeps the meaning of JSON.
+ *
+ * The journal splits a long line, at a length that its administrator chooses, and reads a priority
+ * from each part. So a `<0>` that a client has sent could become an emergency message, which is
+ * shown on every terminal.
  */
 export function withoutPriorities(text: string): string {
   return text.replace(/<(?=\d{1,3}>)/g, unicodeEscape);
 }
 
-/** The lines of a failure for standard error, each with its priority if that is the journal. */
+/**
+ * Prepares an error text for standard error. If that leads to the journal, each line gets the
+ * priority of an error.
+ */
 export function asErrorLines(text: string): string {
-  return isStderrJournal()
-    ? withoutPriorities(text).replace(/^(?=.)/gm, PRIORITY_PREFIXES.error)
-    : text;
+  if (!isStderrJournal()) return text;
+  return withoutPriorities(text).replace(/^(?=.)/gm, PRIORITY_PREFIXES.error);
 }

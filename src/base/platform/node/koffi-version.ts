@@ -1,6 +1,6 @@
 /**
- * The version of koffi's native part, from Walnut's package.json. The bundle has the value in place
- * of this module.
+ * Reads the version of koffi's native part from Walnut's package.json. The bundler replaces this
+ * module by the value itself.
  */
 import { createRequire } from "node:module";
 
@@ -9,7 +9,7 @@ const { optionalDependencies } = createRequire(import.meta.url)("../../../../pac
 };
 
 /**
- * No other version is loaded: the native part has no stable interface of its own. All platforms
- * have the same one.
+ * The only version that Walnut loads, because the native part has no stable interface of its own.
+ * It is the same for all platforms.
  */
 export const KOFFI_VERSION: string = optionalDependencies["@koromix/koffi-linux-x64"]!;

@@ -1,22 +1,24 @@
 /**
- * Where the single executable may put a native library for a moment. Linux loads one only from a
- * file, on a mount without `noexec`.
+ * Lists the directories into which the single executable may briefly extract a native library. It
+ * needs such a directory because Linux loads a library only from a file, on a mount without
+ * `noexec`.
  */
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 
 /**
- * Where the .deb and the image have the libraries. A fixed path that only root can write to,
- * wherever the executable is.
+ * The directory in which the .deb and the container image install the libraries. The path is fixed,
+ * wherever the executable is, and only root can write to it.
  */
 export const NATIVE_FOLDER = "/usr/lib/walnut";
 
 const STICKY = 0o1000;
 const WRITABLE_BY_OTHERS = 0o022;
 
-/** A process of the executable. */
+/** The facts about a process of the executable that decide which directories it can use. */
 export interface LibraryUser {
   readonly uid: number;
+  /** The path of the executable. */
   readonly program: string;
   /** The working directory. */
   readonly folder: string;
@@ -26,10 +28,12 @@ export interface LibraryUser {
 }
 
 /**
- * The folders to try, in order: the temporary ones, and then those for a host that mounts them with
- * `noexec`.
+ * Yields the directories to try, in order. The temporary directories come first. The further
+ * candidates are for hosts that mount those with `noexec`, and are yielded only if no other user
+ * can tamper with them.
  *
- * @param root the path at which this process sees the root of that one
+ * @param root the path at which the calling process sees the root directory of the described
+ *   process. It is empty if both are the same process.
  */
 export function* libraryFolders(
   { uid, program, folder, environment, dataDir }: LibraryUser,
@@ -37,26 +41,40 @@ export function* libraryFolders(
 ): Generator<string> {
   const { TMPDIR, TMP, TEMP, RUNTIME_DIRECTORY, HOME } = environment;
   yield* new Set([resolve(folder, TMPDIR || TMP || TEMP || "/tmp"), "/var/tmp", "/dev/shm"]);
-  let nearData = dataDir && resolve(folder, dataDir);
-  while (nearData && nearData !== "/" && !existsSync(root + nearData)) nearData = dirname(nearData);
-  const others = [RUNTIME_DIRECTORY?.split(":")[0], nearData, dirname(program), HOME, folder];
-  for (const other of new Set(others.flatMap((path) => (path ? resolve(folder, path) : [])))) {
+
+  const candidates = [
+    RUNTIME_DIRECTORY?.split(":")[0],
+    dataDir && nearestExistingDirectory(root, resolve(folder, dataDir)),
+    dirname(program),
+    HOME,
+    folder,
+  ];
+  const absolutePaths = candidates.flatMap((path) => (path ? resolve(folder, path) : []));
+  for (const candidate of new Set(absolutePaths)) {
     try {
-      const path = root === "" ? realpathSync(other) : other;
+      const path = root === "" ? realpathSync(candidate) : candidate;
       if (isPrivate(root, path, uid)) yield path;
     } catch {
-      // It does not exist, or this user cannot reach it.
+      // The directory does not exist, or this user cannot reach it.
     }
   }
 }
 
+/** Returns the path itself if it exists, and otherwise its closest ancestor that does. */
+function nearestExistingDirectory(root: string, path: string): string {
+  let directory = path;
+  while (directory !== "/" && !existsSync(root + directory)) directory = dirname(directory);
+  return directory;
+}
+
 /**
- * Whether no other user but root could replace a library in a new folder there, and so run code in
- * the process.
+ * Returns whether a directory and all its ancestors are safe from users other than `uid` and root.
+ * Such a user could otherwise replace the extracted library, and so run code in the process.
  */
 function isPrivate(root: string, path: string, uid: number): boolean {
   const { uid: owner, mode } = statSync(join(root, path, "/"));
-  const isSafe =
-    [0, uid].includes(owner) && ((mode & WRITABLE_BY_OTHERS) === 0 || (mode & STICKY) !== 0);
-  return isSafe && (path === "/" || isPrivate(root, dirname(path), uid));
+  const hasTrustedOwner = owner === 0 || owner === uid;
+  const othersCanReplaceFiles = (mode & WRITABLE_BY_OTHERS) !== 0 && (mode & STICKY) === 0;
+  if (!hasTrustedOwner || othersCanReplaceFiles) return false;
+  return path === "/" || isPrivate(root, dirname(path), uid);
 }

@@ -15,20 +15,27 @@ import { type CLibrary, cLibrary, KOFFI_PACKAGE } from "./libc.ts";
 import { isSingleExecutable } from "./own-files.ts";
 import { mustSupportDataDirectories } from "./systems.ts";
 
+// Constants of `fcntl` on Linux.
 const F_OFD_SETLK = 37;
 const F_WRLCK = 1;
 const F_UNLCK = 2;
 const SEEK_SET = 0;
 
+// Constants of `flock`.
 const LOCK_SH = 1;
 const LOCK_EX = 2;
 const LOCK_NB = 4;
 const LOCK_UN = 8;
 
-/** Errors of fcntl when the kernel or the file system does not support OFD locks. */
+const IS_LINUX = process.platform === "linux";
+const IS_WINDOWS = process.platform === "win32";
+
+/** The errors of fcntl when the kernel or the file system does not support OFD locks. */
 const NOT_SUPPORTED = new Set(["EINVAL", "ENOSYS", "EOPNOTSUPP", "ENOTSUP"]);
+/** The errors that mean that another open file holds a conflicting lock. */
 const HELD_BY_ANOTHER = new Set(["EAGAIN", "EWOULDBLOCK", "EACCES"]);
 
+/** C's `struct flock`. */
 interface RecordLock {
   readonly l_type: number;
   readonly l_whence: number;
@@ -37,6 +44,7 @@ interface RecordLock {
   readonly l_pid: number;
 }
 
+/** The C functions for locks. Each returns 0 on success. */
 interface LockCalls {
   /** Calls fcntl with a lock as its variadic argument. */
   lockRecord(fd: number, command: number, lock: RecordLock): number;
@@ -46,6 +54,11 @@ interface LockCalls {
 
 let declared: LockCalls | undefined;
 
+/**
+ * Returns the C functions, which the first call declares.
+ *
+ * @throws DiskError with advice if koffi cannot be loaded. `path` is only for that error.
+ */
 function lockCalls(path: string): LockCalls {
   try {
     declared ??= declareCalls(cLibrary());
@@ -81,52 +94,54 @@ function declareCalls({ koffi, declare, errorName }: CLibrary): LockCalls {
   };
 }
 
-/** The whole file: from 0; length 0 means up to the end, even if the file grows. */
+/** Describes a lock on the whole file. A length of 0 means up to the end, even if the file grows. */
 function wholeFile(type: number): RecordLock {
   return { l_type: type, l_whence: SEEK_SET, l_start: 0, l_len: 0, l_pid: 0 };
 }
 
-const isLinux = process.platform === "linux";
-const isWindows = process.platform === "win32";
-
 /**
- * Tries to lock a file, without waiting; returns false when another open file holds a conflicting
+ * Tries to lock a file without waiting. Returns false if another open file holds a conflicting
  * lock.
  */
 export function lockDescriptor(fd: number, path: string, kind: LockKind): boolean {
-  // No member of Walnut can have the file open there.
-  if (isWindows && kind === "database-shared") return true;
+  // Walnut runs no member on Windows, so a reader has no writer to exclude there.
+  if (IS_WINDOWS && kind === "database-shared") return true;
   mustSupportDataDirectories(path);
   const calls = lockCalls(path);
-  if (kind === "segment" && isLinux) {
-    const outcome = attempt(calls, () => calls.lockRecord(fd, F_OFD_SETLK, wholeFile(F_WRLCK)));
-    if (!NOT_SUPPORTED.has(outcome)) return isAcquired(outcome, "lock (fcntl)", path);
+
+  if (kind === "segment" && IS_LINUX) {
+    const outcome = callUntilUninterrupted(calls, () =>
+      calls.lockRecord(fd, F_OFD_SETLK, wholeFile(F_WRLCK)),
+    );
+    if (!NOT_SUPPORTED.has(outcome)) return checkOutcome(outcome, "lock (fcntl)", path);
   }
+
   const operation = (kind === "database-shared" ? LOCK_SH : LOCK_EX) | LOCK_NB;
-  return isAcquired(
-    attempt(calls, () => calls.flock(fd, operation)),
-    "lock (flock)",
-    path,
-  );
+  const outcome = callUntilUninterrupted(calls, () => calls.flock(fd, operation));
+  return checkOutcome(outcome, "lock (flock)", path);
 }
 
 /** Releases all locks of an open file. */
 export function unlockDescriptor(fd: number, path: string): void {
-  if (isWindows) return;
+  if (IS_WINDOWS) return;
   const calls = lockCalls(path);
-  if (isLinux) {
-    const outcome = attempt(calls, () => calls.lockRecord(fd, F_OFD_SETLK, wholeFile(F_UNLCK)));
-    if (!NOT_SUPPORTED.has(outcome)) isAcquired(outcome, "unlock (fcntl)", path);
+
+  if (IS_LINUX) {
+    const outcome = callUntilUninterrupted(calls, () =>
+      calls.lockRecord(fd, F_OFD_SETLK, wholeFile(F_UNLCK)),
+    );
+    if (!NOT_SUPPORTED.has(outcome)) checkOutcome(outcome, "unlock (fcntl)", path);
   }
-  isAcquired(
-    attempt(calls, () => calls.flock(fd, LOCK_UN)),
-    "unlock (flock)",
-    path,
-  );
+
+  const outcome = callUntilUninterrupted(calls, () => calls.flock(fd, LOCK_UN));
+  checkOutcome(outcome, "unlock (flock)", path);
 }
 
-/** Returns `done` or the name of the error. A call that was interrupted by a signal is repeated. */
-function attempt(calls: LockCalls, call: () => number): string {
+/**
+ * Runs a C function, again whenever a signal interrupts it. Returns `done`, or the name of its
+ * error.
+ */
+function callUntilUninterrupted(calls: LockCalls, call: () => number): string {
   for (;;) {
     if (call() === 0) return "done";
     const name = calls.errorName();
@@ -134,8 +149,12 @@ function attempt(calls: LockCalls, call: () => number): string {
   }
 }
 
-/** @throws DiskError for an error other than a lock held by another open file */
-function isAcquired(outcome: string, operation: string, path: string): boolean {
+/**
+ * Returns true if a call has succeeded, and false if another open file holds the lock.
+ *
+ * @throws DiskError for any other outcome
+ */
+function checkOutcome(outcome: string, operation: string, path: string): boolean {
   if (outcome === "done") return true;
   if (HELD_BY_ANOTHER.has(outcome)) return false;
   throw diskErrorOf(outcome, operation, path);

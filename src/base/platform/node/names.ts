@@ -1,6 +1,7 @@
 /**
- * Resolves host names and addresses. All lookups go through here: Node's own would queue behind
- * each name that gets no response.
+ * Resolves host names and addresses for the whole thread. All such lookups go through this file,
+ * because Node's own lookups would queue behind each name that gets no response. `name-cache.ts`
+ * explains how that is avoided.
  */
 import { ADDRCONFIG, lookup, lookupService } from "node:dns";
 import { isIP, type LookupFunction } from "node:net";
@@ -10,54 +11,68 @@ import { lookUpDirectly } from "./direct-lookup.ts";
 import { type Lookup, NameCache } from "./name-cache.ts";
 import { whilePending } from "./pending-lookups.ts";
 
-const ofNames = cacheOf((name) => askSystem(name, 0), lookUpDirectly);
-/** Looks up only the address families that this machine has, as Node's sockets do. */
-const ofSockets = cacheOf(
+/** The addresses of names, in all families. */
+const hostLookups = cacheOf((name) => askSystem(name, 0), lookUpDirectly);
+/**
+ * The addresses of names, only in the families that this machine has, as Node's sockets ask for
+ * them.
+ */
+const socketLookups = cacheOf(
   (name) => askSystem(name, process.platform === "win32" ? 0 : ADDRCONFIG),
   lookUpDirectly,
 );
-const ofAddresses = cacheOf(askSystemForNames, lookUpAllNames);
+/** The names of addresses. */
+const reverseLookups = cacheOf(askSystemForNames, lookUpAllNames);
 
 /**
- * The addresses of a host, the preferred one first. With `mayBeOld`, the last known ones while DNS
- * is slow or down. @throws the resolver's error
+ * Returns the addresses of a host, with the preferred address first.
+ *
+ * @param mayBeOld allows the last known addresses while DNS is slow or down
+ * @throws the resolver's error
  */
 export function resolveHost(host: string, mayBeOld = false): Promise<readonly string[]> {
-  return isIP(host) === 0 ? ofNames.lookUp(host, mayBeOld) : Promise.resolve([host]);
+  return isIP(host) === 0 ? hostLookups.lookUp(host, mayBeOld) : Promise.resolve([host]);
 }
 
 /**
- * A clause for the error of a connection that was not made in time; empty unless the host's name is
- * still being looked up.
+ * Returns a clause to append to the error of a connection that has timed out. It is empty unless
+ * the lookup of the host's name is pending, or got no response.
  */
 export function lookupRemark(host: string): string {
-  return ofNames.isPending(host) ? `, and the name server has not responded for ${host}` : "";
+  return hostLookups.isPending(host) ? `, and the name server has not responded for ${host}` : "";
 }
 
-/** Whether any name of an address is a wanted one. @throws the resolver's error */
+/**
+ * Returns whether any name of an address satisfies `isWanted`.
+ *
+ * @throws the resolver's error
+ */
 export async function hasName(
   address: string,
   isWanted: (name: string) => boolean,
 ): Promise<boolean> {
-  // The system knows more sources, such as LDAP, but returns only the first name.
-  // It also fails if the first name is malformed, although a later one may be wanted.
-  const first = await ofAddresses.lookUp(address).catch(() => []);
-  if (first.some(isWanted)) return true;
-  const all = await whilePending(lookUpAllNames(address));
-  return all.some(isWanted);
+  // Ask the system first, because it knows more sources, such as LDAP. Its failure is not final: it
+  // also fails if the first name is malformed, although a later name may be wanted.
+  const firstNames = await reverseLookups.lookUp(address).catch(() => []);
+  if (firstNames.some(isWanted)) return true;
+
+  // The system returns only the first name, so look for the other names directly.
+  const allNames = await whilePending(lookUpAllNames(address));
+  return allNames.some(isWanted);
 }
 
-/** Like `resolveHost`, as the option `lookup` of a socket or an HTTP agent. */
+/** Like `resolveHost`, in the form of the option `lookup` of a socket or an HTTP agent. */
 export const lookUpForSocket: LookupFunction = (host, options, done) => {
-  const answer = (addresses: readonly string[]): void => {
+  const succeed = (addresses: readonly string[]): void => {
     const all = addresses.map((address) => ({ address, family: isIP(address) }));
     if (options.all === true) done(null, all);
     else done(null, all[0]!.address, all[0]!.family);
   };
   const fail = (error: Error): void => done(error, []);
-  ofSockets.lookUp(host).then(answer, fail);
+  socketLookups.lookUp(host).then(succeed, fail);
 };
 
+/** Creates a cache whose lookups are counted by `pending-lookups.ts`. */
 function cacheOf(system: Lookup, direct: Lookup): NameCache {
   return new NameCache(
     { system: (name) => whilePending(system(name)), direct: (name) => whilePending(direct(name)) },
@@ -65,16 +80,22 @@ function cacheOf(system: Lookup, direct: Lookup): NameCache {
   );
 }
 
+/** Calls `getaddrinfo`. */
 function askSystem(name: string, hints: number): Promise<string[]> {
   return new Promise((resolve, reject) => {
-    lookup(name, { all: true, hints }, (error, found) =>
-      error ? reject(error) : resolve(found.map(({ address }) => address)),
-    );
+    lookup(name, { all: true, hints }, (error, found) => {
+      if (error) reject(error);
+      else resolve(found.map(({ address }) => address));
+    });
   });
 }
 
+/** Calls `getnameinfo`, which returns a single name. */
 function askSystemForNames(address: string): Promise<string[]> {
   return new Promise((resolve, reject) => {
-    lookupService(address, 0, (error, name) => (error ? reject(error) : resolve([name])));
+    lookupService(address, 0, (error, name) => {
+      if (error) reject(error);
+      else resolve([name]);
+    });
   });
 }

@@ -1,4 +1,4 @@
-/** Puts the implementations for Node together. */
+/** Assembles the `Platform` for Node. */
 import type { Platform } from "../platform.ts";
 import { NodeClock } from "./clock.ts";
 import { NodeDisk, UnsyncedDisk } from "./disk.ts";
@@ -10,11 +10,11 @@ import { NodeRandom } from "./random.ts";
 export interface NodePlatformOptions {
   /** Never syncs: written data survives the end of the process, but not a power failure. */
   readonly unsafeNoFsync?: boolean | undefined;
-  /** Output of the log. To use your own log, pass it as `Platform["log"]` instead. */
+  /** Where and how the log is written. To use your own log, pass it as `Platform["log"]` instead. */
   readonly log?: LogOptions | undefined;
 }
 
-/** The real environment. */
+/** Returns the real disk, clock, random numbers, name resolution and log. */
 export function nodePlatform(
   options: NodePlatformOptions = {},
 ): Platform & { readonly log: NodeLog } {

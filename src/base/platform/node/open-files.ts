@@ -1,29 +1,23 @@
-/**
- * The limits of this process. Each connection counts as an open file, and so do the log's segments
- * and `db`.
- */
-import { readFileSync } from "node:fs";
+/** Reads the resource limits (`ulimit`) of this process. */
+import { readSystemFile } from "./system-files.ts";
 
 /**
- * Undefined when the limit is unknown or not set. Node raises its own limit to the hard limit when
- * it starts.
+ * Returns the limit of open files, or undefined if it is unknown or not set. Each connection counts
+ * as an open file, and so do the WAL's segments and `db`. Node raises the limit to the hard limit
+ * when it starts.
  */
 export function openFilesMax(): number | undefined {
   return softLimit("open files");
 }
 
 /**
- * @param name as in `/proc/self/limits`, without `Max` @returns undefined when the limit is unknown
- *   or not set
+ * Returns a soft limit of this process, or undefined if it is unknown or not set.
+ *
+ * @param name the limit's name in `/proc/self/limits`, without `Max`
  */
 export function softLimit(name: "open files" | "address space"): number | undefined {
   if (process.platform !== "linux") return undefined;
-  let limits: string;
-  try {
-    limits = readFileSync("/proc/self/limits", "latin1");
-  } catch {
-    return undefined; // a sandbox without /proc
-  }
+  const limits = readSystemFile("/proc/self/limits");
   const soft = new RegExp(String.raw`^Max ${name}\s+(\d+)`, "m").exec(limits)?.[1];
   return soft === undefined ? undefined : Number(soft);
 }

@@ -1,23 +1,25 @@
 /** The IP addresses of this machine. */
 import { SocketAddress } from "node:net";
 import { networkInterfaces } from "node:os";
-import { maybeText } from "./thread-counters.ts";
+import { readSystemFile } from "./system-files.ts";
 
-/**
- * Node asks through a socket of `AF_NETLINK`, which hardened services may not open. Linux also
- * lists the addresses in two files.
- */
+/** Returns the IP addresses of all network interfaces. */
 export function ownAddresses(): string[] {
   try {
     return Object.values(networkInterfaces()).flatMap((list = []) =>
       list.map(({ address }) => address),
     );
   } catch {
-    return addressesIn(maybeText("/proc/self/net/fib_trie"), maybeText("/proc/self/net/if_inet6"));
+    // Node asks through an `AF_NETLINK` socket, which hardened services may not open. Linux also
+    // lists the addresses in two files.
+    return addressesIn(
+      readSystemFile("/proc/self/net/fib_trie"),
+      readSystemFile("/proc/self/net/if_inet6"),
+    );
   }
 }
 
-/** The addresses in the texts of those files. */
+/** Returns the local addresses in the texts of Linux's `fib_trie` (IPv4) and `if_inet6` (IPv6). */
 export function addressesIn(routes: string, ipv6: string): string[] {
   const version4 = [...routes.matchAll(/-- ([\d.]+)\n(?: +\/.*\n)*? +\/32 host LOCAL/g)].map(
     ([, address]) => address!,

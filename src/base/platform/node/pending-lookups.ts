@@ -1,17 +1,19 @@
 /**
- * Counts this thread's lookups of names that are in flight, because Node waits for them before it
- * exits.
+ * Counts this thread's name lookups that are in flight. Node waits for them before it exits, so a
+ * command that wants to end promptly has to know about them.
  */
 
 let count = 0;
 
-/** Counts a lookup until it ends. */
-export function whilePending<Answer>(lookup: Promise<Answer>): Promise<Answer> {
+/** Counts a lookup until it ends, and passes its result on. */
+export function whilePending<Result>(lookup: Promise<Result>): Promise<Result> {
   count++;
-  return lookup.finally(() => count--);
+  return lookup.finally(() => {
+    count--;
+  });
 }
 
-/** Whether a lookup is in flight, even if nobody waits for it any more. */
+/** Returns whether a lookup is in flight, even if nobody waits for it any more. */
 export function hasPendingLookups(): boolean {
   return count > 0;
 }

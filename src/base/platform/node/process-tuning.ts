@@ -1,11 +1,11 @@
-/** The memory of this process, as Linux reports it. */
-import { readFileSync } from "node:fs";
+/** Measures the resident memory of this process. */
+import { readSystemFile } from "./system-files.ts";
 
 let lastResidentBytes = 0;
 
 /**
- * The resident memory. Node reads it from /proc, which may be missing and takes a free descriptor;
- * the last known value then stands, or 0.
+ * Returns the resident memory. Node reads it from /proc, which may be missing, and needs a free
+ * descriptor for that. After a failure, this returns the last known value, or 0.
  */
 export function residentBytes(): number {
   try {
@@ -16,13 +16,11 @@ export function residentBytes(): number {
   return lastResidentBytes;
 }
 
-/** The resident memory without mapped files; with them where the system does not tell. */
+/**
+ * Returns the resident memory without mapped files. Where the system does not report that, it
+ * returns all resident memory.
+ */
 export function anonymousBytes(): number {
-  try {
-    return (
-      1024 * Number(/^RssAnon:\s+(\d+)/m.exec(readFileSync("/proc/self/status", "latin1"))![1])
-    );
-  } catch {
-    return residentBytes();
-  }
+  const kibibytes = /^RssAnon:\s+(\d+)/m.exec(readSystemFile("/proc/self/status"))?.[1];
+  return kibibytes === undefined ? residentBytes() : 1024 * Number(kibibytes);
 }

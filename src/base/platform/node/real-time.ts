@@ -1,6 +1,6 @@
 /**
- * Time and timers of this process that keep working when a test replaces the global ones (the fake
- * timers of Vitest, Jest and Sinon). They are taken when this module is loaded, because some
+ * Time and timers that keep working when a test replaces the global functions, as the fake timers
+ * of Vitest, Jest and Sinon do. The functions are captured when this module is loaded, because some
  * libraries also replace those of `node:timers` and `node:perf_hooks`.
  */
 import { performance } from "node:perf_hooks";
@@ -9,18 +9,18 @@ import * as timers from "node:timers";
 
 export const { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate } = timers;
 
-/** Monotonic milliseconds, with fractions. */
+/** Returns monotonic milliseconds, with fractions. */
 export const monotonicNow: () => number = performance.now.bind(performance);
-/** Milliseconds since 1970 at which `monotonicNow` was 0. */
+/** The milliseconds since 1970 at which `monotonicNow` was 0. */
 export const TIME_ORIGIN = performance.timeOrigin;
-/** Milliseconds since 1970. */
+/** Returns the milliseconds since 1970. */
 export const wallNow: () => number = Date.now;
 
-/** `process.nextTick`: before any promise and any I/O. */
+/** `process.nextTick`, whose callback runs before I/O, and normally before promise callbacks. */
 export const nextTick: (run: () => void) => void = process.nextTick.bind(process);
 export const queueMicrotask: (run: () => void) => void = globalThis.queueMicrotask;
 
-/** Resolves in the next turn of the event loop, after pending I/O. */
+/** Resolves in the next iteration of the event loop, after pending I/O. */
 export function nextTurn(): Promise<void> {
   return new Promise((resolve) => void setImmediate(resolve));
 }

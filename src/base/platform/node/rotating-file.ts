@@ -3,19 +3,20 @@
  * rules of lumberjack, which etcd uses:
  *
  *     etcd.log                               the current file
- *     etcd-2026-01-02T03-04-05.678.log       full since then, in UTC unless local time is requested
+ *     etcd-2026-01-02T03-04-05.678.log       a file that was rotated at that time (UTC by default)
  *     etcd-2026-01-02T03-04-05.678.log.gz    the same, compressed
  *
- * Lines are written synchronously, as for every output: the last line before a process ends is in
- * the file. Old files are compressed and removed in the background. No library does both; those
- * with rotation write asynchronously.
+ * Lines are written synchronously, as for every output, so the last line before a process ends is
+ * in the file. Old files ("backups", in lumberjack's terms) are compressed and removed in the
+ * background. No library does both, because the libraries with rotation write asynchronously.
  *
  * Invariants:
  *
  * - A line is never split between two files. A line that is larger than the limit gets a file of
  *   its own.
- * - A failure loses lines and never stops the member. A file that cannot be renamed is continued.
- * - Only files whose names have this form are removed.
+ * - A failure loses lines, but never stops the member. If the rename of a full file fails, the next
+ *   line tries again.
+ * - Only files whose names have the form above are removed.
  */
 import {
   createReadStream,
@@ -36,18 +37,20 @@ import { wallNow } from "./real-time.ts";
 
 /** When a log file is replaced by a new one, and which old files are kept. */
 export interface LogRotation {
-  /** Size limit of a file. */
+  /** The size limit of a file. */
   readonly bytesMax: number;
-  /** Number of old files to keep; 0 for all. */
+  /** The number of old files to keep; 0 keeps all. */
   readonly backupsMax: number;
   /** How long old files are kept, in milliseconds; 0 for no limit. */
   readonly ageMsMax: number;
   /** Whether the timestamps in names are in local time instead of UTC. */
   readonly localTime: boolean;
+  /** Whether old files are compressed with gzip. */
   readonly compress: boolean;
 }
 
 const FILE_MODE = 0o600;
+/** Matches the timestamp in the name of an old file. */
 const STAMP = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}$/;
 const GZIP_SUFFIX = ".gz";
 
@@ -57,8 +60,10 @@ export class RotatingFile implements LineSink {
   readonly #now: () => number;
   #fd: number;
   #size: number;
-  #tidying: Promise<void> | undefined;
-  #untidy = false;
+  /** The background cleanup of old files, while it runs. */
+  #cleanup: Promise<void> | undefined;
+  /** Whether a cleanup was requested since the last pass over the old files began. */
+  #isCleanupDue = false;
 
   /** @throws the system's error when the file cannot be opened */
   constructor(path: string, rotation: LogRotation, now: () => number = wallNow) {
@@ -67,14 +72,16 @@ export class RotatingFile implements LineSink {
     this.#now = now;
     this.#fd = openSync(path, "a", FILE_MODE);
     this.#size = fstatSync(this.#fd).size;
-    this.#tidy();
+    this.#requestCleanup();
   }
 
   write(line: string): void {
     const bytes = Buffer.from(line);
     try {
-      if (this.#size > 0 && this.#size + bytes.length > this.#rotation.bytesMax) this.#rotate();
-      for (let at = 0; at < bytes.length;) at += writeSync(this.#fd, bytes, at);
+      const isFull = this.#size > 0 && this.#size + bytes.length > this.#rotation.bytesMax;
+      if (isFull) this.#rotate();
+      let written = 0;
+      while (written < bytes.length) written += writeSync(this.#fd, bytes, written);
       this.#size += bytes.length;
     } catch {
       // The line is lost; the member continues.
@@ -83,66 +90,78 @@ export class RotatingFile implements LineSink {
 
   /** Resolves when the compression and removal of old files has finished. */
   async settled(): Promise<void> {
-    while (this.#tidying !== undefined) await this.#tidying;
+    while (this.#cleanup !== undefined) await this.#cleanup;
   }
 
   #rotate(): void {
-    renameSync(this.#path, this.#freeName());
-    const full = this.#fd;
+    renameSync(this.#path, this.#unusedBackupPath());
+    const fullFd = this.#fd;
     this.#fd = openSync(this.#path, "a", FILE_MODE);
     this.#size = fstatSync(this.#fd).size;
-    closeSync(full);
-    this.#tidy();
+    closeSync(fullFd);
+    this.#requestCleanup();
   }
 
-  /** Files rotated in the same millisecond get different timestamps. */
-  #freeName(): string {
+  /**
+   * Returns an unused path for the file that is being rotated. Files that are rotated in the same
+   * millisecond get different timestamps.
+   */
+  #unusedBackupPath(): string {
     for (let at = this.#now(); ; at++) {
       const path = backupPath(this.#path, timestampOf(at, this.#rotation.localTime));
       if (!existsSync(path) && !existsSync(path + GZIP_SUFFIX)) return path;
     }
   }
 
-  #tidy(): void {
-    this.#untidy = true;
-    this.#tidying ??= this.#tidyAll().finally(() => {
-      this.#tidying = undefined;
+  /** Starts a cleanup, or makes the running cleanup do another pass. */
+  #requestCleanup(): void {
+    this.#isCleanupDue = true;
+    this.#cleanup ??= this.#cleanUpWhileDue().finally(() => {
+      this.#cleanup = undefined;
     });
   }
 
-  async #tidyAll(): Promise<void> {
-    while (this.#untidy) {
-      this.#untidy = false;
-      await this.#tidyOnce().catch(() => undefined); // the next rotation tries again
+  async #cleanUpWhileDue(): Promise<void> {
+    while (this.#isCleanupDue) {
+      this.#isCleanupDue = false;
+      // A failed cleanup is repeated after the next rotation.
+      await this.#cleanUpOnce().catch(() => undefined);
     }
   }
 
-  async #tidyOnce(): Promise<void> {
-    const { backupsMax, ageMsMax, localTime, compress } = this.#rotation;
-    const folder = dirname(this.#path);
-    const backups = (await readdir(folder))
+  /** Removes the old files that exceed the limits, and compresses the rest if that is configured. */
+  async #cleanUpOnce(): Promise<void> {
+    const directory = dirname(this.#path);
+    const backups = (await readdir(directory))
       .flatMap((name) => {
         const stamp = stampIn(name, this.#path);
         return stamp === undefined ? [] : [{ name, stamp }];
       })
       .sort((a, b) => (a.stamp < b.stamp ? 1 : -1));
-    // A file and its compressed copy count as one: a crash may have left both.
-    const stamps = [...new Set(backups.map(({ stamp }) => stamp))];
-    const oldest = timestampOf(this.#now() - ageMsMax, localTime);
-    const kept = new Set(
-      stamps
-        .slice(0, backupsMax > 0 ? backupsMax : undefined)
-        .filter((stamp) => ageMsMax === 0 || stamp >= oldest),
-    );
+    const keptStamps = this.#stampsToKeep(backups.map(({ stamp }) => stamp));
+
     for (const { name, stamp } of backups) {
-      const path = join(folder, name);
-      if (!kept.has(stamp)) await rm(path, { force: true });
-      else if (compress && !name.endsWith(GZIP_SUFFIX)) await compressFile(path);
+      const path = join(directory, name);
+      if (!keptStamps.has(stamp)) await rm(path, { force: true });
+      else if (this.#rotation.compress && !name.endsWith(GZIP_SUFFIX)) await compressFile(path);
     }
+  }
+
+  /**
+   * Applies the limits of number and age to the timestamps of the old files, which must be sorted
+   * newest first.
+   */
+  #stampsToKeep(stamps: readonly string[]): Set<string> {
+    const { backupsMax, ageMsMax, localTime } = this.#rotation;
+    // A file and its compressed copy count as one file, because a crash may have left both.
+    const distinct = [...new Set(stamps)];
+    const newest = backupsMax > 0 ? distinct.slice(0, backupsMax) : distinct;
+    const oldestAllowed = timestampOf(this.#now() - ageMsMax, localTime);
+    return new Set(newest.filter((stamp) => ageMsMax === 0 || stamp >= oldestAllowed));
   }
 }
 
-/** The compressed file is complete before the original is removed. */
+/** Replaces a file by its compressed copy. The copy is complete before the original is removed. */
 async function compressFile(path: string): Promise<void> {
   const unfinished = `${path}${GZIP_SUFFIX}.tmp`;
   await pipeline(
@@ -159,7 +178,10 @@ function backupPath(path: string, stamp: string): string {
   return join(dirname(path), `${basename(path, extension)}-${stamp}${extension}`);
 }
 
-/** The timestamp in an old file's name; undefined for every other file. */
+/**
+ * Returns the timestamp in `name` if that is the name of an old file of the log at `path`, and
+ * otherwise undefined.
+ */
 function stampIn(name: string, path: string): string | undefined {
   const extension = extname(path);
   const prefix = `${basename(path, extension)}-`;
@@ -169,7 +191,10 @@ function stampIn(name: string, path: string): string | undefined {
   return STAMP.test(stamp) ? stamp : undefined;
 }
 
-/** For example `2026-01-02T03-04-05.678`: timestamps of one time zone sort by time. */
+/**
+ * Formats a time for a file name, such as `2026-01-02T03-04-05.678`. Within one time zone, these
+ * texts sort by time.
+ */
 function timestampOf(at: number, localTime: boolean): string {
   const shift = localTime ? new Date(at).getTimezoneOffset() * 60_000 : 0;
   return new Date(at - shift).toISOString().slice(0, -1).replaceAll(":", "-");

@@ -1,3 +1,5 @@
+/** Detects the JavaScript runtime. */
+
 /** Whether this is Bun, whose TLS is BoringSSL. */
 export const IS_BUN = "bun" in process.versions;
 

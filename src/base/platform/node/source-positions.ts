@@ -1,26 +1,64 @@
-/** Positions in the bundled command, in which many source files are one, as positions in the source. */
+/**
+ * Finds the source position of a logging call, for the `caller` of a log line.
+ *
+ * In the bundled command, many source files are joined into one file, so a stack frame does not
+ * name the source. `scripts/bundle/positions.ts` therefore writes a table beside the bundle's
+ * files, which maps each line that can log to its position in the source.
+ */
 import { dirname, join } from "node:path";
 import { readOwnFile } from "./own-files.ts";
 
-type Positions = Readonly<Record<string, Readonly<Record<string, string>>>>;
+/** The positions in the source, by the name of a bundle's file and then by line number. */
+type PositionTable = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
-let positions: Positions | undefined;
+/** The frames above `callSite`: `LineWriter.write`, the log's method, and the logging call. */
+const FRAMES = 3;
+
+let bundleTable: PositionTable | undefined;
 
 /**
- * Returns the position in the source, such as `server/member.ts:120`, of a line in a file of the
- * bundle. `scripts/bundle/positions.ts` writes the table beside these files, with the lines that
- * can write to the log.
+ * The positions by the text of their stack frames. They are cached because a slow member logs its
+ * slow calls, which must not make it much slower.
  */
-export function positionInSource(path: string, file: string, line: string): string | undefined {
-  if (!file.endsWith(".cjs")) return undefined;
-  positions ??= readPositions(dirname(path));
-  return positions[file]?.[line];
+const positionsByFrame = new Map<string, string>();
+
+/**
+ * Returns the position of the logging call, in Go's format `package/file:line`. Only
+ * `LineWriter.write` may call this.
+ */
+export function callSite(): string {
+  const usualLimit = Error.stackTraceLimit;
+  Error.stackTraceLimit = FRAMES;
+  const trace: { stack?: string } = {};
+  Error.captureStackTrace(trace, callSite);
+  Error.stackTraceLimit = usualLimit;
+
+  const frame = trace.stack?.split("\n").at(FRAMES) ?? "";
+  return positionsByFrame.getOrInsertComputed(frame, positionOfFrame);
 }
 
-function readPositions(folder: string): Positions {
+function positionOfFrame(frame: string): string {
+  const [, path, line] = /(?:^ *at |\()([^(]+):(\d+):\d+\)?$/.exec(frame) ?? [];
+  if (path === undefined || line === undefined) return "undefined";
+  const parts = path.split(/[/\\]/);
+  return positionInSource(path, parts.at(-1)!, line) ?? `${parts.slice(-2).join("/")}:${line}`;
+}
+
+/**
+ * Translates a line of a bundle's file to a position such as `server/member.ts:120`. Returns
+ * undefined for any other file or line.
+ */
+function positionInSource(path: string, file: string, line: string): string | undefined {
+  if (!file.endsWith(".cjs")) return undefined;
+  bundleTable ??= readTable(dirname(path));
+  return bundleTable[file]?.[line];
+}
+
+function readTable(directory: string): PositionTable {
   try {
-    return JSON.parse(readOwnFile(join(folder, "positions.json")).toString()) as Positions;
+    return JSON.parse(readOwnFile(join(directory, "positions.json")).toString()) as PositionTable;
   } catch {
-    return {}; // another bundle, which has no table
+    // This is the bundle of another program, which has no table.
+    return {};
   }
 }

@@ -3,7 +3,8 @@ import { createSocket } from "node:dgram";
 import { Resolver } from "node:dns/promises";
 import { once } from "node:events";
 import { test } from "node:test";
-import { candidatesOf, lookUpSrv, parseResolverSettings } from "./srv-lookup.ts";
+import { candidatesOf, parseResolverSettings } from "./resolver-config.ts";
+import { lookUpSrv } from "./srv-lookup.ts";
 
 const SETTINGS = { search: ["a.test", "test"], dotsMin: 1 };
 

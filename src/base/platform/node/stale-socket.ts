@@ -6,16 +6,17 @@ import { stat, unlink } from "node:fs/promises";
 import { connect } from "node:net";
 
 /**
- * Removes a unix socket without a listener. Sockets in use and other files are kept. Returns
- * whether it was removed.
+ * Removes a unix socket on which nobody listens, and returns whether it did. A socket in use, or
+ * any other file, is kept.
  */
 export async function removeStaleSocket(path: string): Promise<boolean> {
-  if (!(await refusesConnections(path)) || !(await stat(path)).isSocket()) return false;
+  if (!(await isConnectionRefused(path))) return false;
+  if (!(await stat(path)).isSocket()) return false;
   await unlink(path);
   return true;
 }
 
-function refusesConnections(path: string): Promise<boolean> {
+function isConnectionRefused(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const probe = connect({ path });
     probe.once("connect", () => {

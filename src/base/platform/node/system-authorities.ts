@@ -1,8 +1,13 @@
 /**
- * Reads the authorities that this machine trusts from the same places as Go on Linux: the first
- * readable bundle, and all files in the folders. `SSL_CERT_FILE` and `SSL_CERT_DIR` replace them.
- * Node's `NODE_EXTRA_CA_CERTS` is added. Windows and macOS keep theirs in a store, which Node
- * reads; Node's own list is added there.
+ * Reads the certificate authorities that this machine trusts.
+ *
+ * - On Linux they come from the same places as in Go: the first readable bundle, and all files in
+ *   certain directories.
+ * - Windows and macOS keep theirs in a certificate store, which Node reads. Node's built-in list is
+ *   added there.
+ * - `SSL_CERT_FILE` replaces the bundles, and `SSL_CERT_DIR` the directories. Either of them
+ *   disables the certificate store.
+ * - Node's `NODE_EXTRA_CA_CERTS` is always added.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
@@ -17,28 +22,37 @@ const BUNDLES = [
   "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", // CentOS, RHEL 7
   "/etc/ssl/cert.pem", // Alpine
 ];
-const FOLDERS = ["/etc/ssl/certs", "/etc/pki/tls/certs"];
+const DIRECTORIES = ["/etc/ssl/certs", "/etc/pki/tls/certs"];
 
 /**
- * The text of each readable file. It should be PEM, but nothing is checked, and a certificate may
- * be in several files.
+ * Returns the text of each readable file. It should be PEM, but nothing is checked, and a
+ * certificate may be in several files.
  */
 export function readSystemAuthorities(): string[] {
   const {
-    SSL_CERT_FILE: file = "",
-    SSL_CERT_DIR: folders = "",
-    NODE_EXTRA_CA_CERTS: extra = "",
+    SSL_CERT_FILE: certFile = "",
+    SSL_CERT_DIR: certDirectories = "",
+    NODE_EXTRA_CA_CERTS: extraFile = "",
   } = process.env;
-  const bundle = (file === "" ? BUNDLES : [file])
-    .map(contentOf)
-    .find((content) => content !== undefined);
-  const others = (folders === "" ? FOLDERS : folders.split(delimiter)).flatMap(filesOf);
-  const stored = file === "" && folders === "" ? storedAuthorities() : [];
-  return [bundle, contentOf(extra), ...others.map(contentOf), ...stored]
+  const bundlePaths = certFile === "" ? BUNDLES : [certFile];
+  const directories = certDirectories === "" ? DIRECTORIES : certDirectories.split(delimiter);
+  const usesCertificateStore = certFile === "" && certDirectories === "";
+
+  const contents = [
+    bundlePaths.map(maybeContentOf).find((content) => content !== undefined),
+    maybeContentOf(extraFile),
+    ...directories.flatMap(filesOf).map(maybeContentOf),
+    ...(usesCertificateStore ? storedAuthorities() : []),
+  ];
+  return contents
     .filter((content) => content !== undefined)
     .map((content) => decodeTextFile(content).text);
 }
 
+/**
+ * Returns the authorities of the certificate store on Windows and macOS, and Node's built-in
+ * authorities.
+ */
 function storedAuthorities(): Buffer[] {
   if (process.platform !== "win32" && process.platform !== "darwin") return [];
   return [...tls.getCACertificates("system"), ...tls.rootCertificates].map((pem) =>
@@ -46,7 +60,8 @@ function storedAuthorities(): Buffer[] {
   );
 }
 
-function contentOf(path: string): Buffer | undefined {
+/** Returns undefined if the path is empty, or if the file cannot be read. */
+function maybeContentOf(path: string): Buffer | undefined {
   try {
     return path === "" ? undefined : readFileSync(path);
   } catch {
@@ -54,9 +69,10 @@ function contentOf(path: string): Buffer | undefined {
   }
 }
 
-function filesOf(folder: string): string[] {
+/** Returns the paths in a directory, or none if it cannot be read. */
+function filesOf(directory: string): string[] {
   try {
-    return readdirSync(folder).map((name) => join(folder, name));
+    return readdirSync(directory).map((name) => join(directory, name));
   } catch {
     return [];
   }

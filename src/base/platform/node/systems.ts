@@ -1,18 +1,18 @@
-/** What a member's files need from the operating system. */
+/** Handles the ways in which Windows differs for a member's files. */
 import { posix, resolve } from "node:path";
 import { DiskError } from "../disk-error.ts";
 
 /**
- * A path from the root of a disk in memory stays one on Windows, where Node would put a drive
- * before it.
+ * Resolves a path against the working directory. A path that begins with `/` keeps that root on
+ * Windows, where Node would put a drive before it, because it may be a path of a disk in memory.
  */
 export function absolutePath(path: string): string {
   return path.startsWith("/") ? posix.resolve(path) : resolve(path);
 }
 
 /**
- * Walnut writes no data directory on Windows. Its guarantees rest on syncs of folders, renames of
- * open files, and the locks of etcd on Unix.
+ * Checks that this system can hold a data directory. Windows cannot, because Walnut's guarantees
+ * rest on syncs of directories, renames of open files, and etcd's Unix locks.
  *
  * @throws DiskError `DISK_UNSUPPORTED` on Windows
  */

@@ -2,47 +2,59 @@
  * Reads the counters of this thread from Linux and Node. The files are the kernel's, so no read
  * waits for a disk.
  */
-import { closeSync, existsSync, openSync, readFileSync, readSync } from "node:fs";
+import { closeSync, existsSync, openSync, readSync } from "node:fs";
 import { performance, PerformanceObserver } from "node:perf_hooks";
 import type { HostPressure, ThreadCounters, ThreadTimes } from "../thread-counters.ts";
 import { groupFolders } from "./cgroup.ts";
 import { IS_NODE } from "./runtime.ts";
+import { readSystemFile } from "./system-files.ts";
 
-const TEXT = Buffer.alloc(512);
+/** The scratch buffer for all reads. The counters are near the beginning of their files. */
+const scratch = Buffer.alloc(512);
 /** The unit of `/proc/stat`. */
 const TICK_MS = 10;
 
-/** Close it after use. */
+/** The counters of the calling thread. Call `close` after use. */
 export class NodeThreadCounters implements ThreadCounters {
-  /** Kept open, so that they can be read when no descriptor is free. */
-  readonly #files: number[] = [];
-  readonly #schedule = this.#open("/proc/thread-self/schedstat");
-  readonly #ioPressure = this.#open("/proc/pressure/io");
-  readonly #processors = this.#ioPressure === undefined ? this.#open("/proc/stat") : undefined;
   /**
-   * The process's control group and its parents: the CPU limit may be set on a parent, such as a
-   * pod.
+   * All open descriptors. The files are kept open, so that they can be read when no descriptor is
+   * free.
    */
-  readonly #folders = groupFolders(
-    maybeText("/proc/self/cgroup"),
-    maybeText("/proc/self/mountinfo"),
+  readonly #files: number[] = [];
+  /** The scheduler's statistics: the nanoseconds that the thread has run, and has waited to run. */
+  readonly #schedulerStats = this.#open("/proc/thread-self/schedstat");
+  /** The time in which some process has waited for I/O. */
+  readonly #ioPressure = this.#open("/proc/pressure/io");
+  /** The processors' `iowait` times, which stand in where the kernel does not report I/O pressure. */
+  readonly #processorStats = this.#ioPressure === undefined ? this.#open("/proc/stat") : undefined;
+  /**
+   * The directories of the process's control group and of its parents. The CPU limit may be set on
+   * a parent, such as a pod.
+   */
+  readonly #groupDirectories = groupFolders(
+    readSystemFile("/proc/self/cgroup"),
+    readSystemFile("/proc/self/mountinfo"),
     "cpu",
   );
-  readonly hidesLimits = !this.#folders.some(isRootGroup);
-  readonly #groups = this.#folders.map((folder) => this.#open(`${folder}/cpu.stat`));
-  readonly #collections: PerformanceObserver | undefined;
+  readonly hidesLimits = !this.#groupDirectories.some(isRootGroup);
+  /** The `cpu.stat` of each of these groups. */
+  readonly #groupStats = this.#groupDirectories.map((directory) =>
+    this.#open(`${directory}/cpu.stat`),
+  );
+
+  readonly #collectionObserver: PerformanceObserver | undefined;
+  #collectedMs = 0;
+  #continues = 0;
   readonly #onContinue = (): void => {
     this.#continues++;
   };
-  #collectedMs = 0;
-  #continues = 0;
 
   constructor() {
     if (!IS_NODE) return;
-    this.#collections = new PerformanceObserver((list) => {
+    this.#collectionObserver = new PerformanceObserver((list) => {
       for (const { duration } of list.getEntries()) this.#collectedMs += duration;
     });
-    this.#collections.observe({ type: "gc" });
+    this.#collectionObserver.observe({ type: "gc" });
   }
 
   /**
@@ -58,7 +70,7 @@ export class NodeThreadCounters implements ThreadCounters {
   }
 
   times(): ThreadTimes {
-    const [ranNs = 0, waitedNs = 0] = textOf(this.#schedule).split(" ").map(Number);
+    const [ranNs = 0, waitedNs = 0] = textOf(this.#schedulerStats).split(" ").map(Number);
     return {
       ranMs: ranNs / 1e6,
       waitedMs: waitedNs / 1e6,
@@ -69,25 +81,29 @@ export class NodeThreadCounters implements ThreadCounters {
   }
 
   pressure(): HostPressure {
-    const throttledMs = (text: string): number =>
-      numberIn(text, /^throttled_usec (\d+)/m) / 1e3 +
-      numberIn(text, /^throttled_time (\d+)/m) / 1e6;
+    let throttledMs = 0;
+    for (const file of this.#groupStats) throttledMs += throttledMsIn(textOf(file));
+
+    // At most one of these two files is open, and the other counts as 0.
+    const ioPressureMs = numberIn(textOf(this.#ioPressure), /total=(\d+)/) / 1e3;
+    const ioWaitMs = numberIn(textOf(this.#processorStats), /^cpu +(?:\d+ ){4}(\d+)/) * TICK_MS;
     return {
-      throttledMs: this.#groups.reduce<number>((sum, file) => sum + throttledMs(textOf(file)), 0),
-      ioMs:
-        numberIn(textOf(this.#ioPressure), /total=(\d+)/) / 1e3 +
-        numberIn(textOf(this.#processors), /^cpu +(?:\d+ ){4}(\d+)/) * TICK_MS,
+      throttledMs,
+      ioMs: ioPressureMs + ioWaitMs,
       majorFaults: IS_NODE ? process.resourceUsage().majorPageFault : 0,
     };
   }
 
   close(): void {
-    this.#collections?.disconnect();
+    this.#collectionObserver?.disconnect();
     process.off("SIGCONT", this.#onContinue);
     for (const file of this.#files.splice(0)) closeSync(file);
   }
 
-  /** Undefined on other systems, and where the kernel has the counter turned off. */
+  /**
+   * Opens a file of counters. Returns undefined on other systems, and where the kernel has those
+   * counters turned off.
+   */
   #open(path: string): number | undefined {
     let file: number;
     try {
@@ -101,31 +117,38 @@ export class NodeThreadCounters implements ThreadCounters {
 }
 
 /**
- * In version 1 only the root has `release_agent`, and in version 2 only the root lacks
- * `cgroup.type`.
+ * Returns whether a directory is that of the root control group. In version 1 only the root has
+ * `release_agent`, and in version 2 only the root lacks `cgroup.type`.
  */
-function isRootGroup(folder: string): boolean {
-  const has = (name: string): boolean => existsSync(`${folder}/${name}`);
+function isRootGroup(directory: string): boolean {
+  const has = (name: string): boolean => existsSync(`${directory}/${name}`);
   return has("release_agent") || (has("cgroup.controllers") && !has("cgroup.type"));
 }
 
-const numberIn = (text: string, pattern: RegExp): number => Number(pattern.exec(text)?.[1] ?? 0);
-
-/** The beginning of the file; empty if it cannot be read, as after its control group was removed. */
-function textOf(file: number | undefined): string {
-  try {
-    return file === undefined
-      ? ""
-      : TEXT.toString("latin1", 0, readSync(file, TEXT, 0, TEXT.length, 0));
-  } catch {
-    return "";
-  }
+/**
+ * Returns the throttled time in a `cpu.stat`, which has microseconds in version 2, and nanoseconds
+ * in version 1.
+ */
+function throttledMsIn(text: string): number {
+  return (
+    numberIn(text, /^throttled_usec (\d+)/m) / 1e3 + numberIn(text, /^throttled_time (\d+)/m) / 1e6
+  );
 }
 
-/** Empty if the file cannot be read, as on a system without `/proc`. */
-export function maybeText(path: string): string {
+/** Returns the number in the pattern's first group, or 0 if the pattern does not match. */
+function numberIn(text: string, pattern: RegExp): number {
+  return Number(pattern.exec(text)?.[1] ?? 0);
+}
+
+/**
+ * Returns the beginning of an open file. It is empty if the file cannot be read, as after its
+ * control group was removed.
+ */
+function textOf(file: number | undefined): string {
+  if (file === undefined) return "";
   try {
-    return readFileSync(path, "utf8");
+    const length = readSync(file, scratch, 0, scratch.length, 0);
+    return scratch.toString("latin1", 0, length);
   } catch {
     return "";
   }

@@ -5,7 +5,7 @@
 import { diskErrorOf } from "../disk-error.ts";
 import type { Disk, DiskEntry, DiskFile } from "../disk.ts";
 
-const refuse = (what: string, path: string): Promise<never> =>
+const rejectWrite = (what: string, path: string): Promise<never> =>
   Promise.reject(diskErrorOf("EROFS", what, path));
 
 export class BytesDisk implements Disk {
@@ -35,11 +35,11 @@ export class BytesDisk implements Disk {
     return Promise.resolve(bytes === undefined ? undefined : { kind: "file", size: bytes.length });
   }
 
-  makeFolder = (path: string): Promise<boolean> => refuse("mkdir", path);
-  rename = (from: string): Promise<void> => refuse("rename", from);
-  removeFile = (path: string): Promise<void> => refuse("unlink", path);
-  removeTree = (path: string): Promise<void> => refuse("removal", path);
-  syncFolder = (path: string): Promise<void> => refuse("fsync", path);
+  makeFolder = (path: string): Promise<boolean> => rejectWrite("mkdir", path);
+  rename = (from: string): Promise<void> => rejectWrite("rename", from);
+  removeFile = (path: string): Promise<void> => rejectWrite("unlink", path);
+  removeTree = (path: string): Promise<void> => rejectWrite("removal", path);
+  syncFolder = (path: string): Promise<void> => rejectWrite("fsync", path);
 }
 
 class BytesFile implements DiskFile {
@@ -65,11 +65,11 @@ class BytesFile implements DiskFile {
     return piece.length;
   }
 
-  write = (): Promise<void> => refuse("write", this.path);
-  writeDurably = (): Promise<void> => refuse("write", this.path);
-  datasync = (): Promise<void> => refuse("fdatasync", this.path);
-  sync = (): Promise<void> => refuse("fsync", this.path);
-  truncate = (): Promise<void> => refuse("truncate", this.path);
+  write = (): Promise<void> => rejectWrite("write", this.path);
+  writeDurably = (): Promise<void> => rejectWrite("write", this.path);
+  datasync = (): Promise<void> => rejectWrite("fdatasync", this.path);
+  sync = (): Promise<void> => rejectWrite("fsync", this.path);
+  truncate = (): Promise<void> => rejectWrite("truncate", this.path);
 
   tryLock(): boolean {
     return true;

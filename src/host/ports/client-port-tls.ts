@@ -3,7 +3,7 @@ import type { Log } from "../../base/platform/log.ts";
 import type { Platform } from "../../base/platform/platform.ts";
 import type { PortTls } from "../../net/grpc/port.ts";
 import { loadTls, type Tls } from "../../net/tls/load-tls.ts";
-import { logRejectedConnection } from "../../net/tls/server-tls.ts";
+import { logRejectedConnection } from "../../net/tls/rejected-connections.ts";
 import {
   type ClientPortsOptions,
   hasTlsUrl,

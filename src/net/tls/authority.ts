@@ -1,6 +1,9 @@
 /**
- * An authority whose key is available, and the certificates that it issues for members and clients
- * (docs/start/secure-cluster.md). No I/O.
+ * A certificate authority (CA) whose private key is at hand, and the certificates that it issues
+ * for members and clients (docs/start/secure-cluster.md).
+ *
+ * A member that has a CA's key needs no certificate files: it issues its own certificates. The
+ * commands that set up a cluster use the same functions. This file does no I/O.
  */
 import { createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
 import { isIP } from "node:net";
@@ -17,29 +20,34 @@ import { cleanPem, pemBlocks } from "./x509/pem.ts";
 export const YEAR_MS = 365.25 * DAY_MS;
 const AUTHORITY_LIFE_MS = 50 * YEAR_MS;
 /**
- * A machine whose clock is behind, or in the wrong time zone, must accept a new certificate at
- * once.
+ * How far the start of a new certificate's validity lies in the past. A machine whose clock is
+ * behind, or in the wrong time zone, must accept the certificate at once.
  */
 const BACKDATED_MS = DAY_MS;
+const DEFAULT_CERTIFICATE_LIFE_MS = 10 * YEAR_MS;
+/** The hosts that mean "all interfaces" in a listen address, and so do not belong in a certificate. */
+const WILDCARD_HOSTS = ["", "0.0.0.0", "::"];
+const LOOPBACK_HOSTS = ["localhost", "127.0.0.1", "::1"];
 
-/** The common name of the certificates of members. */
+/** The common name in the certificates that members issue for themselves. */
 export const MEMBER_NAME = "walnut-member";
 
+/** A CA that can sign, because its private key is known. */
 export interface Authority {
   readonly certificate: ParsedCertificate;
   readonly key: KeyObject;
-  /** Its name constraints, and those of the authorities above it that are in the same file. */
+  /** The name constraints of this CA, and of the CAs above it that are in the same file. */
   readonly constraints: readonly NameConstraints[];
 }
 
 /**
- * The authorities of a file of certificates whose keys are in a file of keys. There are two while
- * one replaces the other.
+ * The CAs in a file of certificates whose keys are in a file of keys. Usually there is one. There
+ * are two while a new CA replaces an old CA.
  */
 export interface OwnAuthorities {
-  /** In the order of the certificates, so the newest is last. */
+  /** The CAs in the order of the file of certificates, so the newest CA is last. */
   readonly all: readonly Authority[];
-  /** The authority of the first key, which signs the certificates of members. */
+  /** The CA of the first key in the file of keys. It signs the certificates of members. */
   readonly signer: Authority;
 }
 
@@ -49,10 +57,14 @@ export interface PemFile {
   readonly bytes: Uint8Array;
 }
 
-/** A new authority, which can sign no further authorities. @param now milliseconds since 1970 */
+/**
+ * Creates a self-signed CA, which cannot sign further CAs.
+ *
+ * @param now milliseconds since 1970
+ */
 export function createAuthority(port: "client" | "peer", now: number): Pair {
   const { certificatePem, keyPem } = makeCertificate({
-    // Some clients tell authorities apart only by name.
+    // The name is unique because some clients distinguish CAs only by name.
     commonName: `Walnut ${port} authority ${randomBytes(4).toString("hex")}`,
     uses: ["authority"],
     pathLengthMax: 0,
@@ -64,7 +76,8 @@ export function createAuthority(port: "client" | "peer", now: number): Pair {
 }
 
 /**
- * A later key without a certificate is ignored, so that the two files can be copied in any order.
+ * Matches the keys in a file of keys with the CAs in a file of certificates. Any key but the first
+ * is ignored if it has no certificate, so that the two files can be copied in any order.
  *
  * @throws TlsError `TLS_INVALID` unless the first key belongs to an authority in the file of
  *   certificates
@@ -74,38 +87,47 @@ export function readAuthorities(certificateFile: PemFile, keyFile: PemFile): Own
   const certificates = pemBlocks(certificateFile.bytes, certificateFile.name).map(({ bytes }) =>
     parseCertificate(bytes),
   );
-  // A renewed authority may be in the file twice, with one key.
+
+  // Find the certificate of each key. A renewed CA may be in the file twice, with the same key;
+  // then the certificate that expires last counts.
   const latestFirst = certificates.toSorted((a, b) => b.notAfter.getTime() - a.notAfter.getTime());
-  const owners = keys.map((key) =>
+  const keyCertificates = keys.map((key) =>
     latestFirst.find(({ x509 }) => x509.ca && x509.checkPrivateKey(key)),
   );
   const all = certificates
-    .filter((certificate) => owners.includes(certificate))
+    .filter((certificate) => keyCertificates.includes(certificate))
     .map((certificate) => ({
       certificate,
-      key: keys[owners.indexOf(certificate)]!,
+      key: keys[keyCertificates.indexOf(certificate)]!,
       constraints: constraintsOf(certificate, certificates),
     }));
+
   const signer = all.find(({ key }) => key === keys[0]);
-  if (signer !== undefined) return { all, signer };
-  throw invalid(
-    `${keyFile.name} is not the key of an authority in ${certificateFile.name}: use the certificate and the key of the same authority`,
-  );
+  if (signer === undefined) {
+    throw invalid(
+      `${keyFile.name} is not the key of an authority in ${certificateFile.name}: use the certificate and the key of the same authority`,
+    );
+  }
+  return { all, signer };
 }
 
+/** Returns the name constraints of a CA, and of all CAs above it that are among `candidates`. */
 function constraintsOf(
   authority: ParsedCertificate,
-  others: readonly ParsedCertificate[],
+  candidates: readonly ParsedCertificate[],
 ): NameConstraints[] {
+  // The loop also visits the certificates that it adds to the set.
   const chain = new Set([authority]);
   for (const { issuer, x509 } of chain) {
-    for (const other of others) {
-      if (other.subject === issuer && x509.verify(other.x509.publicKey)) chain.add(other);
+    for (const candidate of candidates) {
+      const isIssuer = candidate.subject === issuer && x509.verify(candidate.x509.publicKey);
+      if (isIssuer) chain.add(candidate);
     }
   }
   return [...chain].flatMap(({ nameConstraints }) => nameConstraints ?? []);
 }
 
+/** Returns all private keys of a PEM file, in order. */
 function readKeys({ name, bytes }: PemFile): KeyObject[] {
   const blocks = pemBlocks(bytes, name).filter(({ label }) => label.endsWith("PRIVATE KEY"));
   if (blocks.length === 0) throw invalid(`${name} contains no private key in PEM form`);
@@ -125,18 +147,20 @@ export interface CertificateRequest extends Pick<
   "commonName" | "organization" | "hosts"
 > {
   readonly uses: readonly ("server" | "client")[];
-  /** Ten years by default. A certificate never outlasts its authority. */
+  /** The lifetime, ten years by default. A certificate never outlasts its CA. */
   readonly lifeMs?: number | undefined;
   /**
-   * Makes it valid only from a day ago. By default it is valid since its authority is, so that no
-   * clock on either side can make it too new.
+   * Makes the certificate valid only from a day ago. By default its validity starts with that of
+   * its CA, so that no wrong clock on either side can make it seem too new.
    */
   readonly isDated?: boolean;
 }
 
 /**
- * A certificate with a new key. @param now milliseconds since 1970 @throws TlsError `TLS_INVALID`
- * if the authority has expired
+ * Issues a certificate with a new key.
+ *
+ * @param now milliseconds since 1970
+ * @throws TlsError `TLS_INVALID` if the CA has expired
  */
 export function issue(
   { certificate, key }: Authority,
@@ -148,43 +172,47 @@ export function issue(
     const what = `the authority ${x509.subject.replaceAll("\n", ",")} expired at ${notAfter.toISOString()}`;
     throw invalid(`${what}: replace it, or correct the clock of this machine`);
   }
+
+  // A clock that is before the CA's start is wrong, as on a machine that boots in 1970. The
+  // lifetime then counts from the CA's start.
+  const lifeStartsAt = Math.max(now, notBefore.getTime());
+  const expiresAt = lifeStartsAt + (request.lifeMs ?? DEFAULT_CERTIFICATE_LIFE_MS);
   const { certificatePem, keyPem } = makeCertificate({
     ...request,
     issuer: { name: sequence(Buffer.from(subject, "hex")), key, keyId },
     curve: "P-256",
     notBefore: request.isDated === true ? now - BACKDATED_MS : notBefore.getTime(),
-    // A clock that is before the authority's start is wrong, as on a machine that boots in 1970.
-    notAfter: Math.min(
-      Math.max(now, notBefore.getTime()) + (request.lifeMs ?? 10 * YEAR_MS),
-      notAfter.getTime(),
-    ),
+    notAfter: Math.min(expiresAt, notAfter.getTime()),
   });
-  // The other side may trust only the root above an intermediate authority.
-  return { cert: certificatePem + (subject === issuer ? "" : x509.toString()), key: keyPem };
+
+  // An intermediate CA is added to the chain, because the other side may trust only the root above
+  // it.
+  const isRoot = subject === issuer;
+  return { cert: isRoot ? certificatePem : certificatePem + x509.toString(), key: keyPem };
 }
 
 /**
- * The hosts of a member's certificate: these, without the addresses that mean all interfaces, and
- * localhost. Those that the authority may not sign are left out, because one of them makes the
- * certificate invalid for all.
+ * Returns the hosts for a member's certificate: the given hosts without wildcard addresses, plus
+ * loopback. A host that the CA may not sign is omitted, because it would make the certificate
+ * invalid for all hosts.
  */
 export function memberHosts(authority: Authority, hosts: readonly string[]): string[] {
-  const named = hosts.filter((host) => !["", "0.0.0.0", "::"].includes(host));
-  const all = new Set([
-    ...named.map((host) => host.replace(/\.$|%.*/, "")),
-    "localhost",
-    "127.0.0.1",
-    "::1",
-  ]);
-  return [...all].filter((host) => maySign(authority, host));
+  const namedHosts = hosts.filter((host) => !WILDCARD_HOSTS.includes(host)).map(withoutDotOrZone);
+  const distinctHosts = new Set([...namedHosts, ...LOOPBACK_HOSTS]);
+  return [...distinctHosts].filter((host) => maySign(authority, host));
 }
 
-/** Whether the name constraints of an authority permit a host name or an address. */
+/** Returns whether the name constraints of a CA permit a host name or an IP address. */
 export function maySign({ constraints }: Authority, host: string): boolean {
-  const plain = host.replace(/\.$|%.*/, "");
+  const plainHost = withoutDotOrZone(host);
   const name: GeneralName =
-    isIP(plain) === 0
-      ? { kind: "dns", value: Buffer.from(plain) }
-      : { kind: "ip", value: Buffer.from(addressBytes(plain)) };
-  return constraints.every((each) => isPermitted(name, each));
+    isIP(plainHost) === 0
+      ? { kind: "dns", value: Buffer.from(plainHost) }
+      : { kind: "ip", value: Buffer.from(addressBytes(plainHost)) };
+  return constraints.every((constraint) => isPermitted(name, constraint));
+}
+
+/** Removes the final dot of a name, or the zone of an IPv6 address. A certificate has neither. */
+function withoutDotOrZone(host: string): string {
+  return host.replace(/\.$|%.*/, "");
 }

@@ -19,16 +19,21 @@ import type { TlsSettings } from "./settings.ts";
 const YEAR_MS = 365 * DAY_MS;
 
 export interface AutoTlsOptions {
-  /** The existing data directory. */
+  /** The data directory, which must exist. */
   readonly dataDir: string;
   readonly port: "client" | "peer";
-  /** Hostnames and addresses in the certificate. */
+  /** The host names and IP addresses for the certificate. */
   readonly hosts: readonly string[];
-  /** etcd's `--self-signed-cert-validity`; default: 1. */
+  /** etcd's `--self-signed-cert-validity`. The default is 1. */
   readonly validityYears?: number | undefined;
 }
 
-/** @throws DiskError, TlsError `TLS_INVALID` if the validity is not positive */
+/**
+ * Returns the TLS settings for a port's self-signed certificate, which it first creates if it is
+ * missing. This is the counterpart of etcd's `transport.SelfCert`.
+ *
+ * @throws DiskError, or TlsError `TLS_INVALID` if the validity is not positive
+ */
 export async function autoTls(
   { dataDir, port, hosts, validityYears = 1 }: AutoTlsOptions,
   { disk, clock }: { readonly disk: Disk; readonly clock: Clock },
@@ -36,32 +41,34 @@ export async function autoTls(
   if (validityYears <= 0) {
     throw invalid("--self-signed-cert-validity must be greater than 0 (years)");
   }
+
   const fixtures = joinPath(dataDir, "fixtures");
-  const folder = joinPath(fixtures, port);
-  const certificate = { path: joinPath(folder, "cert.pem") };
-  const key = { path: joinPath(folder, "key.pem") };
-  const present =
+  const directory = joinPath(fixtures, port);
+  const certificate = { path: joinPath(directory, "cert.pem") };
+  const key = { path: joinPath(directory, "key.pem") };
+  const settings = { certificate, key, unverified: true };
+  const bothFilesExist =
     (await disk.stat(certificate.path)) !== undefined && (await disk.stat(key.path)) !== undefined;
-  if (!present) {
-    const now = clock.wallNow();
-    const made = makeCertificate({
-      organization: "etcd",
-      hosts: [...new Set(hosts)].sort((a, b) => isIP(a) - isIP(b)), // names first, as in Go
-      notBefore: now,
-      notAfter: now + validityYears * YEAR_MS,
-      uses: ["server"],
-    });
-    await disk.makeFolder(fixtures);
-    await disk.makeFolder(folder);
-    // Write the key first: after a crash in between, both are created again.
-    for (const [{ path }, text] of [
-      [key, made.keyPem],
-      [certificate, made.certificatePem],
-    ] as const) {
-      await publishFile(disk, `${path}.tmp`, path, (file) => file.write([utf8FromText(text)], 0));
-    }
-    await disk.syncFolder(fixtures);
-    await disk.syncFolder(dataDir);
-  }
-  return { certificate, key, unverified: true };
+  if (bothFilesExist) return settings;
+
+  const now = clock.wallNow();
+  const { keyPem, certificatePem } = makeCertificate({
+    organization: "etcd",
+    // Names come before addresses, as in Go.
+    hosts: [...new Set(hosts)].sort((a, b) => isIP(a) - isIP(b)),
+    notBefore: now,
+    notAfter: now + validityYears * YEAR_MS,
+    uses: ["server"],
+  });
+
+  const writeFile = (path: string, text: string): Promise<void> =>
+    publishFile(disk, `${path}.tmp`, path, (file) => file.write([utf8FromText(text)], 0));
+  await disk.makeFolder(fixtures);
+  await disk.makeFolder(directory);
+  // After a crash between these two writes, the next start creates both files again.
+  await writeFile(key.path, keyPem);
+  await writeFile(certificate.path, certificatePem);
+  await disk.syncFolder(fixtures);
+  await disk.syncFolder(dataDir);
+  return settings;
 }

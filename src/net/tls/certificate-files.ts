@@ -1,239 +1,167 @@
 /**
- * The certificates of a port: loaded from files that may change, or issued with the key of an
- * authority.
+ * Keeps the certificates of a port current. They are either read from files, which may be replaced
+ * at any time, or issued by the member itself with the key of a CA.
+ *
+ * Invalid files are an error only at startup. Later they are logged, and the old certificates
+ * remain in use. So a renewal that has replaced the certificate, but not yet its key, does no
+ * harm.
  */
 import { DAY_MS } from "../../base/units.ts";
-import {
-  type CertificateSummary,
-  MEMBER_CERTIFICATE_MS,
-} from "../../base/reports/security-page.ts";
+import type { CertificateSummary } from "../../base/reports/security-page.ts";
 import { describeError } from "../../base/errors.ts";
 import type { Log } from "../../base/platform/log.ts";
 import { wallNow } from "../../base/platform/node/real-time.ts";
-import {
-  issue,
-  MEMBER_NAME,
-  memberHosts,
-  type OwnAuthorities,
-  readAuthorities,
-} from "./authority.ts";
 import { summaryOf, summaryOfPem, validityProblem } from "./certificate-summary.ts";
-import { invalid } from "./errors.ts";
-import type { Authorities, LoadedCertificates } from "./loaded-certificates.ts";
+import {
+  issuePairs,
+  loadCertificates,
+  type LoadedCertificates,
+  sourcesOf,
+} from "./loaded-certificates.ts";
 import { ownCertificateFaults } from "./own-certificates.ts";
-import { rejectRemovedAuthorities } from "./removed-authorities.ts";
 import { describeSource, RenewedFiles } from "./renewed-files.ts";
-import type { PemSource, TlsSettings } from "./settings.ts";
-import { type Pair, readPair } from "./x509/pair.ts";
-import { cleanPem, pemBlocks } from "./x509/pem.ts";
-import { systemAuthorities } from "./x509/system.ts";
-import { trustedFrom } from "./x509/trusted.ts";
+import type { TlsSettings } from "./settings.ts";
 
-/**
- * Loads certificates and reloads changed ones. If changed files are invalid, this is logged and the
- * old certificates remain in use.
- */
 export class CertificateFiles {
   readonly #settings: TlsSettings;
   readonly #log: Log;
   readonly #files: RenewedFiles;
-  #texts: readonly Buffer[];
-  #material: LoadedCertificates;
+
+  /** The contents of the files at the last attempt to load them, even if that has failed. */
+  #contents: readonly Buffer[];
+  /** The certificates in use. */
+  #loaded: LoadedCertificates;
+  /** When the daily issuing of certificates last ran, in milliseconds since 1970. */
   #issuedAt = wallNow();
-  /** The last logged error, so that each is logged once and not for every connection. */
+  /** The last error that was logged, so that an error is logged once, and not for every connection. */
   #loggedError: string | undefined;
 
   /** @throws TlsError `TLS_INVALID` if a file cannot be read or the key does not match */
   constructor(settings: TlsSettings, log: Log) {
     this.#settings = settings;
     this.#log = log;
-    this.#files = new RenewedFiles(this.#sources);
-    this.#texts = this.#files.current();
-    this.#material = materialOf(settings, this.#texts);
+    this.#files = new RenewedFiles(sourcesOf(settings));
+    this.#contents = this.#files.current();
+    this.#loaded = loadCertificates(settings, this.#contents);
     this.#warnOfFaults();
   }
 
-  get #sources(): readonly PemSource[] {
-    const { certificate, key, clientCertificate, clientKey, trustedAuthority, issuing } =
-      this.#settings;
-    return [certificate, key, clientCertificate, clientKey, trustedAuthority, issuing?.key].filter(
-      (source) => source !== undefined,
-    );
-  }
-
-  get #fields(): Record<string, unknown> {
-    const { certificate, key, trustedAuthority } = this.#settings;
-    const named = {
-      "cert-file": certificate,
-      "key-file": key,
-      "trusted-ca-file": trustedAuthority,
-    };
-    return Object.fromEntries(
-      Object.entries(named).flatMap(([name, source]) =>
-        source === undefined ? [] : [[name, describeSource(source)]],
-      ),
-    );
-  }
-
   /**
-   * Reads the files of a cluster directory, which may note the removal of an authority. Other files
-   * wait for a handshake, because a poll could catch a certificate without its new key.
+   * Reloads the files in the background, but only if the member issues its own certificates. The
+   * files of a cluster directory may record the removal of a CA, which an idle member must learn.
+   * Other files are reloaded only for a handshake, because a poll could catch a certificate without
+   * its new key.
    */
   poll(): void {
     if (this.#settings.issuing !== undefined) this.current();
   }
 
   /**
-   * The current certificates. The same object until the files change, or an issued certificate is a
-   * day old.
+   * Returns the current certificates. The result is the same object until the files change, or
+   * until an issued certificate is a day old. Callers compare it to detect a change.
    */
   current(): LoadedCertificates {
-    // This repeats a write of the record that has failed.
+    // Adding nothing repeats a failed write of the record of removed CAs.
     this.#settings.removedAuthorities?.keep([]);
+    // Issue before reloading, so that issuing continues while the files are unreadable.
+    this.#maybeReissue();
+    this.#maybeReload();
+    return this.#loaded;
+  }
+
+  /** Issues new certificates once a day, and also after the clock was set back by a day. */
+  #maybeReissue(): void {
+    const { own } = this.#loaded;
+    if (own === undefined) return;
+    if (Math.abs(wallNow() - this.#issuedAt) < DAY_MS) return;
+
+    this.#issuedAt = wallNow();
     try {
-      this.#issueWhenDue(); // first, so that it goes on while the files are unreadable
+      this.#loaded = { ...this.#loaded, ...issuePairs(own, this.#settings) };
+      this.#log.info("renewed certificates", this.#logFields);
     } catch (error) {
       this.#log.error("failed to issue a certificate", {
-        ...this.#fields,
+        ...this.#logFields,
         error: describeError(error),
       });
     }
+  }
+
+  /** Loads the files again if their contents have changed. */
+  #maybeReload(): void {
     try {
-      const texts = this.#files.current();
-      if (texts === this.#texts) return this.#material;
-      this.#texts = texts;
-      this.#material = materialOf(this.#settings, texts);
+      const contents = this.#files.current();
+      if (contents === this.#contents) return;
+      this.#contents = contents;
+      this.#loaded = loadCertificates(this.#settings, contents);
       this.#loggedError = undefined;
-      this.#log.info("renewed certificates", this.#fields);
+      this.#log.info("renewed certificates", this.#logFields);
       this.#warnOfFaults();
     } catch (error) {
-      const why = describeError(error);
-      if (why !== this.#loggedError) {
+      const reason = describeError(error);
+      if (reason !== this.#loggedError) {
         this.#log.warn("failed to renew certificates; the old ones remain in use", {
-          ...this.#fields,
-          error: why,
+          ...this.#logFields,
+          error: reason,
         });
       }
-      this.#loggedError = why;
+      this.#loggedError = reason;
     }
-    return this.#material;
   }
 
-  /** Also after the clock was set back. */
-  #issueWhenDue(): void {
-    const { own } = this.#material;
-    if (own === undefined || Math.abs(wallNow() - this.#issuedAt) < DAY_MS) return;
-    this.#issuedAt = wallNow();
-    this.#material = { ...this.#material, ...issuedPairs(own, this.#settings) };
-    this.#log.info("renewed certificates", this.#fields);
-  }
-
+  /** Logs what is wrong with the certificates. None of these faults stops the member. */
   #warnOfFaults(): void {
-    const { server, client, authorities, own: issuers } = this.#material;
+    const { server, client } = this.#loaded;
     const pairs = [...new Set([server, client])].filter((pair) => pair !== undefined);
-    const own = pairs.map(({ cert }) => summaryOfPem(cert));
-    for (const { subject } of own.filter(({ canSign }) => canSign)) {
+    const memberCertificates = pairs.map(({ cert }) => summaryOfPem(cert));
+
+    for (const { subject, canSign } of memberCertificates) {
+      if (!canSign) continue;
       const message =
         "this member's certificate can sign other certificates; replace it with one that has CA:FALSE";
-      this.#log.warn(message, { ...this.#fields, subject });
+      this.#log.warn(message, { ...this.#logFields, subject });
     }
-    const problemOf = (each: CertificateSummary): string | undefined =>
-      validityProblem(each, wallNow());
-    // A bundle often keeps authorities that have expired.
-    const trusted = authorities.pem.map(summaryOfPem);
-    // An issued certificate is as valid as its authority.
-    const judged =
-      issuers === undefined
-        ? [...own, ...(trusted.every(problemOf) ? trusted : [])]
-        : [summaryOf(issuers.signer.certificate.x509)];
-    for (const each of judged.filter(problemOf)) {
-      const message = `a certificate ${problemOf(each)}; replace it, or correct the clock of this machine`;
-      this.#log.warn(message, { ...this.#fields, subject: each.subject });
+
+    for (const certificate of this.#certificatesThatMustBeValid(memberCertificates)) {
+      const problem = validityProblem(certificate, wallNow());
+      if (problem === undefined) continue;
+      const message = `a certificate ${problem}; replace it, or correct the clock of this machine`;
+      this.#log.warn(message, { ...this.#logFields, subject: certificate.subject });
     }
+
     for (const { message, error } of ownCertificateFaults(
-      this.#material,
+      this.#loaded,
       this.#settings,
       wallNow(),
     )) {
-      this.#log.warn(message, { ...this.#fields, error });
+      this.#log.warn(message, { ...this.#logFields, error });
     }
   }
-}
 
-/**
- * The certificate for outgoing connections names no host, so that it is accepted from any address,
- * as behind NAT. If only some common names are allowed, the certificates have the first of them,
- * since all members have the same settings.
- */
-function issuedPairs(
-  { signer }: OwnAuthorities,
-  { issuing, allowedNames = [], allowedHostnames = [] }: TlsSettings,
-): Pick<LoadedCertificates, "server" | "client"> {
-  const common = { commonName: allowedNames[0] ?? MEMBER_NAME, lifeMs: MEMBER_CERTIFICATE_MS };
-  const hosts = memberHosts(signer, issuing!.hosts);
-  const { cert, key } = issue(signer, { ...common, uses: ["server"], hosts }, wallNow());
-  const authority = signer.certificate.x509.toString();
-  return {
-    // OpenSSL would add the authority to a certificate without a chain, after verifying it anew for
-    // each handshake.
-    server: { cert: cert.endsWith(authority) ? cert : cert + authority, key },
-    client: issue(
-      signer,
-      { ...common, uses: ["client"], hosts: allowedHostnames.length > 0 ? hosts : [] },
-      wallNow(),
-    ),
-  };
-}
+  /** Returns the certificates that deserve a warning if they have expired or are not valid yet. */
+  #certificatesThatMustBeValid(memberCertificates: CertificateSummary[]): CertificateSummary[] {
+    const { authorities, own } = this.#loaded;
+    const trusted = authorities.pem.map(summaryOfPem);
 
-/**
- * @param texts contents of the files: certificate, key, client certificate, client key, authority,
- *   its key
- */
-function materialOf(settings: TlsSettings, texts: readonly Buffer[]): LoadedCertificates {
-  const { certificate, key, clientCertificate, clientKey, trustedAuthority, issuing } = settings;
-  const left = [...texts];
-  const pair = (one?: PemSource, other?: PemSource): Pair | undefined =>
-    one === undefined || other === undefined ? undefined : pairOf([one, other], left.splice(0, 2));
-  const server = pair(certificate, key);
-  const client = pair(clientCertificate, clientKey) ?? server;
-  const [file, keyFile] = left;
-  if (file !== undefined && settings.removedAuthorities !== undefined) {
-    rejectRemovedAuthorities(describeSource(trustedAuthority!), file, settings.removedAuthorities);
-  }
-  const authorities = authoritiesOf(trustedAuthority, file);
-  if (issuing === undefined) return { server, client, authorities, own: undefined };
-  const own = readAuthorities(
-    { name: describeSource(trustedAuthority!), bytes: file! },
-    { name: describeSource(issuing.key), bytes: keyFile! },
-  );
-  return { ...issuedPairs(own, settings), authorities, own };
-}
+    // An issued certificate is valid whenever its CA is.
+    if (own !== undefined) return [summaryOf(own.signer.certificate.x509)];
 
-function authoritiesOf(source: PemSource | undefined, file: Buffer | undefined): Authorities {
-  if (source === undefined || file === undefined) {
-    return {
-      pem: [],
-      get trusted() {
-        return systemAuthorities(); // loaded when the first certificate is verified
-      },
-    };
-  }
-  const blocks = pemBlocks(file, describeSource(source));
-  try {
-    return { pem: blocks.map(cleanPem), trusted: trustedFrom(blocks) };
-  } catch (cause) {
-    throw invalid(
-      `${describeSource(source)} contains no valid authority certificate: ${describeError(cause)}`,
-      cause,
+    // A bundle often keeps CAs that have expired, which matters only if no valid CA is left.
+    const hasValidAuthority = trusted.some(
+      (authority) => validityProblem(authority, wallNow()) === undefined,
     );
+    return hasValidAuthority ? memberCertificates : [...memberCertificates, ...trusted];
   }
-}
 
-function pairOf(sources: readonly PemSource[], [certificates, keys]: readonly Buffer[]): Pair {
-  try {
-    return readPair(certificates!, keys!);
-  } catch (cause) {
-    const names = sources.map(describeSource).join(" and ");
-    throw invalid(`${names} are not a certificate and its key: ${describeError(cause)}`, cause);
+  /** The paths of the files, as the fields of a log line. */
+  get #logFields(): Record<string, unknown> {
+    const { certificate, key, trustedAuthority } = this.#settings;
+    const fields: Record<string, unknown> = {};
+    if (certificate !== undefined) fields["cert-file"] = describeSource(certificate);
+    if (key !== undefined) fields["key-file"] = describeSource(key);
+    if (trustedAuthority !== undefined) {
+      fields["trusted-ca-file"] = describeSource(trustedAuthority);
+    }
+    return fields;
   }
 }

@@ -1,8 +1,11 @@
-/** The certificates of a port that a person has to renew. */
+/**
+ * Finds the validity periods of the certificates of a port that a person has to renew, for the
+ * metrics.
+ */
 import { X509Certificate } from "node:crypto";
 import type { LoadedCertificates } from "./loaded-certificates.ts";
 
-/** When a certificate is valid, in milliseconds since 1970. */
+/** The validity period of a certificate, in milliseconds since 1970. */
 export interface CertificateLife {
   /** `client` is the certificate for outgoing connections, if the port has a separate one. */
   readonly use: "server" | "client" | "authority";
@@ -10,29 +13,34 @@ export interface CertificateLife {
   readonly until: number;
 }
 
-/** A bundle can have hundreds of authorities, so it is not parsed at each scrape. */
-const known = new WeakMap<LoadedCertificates, readonly CertificateLife[]>();
+/** The results so far. A bundle can have hundreds of CAs, so it must not be parsed at each scrape. */
+const cache = new WeakMap<LoadedCertificates, readonly CertificateLife[]>();
 
-/** At most one for each use. */
+/** Returns at most one validity period for each use. */
 export function livesOf(loaded: LoadedCertificates): readonly CertificateLife[] {
-  return known.getOrInsertComputed(loaded, readLives);
+  return cache.getOrInsertComputed(loaded, readLives);
 }
 
 function readLives({ server, client, authorities, own }: LoadedCertificates): CertificateLife[] {
-  // An issued certificate renews itself for as long as its authority is valid.
+  // An issued certificate is renewed automatically for as long as its CA is valid.
   if (own !== undefined) return [lifeOf("authority", own.signer.certificate.x509)];
-  const [leaf, outgoing] = [server, client === server ? undefined : client].map(
-    (pair) => pair && new X509Certificate(pair.cert),
-  );
-  // A bundle often keeps authorities that have been replaced, and has others that are not in use.
+
+  const lives: CertificateLife[] = [];
+  const serverCertificate = server && new X509Certificate(server.cert);
+  if (serverCertificate !== undefined) lives.push(lifeOf("server", serverCertificate));
+  if (client !== undefined && client !== server) {
+    lives.push(lifeOf("client", new X509Certificate(client.cert)));
+  }
+
+  // A bundle often has CAs that were replaced or are not in use. So prefer the CAs that have issued
+  // the server's certificate, and report only the CA that expires last.
   const trusted = authorities.pem.map((pem) => new X509Certificate(pem));
-  const issuers = trusted.filter((each) => leaf?.checkIssued(each) === true);
-  const lives = (issuers.length > 0 ? issuers : trusted).map((each) => lifeOf("authority", each));
-  return [
-    ...(leaf === undefined ? [] : [lifeOf("server", leaf)]),
-    ...(outgoing === undefined ? [] : [lifeOf("client", outgoing)]),
-    ...lives.sort((a, b) => b.until - a.until).slice(0, 1),
-  ];
+  const issuers = trusted.filter((authority) => serverCertificate?.checkIssued(authority) === true);
+  const [lastToExpire] = (issuers.length > 0 ? issuers : trusted)
+    .map((authority) => lifeOf("authority", authority))
+    .sort((a, b) => b.until - a.until);
+  if (lastToExpire !== undefined) lives.push(lastToExpire);
+  return lives;
 }
 
 function lifeOf(

@@ -2,6 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import type { CertificateSummary } from "../../base/reports/security-page.ts";
 
+/** Returns the facts about a certificate that people need, with its dates in ISO 8601. */
 export function summaryOf(certificate: X509Certificate): CertificateSummary {
   const iso = (text: string): string => new Date(text).toISOString().replace(".000", "");
   return {
@@ -13,23 +14,35 @@ export function summaryOf(certificate: X509Certificate): CertificateSummary {
   };
 }
 
-/** Node has no subject for a certificate that has only alternative names. */
-const oneLine = (name: string | undefined): string => (name ?? "").replaceAll("\n", ",");
+/**
+ * Joins the lines of a distinguished name. Node has no subject for a certificate that has only
+ * alternative names.
+ */
+function oneLine(name: string | undefined): string {
+  return (name ?? "").replaceAll("\n", ",");
+}
 
-export const subjectOf = (certificate: X509Certificate): string => oneLine(certificate.subject);
+/** Returns the subject on one line, such as `O=etcd,CN=alice`. */
+export function subjectOf(certificate: X509Certificate): string {
+  return oneLine(certificate.subject);
+}
 
-/** The first certificate of a PEM text. */
-export const summaryOfPem = (pem: string): CertificateSummary =>
-  summaryOf(new X509Certificate(pem));
+/** Describes the first certificate of a PEM text. */
+export function summaryOfPem(pem: string): CertificateSummary {
+  return summaryOf(new X509Certificate(pem));
+}
 
 /**
- * Completes "the certificate …"; undefined if it is valid at this time. @param now milliseconds
- * since 1970
+ * Returns why a certificate is not valid at a time, as a phrase that completes "the certificate …".
+ * Returns undefined if it is valid.
+ *
+ * @param now milliseconds since 1970
  */
 export function validityProblem(
   { notBefore, notAfter }: CertificateSummary,
   now: number,
 ): string | undefined {
   if (now > Date.parse(notAfter)) return `expired at ${notAfter}`;
-  return now < Date.parse(notBefore) ? `is not valid before ${notBefore}` : undefined;
+  if (now < Date.parse(notBefore)) return `is not valid before ${notBefore}`;
+  return undefined;
 }

@@ -1,167 +1,211 @@
 /**
- * Creates certificates: self-signed ones for members with `--auto-tls` or `--peer-auto-tls`, and
- * authorities with their certificates.
+ * Creates X.509 certificates (RFC 5280, 4.1): the self-signed certificates of `--auto-tls` and
+ * `--peer-auto-tls`, CAs, and the certificates that CAs issue.
  *
- * They are encoded in DER here, because Node can only sign.
+ * Node can parse certificates and sign bytes, but cannot create a certificate. So they are encoded
+ * in DER here.
  */
 import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } from "node:crypto";
 import { isIP } from "node:net";
 import { utf8FromText } from "../../base/binary/text.ts";
 import { bitString, integer, oid, pem, sequence, set, Tag, time, tlv } from "./der.ts";
 import { invalid } from "./errors.ts";
+import { Oid } from "./x509/oids.ts";
 
+/** The encoded boolean `true`. */
+const TRUE = Uint8Array.of(Tag.boolean, 1, 0xff);
+
+/** A new certificate and its private key. */
 export interface Certificate {
   readonly certificatePem: string;
   readonly keyPem: string;
-  /** Used to sign other certificates. */
+  /** Pass this as the option `issuer` to sign another certificate with this certificate. */
   readonly issuer: Issuer;
 }
 
+/** What is needed to sign a certificate. */
 export interface Issuer {
   /** The encoded subject. */
   readonly name: Uint8Array;
   readonly key: KeyObject;
-  /** Its subject key identifier, if it has one. */
+  /** The subject key identifier, if the issuer's certificate has one. */
   readonly keyId: Uint8Array | undefined;
 }
 
 export interface CertificateOptions {
   readonly organization?: string;
   readonly commonName?: string;
-  /** Hostnames and addresses in the certificate. */
+  /** The host names and IP addresses for which the certificate is valid. */
   readonly hosts?: readonly string[];
-  /** Milliseconds since 1970. */
+  /** The validity period, in milliseconds since 1970. */
   readonly notBefore: number;
   readonly notAfter: number;
   readonly uses: readonly ("server" | "client" | "authority")[];
-  /** The signer; self-signed by default. */
+  /** The signer. By default the certificate is self-signed. */
   readonly issuer?: Issuer;
-  /** For an authority: how many authorities may be below it; any number by default. */
+  /** For a CA, the number of CAs that may be below it. By default there is no limit. */
   readonly pathLengthMax?: 0;
   /**
-   * P-521 (the default) gives the form of etcd's self-signed certificates. P-256 gives the form
-   * that all clients accept.
+   * The curve of the new key, which also selects the form of the certificate. P-521, the default,
+   * gives the form of etcd's self-signed certificates. P-256 gives a form that all clients accept:
+   * with key identifiers, and with a key in PKCS #8.
    */
   readonly curve?: "P-256" | "P-521";
 }
 
-/** The hash and the encoded algorithm with which a key signs. @throws TlsError `TLS_INVALID` */
+/**
+ * Returns the hash with which a key signs, and the encoded identifier of that signature algorithm.
+ * The hash is null for Ed25519, which has its own.
+ *
+ * @throws TlsError `TLS_INVALID` for a key that is not ECDSA, RSA or Ed25519
+ */
 export function signatureOf(key: KeyObject): {
   readonly hash: string | null;
   readonly algorithm: Uint8Array;
 } {
   const { asymmetricKeyType: type, asymmetricKeyDetails: details } = key;
   if (details?.namedCurve === "secp521r1") {
-    return { hash: "sha512", algorithm: sequence(oid("1.2.840.10045.4.3.4")) };
+    return { hash: "sha512", algorithm: sequence(oid(Oid.ecdsaWithSha512)) };
   }
-  if (type === "ec") return { hash: "sha256", algorithm: sequence(oid("1.2.840.10045.4.3.2")) };
-  if (type === "ed25519") return { hash: null, algorithm: sequence(oid("1.3.101.112")) };
-  if (type !== "rsa") {
-    throw invalid(`an authority with a key of type ${type} cannot sign: use ECDSA, RSA or Ed25519`);
+  if (type === "ec") return { hash: "sha256", algorithm: sequence(oid(Oid.ecdsaWithSha256)) };
+  if (type === "ed25519") return { hash: null, algorithm: sequence(oid(Oid.ed25519)) };
+  if (type === "rsa") {
+    return {
+      hash: "sha256",
+      algorithm: sequence(oid(Oid.rsaWithSha256), Uint8Array.of(Tag.null, 0)),
+    };
   }
-  return {
-    hash: "sha256",
-    algorithm: sequence(oid("1.2.840.113549.1.1.11"), Uint8Array.of(Tag.null, 0)),
-  };
+  throw invalid(`an authority with a key of type ${type} cannot sign: use ECDSA, RSA or Ed25519`);
 }
 
-/** A certificate with a new key. */
+/** Creates a certificate with a new ECDSA key. */
 export function makeCertificate(options: CertificateOptions): Certificate {
   const { curve = "P-521" } = options;
-  const isAsEtcd = curve === "P-521";
+  const hasEtcdForm = curve === "P-521";
+
+  // 1. Generate the key, and choose the signer.
   const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: curve });
   const keyInfo = publicKey.export({ type: "spki", format: "der" });
-  const keyId = isAsEtcd
+  const keyId = hasEtcdForm
     ? undefined
     : createHash("sha256").update(keyInfo).digest().subarray(0, 20);
-  const name = nameOf(options);
-  const own = { name, key: privateKey, keyId };
-  const { issuer = own } = options;
+  const subject = subjectNameOf(options);
+  const self: Issuer = { name: subject, key: privateKey, keyId };
+  const { issuer = self } = options;
   const { hash, algorithm } = signatureOf(issuer.key);
-  const serial = randomBytes(16);
-  serial[0] = (serial[0]! & 0x7f) | 0x01; // positive, without leading zeros
+
+  // 2. Encode the part that is signed (`TBSCertificate`).
+  const version3 = tlv(Tag.explicit(0), integer(Uint8Array.of(2)));
+  const extensions = [...extensionsOf(options, hasEtcdForm), ...keyIdentifiers(self, issuer)];
   const body = sequence(
-    tlv(Tag.explicit(0), integer(Uint8Array.of(2))), // version 3
-    integer(serial),
+    version3,
+    integer(randomSerial()),
     algorithm,
     issuer.name,
     sequence(time(options.notBefore), time(options.notAfter)),
-    name,
+    subject,
     keyInfo,
-    tlv(
-      Tag.explicit(3),
-      sequence(...extensions(options, isAsEtcd), ...keyIdentifiers(own, issuer)),
-    ),
+    tlv(Tag.explicit(3), sequence(...extensions)),
   );
+
+  // 3. Sign it.
   const signature = sign(hash, body, issuer.key);
   return {
     certificatePem: pem("CERTIFICATE", sequence(body, algorithm, bitString(signature))),
-    keyPem: privateKey.export({ type: isAsEtcd ? "sec1" : "pkcs8", format: "pem" }),
-    issuer: own,
+    keyPem: privateKey.export({ type: hasEtcdForm ? "sec1" : "pkcs8", format: "pem" }),
+    issuer: self,
   };
 }
 
-function nameOf({ organization, commonName }: CertificateOptions): Uint8Array {
-  const part = (id: string, value: string | undefined): Uint8Array[] =>
-    value === undefined ? [] : [set(sequence(oid(id), tlv(Tag.utf8, utf8FromText(value))))];
-  return sequence(...part("2.5.4.10", organization), ...part("2.5.4.3", commonName));
+/** Returns a random serial number that is positive, and has no leading zero byte. */
+function randomSerial(): Uint8Array {
+  const serial = randomBytes(16);
+  serial[0] = (serial[0]! & 0x7f) | 0x01;
+  return serial;
 }
 
-function extensions(
+function subjectNameOf({ organization, commonName }: CertificateOptions): Uint8Array {
+  const attribute = (id: string, value: string): Uint8Array =>
+    set(sequence(oid(id), tlv(Tag.utf8, utf8FromText(value))));
+  const attributes: Uint8Array[] = [];
+  if (organization !== undefined) attributes.push(attribute(Oid.organization, organization));
+  if (commonName !== undefined) attributes.push(attribute(Oid.commonName, commonName));
+  return sequence(...attributes);
+}
+
+/** Returns the extensions that say what a certificate may be used for, and for which hosts. */
+function extensionsOf(
   { hosts = [], uses, pathLengthMax }: CertificateOptions,
-  isAsEtcd: boolean,
+  hasEtcdForm: boolean,
 ): Uint8Array[] {
-  const authority = uses.includes("authority");
-  // Bits from the left: 0 digital signature, 2 key encipherment, 5 certificate signing, 6 CRL
-  // signing. The number before them counts unused bits.
-  let usage = [2, 7, 0b1000_0000];
-  if (authority) usage = [2, 1, 0b0000_0110];
-  else if (isAsEtcd) usage = [2, 5, 0b1010_0000];
+  const isAuthority = uses.includes("authority");
+  const extensions = [extension(Oid.keyUsage, keyUsageOf(isAuthority, hasEtcdForm), true)];
+
+  const purposes: string[] = [];
+  if (uses.includes("server")) purposes.push(Oid.serverAuth);
+  if (uses.includes("client")) purposes.push(Oid.clientAuth);
+  if (purposes.length > 0) {
+    extensions.push(extension(Oid.extendedKeyUsage, sequence(...purposes.map(oid))));
+  }
+
   const pathLength = pathLengthMax === undefined ? [] : [integer(Uint8Array.of(pathLengthMax))];
-  const ids = [
-    ...(uses.includes("server") ? ["1.3.6.1.5.5.7.3.1"] : []),
-    ...(uses.includes("client") ? ["1.3.6.1.5.5.7.3.2"] : []),
-  ];
-  const names = hosts.map((host) =>
-    isIP(host) === 0
-      ? tlv(Tag.context(2), utf8FromText(host))
-      : tlv(Tag.context(7), addressBytes(host)),
-  );
-  return [
-    extension("2.5.29.15", Uint8Array.of(Tag.bits, ...usage), true),
-    ...(ids.length === 0 ? [] : [extension("2.5.29.37", sequence(...ids.map(oid)))]),
-    extension(
-      "2.5.29.19",
-      authority ? sequence(Uint8Array.of(Tag.boolean, 1, 0xff), ...pathLength) : sequence(),
-      true,
-    ),
-    ...(names.length === 0 ? [] : [extension("2.5.29.17", sequence(...names))]),
-  ];
+  const basicConstraints = isAuthority ? sequence(TRUE, ...pathLength) : sequence();
+  extensions.push(extension(Oid.basicConstraints, basicConstraints, true));
+
+  if (hosts.length > 0) {
+    extensions.push(extension(Oid.subjectAltName, sequence(...hosts.map(alternativeNameOf))));
+  }
+  return extensions;
 }
 
-function keyIdentifiers(own: Issuer, issuer: Issuer): Uint8Array[] {
-  return [
-    ...(own.keyId === undefined ? [] : [extension("2.5.29.14", tlv(Tag.octets, own.keyId))]),
-    ...(issuer.keyId === undefined
-      ? []
-      : [extension("2.5.29.35", sequence(tlv(Tag.context(0), issuer.keyId)))]),
-  ];
+/** Encodes the key usage as a bit string of one byte. */
+function keyUsageOf(isAuthority: boolean, hasEtcdForm: boolean): Uint8Array {
+  const bits = (byte: number, unusedBits: number): Uint8Array =>
+    Uint8Array.of(Tag.bits, 2, unusedBits, byte);
+  // The bits count from the left: 0 is digital signature, 2 key encipherment, 5 certificate
+  // signing, and 6 CRL signing.
+  if (isAuthority) return bits(0b0000_0110, 1);
+  if (hasEtcdForm) return bits(0b1010_0000, 5);
+  return bits(0b1000_0000, 7);
 }
 
-/** An encoded extension of a certificate or a revocation list. */
+/** Encodes a host as a `GeneralName`: a `dNSName` or an `iPAddress`. */
+function alternativeNameOf(host: string): Uint8Array {
+  if (isIP(host) === 0) return tlv(Tag.context(2), utf8FromText(host));
+  return tlv(Tag.context(7), addressBytes(host));
+}
+
+/** Returns the extensions that identify the certificate's own key and the key of its issuer. */
+function keyIdentifiers(self: Issuer, issuer: Issuer): Uint8Array[] {
+  const extensions: Uint8Array[] = [];
+  if (self.keyId !== undefined) {
+    extensions.push(extension(Oid.subjectKeyId, tlv(Tag.octets, self.keyId)));
+  }
+  if (issuer.keyId !== undefined) extensions.push(authorityKeyIdExtension(issuer.keyId));
+  return extensions;
+}
+
+/** Encodes the extension that names the key with which a certificate or a revocation list is signed. */
+export function authorityKeyIdExtension(keyId: Uint8Array): Uint8Array {
+  return extension(Oid.authorityKeyId, sequence(tlv(Tag.context(0), keyId)));
+}
+
+/** Encodes an extension of a certificate or a revocation list. */
 export function extension(id: string, value: Uint8Array, critical = false): Uint8Array {
-  const flag = critical ? [Uint8Array.of(Tag.boolean, 1, 0xff)] : [];
+  const flag = critical ? [TRUE] : [];
   return sequence(oid(id), ...flag, tlv(Tag.octets, value));
 }
 
-/** An IP address as a certificate has it: 4 or 16 bytes. */
+/** Returns an IP address as a certificate stores it: as 4 or 16 bytes. */
 export function addressBytes(address: string): Uint8Array {
   if (isIP(address) === 4) return Uint8Array.from(address.split("."), Number);
-  // `URL` converts IPv6 to its short form; the gap stands for zeros.
-  const [head = "", tail] = new URL(`http://[${address}]`).hostname.slice(1, -1).split("::");
-  const groups = (text: string): string[] => text.split(":").filter((group) => group !== "");
-  const after = tail === undefined ? [] : groups(tail);
-  const gap = Array<string>(8 - groups(head).length - after.length).fill("0");
-  const all = [...groups(head), ...gap, ...after].map((group) => Number.parseInt(group, 16));
-  return Uint8Array.from(all.flatMap((group) => [group >> 8, group & 0xff]));
+
+  // `URL` normalizes an IPv6 address to hexadecimal groups, in which `::` stands for zeros.
+  const [head = "", tail = ""] = new URL(`http://[${address}]`).hostname.slice(1, -1).split("::");
+  const groupsOf = (text: string): string[] => text.split(":").filter((group) => group !== "");
+  const before = groupsOf(head);
+  const after = groupsOf(tail);
+  const zeros = Array<string>(8 - before.length - after.length).fill("0");
+  const groups = [...before, ...zeros, ...after].map((group) => Number.parseInt(group, 16));
+  return Uint8Array.from(groups.flatMap((group) => [group >> 8, group & 0xff]));
 }

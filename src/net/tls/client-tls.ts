@@ -18,46 +18,55 @@ import type { CertificateFiles } from "./certificate-files.ts";
 import { allowedNamesProblem } from "./certificate-names.ts";
 import { cipherList, SIGNATURE_ALGORITHMS } from "./cipher-suites.ts";
 import { TlsError } from "./errors.ts";
-import { versionProblem, versionsOf } from "./server-tls.ts";
 import type { LoadedCertificates } from "./loaded-certificates.ts";
 import type { TlsSettings } from "./settings.ts";
+import { versionProblem, versionsOf } from "./versions.ts";
 import type { VerifiedConnections } from "./verified-connections.ts";
 import { maybeClockAdvice, sentBy, serverCertificateProblem } from "./x509/connection.ts";
 import type { Pair } from "./x509/pair.ts";
 
 /** TLS for outgoing connections. */
 export interface ClientTls {
-  /** Options for a connection, which must be passed to `verify` after its handshake. */
+  /**
+   * Returns the options for a new connection. They verify nothing, so the caller must pass the
+   * socket to `verify` after its handshake.
+   */
   options(): ConnectionOptions;
-  /** Checks the certificate for the dialed host, and destroys the socket if it is rejected. */
+  /** Checks the server's certificate for the dialed host, and destroys the socket if it is rejected. */
   verify(socket: TLSSocket, host: string): void;
 }
 
 /**
- * A context with Go's versions, suites and signatures. It trusts no authority: the caller must use
- * `serverCertificateProblem`.
+ * Creates a context with Go's versions, cipher suites and signature algorithms. The context trusts
+ * no CA, so the caller must verify each server with `serverCertificateProblem`.
+ *
+ * @param clientPair the certificate to present to the server, if any
  */
 export function clientContext(
-  shown: Pair | undefined,
+  clientPair: Pair | undefined,
   settings: Pick<TlsSettings, "minVersion" | "maxVersion" | "cipherSuites"> = {},
 ): SecureContext {
   return createSecureContext({
-    ...shown,
+    ...clientPair,
     ca: [],
     ...versionsOf(settings),
     ciphers: cipherList(settings.cipherSuites ?? []),
     sigalgs: SIGNATURE_ALGORITHMS,
-    // So that the verified certificate cannot be replaced.
+    // A renegotiation could replace the certificate after it was verified.
     secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
   });
 }
 
+/** A `ClientTls` that uses the current contents of the certificate files for each connection. */
 export class RenewedClientTls implements ClientTls {
   readonly #settings: TlsSettings;
   readonly #files: CertificateFiles;
   readonly #connections: VerifiedConnections;
-  /** Reused while the files do not change, because unreachable members are dialed repeatedly. */
-  #used: { readonly material: LoadedCertificates; readonly context: SecureContext } | undefined;
+  /**
+   * The last context, and the certificates that it was made from. It is reused until they change,
+   * because unreachable members are dialed again and again.
+   */
+  #cached: { readonly loaded: LoadedCertificates; readonly context: SecureContext } | undefined;
 
   constructor(settings: TlsSettings, files: CertificateFiles, connections: VerifiedConnections) {
     this.#settings = settings;
@@ -66,33 +75,42 @@ export class RenewedClientTls implements ClientTls {
   }
 
   options(): ConnectionOptions {
-    const material = this.#files.current();
-    if (this.#used?.material !== material) {
-      this.#used = { material, context: clientContext(material.client, this.#settings) };
+    const loaded = this.#files.current();
+    if (this.#cached?.loaded !== loaded) {
+      this.#cached = { loaded, context: clientContext(loaded.client, this.#settings) };
     }
-    return { secureContext: this.#used.context, rejectUnauthorized: false };
+    return { secureContext: this.#cached.context, rejectUnauthorized: false };
   }
 
   verify(socket: TLSSocket, host: string): void {
-    let why = versionProblem(socket, this.#settings);
-    try {
-      if (this.#settings.unverified !== true) {
-        why ??= this.#rejectionReason(socket, this.#settings.serverName ?? host);
+    let reason = versionProblem(socket, this.#settings);
+    if (reason === undefined && this.#settings.unverified !== true) {
+      try {
+        reason = this.#verifyCertificate(socket, this.#settings.serverName ?? host);
+      } catch (error) {
+        // An exception must not escape, because that would leave the connection open.
+        reason = describeError(error);
       }
-    } catch (error) {
-      why = describeError(error); // an exception would leave the connection open
     }
-    if (why !== undefined) socket.destroy(new TlsError("TLS_REFUSED", why));
+    if (reason !== undefined) socket.destroy(new TlsError("TLS_REFUSED", reason));
   }
 
-  #rejectionReason(socket: TLSSocket, name: string): string | undefined {
+  /**
+   * Returns why the server's certificate is rejected. If it is accepted, registers the connection
+   * and returns undefined.
+   */
+  #verifyCertificate(socket: TLSSocket, serverName: string): string | undefined {
     const sent = sentBy(socket);
     const { trusted } = this.#files.current().authorities;
-    const why =
-      serverCertificateProblem(sent, trusted, name) ??
+    const reason =
+      serverCertificateProblem(sent, trusted, serverName) ??
       allowedNamesProblem(sent[0]!, this.#settings);
-    if (why === undefined) this.#connections.add(socket, sent, "server", trusted);
-    const advice = why === undefined ? undefined : maybeClockAdvice(sent);
-    return advice === undefined ? why : `${why}; ${advice}`;
+    if (reason === undefined) {
+      this.#connections.add(socket, sent, "server", trusted);
+      return undefined;
+    }
+
+    const advice = maybeClockAdvice(sent);
+    return advice === undefined ? reason : `${reason}; ${advice}`;
   }
 }

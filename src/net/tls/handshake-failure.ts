@@ -1,6 +1,6 @@
 /** Converts handshake errors to Go's texts, which users of etcd look for in logs. */
 
-/** By the error code of OpenSSL or Node. */
+/** Go's texts, by the error code of OpenSSL or Node. */
 const GO_TEXTS: Readonly<Record<string, string>> = {
   ERR_SSL_HTTP_REQUEST: "tls: first record does not look like a TLS handshake",
   ERR_SSL_WRONG_VERSION_NUMBER: "tls: first record does not look like a TLS handshake",
@@ -12,17 +12,25 @@ const GO_TEXTS: Readonly<Record<string, string>> = {
 
 export interface HandshakeFailure {
   readonly text: string;
-  /** The client disconnected early, like the probes of a load balancer and canceled dials. */
+  /**
+   * Whether the client has merely disconnected early, as the probes of a load balancer and canceled
+   * dials do. That deserves no warning.
+   */
   readonly isEarlyDisconnect: boolean;
 }
 
-/** Go's clients send an alert, "bad certificate"; Node's cannot. */
+/**
+ * The text for a client that may have rejected the certificate. Go's clients send the alert "bad
+ * certificate" then, but Node's clients can only disconnect.
+ */
 const DISCONNECTED_AFTER_CERTIFICATE =
   "EOF: the client disconnected after receiving this member's certificate, perhaps as a bad certificate; check its authorities and its clock";
 
 /**
- * @param error of the server's `tlsClientError` @param suspectsCertificate whether a disconnect is
- *   attributed to the server's certificate
+ * Describes a failed handshake of an incoming connection.
+ *
+ * @param error the error of the server's `tlsClientError` event
+ * @param suspectsCertificate whether a disconnect is attributed to the server's certificate
  */
 export function handshakeFailure(error: Error, suspectsCertificate: boolean): HandshakeFailure {
   const {
@@ -38,7 +46,10 @@ export function handshakeFailure(error: Error, suspectsCertificate: boolean): Ha
   return { text: alertIn(error) ?? GO_TEXTS[code] ?? `tls: ${reason}`, isEarlyDisconnect: false };
 }
 
-/** The TLS alert that the other side sent; undefined if there was none. */
+/**
+ * Returns Go's text for the TLS alert that the other side has sent, or undefined if the error is no
+ * alert.
+ */
 export function alertIn({ code = "" }: NodeJS.ErrnoException): string | undefined {
   // OpenSSL's name contains the TLS version that introduced the alert.
   const alert = /(?:TLSV1\d*|SSLV3|SSL\/TLS)_ALERT_(.+)$/.exec(code)?.[1];

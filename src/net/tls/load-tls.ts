@@ -1,4 +1,21 @@
-/** Creates both sides of TLS from the settings. */
+/**
+ * TLS for the ports of a member, independent of the protocol above it (docs/operate/tls.md). This
+ * file assembles the parts from the settings.
+ *
+ * Walnut must accept exactly the certificates that etcd accepts, and OpenSSL's rules differ from
+ * Go's in both directions. So OpenSSL only performs the handshake, and its verdict on the other
+ * side's certificate is ignored. Each connection is verified by Go's rules (`x509/`) after its
+ * handshake, before anything is sent on it.
+ *
+ * The parts of a port are:
+ *
+ * - `CertificateFiles` has the port's own certificates and the trusted CAs. It reloads changed
+ *   files before each handshake, so a renewal needs no restart.
+ * - `ServerTls` verifies incoming connections, and `ClientTls` verifies outgoing connections.
+ * - `Revocations` has the revocation lists.
+ * - `VerifiedConnections` tracks the accepted connections. It closes them if their certificate is
+ *   revoked later, or their CA is removed.
+ */
 import type { Log } from "../../base/platform/log.ts";
 import { CertificateFiles } from "./certificate-files.ts";
 import { type CertificateLife, livesOf } from "./certificate-lives.ts";
@@ -8,15 +25,18 @@ import { RenewedServerTls, type ServerTls } from "./server-tls.ts";
 import { assertConsistent, type TlsSettings } from "./settings.ts";
 import { VerifiedConnections } from "./verified-connections.ts";
 
+/** The TLS of one port, in both directions. */
 export interface Tls {
   readonly server: ServerTls;
   readonly client: ClientTls;
   readonly connections: VerifiedConnections;
-  /** The certificates that are in use now. */
+  /** Returns the validity periods of the certificates that are in use now. */
   readonly lives: () => readonly CertificateLife[];
 }
 
 /**
+ * Loads the files that the settings name, and creates the TLS of a port.
+ *
  * @throws TlsError `TLS_INVALID` for unreadable files, a key that does not match, or invalid
  *   settings
  */
@@ -33,8 +53,8 @@ export function loadTls(settings: TlsSettings, log: Log): Tls {
 }
 
 /**
- * For a member without a certificate that dials others with one, as in a cluster with http and
- * https peer URLs.
+ * Creates only the outgoing side of TLS. It is for a member that has no certificate, but dials
+ * members that have one, as in a cluster with both http and https peer URLs.
  *
  * @throws TlsError `TLS_INVALID` if the authority's file is unreadable or invalid
  */

@@ -1,6 +1,7 @@
 /**
- * Checks a member's own certificates as its clients and peers will. A fault is only a warning,
- * because etcd starts with such files. No I/O.
+ * Checks a member's own certificates as its clients and peers will check them, so that a mistake
+ * shows in the member's log at once. A fault is only a warning, because etcd starts with such
+ * files. This file does no I/O.
  */
 import { describeError } from "../../base/errors.ts";
 import { maySign } from "./authority.ts";
@@ -23,8 +24,11 @@ export interface CertificateFault {
 }
 
 /**
- * All faults but the validity of the member's certificate itself, which has a warning of its own. @param
- * now milliseconds since 1970
+ * Returns the reasons for which others would reject the member's certificates, each reason once.
+ * The validity period of the member's certificate is not checked, because it has a warning of its
+ * own.
+ *
+ * @param now milliseconds since 1970
  */
 export function ownCertificateFaults(
   loaded: LoadedCertificates,
@@ -36,29 +40,35 @@ export function ownCertificateFaults(
   if (served === undefined || server === undefined) return [];
   const isPeer = served.port === "peer";
   const others = isPeer ? "other members" : "clients";
-  const faults = new Map<string, string>();
-  const check = (message: string, problemOf: () => string | undefined): void => {
+
+  const messagesByError = new Map<string, string>();
+  const check = (message: string, findProblem: () => string | undefined): void => {
     let error: string | undefined;
     try {
-      error = problemOf();
+      error = findProblem();
     } catch (cause) {
-      error = describeError(cause); // Go cannot parse the certificate
+      // Go would not be able to parse the certificate.
+      error = describeError(cause);
     }
-    if (error !== undefined && !faults.has(error)) faults.set(error, message);
+    if (error !== undefined) messagesByError.getOrInsert(error, message);
   };
-  const checkPair = (pair: Pair, purpose: Purpose): void =>
-    check(
-      `${others} will reject this member's certificate as that of a ${purpose}; replace ${own === undefined ? "it" : "its authority"}, or correct the trusted authorities`,
-      () => {
-        const sent = chainOf(pair);
-        const notAllowed = isPeer ? allowedNamesProblem(sent[0]!.x509, settings) : undefined;
-        return trustProblem(sent, loaded, isPeer, purpose, now) ?? notAllowed;
-      },
-    );
+
+  // 1. Check the chains. A member is also a client of its peers, if they ask for certificates.
+  const checkPair = (pair: Pair, purpose: Purpose): void => {
+    const culprit = own === undefined ? "it" : "its authority";
+    const message = `${others} will reject this member's certificate as that of a ${purpose}; replace ${culprit}, or correct the trusted authorities`;
+    check(message, () => {
+      const sent = chainOf(pair);
+      const notAllowed = isPeer ? allowedNamesProblem(sent[0]!.x509, settings) : undefined;
+      return trustProblem(sent, loaded, isPeer, purpose, now) ?? notAllowed;
+    });
+  };
   checkPair(server, "server");
   const requiresCertificates =
     settings.clientCertificateRequired === true || settings.trustedAuthority !== undefined;
   if (isPeer && requiresCertificates) checkPair(client ?? server, "client");
+
+  // 2. Check that the certificate is valid for each host under which the member is reached.
   for (const host of served.hosts) {
     const remedy =
       own === undefined || maySign(own.signer, host)
@@ -69,18 +79,16 @@ export function ownCertificateFaults(
       () => hostProblem(chainOf(server)[0]!.x509, host),
     );
   }
-  return [...faults].map(([error, message]) => ({ message, error }));
+
+  return [...messagesByError].map(([error, message]) => ({ message, error }));
 }
 
+/** Parses the certificates that a member sends in a handshake, with its own certificate first. */
 function chainOf({ cert }: Pair): ParsedCertificate[] {
   return pemBlocks(Buffer.from(cert)).map(({ bytes }) => parseCertificate(bytes));
 }
 
-/**
- * Members trust the same authorities. Those of clients are unknown, since the port's file is for
- * the clients' own certificates: so the chain is followed as far as it is at hand, and its end is
- * trusted.
- */
+/** Returns why the other side would not trust a chain, or undefined if it would. */
 function trustProblem(
   sent: readonly ParsedCertificate[],
   { authorities }: LoadedCertificates,
@@ -88,21 +96,24 @@ function trustProblem(
   purpose: Purpose,
   now: number,
 ): string | undefined {
+  // Choose a time within the certificate's validity period, which is checked elsewhere.
   const { notBefore, notAfter } = sent[0]!;
   const time = new Date(Math.min(Math.max(now, notBefore.getTime()), notAfter.getTime()));
-  if (isPeer && authorities.pem.length > 0) {
+
+  // All members trust the same CAs, so a peer verifies the chain with this member's file.
+  const hasAuthorityFile = authorities.pem.length > 0;
+  if (isPeer && hasAuthorityFile) {
     return chainProblem({ sent, trusted: authorities.trusted, purpose, now: time });
   }
-  // The system's authorities take long to load.
-  const known = authorities.pem.length > 0 ? authorities.trusted : new TrustedCertificates([]);
+
+  // Which CAs a client trusts is unknown, because the port's file is for the clients' own
+  // certificates. So follow the chain as far as it is at hand, and trust its end. The system's CAs
+  // are not consulted, because they take long to load.
+  const known = hasAuthorityFile ? authorities.trusted : new TrustedCertificates([]);
   const last = sent.at(-1)!;
   const hasIssuer = known
     .withSubject(last.issuer)
     .some(({ x509 }) => last.x509.verify(x509.publicKey));
-  return chainProblem({
-    sent,
-    trusted: hasIssuer ? known : new TrustedCertificates([last]),
-    purpose,
-    now: time,
-  });
+  const trusted = hasIssuer ? known : new TrustedCertificates([last]);
+  return chainProblem({ sent, trusted, purpose, now: time });
 }

@@ -1,5 +1,5 @@
 /**
- * Keeps a removed authority out, even if an older copy of its file returns.
+ * Keeps a removed CA untrusted, even if an older copy of the file of trusted CAs comes back.
  *
  * `walnut authority remove` leaves a line in the file of trusted authorities, which every reader of
  * PEM ignores:
@@ -18,16 +18,21 @@ import { pemBlocks } from "./x509/pem.ts";
 
 const REMOVAL_LINE = /^# removed authority: ([0-9a-f]{64})\s*$/gm;
 
-/** The lines for the top of a file: those that it has already, and one for each certificate. */
+/**
+ * Returns the removal lines for the top of a file: the lines that it already has, and a new line
+ * for each removed certificate (in DER).
+ */
 export function removalLines(file: Uint8Array, removedCertificates: readonly Uint8Array[]): string {
   const fingerprints = [...removalsIn(file), ...removedCertificates.map(fingerprintOf)];
   return fingerprints.map((fingerprint) => `# removed authority: ${fingerprint}\n`).join("");
 }
 
 /**
- * Adds the removals in a file to the known ones, and checks its certificates against all of them.
+ * Adds the removals that a file notes to the known removals, and checks the file's certificates
+ * against all of them.
  *
- * @throws TlsError `TLS_INVALID`
+ * @param name the file's name, for the error
+ * @throws TlsError `TLS_INVALID` if the file contains a removed CA
  */
 export function rejectRemovedAuthorities(
   name: string,
@@ -45,6 +50,7 @@ export function rejectRemovedAuthorities(
   );
 }
 
+/** Returns the fingerprints in a file's removal lines. */
 function removalsIn(file: Uint8Array): string[] {
   return [...decodeTextFile(file).text.matchAll(REMOVAL_LINE)].map(
     ([, fingerprint]) => fingerprint!,

@@ -1,6 +1,15 @@
 /**
- * Says which certificates a port rejects as revoked, and reloads its lists when their files change.
- * `revocation-list.ts` has their format.
+ * Decides which certificates a port rejects as revoked. It reloads the revocation lists when their
+ * files change; `revocation-list.ts` has their format. There are two kinds of lists:
+ *
+ * - The configured list (`--client-crl-file` or `--peer-crl-file`) must exist. As in etcd, only its
+ *   current content counts.
+ * - The optional lists, such as that of a cluster directory, may be missing. A serial number that
+ *   has once been in such a list stays revoked, so that a copy of an older directory makes no
+ *   certificate valid again.
+ *
+ * While any list is unreadable, every new client is rejected, because the list could contain any
+ * certificate.
  */
 import type { X509Certificate } from "node:crypto";
 import { describeError } from "../../base/errors.ts";
@@ -14,17 +23,15 @@ import type { KnownRevocations, PemSource, TlsSettings } from "./settings.ts";
 
 const NO_SERIALS: ReadonlySet<string> = new Set();
 
-/**
- * The revocation lists of a port. What an optional list has had stays revoked, so that a copy of an
- * older folder revives no certificate.
- */
+/** The revocation lists of a port. */
 export class Revocations {
-  readonly #given: RevocationList | undefined;
-  readonly #optional: readonly OptionalList[];
+  readonly #configuredList: RevocationList | undefined;
+  readonly #optionalLists: readonly OptionalList[];
+  /** All serial numbers that the optional lists have ever contained. */
   readonly #known: KnownRevocations;
   readonly #log: Pick<Log, "warn">;
-  /** The contents of the optional lists when they were last compared with the known serial numbers. */
-  #compared: readonly ReadonlySet<string>[] = [];
+  /** The content of each optional list at the last `reload`, by which a change is detected. */
+  #lastListed: readonly ReadonlySet<string>[] = [];
 
   constructor(settings: TlsSettings, log: Pick<Log, "warn">) {
     const {
@@ -32,44 +39,54 @@ export class Revocations {
       optionalRevocationList: paths = [],
       knownRevocations = inMemory(),
     } = settings;
-    this.#given = revocationList && new RevocationList(revocationList);
-    this.#optional = [paths].flat().map((path) => new OptionalList(path));
+    this.#configuredList =
+      revocationList === undefined ? undefined : new RevocationList(revocationList);
+    this.#optionalLists = [paths].flat().map((path) => new OptionalList(path));
     this.#known = knownRevocations;
     this.#log = log;
   }
 
   /**
-   * The serial numbers in the optional lists at the last `reload`, and those that the lists no
-   * longer contain.
+   * Returns the serial numbers that the optional lists had at the last `reload`, and the numbers
+   * that they once had but have lost.
    */
   report(): Pick<PortCertificates, "revoked" | "revokedEarlier"> {
-    const revoked = new Set(this.#optional.flatMap(({ listed }) => [...listed]));
-    return { revoked: [...revoked], revokedEarlier: this.#lost() };
+    const revoked = new Set(this.#optionalLists.flatMap(({ listed }) => [...listed]));
+    return { revoked: [...revoked], revokedEarlier: this.#lostSerials() };
   }
 
-  /** Reads the lists that have changed. @returns why one of them cannot be read */
+  /**
+   * Reads the lists that have changed. Returns why a list cannot be read, or undefined if all are
+   * readable.
+   */
   reload(): string | undefined {
-    const ofGiven = this.#given?.reload();
-    const ofOptional = this.#optional.map((list) => list.reload()).find((why) => why !== undefined);
-    const changed = this.#optional.filter(({ listed }, at) => listed !== this.#compared[at]);
-    this.#compared = this.#optional.map(({ listed }) => listed);
-    this.#known.keep(
-      changed
-        .flatMap(({ listed }) => [...listed])
-        .filter((serial) => !this.#known.serials.has(serial)),
+    const configuredProblem = this.#configuredList?.reload();
+    const optionalProblems = this.#optionalLists.map((list) => list.reload());
+    const optionalProblem = optionalProblems.find((problem) => problem !== undefined);
+
+    // Remember the new serial numbers of the optional lists that have changed.
+    const changed = this.#optionalLists.filter(
+      ({ listed }, index) => listed !== this.#lastListed[index],
     );
-    if (changed.length > 0 && ofOptional === undefined) this.#warnOfLost(changed[0]!.path);
-    return ofGiven ?? ofOptional;
+    this.#lastListed = this.#optionalLists.map(({ listed }) => listed);
+    const newSerials = changed
+      .flatMap(({ listed }) => [...listed])
+      .filter((serial) => !this.#known.serials.has(serial));
+    this.#known.keep(newSerials);
+
+    if (changed.length > 0 && optionalProblem === undefined) this.#warnOfLost(changed[0]!.path);
+    return configuredProblem ?? optionalProblem;
   }
 
-  #lost(): string[] {
+  /** Returns the known serial numbers that no optional list contains any more. */
+  #lostSerials(): string[] {
     return [...this.#known.serials].filter(
-      (serial) => !this.#optional.some(({ listed }) => listed.has(serial)),
+      (serial) => !this.#optionalLists.some(({ listed }) => listed.has(serial)),
     );
   }
 
   #warnOfLost(path: string): void {
-    const certificates = this.#lost().length;
+    const certificates = this.#lostSerials().length;
     if (certificates === 0) return;
     this.#log.warn(
       "the revocation list has lost certificates; this member still rejects them, but a new one would not",
@@ -81,9 +98,12 @@ export class Revocations {
     );
   }
 
-  /** The serial number of one of these certificates that was revoked at the last `reload`. */
+  /**
+   * Returns the serial number of the first of these certificates that was revoked at the last
+   * `reload`, or undefined if none was.
+   */
   maybeRevoked(certificates: readonly X509Certificate[]): string | undefined {
-    const lists = [this.#given?.serials ?? NO_SERIALS, this.#known.serials].filter(
+    const lists = [this.#configuredList?.serials ?? NO_SERIALS, this.#known.serials].filter(
       ({ size }) => size > 0,
     );
     if (lists.length === 0) return undefined;
@@ -92,29 +112,36 @@ export class Revocations {
       .find((serial) => lists.some((serials) => serials.has(serial)));
   }
 
-  /** Why a client with these certificates is rejected; undefined if none is revoked. */
+  /**
+   * Reloads the lists, and returns why a client with these certificates is rejected, or undefined
+   * if it is not.
+   */
   rejectionReason(certificates: readonly X509Certificate[]): string | undefined {
-    const unreadable = this.reload(); // such a list could contain any certificate
-    const revoked = this.maybeRevoked(certificates);
-    return (
-      unreadable ??
-      (revoked === undefined ? undefined : `transport: certificate serial ${revoked} revoked`)
-    );
+    const unreadableReason = this.reload();
+    if (unreadableReason !== undefined) return unreadableReason;
+    const serial = this.maybeRevoked(certificates);
+    return serial === undefined ? undefined : `transport: certificate serial ${serial} revoked`;
   }
 }
 
+/** Returns a record of revocations that does not outlive the process. */
 function inMemory(): KnownRevocations {
   const serials = new Set<string>();
-  return { serials, keep: (added) => added.forEach((serial) => serials.add(serial)) };
+  return {
+    serials,
+    keep(added) {
+      for (const serial of added) serials.add(serial);
+    },
+  };
 }
 
-/** The list of a cluster directory, which may be missing. */
+/** A revocation list whose file may be missing, in which case the list is empty. */
 class OptionalList {
   readonly path: string;
   readonly #file: RevocationList;
   /**
-   * The serial numbers that the file had when it was last readable. The same set until the file
-   * changes.
+   * The serial numbers that the file had when it was last readable. The set is the same object
+   * until the file changes.
    */
   listed = NO_SERIALS;
 
@@ -123,12 +150,18 @@ class OptionalList {
     this.#file = new RevocationList({ path });
   }
 
-  /** @returns why the file cannot be read */
+  /**
+   * Reads the file if it has changed. Returns why it cannot be read, or undefined if it is readable
+   * or missing.
+   */
   reload(): string | undefined {
-    const exists = this.#file.mayExist;
-    const why = exists ? this.#file.reload() : undefined;
-    if (why === undefined) this.listed = exists ? this.#file.serials : NO_SERIALS;
-    return why;
+    if (!this.#file.mayExist) {
+      this.listed = NO_SERIALS;
+      return undefined;
+    }
+    const problem = this.#file.reload();
+    if (problem === undefined) this.listed = this.#file.serials;
+    return problem;
   }
 }
 
@@ -136,10 +169,14 @@ class OptionalList {
 class RevocationList {
   readonly #source: PemSource;
   readonly #files: RenewedFiles;
-  #texts: readonly Buffer[] | undefined;
   /**
-   * The serial numbers of the last valid content: a file that is deleted or damaged revives no
-   * certificate.
+   * The file's contents from which `serials` was parsed. It is undefined while the file is invalid,
+   * so that each `reload` reports the error again.
+   */
+  #contents: readonly Buffer[] | undefined;
+  /**
+   * The serial numbers of the last valid content. A file that is deleted or damaged therefore makes
+   * no certificate valid again.
    */
   serials = NO_SERIALS;
 
@@ -152,25 +189,25 @@ class RevocationList {
     return this.#files.mayExist;
   }
 
-  /** @returns why the file cannot be read */
+  /** Reads the file if it has changed. Returns why it cannot be read, or undefined if it is valid. */
   reload(): string | undefined {
     try {
-      this.#renew();
+      this.#parseIfChanged();
       return undefined;
     } catch (error) {
       return describeError(error);
     }
   }
 
-  #renew(): void {
-    const texts = this.#files.current();
-    if (texts === this.#texts) return;
-    this.#texts = undefined;
+  #parseIfChanged(): void {
+    const contents = this.#files.current();
+    if (contents === this.#contents) return;
+    this.#contents = undefined;
     try {
-      this.serials = revokedSerials(texts[0]!);
+      this.serials = revokedSerials(contents[0]!);
     } catch (cause) {
       throw invalid(`${describeSource(this.#source)}: ${describeError(cause)}`, cause);
     }
-    this.#texts = texts;
+    this.#contents = contents;
   }
 }

@@ -17,80 +17,58 @@
  * - A certificate cannot be replaced later: renegotiation is disabled, as in Go.
  */
 import { constants, type X509Certificate } from "node:crypto";
-import type { Socket } from "node:net";
 import type { SecureContextOptions, Server, TlsOptions, TLSSocket } from "node:tls";
-import { remoteHost, remoteText } from "../../base/addresses/addresses.ts";
+import { remoteHost } from "../../base/addresses/addresses.ts";
 import { describeError } from "../../base/errors.ts";
 import type { Log } from "../../base/platform/log.ts";
 import { wallNow } from "../../base/platform/node/real-time.ts";
-import { IS_BUN } from "../../base/platform/node/runtime.ts";
 import type { CertificateFiles } from "./certificate-files.ts";
 import { commonNameOf, clientAddressProblem, allowedNamesProblem } from "./certificate-names.ts";
-import { subjectOf } from "./certificate-summary.ts";
 import { cipherList, SIGNATURE_ALGORITHMS } from "./cipher-suites.ts";
-import { handshakeFailure } from "./handshake-failure.ts";
 import type { LoadedCertificates } from "./loaded-certificates.ts";
-import { serialOf } from "./revocation-list.ts";
 import type { TlsSettings } from "./settings.ts";
 import { type VerifiedChain, VerifiedChains } from "./verified-chains.ts";
 import type { VerifiedConnections } from "./verified-connections.ts";
-import { maybeClockAdvice, sentBy } from "./x509/connection.ts";
+import { versionProblem, versionsOf } from "./versions.ts";
+import { sentBy } from "./x509/connection.ts";
 import { hostsOf } from "./x509/hosts.ts";
+
+/**
+ * Why a client is rejected, or undefined if it is accepted. It is a promise only if a name must be
+ * resolved.
+ */
+type Verdict = string | undefined | Promise<string | undefined>;
 
 /** TLS for incoming connections. */
 export interface ServerTls {
+  /** Returns the options for creating a TLS server. */
   options(): TlsOptions;
-  /** Reloads changed files; called before each handshake. */
+  /**
+   * Gives a server the current certificates if the files have changed. Call it before each
+   * handshake.
+   */
   refresh(server: Server): void;
   /**
-   * Why the client's certificate is rejected; undefined if it is accepted. Synchronous unless a
-   * name must be resolved.
+   * Verifies a client after its handshake. Returns why it is rejected, or undefined if it is
+   * accepted. The result is a promise only if a name must be resolved.
    */
-  rejectionReason(socket: TLSSocket): string | undefined | Promise<string | undefined>;
-  /** Common name of the client's certificate; undefined if none was requested. */
+  rejectionReason(socket: TLSSocket): Verdict;
+  /**
+   * Returns the common name of the client's certificate, or undefined if no certificate was
+   * requested.
+   */
   commonName(socket: TLSSocket): string | undefined;
 }
 
-/** Node's names of the versions. Older versions are always disabled, as in etcd. */
-export function versionsOf({
-  minVersion,
-  maxVersion,
-}: Pick<TlsSettings, "minVersion" | "maxVersion">): Pick<
-  SecureContextOptions,
-  "minVersion" | "maxVersion"
-> {
-  const node = { "TLS1.2": "TLSv1.2", "TLS1.3": "TLSv1.3" } as const;
-  return {
-    minVersion: node[minVersion ?? "TLS1.2"],
-    ...(maxVersion === undefined ? {} : { maxVersion: node[maxVersion] }),
-  };
-}
-
 /**
- * Why a connection's version is not allowed. Node enforces the limits in the handshake, but Bun
- * ignores them.
- */
-export function versionProblem(
-  socket: TLSSocket,
-  settings: Pick<TlsSettings, "minVersion" | "maxVersion">,
-): string | undefined {
-  if (!IS_BUN) return undefined;
-  const { minVersion = "TLSv1.2", maxVersion = "TLSv1.3" } = versionsOf(settings);
-  const version = socket.getProtocol() ?? "no version";
-  // The names sort like the versions.
-  if (version >= minVersion && version <= maxVersion) return undefined;
-  return `tls: the connection uses ${version}, but only ${minVersion} to ${maxVersion} are allowed`;
-}
-
-/**
- * Accepts connections that OpenSSL's verification would reject, because `rejectionReason` verifies
- * them. Clients without a certificate are still rejected during the handshake, with an alert, which
- * `rejectUnauthorized: false` would prevent.
+ * Makes a server accept the certificates that OpenSSL's verification would reject, because
+ * `rejectionReason` verifies them instead. A client without any certificate must still be rejected
+ * during the handshake, with an alert, which `rejectUnauthorized: false` would prevent.
  *
- * Node has no option for this combination. But it reads this field of a connection after the
- * handshake, and passes the connection to `keylog` listeners before that. If a version of Node does
- * not have the field, OpenSSL's verification applies in addition, so no further clients are
- * accepted.
+ * Node has no option for this combination. But it reads the connection's field
+ * `_rejectUnauthorized` after the handshake, and passes the connection to `keylog` listeners before
+ * that. If a version of Node lacks the field, this fails safe: OpenSSL's verification then applies
+ * in addition to Walnut's.
  */
 function ignoreOpenSslResult(server: Server): void {
   server.on("keylog", (_secrets, socket) => {
@@ -98,14 +76,16 @@ function ignoreOpenSslResult(server: Server): void {
   });
 }
 
+/** A `ServerTls` that uses the current contents of the certificate files for each handshake. */
 export class RenewedServerTls implements ServerTls {
   readonly #settings: TlsSettings;
   readonly #files: CertificateFiles;
   readonly #connections: VerifiedConnections;
   readonly #chains = new VerifiedChains();
-  readonly #chainOf = new WeakMap<TLSSocket, VerifiedChain>();
-  /** The files that each server currently uses. */
-  readonly #used = new WeakMap<Server, LoadedCertificates>();
+  /** The trusted chain of each connection, which caches its common name. */
+  readonly #chainsBySocket = new WeakMap<TLSSocket, VerifiedChain>();
+  /** The certificates that each server currently uses. */
+  readonly #certificatesInUse = new WeakMap<Server, LoadedCertificates>();
 
   constructor(
     settings: TlsSettings,
@@ -116,9 +96,11 @@ export class RenewedServerTls implements ServerTls {
     this.#settings = settings;
     this.#files = files;
     this.#connections = connections;
-    const why = connections.revocations.reload();
-    if (why !== undefined) {
-      log.warn("all clients are rejected until the revocation list can be read", { error: why });
+    const problem = connections.revocations.reload();
+    if (problem !== undefined) {
+      log.warn("all clients are rejected until the revocation list can be read", {
+        error: problem,
+      });
     }
   }
 
@@ -130,141 +112,112 @@ export class RenewedServerTls implements ServerTls {
   options(): TlsOptions {
     const required = this.#requiresCertificates;
     return {
-      ...this.#context(this.#files.current()),
+      ...this.#contextOptions(this.#files.current()),
       requestCert: required,
       rejectUnauthorized: required,
     };
   }
 
-  #context({ server, authorities }: LoadedCertificates): SecureContextOptions {
+  #contextOptions({ server, authorities }: LoadedCertificates): SecureContextOptions {
+    // A resumed session would skip the verification of the client's certificate.
+    const ticketOption = this.#requiresCertificates ? constants.SSL_OP_NO_TICKET : 0;
     return {
       ...server,
-      ca: [...authorities.pem], // sent to clients, which may choose their certificate accordingly
+      // The names of these CAs are sent to clients, which may choose their certificate accordingly.
+      ca: [...authorities.pem],
       sigalgs: SIGNATURE_ALGORITHMS,
       ...versionsOf(this.#settings),
       ciphers: cipherList(this.#settings.cipherSuites ?? []),
       honorCipherOrder: true,
-      secureOptions:
-        constants.SSL_OP_NO_RENEGOTIATION |
-        (this.#requiresCertificates ? constants.SSL_OP_NO_TICKET : 0),
+      secureOptions: constants.SSL_OP_NO_RENEGOTIATION | ticketOption,
     };
   }
 
   refresh(server: Server): void {
-    const material = this.#files.current();
-    const used = this.#used.get(server);
-    if (used === material) return;
-    if (used === undefined && this.#requiresCertificates) ignoreOpenSslResult(server);
-    this.#used.set(server, material);
-    server.setSecureContext(this.#context(material));
+    const loaded = this.#files.current();
+    const used = this.#certificatesInUse.get(server);
+    if (used === loaded) return;
+
+    const isNewServer = used === undefined;
+    if (isNewServer && this.#requiresCertificates) ignoreOpenSslResult(server);
+    this.#certificatesInUse.set(server, loaded);
+    server.setSecureContext(this.#contextOptions(loaded));
   }
 
-  rejectionReason(socket: TLSSocket): string | undefined | Promise<string | undefined> {
+  rejectionReason(socket: TLSSocket): Verdict {
     const wrongVersion = versionProblem(socket, this.#settings);
     if (wrongVersion !== undefined) return wrongVersion;
     // Ignore certificates that were not requested.
     if (!this.#requiresCertificates) return undefined;
+
     try {
-      const why = this.#verify(socket);
-      return why instanceof Promise ? why.catch(describeError) : why;
+      const verdict = this.#verify(socket);
+      return verdict instanceof Promise ? verdict.catch(describeError) : verdict;
     } catch (error) {
-      return describeError(error); // an exception would end the process
+      // An exception must not escape, because it would end the process.
+      return describeError(error);
     }
   }
 
-  #verify(socket: TLSSocket): string | undefined | Promise<string | undefined> {
+  #verify(socket: TLSSocket): Verdict {
     const received = sentBy(socket);
     if (received.length === 0) return "tls: client didn't provide a certificate";
+
+    // 1. The chain must lead to a trusted CA.
     const { trusted } = this.#files.current().authorities;
     const chain = this.#chains.verify(received, trusted, wallNow());
-    const sent = typeof chain === "string" ? received : chain.sent;
-    const certificate = sent[0]!;
-    if (typeof chain !== "string") this.#chainOf.set(socket, chain);
-    const why =
-      typeof chain === "string" ? chain : allowedNamesProblem(certificate, this.#settings);
-    if (why !== undefined) {
-      this.#connections.addRejected(socket, sent, trusted);
-      return why;
+    if (typeof chain === "string") {
+      this.#connections.addRejected(socket, received, trusted);
+      return chain;
     }
-    const conclude = (whyElsewhere: string | undefined): string | undefined => {
-      const reason = whyElsewhere ?? this.#connections.revocations.rejectionReason(sent);
+    this.#chainsBySocket.set(socket, chain);
+    // From here on, use the cached certificates, so that the received copies can be freed.
+    const { sent } = chain;
+    const certificate = sent[0]!;
+
+    // 2. The certificate must have an allowed name.
+    const nameProblem = allowedNamesProblem(certificate, this.#settings);
+    if (nameProblem !== undefined) {
+      this.#connections.addRejected(socket, sent, trusted);
+      return nameProblem;
+    }
+
+    // 3. It must match the client's address, and must not be revoked. The revocation lists are
+    //    checked last, because they may change while a name is resolved.
+    const conclude = (addressReason: string | undefined): string | undefined => {
+      const reason = addressReason ?? this.#connections.revocations.rejectionReason(sent);
       if (reason === undefined) this.#connections.add(socket, sent, "client", trusted);
       return reason;
     };
-    const elsewhere =
-      this.#settings.anyClientAddress === true ? undefined : whyNotFrom(certificate, socket);
-    return elsewhere instanceof Promise ? elsewhere.then(conclude) : conclude(elsewhere);
+    if (this.#settings.anyClientAddress === true) return conclude(undefined);
+    const addressVerdict = socketAddressProblem(certificate, socket);
+    return addressVerdict instanceof Promise
+      ? addressVerdict.then(conclude)
+      : conclude(addressVerdict);
   }
 
   commonName(socket: TLSSocket): string | undefined {
-    const chain = this.#chainOf.get(socket);
+    const chain = this.#chainsBySocket.get(socket);
     if (chain !== undefined) {
       chain.commonName ??= commonNameOf(chain.sent[0]!);
       return chain.commonName;
     }
-    const certificate = this.#requiresCertificates ? socket.getPeerX509Certificate() : undefined;
-    return certificate && commonNameOf(certificate);
+    if (!this.#requiresCertificates) return undefined;
+    const certificate = socket.getPeerX509Certificate();
+    return certificate === undefined ? undefined : commonNameOf(certificate);
   }
 }
 
-/** Like `clientAddressProblem`, but also for unix sockets, whose clients have no address. */
-function whyNotFrom(
-  certificate: X509Certificate,
-  socket: TLSSocket,
-): ReturnType<typeof clientAddressProblem> {
+/**
+ * Like `clientAddressProblem`, but also handles unix sockets. Their clients have no address, so
+ * only a certificate without hosts matches.
+ */
+function socketAddressProblem(certificate: X509Certificate, socket: TLSSocket): Verdict {
   const address = remoteHost(socket);
   if (address !== undefined) return clientAddressProblem(certificate, address);
+
   const { names, addresses } = hostsOf(certificate);
-  const valid = [...addresses, ...names].join(", ");
-  return valid === ""
-    ? undefined
-    : `x509: certificate is valid for ${valid}, and the client has no address`;
-}
-
-/**
- * Logs a rejected client with etcd's fields, and says which certificate it has sent.
- *
- * @param error of the handshake, or the reason for rejecting the certificate
- * @param persists whether handshakes keep failing. A client that disconnects after it has received
- *   the certificate has usually canceled its dial, so this is a warning only then.
- */
-export function logRejectedConnection(
-  log: Pick<Log, "warn" | "debug">,
-  message: string,
-  socket: TLSSocket,
-  error: Error | string,
-  persists = false,
-): void {
-  const { text, isEarlyDisconnect } =
-    typeof error === "string"
-      ? { text: error, isEarlyDisconnect: false }
-      : handshakeFailure(error, persists && hasSentCertificate(socket));
-  const certificate = socket.destroyed ? undefined : socket.getPeerX509Certificate();
-  const { servername } = socket as { readonly servername?: string | false | null };
-  const hosts = certificate === undefined ? undefined : hostsOf(certificate);
-  const advice = certificate === undefined ? undefined : maybeClockAdvice([certificate]);
-  const fields = {
-    "remote-addr": remoteOf(socket),
-    "server-name": typeof servername === "string" ? servername : "",
-    ...(hosts === undefined ? {} : { "ip-addresses": hosts.addresses, "dns-names": hosts.names }),
-    ...(certificate && { subject: subjectOf(certificate), serial: serialOf(certificate) }),
-    error: text,
-    ...(advice === undefined ? {} : { advice }),
-  };
-  if (isEarlyDisconnect) log.debug(message, fields);
-  else log.warn(message, fields);
-}
-
-/** Whether the client has received an answer to its ClientHello. */
-function hasSentCertificate(socket: TLSSocket): boolean {
-  return ((socket as { readonly _parent?: Socket | null })._parent?.bytesWritten ?? 0) > 0;
-}
-
-/**
- * A TLS socket loses its remote address when it is closed; the underlying socket keeps it if it was
- * read before.
- */
-function remoteOf(socket: TLSSocket): string {
-  const below = (socket as { readonly _parent?: Socket | null })._parent ?? socket;
-  return below.remoteAddress === undefined ? "" : remoteText(below);
+  const hosts = [...addresses, ...names].join(", ");
+  if (hosts === "") return undefined;
+  return `x509: certificate is valid for ${hosts}, and the client has no address`;
 }

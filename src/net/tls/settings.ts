@@ -2,73 +2,99 @@
 import { cipherList } from "./cipher-suites.ts";
 import { invalid } from "./errors.ts";
 
-/** A file, or its content. */
+/** The path of a file, or the file's content. */
 export type PemSource = { readonly path: string } | { readonly pem: string };
 
-/** The names in etcd's flags. */
+/** A version of TLS, as etcd's flags name it. */
 export type TlsVersion = "TLS1.2" | "TLS1.3";
 
 /**
- * What a port has ever seen withdrawn: the serial numbers in its optional revocation lists, or the
- * fingerprints of removed authorities.
+ * A record of everything that a port has ever seen withdrawn. It only grows. One record holds the
+ * serial numbers from the optional revocation lists, and another the fingerprints of removed CAs.
  */
 export interface KnownRevocations {
+  /** The serial numbers or fingerprints, in hexadecimal. */
   readonly serials: ReadonlySet<string>;
-  /** Called at each look at the lists, with the numbers that are new; mostly there are none. */
+  /**
+   * Adds numbers to the record. It is called at each check of the files, mostly with no new number,
+   * so that a stored record can repeat a failed write.
+   */
   keep(serials: readonly string[]): void;
 }
 
+/** The TLS settings of one port. */
 export interface TlsSettings {
-  /** For incoming connections, and for outgoing ones unless there is a client certificate. */
+  /**
+   * The certificate for incoming connections. Outgoing connections use it, too, unless
+   * `clientCertificate` is set.
+   */
   readonly certificate?: PemSource;
   readonly key?: PemSource;
   /**
-   * Instead of certificates and keys: the key of an authority in `trustedAuthority`, with which
-   * they are issued for these hosts.
+   * Makes the member issue its own certificates for these hosts, instead of reading them from
+   * files. `key` is the private key of a CA in `trustedAuthority`.
    */
   readonly issuing?: { readonly key: PemSource; readonly hosts: readonly string[] };
   /**
-   * The port of a member, and the hosts for which its certificate should be valid. If set, the
-   * member checks its own certificates.
+   * Which port of a member this is, and the hosts for which its certificate should be valid. If
+   * set, the member checks its own certificates and warns of faults.
    */
   readonly served?:
     | { readonly port: "client" | "peer"; readonly hosts: readonly string[] }
     | undefined;
+  /** A separate certificate for outgoing connections. */
   readonly clientCertificate?: PemSource;
   readonly clientKey?: PemSource;
-  /** Certificates of the trusted authorities; the system's by default. */
+
+  /** The certificates of the trusted CAs. By default the system's CAs are trusted. */
   readonly trustedAuthority?: PemSource;
-  /** Whether clients need a certificate. Also implied by a trusted authority. */
+  /** Whether clients need a certificate. Setting `trustedAuthority` implies this. */
   readonly clientCertificateRequired?: boolean;
-  /** Revoked certificates in DER or PEM, which are rejected. */
+  /** A list of revoked certificates, in DER or PEM. */
   readonly revocationList?: PemSource;
   /** The paths of further revocation lists, which need not exist. */
   readonly optionalRevocationList?: string | readonly string[];
-  /** Where their serial numbers are kept; by default in memory. */
-  readonly knownRevocations?: KnownRevocations;
-  /** Where the authorities that were removed from `trustedAuthority` are kept. */
-  readonly removedAuthorities?: KnownRevocations;
   /**
-   * Accepted common names of the other side's certificate. Cannot be combined with
+   * Records the serial numbers that the optional lists have ever contained. By default they are
+   * kept only in memory.
+   */
+  readonly knownRevocations?: KnownRevocations;
+  /** Records the CAs that were removed from `trustedAuthority`. */
+  readonly removedAuthorities?: KnownRevocations;
+
+  /**
+   * The other side's certificate must have one of these common names. This cannot be combined with
    * `allowedHostnames`.
    */
   readonly allowedNames?: readonly string[];
   /** The other side's certificate must be valid for one of these hosts or addresses. */
   readonly allowedHostnames?: readonly string[];
-  /** Accepts client certificates for other addresses than the client's. */
+  /**
+   * Accepts a client's certificate even if its hosts do not match the address that the client
+   * connects from.
+   */
   readonly anyClientAddress?: boolean;
   /** Disables the verification of server certificates, for self-signed certificates. */
   readonly unverified?: boolean;
   /** The name for which server certificates must be valid, instead of the URL's host. */
   readonly serverName?: string;
-  /** Go's names; Go's default if empty. The suites of TLS 1.3 are always enabled. */
+
+  /**
+   * The cipher suites, by Go's names. An empty list means Go's default. The suites of TLS 1.3 are
+   * always enabled.
+   */
   readonly cipherSuites?: readonly string[];
-  /** Default: TLS 1.2. */
+  /** The default is TLS 1.2. */
   readonly minVersion?: TlsVersion;
   readonly maxVersion?: TlsVersion;
 }
 
-/** @throws TlsError `TLS_INVALID` */
+/**
+ * Checks the settings that can be checked without reading a file.
+ *
+ * @throws TlsError `TLS_INVALID` if settings contradict each other, or a suite or version is
+ *   unknown
+ */
 export function assertConsistent(settings: TlsSettings): void {
   const {
     allowedNames,
@@ -85,12 +111,17 @@ export function assertConsistent(settings: TlsSettings): void {
   if ((clientCertificate === undefined) !== (clientKey === undefined)) {
     throw invalid("a client certificate and its key must be set together: set both or neither");
   }
+
+  // This throws for an unknown or unsupported suite.
   cipherList(cipherSuites);
-  const why = versionsProblem(settings);
-  if (why !== undefined) throw invalid(why);
+  const problem = versionsProblem(settings);
+  if (problem !== undefined) throw invalid(problem);
 }
 
-/** etcd's error for an invalid combination of versions; undefined if it is valid. */
+/**
+ * Returns etcd's error text for an unknown version or an invalid combination of versions and
+ * suites, or undefined if they are valid.
+ */
 export function versionsProblem({
   minVersion = "",
   maxVersion = "",

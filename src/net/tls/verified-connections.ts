@@ -1,9 +1,13 @@
 /**
- * The connections of a port, by the certificate of the other side. They are closed when it is
- * revoked, or its authority is no longer trusted.
+ * Tracks the verified connections of a port, by the certificate of the other side. This serves two
+ * purposes:
  *
- * Invariant: a file that is being copied closes nothing. The authorities must be the same at two
- * checks in a row, and a revocation list must be valid.
+ * - A connection can live for months, so verifying its handshake is not enough. Connections are
+ *   closed when their certificate is revoked, or when its CA is no longer trusted.
+ * - `walnut doctor` and other commands ask which certificates are in use.
+ *
+ * Invariant: a file that is in the middle of being copied closes no connection. The trusted CAs
+ * must be the same at two checks in a row, and a revocation list must be valid.
  */
 import type { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
@@ -19,21 +23,32 @@ import type { Purpose } from "./x509/chain.ts";
 import { isTrustedAt } from "./x509/connection.ts";
 import type { TrustedCertificates } from "./x509/trusted.ts";
 
+/** The interval at which open connections are checked against the files. */
 const CHECK_INTERVAL_MS = 2_000;
+/** The number of recently used client certificates that are remembered for the report. */
 const RECENT_MAX = 1_000;
 
-/** A certificate that the other side has presented. */
-interface Use {
+/** A certificate that the other side has presented, with the connections that use it. */
+interface CertificateUse {
+  /** The chain as it was sent, with the other side's own certificate first. */
   readonly sent: readonly X509Certificate[];
+  /** Whether the other side is the client or the server of these connections. */
   readonly purpose: Purpose;
+  /** The open connections. */
   readonly sockets: Set<TLSSocket>;
-  /** The authorities with which it was last verified, and a time at which it was valid. */
+  /** The CAs against which the chain was last verified. */
   trusted: TrustedCertificates;
+  /** When the first of these connections was verified. All times are in milliseconds since 1970. */
   readonly validAt: number;
+  /** The users whose tokens were sent with this certificate. */
   tokenUsers: Set<string>;
+  /** The remote address of the latest connection. */
   address: string;
+  /** When the certificate was first used, even before these connections. */
   firstConnectedAt: number;
+  /** When the latest connection was opened. */
   connectedAt: number;
+  /** When a connection was last closed. Until then, it equals `validAt`. */
   seenAt: number;
 }
 
@@ -41,16 +56,19 @@ export class VerifiedConnections {
   readonly revocations: Revocations;
   readonly #files: CertificateFiles;
   readonly #log: Log;
-  /** By purpose and fingerprints. */
-  readonly #open = new Map<string, Use>();
-  readonly #bySocket = new WeakMap<TLSSocket, Use>();
+
+  /** The certificates with open connections, by their purpose and the fingerprints of their chain. */
+  readonly #openUses = new Map<string, CertificateUse>();
+  readonly #bySocket = new WeakMap<TLSSocket, CertificateUse>();
   /**
-   * The certificates of clients by their fingerprints, the oldest first: many clients connect for
-   * each request.
+   * The certificates that clients have used recently, by fingerprint, with the oldest first. Many
+   * clients connect for each request, so the open connections alone would miss them.
    */
-  readonly #recent = new Map<string, Use>();
-  /** Runs while a connection is open. */
+  readonly #recentUses = new Map<string, CertificateUse>();
+
+  /** The timer of the periodic check. It runs only while a connection is open. */
   #timer: NodeJS.Timeout | undefined;
+  /** The trusted CAs at the previous check. */
   #trustedBefore: TrustedCertificates | undefined;
 
   constructor(files: CertificateFiles, log: Log, revocations = new Revocations({}, log)) {
@@ -59,7 +77,11 @@ export class VerifiedConnections {
     this.#log = log;
   }
 
-  /** Adds a connection that has just been verified. @param purpose of the other side's certificate */
+  /**
+   * Adds a connection that has just been verified, and tracks it until it closes.
+   *
+   * @param purpose the role of the other side
+   */
   add(
     socket: TLSSocket,
     sent: readonly X509Certificate[],
@@ -67,61 +89,82 @@ export class VerifiedConnections {
     trusted: TrustedCertificates,
   ): void {
     if (socket.destroyed) return;
+
     const id = [purpose, ...sent.map(({ fingerprint256 }) => fingerprint256)].join();
-    const use = this.#open.getOrInsertComputed(id, () => newUse(sent, purpose, trusted));
+    const use = this.#openUses.getOrInsertComputed(id, () => newUse(sent, purpose, trusted));
     use.sockets.add(socket);
     this.#bySocket.set(socket, use);
     this.#remember(use, socket);
+
     this.#timer ??= setInterval(() => this.closeUntrusted(), CHECK_INTERVAL_MS).unref();
     socket.once("close", () => {
       use.sockets.delete(socket);
       use.seenAt = wallNow();
-      if (use.sockets.size === 0) this.#open.delete(id);
-      if (this.#open.size > 0) return;
+      if (use.sockets.size === 0) this.#openUses.delete(id);
+      if (this.#openUses.size > 0) return;
       clearInterval(this.#timer);
       this.#timer = undefined;
     });
   }
 
-  /** `ClientSecurity.tokenUsers`; undefined for a connection that was not verified. */
+  /**
+   * Returns the set for a connection's `ClientSecurity.tokenUsers`, or undefined if the connection
+   * was not verified.
+   */
   tokenUsersOf(socket: TLSSocket): Set<string> | undefined {
     return this.#bySocket.get(socket)?.tokenUsers;
   }
 
-  /** Remembers a rejected client if its certificate was trusted until it expired. */
+  /**
+   * Notes a rejected client for the report, but only if its certificate has expired and was trusted
+   * until then.
+   */
   addRejected(
     socket: TLSSocket,
     sent: readonly X509Certificate[],
     trusted: TrustedCertificates,
   ): void {
-    const end = Date.parse(sent[0]!.validTo);
-    if (end < wallNow() && isTrustedAt(end, sent, trusted, "client")) {
+    const expiredAt = Date.parse(sent[0]!.validTo);
+    if (expiredAt < wallNow() && isTrustedAt(expiredAt, sent, trusted, "client")) {
       this.#remember(newUse(sent, "client", trusted), socket);
     }
   }
 
-  /** Reads the files that have changed, so that an idle member also learns what was withdrawn. */
+  /**
+   * Reads the files that have changed, so that a member without connections also learns of
+   * revocations and removed CAs.
+   */
   reloadFiles(): void {
     this.revocations.reload();
     this.#files.poll();
   }
 
-  /** Called at intervals. A certificate that has only expired keeps its connections, as in etcd. */
+  /**
+   * Runs the periodic check. It closes the connections whose certificate is revoked, or whose CA is
+   * no longer trusted.
+   */
   closeUntrusted(): void {
     this.#closeRevoked();
+    this.#closeWithoutAuthority();
+  }
+
+  #closeWithoutAuthority(): void {
     const { trusted, pem } = this.#files.current().authorities;
     const isSettled = trusted === this.#trustedBefore;
     this.#trustedBefore = trusted;
-    // An empty file is a mistake, such as a copy to a full disk.
+    // An empty file of CAs is a mistake, such as a copy to a full disk.
     if (!isSettled || pem.length === 0) return;
-    for (const use of this.#open.values()) {
+
+    for (const use of this.#openUses.values()) {
       if (use.trusted === trusted) continue;
       use.trusted = trusted;
-      if (
-        [wallNow(), use.validAt].some((time) => isTrustedAt(time, use.sent, trusted, use.purpose))
-      ) {
-        continue;
-      }
+      // A certificate that has only expired keeps its connections, as in etcd. So it is enough that
+      // the new CAs trust it at the time of its first connection.
+      const isStillTrusted = [wallNow(), use.validAt].some((time) =>
+        isTrustedAt(time, use.sent, trusted, use.purpose),
+      );
+      if (isStillTrusted) continue;
+
       const { subject, issuer } = summaryOf(use.sent[0]!);
       const fields = { subject, issuer, connections: use.sockets.size };
       this.#log.info("closing connections whose authority is no longer trusted", fields);
@@ -131,59 +174,70 @@ export class VerifiedConnections {
 
   #closeRevoked(): void {
     this.revocations.reload();
-    for (const { sent, purpose, sockets } of this.#open.values()) {
-      const serial = purpose === "client" ? this.revocations.maybeRevoked(sent) : undefined;
+    for (const { sent, purpose, sockets } of this.#openUses.values()) {
+      // As in etcd, revocation lists apply only to incoming connections.
+      if (purpose !== "client") continue;
+      const serial = this.revocations.maybeRevoked(sent);
       if (serial === undefined) continue;
+
       const fields = { subject: summaryOf(sent[0]!).subject, serial, connections: sockets.size };
       this.#log.info("closing connections whose certificate is revoked", fields);
       for (const socket of sockets) socket.destroy();
     }
   }
 
+  /**
+   * Describes the port for the security page: the CAs whose keys the member has, the revocations,
+   * and the unrevoked certificates that are in use or were used in the last day.
+   */
   report(): PortCertificates {
     this.revocations.reload();
     const { own } = this.#files.current();
     const authorities = own?.all.map(({ certificate }) => certificate.x509) ?? [];
-    const recent = [...this.#recent.values()].filter(({ seenAt }) => wallNow() - seenAt < DAY_MS);
-    const uses = [...new Set([...this.#open.values(), ...recent])];
+    const recent = [...this.#recentUses.values()].filter(
+      ({ seenAt }) => wallNow() - seenAt < DAY_MS,
+    );
+    const uses = [...new Set([...this.#openUses.values(), ...recent])];
     return {
-      authorities: authorities.map((each) => ({
-        ...summaryOf(each),
-        id: each.fingerprint256,
-        isSigner: each === own?.signer.certificate.x509,
+      authorities: authorities.map((authority) => ({
+        ...summaryOf(authority),
+        id: authority.fingerprint256,
+        isSigner: authority === own?.signer.certificate.x509,
       })),
       ...this.revocations.report(),
       inUse: uses
         .filter(({ sent }) => this.revocations.maybeRevoked(sent) === undefined)
-        .map(({ sent: [leaf], address, firstConnectedAt, connectedAt, sockets, tokenUsers }) => ({
-          ...summaryOf(leaf!),
-          authorityId: authorities.find((each) => leaf!.checkIssued(each))?.fingerprint256 ?? null,
-          address,
-          connectedAt: new Date(connectedAt).toISOString(),
-          firstConnectedAt: new Date(firstConnectedAt).toISOString(),
-          connections: sockets.size,
-          tokenUsers: [...tokenUsers],
-        })),
+        .map((use) => describeUse(use, authorities)),
     };
   }
 
-  #remember(use: Use, socket: TLSSocket): void {
+  /**
+   * Records a new connection in its certificate's entry. A client's certificate also becomes the
+   * most recent entry of `#recentUses`.
+   */
+  #remember(use: CertificateUse, socket: TLSSocket): void {
     use.address = remoteHost(socket) ?? "";
     use.connectedAt = wallNow();
     if (use.purpose === "server") return;
+
     const { ca: canSign, fingerprint256 } = use.sent[0]!;
     // Bun and Deno return undefined for an empty subject.
     const subject = (use.sent[0]!.subject as string | undefined) ?? "";
-    // Each run of a command has a new certificate. They would push out those of the clients.
+    // Each run of a command issues a new certificate for itself. These share one entry for each
+    // subject, because they would otherwise push out the certificates of real clients.
     const key = subject.includes(`O=${COMMAND_ORGANIZATION}`) ? subject : fingerprint256;
-    const before = this.#recent.get(key);
-    const isNew = !this.#recent.delete(key);
-    if (before?.sent[0]!.fingerprint256 === fingerprint256) {
-      [use.firstConnectedAt, use.tokenUsers] = [before.firstConnectedAt, before.tokenUsers];
+    const previous = this.#recentUses.get(key);
+    if (previous?.sent[0]!.fingerprint256 === fingerprint256) {
+      use.firstConnectedAt = previous.firstConnectedAt;
+      use.tokenUsers = previous.tokenUsers;
     }
-    this.#recent.set(key, use);
-    if (this.#recent.size > RECENT_MAX) this.#recent.delete(this.#recent.keys().next().value!);
-    if (isNew && canSign) {
+    this.#recentUses.delete(key);
+    this.#recentUses.set(key, use);
+    if (this.#recentUses.size > RECENT_MAX) {
+      this.#recentUses.delete(this.#recentUses.keys().next().value!);
+    }
+
+    if (previous === undefined && canSign) {
       const message =
         "a client's certificate can sign other certificates; replace it with one that has CA:FALSE";
       this.#log.warn(message, { subject, "remote-addr": use.address });
@@ -195,16 +249,36 @@ function newUse(
   sent: readonly X509Certificate[],
   purpose: Purpose,
   trusted: TrustedCertificates,
-): Use {
+): CertificateUse {
   const now = wallNow();
-  const times = { validAt: now, firstConnectedAt: now, connectedAt: now, seenAt: now };
   return {
     sent,
     purpose,
     trusted,
     sockets: new Set(),
     tokenUsers: new Set(),
-    ...times,
     address: "",
+    validAt: now,
+    firstConnectedAt: now,
+    connectedAt: now,
+    seenAt: now,
+  };
+}
+
+/** Describes a certificate in use, and names which of the member's own CAs has issued it, if any. */
+function describeUse(
+  use: CertificateUse,
+  authorities: readonly X509Certificate[],
+): PortCertificates["inUse"][number] {
+  const leaf = use.sent[0]!;
+  return {
+    ...summaryOf(leaf),
+    authorityId:
+      authorities.find((authority) => leaf.checkIssued(authority))?.fingerprint256 ?? null,
+    address: use.address,
+    connectedAt: new Date(use.connectedAt).toISOString(),
+    firstConnectedAt: new Date(use.firstConnectedAt).toISOString(),
+    connections: use.sockets.size,
+    tokenUsers: [...use.tokenUsers],
   };
 }

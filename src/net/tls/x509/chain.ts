@@ -1,21 +1,27 @@
 /**
- * Verifies a certificate chain by the rules of Go's `crypto/x509`, which etcd and its clients use.
+ * Verifies a certificate chain by the rules of Go's `crypto/x509` (`Certificate.Verify`), which
+ * etcd and its clients use.
  *
  * OpenSSL's result differs in both directions: for example, it rejects client certificates whose
  * key usage lacks digital signatures, and those for any usage (`anyExtendedKeyUsage`), which Go
  * accepts. This cannot be configured, so OpenSSL's result is not used.
  *
- * Invariants: chains only end with certificates in `TrustedCertificates`; each signature is
- * verified by OpenSSL; errors have Go's texts.
+ * Invariants:
+ *
+ * - A chain is accepted only if it ends with a certificate in `TrustedCertificates`.
+ * - OpenSSL verifies each signature. This file contains no cryptography.
+ * - The reasons for a rejection have Go's texts.
  */
 import type { ParsedCertificate } from "./parsed-certificate.ts";
 import { nameConstraintProblem } from "./name-constraints.ts";
+import { Oid } from "./oids.ts";
 import type { TrustedCertificates } from "./trusted.ts";
 
+/** The role of a certificate's owner in a connection. */
 export type Purpose = "server" | "client";
 
 export interface ChainOptions {
-  /** As sent by the other side, its own certificate first. */
+  /** The certificates as the other side has sent them, with its own certificate first. */
   readonly sent: readonly ParsedCertificate[];
   readonly trusted: TrustedCertificates;
   /** The role in which the certificate is used. */
@@ -23,61 +29,71 @@ export interface ChainOptions {
   readonly now: Date;
 }
 
-const ANY_USAGE = "2.5.29.37.0";
+/** The extended key usage that each role needs. */
 const USAGES: Readonly<Record<Purpose, string>> = {
-  server: "1.3.6.1.5.5.7.3.1",
-  client: "1.3.6.1.5.5.7.3.2",
+  server: Oid.serverAuth,
+  client: Oid.clientAuth,
 };
 
-/** RSA and ECDSA, each with SHA-256, SHA-384 and SHA-512, and Ed25519. */
-const SIGNATURES = new Set([
-  "1.2.840.113549.1.1.11",
-  "1.2.840.113549.1.1.12",
-  "1.2.840.113549.1.1.13",
-  "1.2.840.10045.4.3.2",
-  "1.2.840.10045.4.3.3",
-  "1.2.840.10045.4.3.4",
-  "1.3.101.112",
+/** The signature algorithms that Go accepts, apart from RSA-PSS. */
+const SIGNATURES: ReadonlySet<string> = new Set([
+  Oid.rsaWithSha256,
+  Oid.rsaWithSha384,
+  Oid.rsaWithSha512,
+  Oid.ecdsaWithSha256,
+  Oid.ecdsaWithSha384,
+  Oid.ecdsaWithSha512,
+  Oid.ed25519,
 ]);
-const RSA_PSS = "1.2.840.113549.1.1.10";
-/** The same one of these hashes for both purposes, with a salt of its length. */
+
+/**
+ * Patterns for the RSA-PSS parameters that Go accepts, in hexadecimal DER. The message and the mask
+ * must use the same hash, and the salt must have the length of that hash.
+ */
 const RSA_PSS_PARAMETERS = [
-  ["01", "20"],
-  ["02", "30"],
-  ["03", "40"],
-].map(([number, salt]) => {
-  const hash = `30..06096086480165030402${number}(0500)?`;
-  return new RegExp(`^a0..${hash}a1..30..06092a864886f70d010108${hash}a2030201${salt}$`);
+  { hashNumber: "01", saltLength: "20" }, // SHA-256
+  { hashNumber: "02", saltLength: "30" }, // SHA-384
+  { hashNumber: "03", saltLength: "40" }, // SHA-512
+].map(({ hashNumber, saltLength }) => {
+  const hash = `30..06096086480165030402${hashNumber}(0500)?`;
+  return new RegExp(`^a0..${hash}a1..30..06092a864886f70d010108${hash}a2030201${saltLength}$`);
 });
+
+/** OpenSSL's names of the curves that Go supports. */
+const CURVES = ["prime256v1", "secp224r1", "secp384r1", "secp521r1"];
 const RSA_BITS_MIN = 1_024;
-/** Limit for received certificates: larger keys make the verification too expensive. */
+/** The limit for received certificates, because larger keys make the verification too expensive. */
 const RSA_BITS_MAX = 8_192;
 
 /** Go's limit, so that a sender cannot cause unlimited signature checks. */
 const SIGNATURE_CHECKS_MAX = 100;
 
-/** Why the first certificate is not trusted; undefined if it is. */
+/** Returns why the first certificate that was sent is not trusted, or undefined if it is. */
 export function chainProblem({ sent, trusted, purpose, now }: ChainOptions): string | undefined {
-  const [leaf, ...between] = sent;
+  const [leaf, ...intermediates] = sent;
   if (leaf === undefined) return "x509: no certificate";
-  const weak = keyProblem(leaf);
-  if (weak !== undefined) return `tls: ${purpose}'s certificate contains ${weak}`;
-  if (
-    sent.some(
-      ({ x509 }) => (x509.publicKey.asymmetricKeyDetails?.modulusLength ?? 0) > RSA_BITS_MAX,
-    )
-  ) {
+
+  const leafKeyProblem = keyProblem(leaf);
+  if (leafKeyProblem !== undefined) {
+    return `tls: ${purpose}'s certificate contains ${leafKeyProblem}`;
+  }
+  if (sent.some(hasOversizedKey)) {
     return `tls: ${purpose} sent certificate containing RSA key larger than ${RSA_BITS_MAX} bits`;
   }
-  const unfit = certificateProblem(leaf, "leaf", [], purpose, now);
-  if (unfit !== undefined) return unfit;
+
+  const leafProblem = certificateProblem(leaf, "leaf", [], purpose, now);
+  if (leafProblem !== undefined) return leafProblem;
+
+  // A certificate that is itself trusted needs no issuer.
   if (trusted.has(leaf)) return undefined;
-  return new ChainSearch(between, trusted, purpose, now).problem([leaf]);
+  return new ChainSearch(intermediates, trusted, purpose, now).problem([leaf]);
 }
 
-const CURVES = ["prime256v1", "secp224r1", "secp384r1", "secp521r1"];
+function hasOversizedKey({ x509 }: ParsedCertificate): boolean {
+  return (x509.publicKey.asymmetricKeyDetails?.modulusLength ?? 0) > RSA_BITS_MAX;
+}
 
-/** Why Go does not accept this key; undefined if it does. */
+/** Describes a certificate's key if Go does not accept it, and otherwise returns undefined. */
 function keyProblem({ x509: { publicKey } }: ParsedCertificate): string | undefined {
   const { asymmetricKeyType: type, asymmetricKeyDetails: details = {} } = publicKey;
   const { modulusLength = 0, publicExponent = 0n, namedCurve = "" } = details;
@@ -86,101 +102,132 @@ function keyProblem({ x509: { publicKey } }: ParsedCertificate): string | undefi
     const isSound = publicExponent > 1n && publicExponent < 2n ** 31n && publicExponent % 2n === 1n;
     return isSound ? undefined : "an RSA key with an insecure exponent";
   }
-  return type === "ed25519" || (type === "ec" && CURVES.includes(namedCurve))
-    ? undefined
-    : "an unsupported type of public key";
+  const isSupported = type === "ed25519" || (type === "ec" && CURVES.includes(namedCurve));
+  return isSupported ? undefined : "an unsupported type of public key";
 }
 
-type ChainPosition = "leaf" | "between" | "root";
+type ChainPosition = "leaf" | "intermediate" | "root";
 
+/**
+ * A certificate that may be the issuer of a chain's last certificate. A trusted certificate is a
+ * `root`, and ends the chain.
+ */
+interface Candidate {
+  readonly certificate: ParsedCertificate;
+  readonly position: "intermediate" | "root";
+}
+
+/**
+ * A depth-first search for a path from a leaf to a trusted certificate. The sent intermediates may
+ * be in any order, and several certificates may have the same subject.
+ */
 class ChainSearch {
-  readonly #between: readonly ParsedCertificate[];
+  readonly #intermediates: readonly ParsedCertificate[];
   readonly #trusted: TrustedCertificates;
   readonly #purpose: Purpose;
   readonly #now: Date;
+  /** The number of candidates that the whole search has tried. */
   #checks = 0;
 
   constructor(
-    between: readonly ParsedCertificate[],
+    intermediates: readonly ParsedCertificate[],
     trusted: TrustedCertificates,
     purpose: Purpose,
     now: Date,
   ) {
-    this.#between = between;
+    this.#intermediates = intermediates;
     this.#trusted = trusted;
     this.#purpose = purpose;
     this.#now = now;
   }
 
-  /** Why no certificate connects this chain to a trusted one; undefined if one does. */
+  /**
+   * Tries to extend a chain to a trusted certificate. Returns undefined if that succeeds. Otherwise
+   * returns the problem of the last issuer that was found, if there was any.
+   *
+   * @param chain the path so far, with the leaf first
+   */
   problem(chain: readonly ParsedCertificate[]): string | undefined {
     const last = chain.at(-1)!;
-    let why: string | undefined;
-    const candidates: [ChainPosition, ParsedCertificate][] = [
-      ...this.#trusted
-        .withSubject(last.issuer)
-        .map((root): [ChainPosition, ParsedCertificate] => ["root", root]),
-      ...this.#between
-        .filter(({ subject }) => subject === last.issuer)
-        .map((one): [ChainPosition, ParsedCertificate] => ["between", one]),
-    ];
-    for (const [position, candidate] of candidates) {
-      if (++this.#checks > SIGNATURE_CHECKS_MAX) {
+    let lastProblem: string | undefined;
+    for (const { certificate, position } of this.#candidatesFor(last)) {
+      this.#checks++;
+      if (this.#checks > SIGNATURE_CHECKS_MAX) {
         return "x509: signature check attempts limit reached while verifying certificate chain";
       }
-      if (chain.some((one) => isSameAuthority(one, candidate))) continue;
-      if (!hasSigned(candidate, last)) continue;
-      const unfit =
-        certificateProblem(candidate, position, chain, this.#purpose, this.#now) ??
-        (position === "root" ? undefined : this.problem([...chain, candidate]));
-      if (unfit === undefined) return undefined;
-      why = unfit;
+      if (chain.some((link) => isSameAuthority(link, certificate))) continue;
+      if (!hasSigned(certificate, last)) continue;
+
+      let problem = certificateProblem(certificate, position, chain, this.#purpose, this.#now);
+      if (problem === undefined && position === "intermediate") {
+        problem = this.problem([...chain, certificate]);
+      }
+      if (problem === undefined) return undefined;
+      lastProblem = problem;
     }
-    return why ?? "x509: certificate signed by unknown authority";
+    return lastProblem ?? "x509: certificate signed by unknown authority";
+  }
+
+  /**
+   * Returns the certificates whose subject is the issuer of `child`, with the trusted certificates
+   * first.
+   */
+  #candidatesFor(child: ParsedCertificate): Candidate[] {
+    const roots = this.#trusted.withSubject(child.issuer);
+    const intermediates = this.#intermediates.filter(({ subject }) => subject === child.issuer);
+    return [
+      ...roots.map((certificate): Candidate => ({ certificate, position: "root" })),
+      ...intermediates.map((certificate): Candidate => ({ certificate, position: "intermediate" })),
+    ];
   }
 }
 
 /**
- * Whether two certificates belong to the same authority and key: a chain with both would be
- * circular.
+ * Returns whether two certificates have the same subject, key and alternative names. A chain with
+ * both would be circular.
  */
-function isSameAuthority(one: ParsedCertificate, other: ParsedCertificate): boolean {
+function isSameAuthority(a: ParsedCertificate, b: ParsedCertificate): boolean {
+  return a.subject === b.subject && a.x509.publicKey.equals(b.x509.publicKey) && hasSameNames(a, b);
+}
+
+function hasSameNames({ names: a }: ParsedCertificate, { names: b }: ParsedCertificate): boolean {
+  if (a === undefined || b === undefined) return a === b;
   return (
-    one.subject === other.subject &&
-    one.x509.publicKey.equals(other.x509.publicKey) &&
-    hasSameNames(one, other)
+    a.length === b.length &&
+    a.every(({ kind, value }, index) => kind === b[index]!.kind && value.equals(b[index]!.value))
   );
 }
 
-function hasSameNames(
-  { names: one }: ParsedCertificate,
-  { names: other }: ParsedCertificate,
-): boolean {
-  if (one === undefined || other === undefined) return one === other;
-  return (
-    one.length === other.length &&
-    one.every(({ kind, value }, at) => kind === other[at]!.kind && value.equals(other[at]!.value))
-  );
-}
-
+/**
+ * Returns whether `authority` may sign certificates, and has signed `child` with a secure key and
+ * algorithm. This is the counterpart of Go's `CheckSignatureFrom`.
+ */
 function hasSigned(authority: ParsedCertificate, child: ParsedCertificate): boolean {
   const { version, basicConstraints, maySignCertificates, x509 } = authority;
-  if (basicConstraints === undefined ? version === 3 : !basicConstraints.isAuthority) return false;
-  if (!maySignCertificates || !isSoundSignature(child) || keyProblem(authority) !== undefined) {
-    return false;
-  }
+  // Before version 3, certificates have no extensions, so a CA need not be marked as such.
+  const isAuthority = basicConstraints === undefined ? version !== 3 : basicConstraints.isAuthority;
+  if (!isAuthority || !maySignCertificates) return false;
+  if (!hasSecureSignature(child) || keyProblem(authority) !== undefined) return false;
   return child.x509.verify(x509.publicKey);
 }
 
-/** Whether Go supports the algorithm and considers it secure, unlike MD5 and SHA-1. */
-function isSoundSignature({ signature: { algorithm, parameters } }: ParsedCertificate): boolean {
-  return (
-    SIGNATURES.has(algorithm) ||
-    (algorithm === RSA_PSS && RSA_PSS_PARAMETERS.some((good) => good.test(parameters)))
-  );
+/**
+ * Returns whether Go supports a certificate's signature algorithm and considers it secure, which
+ * excludes MD5 and SHA-1.
+ */
+function hasSecureSignature({ signature: { algorithm, parameters } }: ParsedCertificate): boolean {
+  if (algorithm === Oid.rsaPss) {
+    return RSA_PSS_PARAMETERS.some((pattern) => pattern.test(parameters));
+  }
+  return SIGNATURES.has(algorithm);
 }
 
-/** @param chain the certificates below this one, the leaf first */
+/**
+ * Returns why a certificate cannot stand at this position of a chain, or undefined if it can. Its
+ * signature is not checked here.
+ *
+ * @param chain the certificates below this certificate, with the leaf first
+ */
 function certificateProblem(
   certificate: ParsedCertificate,
   position: ChainPosition,
@@ -191,25 +238,37 @@ function certificateProblem(
   const { notBefore, notAfter, extendedKeyUsage, basicConstraints, unhandledExtension } =
     certificate;
   if (unhandledExtension !== undefined) return "x509: unhandled critical extension";
-  if (now < notBefore) return expired(`current time ${goTime(now)} is before ${goTime(notBefore)}`);
-  if (now > notAfter) return expired(`current time ${goTime(now)} is after ${goTime(notAfter)}`);
-  if (
-    extendedKeyUsage.length > 0 &&
-    !extendedKeyUsage.some((usage) => [ANY_USAGE, USAGES[purpose]].includes(usage))
-  ) {
+  if (now < notBefore) {
+    return expiredText(`current time ${goTime(now)} is before ${goTime(notBefore)}`);
+  }
+  if (now > notAfter) {
+    return expiredText(`current time ${goTime(now)} is after ${goTime(notAfter)}`);
+  }
+  const allowsPurpose =
+    extendedKeyUsage.length === 0 ||
+    extendedKeyUsage.includes(Oid.anyExtendedKeyUsage) ||
+    extendedKeyUsage.includes(USAGES[purpose]);
+  if (!allowsPurpose) {
     return "x509: certificate specifies an incompatible key usage";
   }
   if (position === "leaf") return undefined;
-  if (position === "between" && basicConstraints?.isAuthority !== true) {
+
+  // The remaining rules apply only to CAs.
+  if (position === "intermediate" && basicConstraints?.isAuthority !== true) {
     return "x509: certificate is not authorized to sign other certificates";
   }
-  if (basicConstraints !== undefined && chain.length - 1 > basicConstraints.pathLengthMax) {
+  const intermediatesBelow = chain.length - 1;
+  if (basicConstraints !== undefined && intermediatesBelow > basicConstraints.pathLengthMax) {
     return "x509: too many intermediates for path length constraint";
   }
   return nameConstraintProblem(certificate, chain);
 }
 
-const expired = (detail: string): string =>
-  `x509: certificate has expired or is not yet valid: ${detail}`;
+function expiredText(detail: string): string {
+  return `x509: certificate has expired or is not yet valid: ${detail}`;
+}
 
-const goTime = (time: Date): string => time.toISOString().replace(/\.\d+/, "");
+/** Formats a time as Go's errors do: in RFC 3339, without fractions of a second. */
+function goTime(time: Date): string {
+  return time.toISOString().replace(/\.\d+/, "");
+}

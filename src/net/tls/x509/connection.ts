@@ -13,43 +13,50 @@ import { type Purpose, chainProblem } from "./chain.ts";
 import { hostProblem } from "./hosts.ts";
 import type { TrustedCertificates } from "./trusted.ts";
 
-/** Longer chains are rejected before they are parsed. */
+/** A chain with more certificates than this is rejected before it is parsed. */
 const SENT_MAX = 100;
 
-/** Why a client's certificate is not trusted, with Go's text; undefined if it is. */
+/** Returns why a client's certificate is not trusted, in Go's words, or undefined if it is. */
 export function clientCertificateProblem(
   sent: readonly X509Certificate[],
   trusted: TrustedCertificates,
   now = wallNow(),
 ): string | undefined {
-  return failed(() => sentChainProblem(sent, trusted, "client", now));
+  return verificationProblem(() => sentChainProblem(sent, trusted, "client", now));
 }
 
 /**
- * Why a server's certificate is not trusted or not valid for this host; undefined if it is
- * accepted.
+ * Returns why a server's certificate is not trusted or not valid for this host, in Go's words.
+ * Returns undefined if it is accepted.
  */
 export function serverCertificateProblem(
   sent: readonly X509Certificate[],
   trusted: TrustedCertificates,
   host: string,
 ): string | undefined {
-  return failed(() => sentChainProblem(sent, trusted, "server") ?? hostProblem(sent[0]!, host));
+  return verificationProblem(
+    () => sentChainProblem(sent, trusted, "server") ?? hostProblem(sent[0]!, host),
+  );
 }
 
-/** Whether a chain is trusted at a time, in milliseconds since 1970. Names are not checked. */
+/**
+ * Returns whether a chain is trusted at a time, in milliseconds since 1970. Host names are not
+ * checked.
+ */
 export function isTrustedAt(
   time: number,
   sent: readonly X509Certificate[],
   trusted: TrustedCertificates,
   purpose: Purpose,
 ): boolean {
-  return failed(() => sentChainProblem(sent, trusted, purpose, time)) === undefined;
+  return verificationProblem(() => sentChainProblem(sent, trusted, purpose, time)) === undefined;
 }
 
 /**
- * What to do if a rejected chain is outside its time of validity; undefined if it is not. @param
- * now milliseconds since 1970
+ * Returns advice for a rejected chain if one of its certificates is outside its validity period,
+ * and otherwise undefined.
+ *
+ * @param now milliseconds since 1970
  */
 export function maybeClockAdvice(
   sent: readonly X509Certificate[],
@@ -58,19 +65,22 @@ export function maybeClockAdvice(
   if (sent.some(({ validFrom }) => now < Date.parse(validFrom))) {
     return "the clock of this machine is behind, or that of the certificate's issuer was ahead: correct the clock";
   }
-  return sent.some(({ validTo }) => now > Date.parse(validTo))
-    ? "renew the certificate, or correct the clock of this machine if it is ahead"
-    : undefined;
+  if (sent.some(({ validTo }) => now > Date.parse(validTo))) {
+    return "renew the certificate, or correct the clock of this machine if it is ahead";
+  }
+  return undefined;
 }
 
-function failed(verify: () => string | undefined): string | undefined {
-  let why: string | undefined;
+/** Runs a verification, and returns its problem with Go's prefix, or undefined if it has found none. */
+function verificationProblem(verify: () => string | undefined): string | undefined {
+  let problem: string | undefined;
   try {
-    why = verify();
+    problem = verify();
   } catch (error) {
-    why = describeError(error); // an unreadable certificate is rejected
+    // A certificate that cannot be parsed is rejected.
+    problem = describeError(error);
   }
-  return why === undefined ? undefined : `tls: failed to verify certificate: ${why}`;
+  return problem === undefined ? undefined : `tls: failed to verify certificate: ${problem}`;
 }
 
 function sentChainProblem(
@@ -84,8 +94,9 @@ function sentChainProblem(
 }
 
 /**
- * The certificates that the other side sent, its own first, up to the limit. Node links each to the
- * next one, even if that one did not sign it.
+ * Returns the certificates that the other side has sent, with its own certificate first. It stops
+ * one past the limit, so that a longer chain is still rejected. Node's `issuerCertificate` is
+ * simply the next certificate that was sent, even if that is not the issuer.
  */
 export function sentBy(socket: TLSSocket): X509Certificate[] {
   const sent: X509Certificate[] = [];

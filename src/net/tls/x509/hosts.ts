@@ -4,8 +4,9 @@ import { isIP } from "node:net";
 import { parseCertificate } from "./certificate.ts";
 
 /**
- * Whether the certificate is valid for a name or address. The subject is ignored, as in Go.
- * OpenSSL's comparison is not used, because ".example.com" would match all hosts below it.
+ * Returns whether a certificate is valid for a host name or an IP address, as Go's `VerifyHostname`
+ * decides it. Only the alternative names count, and not the subject. OpenSSL's comparison of names
+ * is not used, because ".example.com" would match all hosts below it.
  *
  * @throws TlsError `TLS_INVALID` for a certificate that Go does not accept
  */
@@ -14,48 +15,62 @@ export function isValidForHost(certificate: X509Certificate, host: string): bool
   if (isIP(host) !== 0) return !host.includes("%") && certificate.checkIP(host) !== undefined;
   const { names = [] } = parseCertificate(certificate);
   return names.some(
-    ({ kind, value }) => kind === "dns" && isNameOf(value.toString("latin1"), host),
+    ({ kind, value }) => kind === "dns" && matchesHost(value.toString("latin1"), host),
   );
 }
 
+/** Matches a well-formed host name. */
 const HOST = /^[a-z\d_][a-z\d_-]*(?:\.[a-z\d_][a-z\d_-]*)*$/i;
 
-/** A star matches exactly one label, the first one. Invalid hostnames must match literally. */
-function isNameOf(pattern: string, host: string): boolean {
+/**
+ * Returns whether a DNS name from a certificate matches a host. A leading `*` matches exactly one
+ * label. If either name is malformed, they must be equal except for case.
+ */
+function matchesHost(pattern: string, host: string): boolean {
   const name = host.replace(/\.$/, "");
-  if (!HOST.test(name) || !HOST.test(pattern.replace(/^\*\./, ""))) {
+  const areWellFormed = HOST.test(name) && HOST.test(pattern.replace(/^\*\./, ""));
+  if (!areWellFormed) {
     return !["", "."].includes(host) && lowerCase(pattern) === lowerCase(host);
   }
   const wanted = pattern.startsWith("*.") ? name.replace(/^[^.]+/, "*") : name;
   return lowerCase(pattern) === lowerCase(wanted);
 }
 
-/** Converts ASCII letters only: some other letters have ASCII lower-case forms. */
-const lowerCase = (text: string): string =>
-  text.replaceAll(/[A-Z]+/g, (letters) => letters.toLowerCase());
+/**
+ * Converts only ASCII letters. `toLowerCase` alone would turn some other letters into ASCII
+ * letters.
+ */
+function lowerCase(text: string): string {
+  return text.replaceAll(/[A-Z]+/g, (letters) => letters.toLowerCase());
+}
 
-/** The hostnames and addresses of a certificate. Ambiguous names keep the quotes that Node adds. */
+/**
+ * Returns the DNS names and IP addresses of a certificate. A name with ambiguous characters keeps
+ * the quotes that Node adds.
+ */
 export function hostsOf(certificate: X509Certificate): {
   readonly names: readonly string[];
   readonly addresses: readonly string[];
 } {
+  // Node separates the entries by commas, which may also occur within quotes.
   const entries = (certificate.subjectAltName ?? "").match(/(?:[^,"]|"(?:\\.|[^"\\])*")+/g) ?? [];
-  const plain = entries.map((entry) => entry.trim());
-  const all = (kind: string): string[] =>
-    plain.filter((entry) => entry.startsWith(kind)).map((entry) => entry.slice(kind.length));
-  return { names: all("DNS:"), addresses: all("IP Address:") };
+  const trimmed = entries.map((entry) => entry.trim());
+  const valuesAfter = (prefix: string): string[] =>
+    trimmed.filter((entry) => entry.startsWith(prefix)).map((entry) => entry.slice(prefix.length));
+  return { names: valuesAfter("DNS:"), addresses: valuesAfter("IP Address:") };
 }
 
-/** Why a server's certificate is not valid for a host, with Go's text; undefined if it is. */
+/** Returns why a server's certificate is not valid for a host, in Go's words, or undefined if it is. */
 export function hostProblem(certificate: X509Certificate, host: string): string | undefined {
   if (isValidForHost(certificate, host)) return undefined;
-  const { subjectAltName } = certificate;
-  if (
-    subjectAltName === undefined &&
-    certificate.checkHost(host, { subject: "always" }) !== undefined
-  ) {
+
+  const matchesOnlyCommonName =
+    certificate.subjectAltName === undefined &&
+    certificate.checkHost(host, { subject: "always" }) !== undefined;
+  if (matchesOnlyCommonName) {
     return "x509: certificate relies on legacy Common Name field, use SANs instead";
   }
+
   const { names, addresses } = hostsOf(certificate);
   const isAddress = isIP(host) !== 0;
   if (isAddress && addresses.length === 0) {

@@ -13,19 +13,28 @@ export interface PemBlock {
   /** The text after `BEGIN`, such as `CERTIFICATE` or `EC PRIVATE KEY`. */
   readonly label: string;
   readonly bytes: Buffer;
-  /** Whether it has header lines, like an encrypted key (`Proc-Type`, `DEK-Info`). */
+  /** Whether the block has header lines, as an encrypted key does (`Proc-Type`, `DEK-Info`). */
   readonly hasHeaders: boolean;
 }
 
 /** Files that were joined with `cat` may have a byte-order mark before each part. */
 const BEGIN = /^\ufeff?-----BEGIN (.*)-----$/;
-/** How a block begins if UTF-16 is read as UTF-8. */
+/** The start of a block in a UTF-16 file that was read as UTF-8. */
 const MISREAD_BEGIN = "-\0B\0E\0G\0I\0N";
 const END = /^-----END (.*)-----$/;
-/** Without a repeated group, which could overflow the stack on a large revocation list. */
+/**
+ * Matches base64. It has no repeated group, which could overflow the stack on a large revocation
+ * list.
+ */
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 
-/** The blocks of a file in order. @throws TlsError `TLS_INVALID` if the encoding hides them */
+/**
+ * Returns the blocks of a file in order.
+ *
+ * @param name the file's name, for the error
+ * @throws TlsError `TLS_INVALID` if the file is UTF-16 without a byte-order mark, which hides its
+ *   blocks
+ */
 export function pemBlocks(file: Uint8Array, name = "the PEM file"): PemBlock[] {
   const { text } = decodeTextFile(file);
   const blocks = pemBlocksOfText(text);
@@ -35,12 +44,15 @@ export function pemBlocks(file: Uint8Array, name = "the PEM file"): PemBlock[] {
   return blocks;
 }
 
-/** The blocks of a text in order. */
+/** Returns the blocks of a text in order. */
 export function pemBlocksOfText(text: string): PemBlock[] {
-  if (!text.includes("-----BEGIN")) return []; // splitting a large binary file would take seconds
+  // Splitting a large binary file into lines would take seconds.
+  if (!text.includes("-----BEGIN")) return [];
+
   const lines = text.split(/\r*\n|\r/).map((line) => line.replace(/[ \t]+$/, ""));
   const blocks: PemBlock[] = [];
-  // The last BEGIN before an END counts; others are ignored.
+  // A block reaches from the last BEGIN line before an END line to that END line. Earlier BEGIN
+  // lines are ignored.
   let begin: { readonly label: string; readonly line: number } | undefined;
   for (const [at, line] of lines.entries()) {
     const label = BEGIN.exec(line)?.[1];
@@ -55,15 +67,16 @@ export function pemBlocksOfText(text: string): PemBlock[] {
   return blocks;
 }
 
+/** Decodes the lines between BEGIN and END. Returns undefined if the block is damaged. */
 function blockOf(label: string, lines: readonly string[]): PemBlock | undefined {
-  const body = lines.findIndex((line) => !line.includes(":"));
-  const text = lines.slice(Math.max(body, 0)).join("").replaceAll(/[ \t]/g, "");
-  return text.length % 4 === 0 && BASE64.test(text)
-    ? { label, bytes: Buffer.from(text, "base64"), hasHeaders: body > 0 }
-    : undefined;
+  // Header lines come first, and are recognized by their colon.
+  const bodyStart = lines.findIndex((line) => !line.includes(":"));
+  const text = lines.slice(Math.max(bodyStart, 0)).join("").replaceAll(/[ \t]/g, "");
+  if (text.length % 4 !== 0 || !BASE64.test(text)) return undefined;
+  return { label, bytes: Buffer.from(text, "base64"), hasHeaders: bodyStart > 0 };
 }
 
-/** Formats the block for OpenSSL. */
+/** Returns a block in the canonical form, which OpenSSL reads in the same way as Go. */
 export function cleanPem({ label, bytes }: PemBlock): string {
   return pem(label, bytes);
 }

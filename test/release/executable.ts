@@ -531,7 +531,7 @@ test("the executable on a machine without Node", async (t) => {
       chmodSync(root.path("/data"), 0o777);
       const refused = root.start([WALNUT], AS_USER);
       assert.equal((await refused.ended).code, 1);
-      assert.match(refused.stderr, /set TMPDIR to a folder/);
+      assert.match(refused.stderr, /set TMPDIR to a directory/);
       const restored = root.start([WALNUT, "--data-dir=restored.etcd"], {
         ...AS_USER,
         env: { TMPDIR: "/data" },

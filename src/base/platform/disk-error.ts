@@ -57,10 +57,11 @@ const CODES_BY_SYSTEM_CODE: Readonly<Record<string, DiskErrorCode>> = {
 
 /** What the user can do about each error. */
 const ADVICE: Readonly<Record<DiskErrorCode, string>> = {
-  DISK_NOT_FOUND: "no such file or folder",
-  DISK_EXISTS: "it already exists, or it is a folder that is not empty",
+  DISK_NOT_FOUND: "no such file or directory",
+  DISK_EXISTS: "it already exists, or it is a directory that is not empty",
   DISK_FULL: "no space left on the disk; free some and start again",
-  DISK_DENIED: "permission denied; check the owner and mode of the path and of its parent folders",
+  DISK_DENIED:
+    "permission denied; check the owner and mode of the path and of its parent directories",
   DISK_READ_ONLY: "the file system is mounted read-only",
   DISK_DESCRIPTORS: "no file descriptors left; raise the limit of open files (ulimit -n)",
   DISK_LOCKED: "another process holds the lock",
@@ -92,7 +93,7 @@ function maybeLimitation(systemCode: string, operation: string): string | undefi
     return ADVICE.DISK_UNSUPPORTED;
   }
   if (verb === "rename" && (systemCode === "EBUSY" || systemCode === "EXDEV")) {
-    return "a mount point cannot be renamed or replaced, and nothing can be renamed across mounts; use a folder inside the mounted volume";
+    return "a mount point cannot be renamed or replaced, and nothing can be renamed across mounts; use a directory inside the mounted volume";
   }
   return undefined;
 }

@@ -15,5 +15,5 @@ test("large uploads do not hold a medium request back, and their waits are logge
     memory.requestRoom("a:1", bytes).take(bytes) !== undefined;
   assert.deepEqual([4e6, 4e6, 4e6, 20_000].map(waits), [false, false, true, false]);
   await clock.run(30_000);
-  assert.deepEqual(warnings, ["large calls wait for room under the memory limit"]);
+  assert.deepEqual(warnings, ["large calls wait for free memory under the memory limit"]);
 });

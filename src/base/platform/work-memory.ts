@@ -44,7 +44,7 @@ export class WorkMemory {
   constructor(workBytes: number, clock: Pick<Clock, "now" | "after">, log: Log) {
     const budget = (bytes: number, calls: string): ByteBudget =>
       new ByteBudget(bytes, clock, (clients) =>
-        log.warn("large calls wait for room under the memory limit", {
+        log.warn("large calls wait for free memory under the memory limit", {
           calls,
           "clients-in-transfer": clients.join(),
         }),

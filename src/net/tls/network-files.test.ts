@@ -34,7 +34,7 @@ test("changes on a network file system are noticed without a call that blocks, a
     "both changes",
   );
   t.mock.method(fs.promises, "lstat", () => new Promise(() => undefined));
-  const isRejected = (): boolean => /does not answer/.test(revocations.rejectionReason([]) ?? "");
+  const isRejected = (): boolean => /does not respond/.test(revocations.rejectionReason([]) ?? "");
   await until(isRejected, "the rejection", { withinMs: 120_000 });
   for (const mock of blocking) assert.equal(mock.callCount(), 0);
 });

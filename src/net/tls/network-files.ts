@@ -86,7 +86,7 @@ export class NetworkFile {
    * @throws the error of the last read, or an Error if the file system hangs
    */
   read(): Buffer {
-    if (isHanging()) throw new Error("its file system does not answer");
+    if (isHanging()) throw new Error("its file system does not respond");
     if (this.#content instanceof Error) throw this.#content;
     return this.#content;
   }

@@ -127,7 +127,7 @@ export class MemoryDisk implements Disk {
 
   async syncFolder(path: string): Promise<void> {
     // There is nothing to sync, but a missing directory is an error.
-    this.#directoryAt(path, "fsync of the folder");
+    this.#directoryAt(path, "fsync of the directory");
   }
 
   #find(path: string): Node | undefined {

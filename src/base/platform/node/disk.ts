@@ -129,7 +129,7 @@ export class NodeDisk implements Disk {
       fs.open(path, constants.O_RDONLY | constants.O_DIRECTORY, done),
     );
     try {
-      await callFs<void>("fsync of the folder", path, (done) => fs.fsync(fd, done));
+      await callFs<void>("fsync of the directory", path, (done) => fs.fsync(fd, done));
     } finally {
       await callFs<void>("close", path, (done) => fs.close(fd, done));
     }

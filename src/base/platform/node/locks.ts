@@ -65,7 +65,7 @@ function lockCalls(path: string): LockCalls {
     return declared;
   } catch (error) {
     const advice = isSingleExecutable()
-      ? "set TMPDIR to a folder that is writable and not mounted with noexec"
+      ? "set TMPDIR to a directory that is writable and not mounted with noexec"
       : `run 'npm install ${KOFFI_PACKAGE}@${KOFFI_VERSION}' beside the program. A bundle does not contain it`;
     throw new DiskError(
       "DISK_IO",

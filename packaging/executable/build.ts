@@ -6,7 +6,7 @@ import { chmodSync, existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { rolldown } from "rolldown";
 import { KOFFI_VERSION } from "../../src/base/platform/node/koffi-version.ts";
-import { NATIVE_FOLDER } from "../../src/base/platform/node/library-folders.ts";
+import { NATIVE_DIRECTORY } from "../../src/base/platform/node/library-directories.ts";
 import { NODE_FLAGS, ROLES } from "../../src/cli/start/role.ts";
 import { THREAD_FILES } from "../../src/cli/start/thread-files.ts";
 import { licenses } from "../licenses.ts";
@@ -104,7 +104,7 @@ export function installExecutable(tree: Tree, bin: string, target: Target): void
   tree.copy(`${bin}/walnut`, packagesOf(target).executable, PROGRAM_MODE);
   for (const name of ["etcd", "etcdutl"]) tree.link(`${bin}/${name}`, "walnut");
   for (const { file, source } of nativeLibraries(target)) {
-    tree.copy(`${NATIVE_FOLDER}/${file}`, source);
+    tree.copy(`${NATIVE_DIRECTORY}/${file}`, source);
   }
 }
 

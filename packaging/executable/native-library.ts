@@ -5,7 +5,10 @@
  */
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { libraryFolders, NATIVE_FOLDER } from "../../src/base/platform/node/library-folders.ts";
+import {
+  libraryDirectories,
+  NATIVE_DIRECTORY,
+} from "../../src/base/platform/node/library-directories.ts";
 
 /** Returns the library's exports. @throws when no folder can hold it */
 export function loadLibrary(
@@ -13,17 +16,17 @@ export function loadLibrary(
   content: Uint8Array,
   dataDir: string | undefined,
 ): unknown {
-  const installed = join(NATIVE_FOLDER, file);
+  const installed = join(NATIVE_DIRECTORY, file);
   if (existsSync(installed)) return open(installed);
   const failures: string[] = [];
   const user = {
     uid: process.geteuid!(),
     program: process.execPath,
-    folder: workingFolder(),
+    workingDirectory: workingFolder(),
     environment: process.env,
     dataDir,
   };
-  for (const parent of libraryFolders(user)) {
+  for (const parent of libraryDirectories(user)) {
     try {
       return openCopy(parent, file, content);
     } catch (error) {

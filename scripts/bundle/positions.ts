@@ -1,6 +1,6 @@
 /**
  * Makes `positions.json`, with which the `caller` of a log line names a position in the source
- * instead of one in the bundle. `src/base/platform/node/source-positions.ts` reads it.
+ * instead of one in the bundle. `src/base/platform/node/logging/source-positions.ts` reads it.
  *
  * The table lists only the lines that can write to the log, so it is far smaller than source maps.
  */

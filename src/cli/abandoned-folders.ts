@@ -18,7 +18,7 @@ import {
   writeSync,
 } from "node:fs";
 import { basename, join } from "node:path";
-import { lockDescriptor } from "../base/platform/node/locks.ts";
+import { lockDescriptor } from "../base/platform/node/files/locks.ts";
 
 const FOLDER_PREFIX = "walnut-";
 const OWNER_SUFFIX = ".owner";

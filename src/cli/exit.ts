@@ -3,7 +3,7 @@
  * minutes if no name server responds.
  */
 import { cLibrary } from "../base/platform/node/libc.ts";
-import { hasPendingLookups } from "../base/platform/node/pending-lookups.ts";
+import { hasPendingLookups } from "../base/platform/node/dns/pending-lookups.ts";
 
 const CHECK_INTERVAL_MS = 50;
 

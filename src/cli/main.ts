@@ -8,7 +8,7 @@
  */
 import { escapeLines } from "../base/display/control-characters.ts";
 import { describeFailure } from "../base/errors.ts";
-import { asErrorLines } from "../base/platform/node/journal.ts";
+import { asErrorLines } from "../base/platform/node/logging/journal.ts";
 import { withoutPasswords } from "./given-passwords.ts";
 import { commandVersion, clientVersions, serverVersions } from "./emulated-version.ts";
 import { cleanEnvironment } from "./environment.ts";

@@ -4,7 +4,7 @@
  */
 import { readdirSync } from "node:fs";
 import { CodedError } from "../base/errors.ts";
-import { groupFolders } from "../base/platform/node/cgroup.ts";
+import { cgroupDirectories } from "../base/platform/node/process/cgroup.ts";
 import type { ReadText } from "./server/memory/cgroup.ts";
 import { maybeRead } from "./server/memory/limit.ts";
 
@@ -33,7 +33,7 @@ export function threadLimitOf(
   read: ReadText = maybeRead,
   processes = (): string[] => readdirSync("/proc"),
 ): ThreadLimit | undefined {
-  const ofGroups = groupFolders(
+  const ofGroups = cgroupDirectories(
     read(`/proc/${pid}/cgroup`) ?? "",
     read("/proc/self/mountinfo") ?? "",
     "pids",

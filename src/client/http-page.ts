@@ -15,7 +15,7 @@ import {
 } from "../net/channel/handshake-error.ts";
 import { type Proxy, proxyFor } from "../net/channel/proxy.ts";
 import { authorityOf, parseTarget, type Target } from "../net/channel/target.ts";
-import { sentBy } from "../net/tls/x509/connection.ts";
+import { peerCertificatesOf } from "../net/tls/x509/connection.ts";
 import { pemBlocks } from "../net/tls/x509/pem.ts";
 import type { ClientOptions } from "./client.ts";
 import { parseEndpoint } from "./endpoint.ts";
@@ -160,7 +160,7 @@ export async function certificatesAt(
   const security: Security = {
     ...securityOf(target, { ...options.tls, anyServer: true }),
     rejectionReason: (socket) => {
-      certificates = sentBy(socket);
+      certificates = peerCertificatesOf(socket);
       return undefined;
     },
   };

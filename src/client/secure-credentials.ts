@@ -11,8 +11,12 @@ import type { Security } from "../net/channel/dial.ts";
 import type { OwnCertificate } from "../net/channel/handshake-error.ts";
 import { summaryOf, validityProblem } from "../net/tls/certificate-summary.ts";
 import { clientContext } from "../net/tls/client-tls.ts";
-import { isTrustedAt, sentBy, serverCertificateProblem } from "../net/tls/x509/connection.ts";
-import { readPair } from "../net/tls/x509/pair.ts";
+import {
+  isTrustedAt,
+  peerCertificatesOf,
+  serverCertificateProblem,
+} from "../net/tls/x509/connection.ts";
+import { readKeyPair } from "../net/tls/x509/key-pair.ts";
 import { pemBlocks } from "../net/tls/x509/pem.ts";
 import { systemAuthorities } from "../net/tls/x509/system.ts";
 import { trustedFrom } from "../net/tls/x509/trusted.ts";
@@ -40,10 +44,10 @@ export function securityOf(target: string, tls: ClientTls = {}): Security {
   const { cert, key, ca, serverName } = tls;
   const hasCertificate = cert !== undefined && key !== undefined;
   return {
-    context: clientContext(hasCertificate ? readPair(cert, key) : undefined),
+    context: clientContext(hasCertificate ? readKeyPair(cert, key) : undefined),
     rejectionReason: serverCertificateCheck(hostOf(target), tls),
     ownCertificate: hasCertificate
-      ? () => describeOwnCertificate(readPair(cert, key).cert, ca)
+      ? () => describeOwnCertificate(readKeyPair(cert, key).cert, ca)
       : undefined,
     ...(serverName === undefined ? {} : { serverName }),
   };
@@ -58,7 +62,7 @@ function serverCertificateCheck(host: string, tls: ClientTls): Security["rejecti
   if (anyServer) return () => undefined;
 
   const trusted = ca === undefined ? systemAuthorities() : trustedFrom(pemBlocks(ca));
-  return (socket) => serverCertificateProblem(sentBy(socket), trusted, serverName);
+  return (socket) => serverCertificateProblem(peerCertificatesOf(socket), trusted, serverName);
 }
 
 /** Finds what may be wrong with the client's own certificate, to explain a failed handshake. */

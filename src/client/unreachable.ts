@@ -4,7 +4,7 @@
  * Its message is that of etcd's client, `context deadline exceeded`, which names no cause. So the
  * error also says what has happened at each endpoint, and gives advice if TLS has failed.
  */
-import { lookupRemark } from "../base/platform/node/names.ts";
+import { lookupRemark } from "../base/platform/node/dns/names.ts";
 import { HandshakeError, type HandshakeFault } from "../net/channel/handshake-error.ts";
 import { GrpcStatus } from "../net/grpc/status.ts";
 import { UnsentError } from "./errors.ts";

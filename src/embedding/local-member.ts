@@ -7,7 +7,7 @@
  * member that stays alone although its options list a cluster.
  */
 import type { Log } from "../base/platform/log.ts";
-import { forwardedLog } from "../base/platform/node/forwarded-log.ts";
+import { forwardedLog } from "../base/platform/node/logging/forwarded-log.ts";
 import { MemberServer } from "../host/member-server.ts";
 import type { ServerOptions } from "../host/options.ts";
 import type { ClusterView } from "../server/member/cluster/reconfiguration.ts";

@@ -13,7 +13,7 @@
  */
 import { EventEmitter } from "node:events";
 import { describeError } from "../base/errors.ts";
-import { nextTurn } from "../base/platform/node/real-time.ts";
+import { nextIteration } from "../base/platform/node/real-time.ts";
 import { mustSupportDataDirectories } from "../base/platform/node/systems.ts";
 import type { Etcd } from "../client/etcd.ts";
 import type { ServerOptions } from "../host/options.ts";
@@ -151,7 +151,7 @@ export class Walnut extends EventEmitter<WalnutEvents> {
   async #stop(): Promise<void> {
     // The program must receive `deposed` before another member takes over the leadership.
     this.#leaderEvents.end();
-    await nextTurn();
+    await nextIteration();
 
     await this.#client?.close();
     await this.#member.stop();

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import test from "node:test";
 import { silentLog } from "../../src/base/platform/exports.ts";
 import { gibibytes } from "../../src/base/units.ts";
-import { Revocations } from "../../src/net/tls/revocations.ts";
+import { Revocations } from "../../src/net/tls/revocation/revocations.ts";
 import { TestAuthority } from "../../src/net/tls/test-support/authority.ts";
 import { freePort } from "../support/ports.ts";
 import { runWalnut } from "../support/recovered.ts";

@@ -9,7 +9,7 @@
  */
 import type { Disk } from "../../base/platform/disk.ts";
 import { joinPath, parentPath } from "../../base/platform/paths.ts";
-import { makeFolders } from "../../base/platform/make-folders.ts";
+import { makeDirectories } from "../../base/platform/make-directories.ts";
 import { parseSegmentName } from "../../storage/wal/segment-names.ts";
 import { finishedName, isCarriedName, isPartial, pathInArchive } from "./carried-list.ts";
 import { bestSnapshot } from "./coverage.ts";
@@ -59,7 +59,7 @@ export async function fetchArchive(
   from: number | undefined,
   onFile: (done: number, total: number) => void = () => undefined,
 ): Promise<FetchedFiles> {
-  await makeFolders(disk, archive);
+  await makeDirectories(disk, archive);
   for (const directory of [
     WAL_DIRECTORY,
     TIMES_DIRECTORY,

@@ -30,7 +30,7 @@ test("pauseAfter pauses in proportion to the time that the work used", async () 
   assert.deepEqual(clock.pauses, [4, 1.5]);
 });
 
-test("writes that no turn shows lengthen the pause, up to the whole one", async () => {
+test("writes that no event loop iteration shows lengthen the pause, up to the whole one", async () => {
   const clock = new PassingClock();
   let writes = 1_000;
   const pacer = new BackgroundPacer(clock, { writes: () => writes });

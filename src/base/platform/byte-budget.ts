@@ -47,10 +47,10 @@ interface Cancelable {
 /** The queue of the waiting reservations. It serves hosts and their connections round-robin. */
 class FairQueue {
   /** The reservations by host, and then by connection. The insertion order is the order of service. */
-  readonly #hosts = new Map<string, Map<string, Set<Room>>>();
+  readonly #hosts = new Map<string, Map<string, Set<Reservation>>>();
 
   /** The oldest reservation of the first connection of the first host. */
-  get next(): Room | undefined {
+  get next(): Reservation | undefined {
     for (const connections of this.#hosts.values()) {
       for (const reservations of connections.values()) {
         for (const reservation of reservations) return reservation;
@@ -59,17 +59,17 @@ class FairQueue {
     return undefined;
   }
 
-  add(reservation: Room): void {
+  add(reservation: Reservation): void {
     const host = hostOf(reservation);
-    const connections = this.#hosts.get(host) ?? new Map<string, Set<Room>>();
-    const reservations = connections.get(reservation.peer) ?? new Set<Room>();
+    const connections = this.#hosts.get(host) ?? new Map<string, Set<Reservation>>();
+    const reservations = connections.get(reservation.peer) ?? new Set<Reservation>();
     reservations.add(reservation);
     connections.set(reservation.peer, reservations);
     this.#hosts.set(host, connections);
   }
 
   /** Removes a reservation, and moves its connection and its host to the end of their queues. */
-  remove(reservation: Room): void {
+  remove(reservation: Reservation): void {
     const host = hostOf(reservation);
     const connections = this.#hosts.get(host)!;
     const reservations = connections.get(reservation.peer)!;
@@ -84,19 +84,19 @@ class FairQueue {
 }
 
 /** Returns the address of a reservation's client without its port. */
-function hostOf({ peer }: Room): string {
+function hostOf({ peer }: Reservation): string {
   return peer.slice(0, peer.lastIndexOf(":"));
 }
 
 /**
  * A number of bytes that calls share. A call uses the budget only through its reservation, which
- * `roomFor` creates. The methods below `roomFor` are for the reservations.
+ * `reservationFor` creates. The methods below `reservationFor` are for the reservations.
  */
 export class ByteBudget {
   readonly bytesMax: number;
   readonly clock: Pick<Clock, "now" | "after">;
   /** The reservations whose calls are waiting for their clients to send or to read. */
-  readonly watched = new Set<Room>();
+  readonly watched = new Set<Reservation>();
   readonly #queue = new FairQueue();
   readonly #onCrowded: ((clients: string[]) => void) | undefined;
 
@@ -130,8 +130,8 @@ export class ByteBudget {
    *
    * @param peer the host and port of the call's client
    */
-  roomFor(peer: string): Room {
-    return new Room(this, peer);
+  reservationFor(peer: string): Reservation {
+    return new Reservation(this, peer);
   }
 
   /** Charges optional bytes, and returns true, if at most half of the budget is then in use. */
@@ -142,13 +142,13 @@ export class ByteBudget {
   }
 
   /** Queues a reservation for its required bytes, which may be granted before this returns. */
-  enqueue(reservation: Room): void {
+  enqueue(reservation: Reservation): void {
     this.#queue.add(reservation);
     this.#admitWaiting();
   }
 
   /** Removes a waiting reservation from the queue. */
-  dequeue(reservation: Room): void {
+  dequeue(reservation: Reservation): void {
     this.#queue.remove(reservation);
   }
 
@@ -203,7 +203,7 @@ export class ByteBudget {
 }
 
 /** The share of a budget that one call holds. The call must release it when it ends. */
-export class Room {
+export class Reservation {
   /** The host and port of the call's client. */
   readonly peer: string;
   /** The required bytes, for which the reservation waits or which it was granted. */

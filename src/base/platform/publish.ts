@@ -79,7 +79,7 @@ export async function claimFile(
  * the rename repeated. The locks are then not needed: if another process opens a file in the
  * directory meanwhile, the same rule denies the second rename.
  */
-export async function renameLockedFolder<Result>(
+export async function renameLockedDirectory<Result>(
   rename: () => Promise<Result>,
   closeFiles: () => Promise<void>,
 ): Promise<Result> {

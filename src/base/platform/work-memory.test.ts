@@ -12,7 +12,7 @@ test("large uploads do not hold a medium request back, and their waits are logge
     warn: (message) => void warnings.push(message),
   });
   const waits = (bytes: number): boolean =>
-    memory.requestRoom("a:1", bytes).take(bytes) !== undefined;
+    memory.requestReservation("a:1", bytes).take(bytes) !== undefined;
   assert.deepEqual([4e6, 4e6, 4e6, 20_000].map(waits), [false, false, true, false]);
   await clock.run(30_000);
   assert.deepEqual(warnings, ["large calls wait for free memory under the memory limit"]);

@@ -3,7 +3,7 @@
  * watchers never wait for each other. docs/internals/memory.md has the table of these budgets.
  */
 import { kibibytes } from "../units.ts";
-import { ByteBudget, type Room } from "./byte-budget.ts";
+import { ByteBudget, type Reservation } from "./byte-budget.ts";
 import type { Clock } from "./clock.ts";
 import type { Log } from "./log.ts";
 
@@ -62,9 +62,9 @@ export class WorkMemory {
    *
    * @param peer the host and port of the request's client
    */
-  requestRoom(peer: string, bytes: number): Room {
+  requestReservation(peer: string, bytes: number): Reservation {
     const budget = bytes <= MEDIUM_REQUEST_BYTES ? this.#mediumRequests : this.#largeRequests;
-    return budget.roomFor(peer);
+    return budget.reservationFor(peer);
   }
 
   /**

@@ -17,7 +17,7 @@ import { recipientsIdOf } from "../../backup/continuous/node/dependencies.ts";
 import { wallNow } from "../../base/platform/node/real-time.ts";
 import { shellPath } from "../../base/display/shell-word.ts";
 import { type Authority, createAuthority, type OwnAuthorities } from "../../net/tls/authority.ts";
-import { removalLines } from "../../net/tls/removed-authorities.ts";
+import { removalLines } from "../../net/tls/revocation/removed-authorities.ts";
 import { cleanPem, pemBlocks } from "../../net/tls/x509/pem.ts";
 import { gatherFacts } from "../../tools/doctor/cluster/gather/gather.ts";
 import { whyStepIsUnsafe } from "../../tools/doctor/cluster/checks/authorities.ts";

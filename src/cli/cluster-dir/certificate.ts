@@ -10,7 +10,7 @@ import { openPrefixFault } from "../../base/input/open-prefix.ts";
 import { shellPath, shellWord } from "../../base/display/shell-word.ts";
 import { issue, MEMBER_NAME } from "../../net/tls/authority.ts";
 import { summaryOfPem } from "../../net/tls/certificate-summary.ts";
-import { serialOf } from "../../net/tls/revocation-list.ts";
+import { serialOf } from "../../net/tls/revocation/revocation-list.ts";
 import { openClient } from "../connection/global-flags.ts";
 import { cleanEnvironment } from "../environment.ts";
 import { globalsOf } from "../connection/client-flags.ts";

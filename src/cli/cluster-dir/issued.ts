@@ -20,7 +20,7 @@ import { shellPath } from "../../base/display/shell-word.ts";
 import { MEMBER_NAME } from "../../net/tls/authority.ts";
 import { summaryOf } from "../../net/tls/certificate-summary.ts";
 import { TlsError } from "../../net/tls/errors.ts";
-import { revokedSerials, serialOf, withRevoked } from "../../net/tls/revocation-list.ts";
+import { revokedSerials, serialOf, withRevoked } from "../../net/tls/revocation/revocation-list.ts";
 import { pemBlocks } from "../../net/tls/x509/pem.ts";
 import type { OwnContext } from "../command-line/command.ts";
 import { cleanEnvironment } from "../environment.ts";

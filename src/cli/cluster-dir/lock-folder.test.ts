@@ -5,7 +5,7 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type TestContext } from "node:test";
-import { lockDescriptor } from "../../base/platform/node/locks.ts";
+import { lockDescriptor } from "../../base/platform/node/files/locks.ts";
 import { lockFolder } from "./lock-folder.ts";
 
 function fixture(t: TestContext): { folder: string; notes: string[] } {

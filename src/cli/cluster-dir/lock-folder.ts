@@ -5,7 +5,7 @@
 import { existsSync, openSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describeError } from "../../base/errors.ts";
-import { lockDescriptor } from "../../base/platform/node/locks.ts";
+import { lockDescriptor } from "../../base/platform/node/files/locks.ts";
 import { note } from "../print/print.ts";
 import { refuse } from "./layout.ts";
 

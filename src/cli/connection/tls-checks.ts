@@ -4,7 +4,7 @@
  */
 import { wallNow } from "../../base/platform/node/real-time.ts";
 import { summaryOfPem, validityProblem } from "../../net/tls/certificate-summary.ts";
-import { readPair } from "../../net/tls/x509/pair.ts";
+import { readKeyPair } from "../../net/tls/x509/key-pair.ts";
 import { pemBlocks } from "../../net/tls/x509/pem.ts";
 import { trustedFrom } from "../../net/tls/x509/trusted.ts";
 
@@ -13,7 +13,7 @@ import { trustedFrom } from "../../net/tls/x509/trusted.ts";
  * certificate and its key
  */
 export function checkPair(cert: Uint8Array, key: Uint8Array): string | undefined {
-  return validityProblem(summaryOfPem(readPair(cert, key).cert), wallNow());
+  return validityProblem(summaryOfPem(readKeyPair(cert, key).cert), wallNow());
 }
 
 /** @throws TlsError if the file has anything but certificates */

@@ -10,7 +10,7 @@ import type {
 } from "../../backup/continuous/format/records.ts";
 import { Catalog } from "../../backup/continuous/reading/catalog.ts";
 import { CodedError, describeError } from "../../base/errors.ts";
-import { whilePending } from "../../base/platform/node/pending-lookups.ts";
+import { whilePending } from "../../base/platform/node/dns/pending-lookups.ts";
 import { seconds } from "../../base/units.ts";
 import { readCommitted } from "../../recovery/replay/committed-entries.ts";
 import { lastKnownIndex } from "../../recovery/verdict/rules/loss.ts";

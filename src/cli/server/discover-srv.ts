@@ -12,8 +12,8 @@
 import { describeError } from "../../base/errors.ts";
 import { canonicalAddress } from "../../base/addresses/ip-address.ts";
 import type { Log } from "../../base/platform/log.ts";
-import { resolveHost } from "../../base/platform/node/names.ts";
-import { lookUpSrv } from "../../base/platform/node/srv-lookup.ts";
+import { resolveHost } from "../../base/platform/node/dns/names.ts";
+import { lookUpSrv } from "../../base/platform/node/dns/srv-lookup.ts";
 import { ArgumentError } from "./arguments.ts";
 
 /** Where the records are. */

@@ -3,7 +3,7 @@
  * new member must not start with.
  */
 import { shownValue } from "../given-passwords.ts";
-import { JOURNAL_OUTPUT } from "../../base/platform/node/journal.ts";
+import { JOURNAL_OUTPUT } from "../../base/platform/node/logging/journal.ts";
 import { FLAG_BEHAVIOURS } from "../../base/versions/flags.ts";
 import type { EtcdVersion } from "../../base/versions/server.ts";
 import { ArgumentError, type GivenFlags, type Warning } from "./arguments.ts";

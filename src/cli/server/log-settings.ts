@@ -4,8 +4,8 @@
  */
 import { DAY_MS } from "../../base/units.ts";
 import { isObject, maybeJson } from "../../base/input/json.ts";
-import type { LogRotation } from "../../base/platform/node/rotating-file.ts";
-import { JOURNAL_OUTPUT } from "../../base/platform/node/journal.ts";
+import type { LogRotation } from "../../base/platform/node/logging/rotating-file.ts";
+import { JOURNAL_OUTPUT } from "../../base/platform/node/logging/journal.ts";
 import { ArgumentError, rejectFlag } from "./arguments.ts";
 
 const MEBIBYTE = 1024 * 1024;

@@ -11,7 +11,7 @@ import { escapeLine, escapeLines } from "../../base/display/control-characters.t
 import { CodedError, describeError } from "../../base/errors.ts";
 import { shellWord } from "../../base/display/shell-word.ts";
 import type { Log } from "../../base/platform/log.ts";
-import { asErrorLines } from "../../base/platform/node/journal.ts";
+import { asErrorLines } from "../../base/platform/node/logging/journal.ts";
 import { earlyLog } from "../../base/platform/node/log.ts";
 import { writeOutput } from "../output.ts";
 import { standsInFor } from "../program-name.ts";

@@ -4,7 +4,10 @@
  */
 import { existsSync, statSync } from "node:fs";
 import { dirname } from "node:path";
-import { libraryFolders, NATIVE_FOLDER } from "../../base/platform/node/library-folders.ts";
+import {
+  libraryDirectories,
+  NATIVE_DIRECTORY,
+} from "../../base/platform/node/library-directories.ts";
 import { maybeMountOf } from "../../base/platform/node/mounts.ts";
 import { maybeRead } from "../server/memory/limit.ts";
 import { RUNTIME_THREADS, type ThreadLimit, threadLimitOf } from "../thread-limit.ts";
@@ -35,11 +38,16 @@ export function conditionsOf(
 ): Conditions {
   const isExecutable = program.length === 1;
   const view = new ProcessView(etcd);
-  const user = { ...etcd, program: program[0]!, dataDir: dataDir?.replace(view.root, "") };
-  const folders = [...libraryFolders(user, view.root)];
+  const user = {
+    ...etcd,
+    workingDirectory: etcd.folder,
+    program: program[0]!,
+    dataDir: dataDir?.replace(view.root, ""),
+  };
+  const folders = [...libraryDirectories(user, view.root)];
   const hasLibrary =
     !isExecutable ||
-    existsSync(view.root + NATIVE_FOLDER) ||
+    existsSync(view.root + NATIVE_DIRECTORY) ||
     folders.some((path) => view.canLoadFrom(path));
   const { NODE_OPTIONS: nodeOptions = "" } = etcd.environment;
   const limit = threadLimitOf(etcd.pid);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { CodedError } from "../../base/errors.ts";
-import { nextTurn } from "../../base/platform/node/real-time.ts";
+import { nextIteration } from "../../base/platform/node/real-time.ts";
 import { LeaseRenewer } from "./lease-renewer.ts";
 
 class TestError extends CodedError<string> {}
@@ -40,7 +40,7 @@ function fixture(respond: (now: number) => Promise<number> = () => Promise.resol
     while (now < end) {
       now += 100;
       for (const timer of timers) if (timer.at <= now && timers.delete(timer)) timer.run();
-      await nextTurn();
+      await nextIteration();
     }
   };
   hold();

@@ -4,7 +4,7 @@
  */
 import { parentPort, workerData } from "node:worker_threads";
 import { NodeClock } from "../../base/platform/node/clock.ts";
-import { forwardedLog } from "../../base/platform/node/forwarded-log.ts";
+import { forwardedLog } from "../../base/platform/node/logging/forwarded-log.ts";
 import { packError, type SentError } from "../../base/sent-errors.ts";
 import type { ServerOptions } from "../../host/options.ts";
 import { startLocalMember } from "../local-member.ts";

@@ -6,7 +6,7 @@
  * synchronously (`worker-deputy.ts`).
  */
 import type { MessagePort } from "node:worker_threads";
-import type { LogLine } from "../../base/platform/node/forwarded-log.ts";
+import type { LogLine } from "../../base/platform/node/logging/forwarded-log.ts";
 import type { SentError } from "../../base/sent-errors.ts";
 import type { ServerOptions } from "../../host/options.ts";
 import type { BootProgress } from "../../server/member/start/booted.ts";

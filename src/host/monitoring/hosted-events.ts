@@ -9,7 +9,7 @@
 import type { AutopilotAction } from "../../base/reports/autopilot-codes.ts";
 import { EVENTS_PATH } from "../../base/incidents/events.ts";
 import type { Platform } from "../../base/platform/platform.ts";
-import { NodeThreadCounters } from "../../base/platform/node/thread-counters.ts";
+import { NodeThreadCounters } from "../../base/platform/node/process/thread-counters.ts";
 import { plainAnswer } from "../../net/http/messages.ts";
 import { onlyGet } from "../../server/api/http.ts";
 import { isUser, rejectionUnlessRoot } from "../../server/api/root-only.ts";

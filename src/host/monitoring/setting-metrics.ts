@@ -39,7 +39,7 @@ export function addSettingMetrics(
   metrics.set("walnut_heartbeat_interval_seconds", heartbeatMs / 1000);
   metrics.beforeScrape(() => {
     for (const [port, { tls }] of Object.entries(portsByKind())) {
-      for (const { use, from, until } of tls?.lives() ?? []) {
+      for (const { use, from, until } of tls?.validityPeriods() ?? []) {
         // etcd's JSON gateway connects with the client port's client certificate. Walnut's gateway
         // does not, so that certificate's dates do not matter.
         if (port === "client" && use === "client") continue;

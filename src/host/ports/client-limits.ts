@@ -1,6 +1,6 @@
 /** The limits of the client ports: calls per connection, keepalive pings, and connections per port. */
 import { PEER_CONNECTIONS_MAX, RESERVED_FILE_DESCRIPTORS } from "../../base/limits.ts";
-import { openFilesMax } from "../../base/platform/node/open-files.ts";
+import { openFilesMax } from "../../base/platform/node/process/open-files.ts";
 import type { Platform } from "../../base/platform/platform.ts";
 import type { PortLimits } from "../../net/grpc/port.ts";
 import type { ClientPortOptions } from "../../server/api/client-port.ts";

@@ -9,9 +9,9 @@ import type { Platform } from "../../base/platform/platform.ts";
 import { hostOfUrl, REVOKED_CLIENTS_FILE } from "../../base/reports/security-page.ts";
 import { issue, MEMBER_NAME, readAuthorities } from "../../net/tls/authority.ts";
 import { autoTls } from "../../net/tls/auto-tls.ts";
-import { RevocationsFile } from "../../net/tls/revocations-file.ts";
+import { RevocationsFile } from "../../net/tls/revocation/revocations-file.ts";
 import type { TlsSettings } from "../../net/tls/settings.ts";
-import type { Pair } from "../../net/tls/x509/pair.ts";
+import type { KeyPair } from "../../net/tls/x509/key-pair.ts";
 import { makeDirectoryWithParents } from "../../server/member/start/steps/directories.ts";
 import {
   type PeerTls,
@@ -102,8 +102,9 @@ export async function withWithdrawalRecords(
   dataDir: string,
   platform: Platform,
 ): Promise<TlsSettings> {
-  const makeFolder = (path: string): Promise<void> => makeDirectoryWithParents(platform.disk, path);
-  const dependencies = { ...platform, makeFolder };
+  const makeDirectories = (path: string): Promise<void> =>
+    makeDirectoryWithParents(platform.disk, path);
+  const dependencies = { ...platform, makeDirectories };
 
   let result = settings;
   const hasOptionalLists = (settings.optionalRevocationList ?? []).length > 0;
@@ -125,7 +126,7 @@ export async function withWithdrawalRecords(
  *
  * @throws TlsError, or the error of a file that cannot be read
  */
-export function maybeIssueOwnClientCertificate(tls: PortTlsOptions): Pair | undefined {
+export function maybeIssueOwnClientCertificate(tls: PortTlsOptions): KeyPair | undefined {
   const { trustedCaFile, caKeyFile } = tls;
   if (trustedCaFile === undefined || caKeyFile === undefined) return undefined;
   const certificates = { name: trustedCaFile, bytes: readLimitedFile(trustedCaFile, PEM_FILE) };

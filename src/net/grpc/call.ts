@@ -47,7 +47,7 @@ import {
 } from "./repeatable-messages.ts";
 import type { Route } from "./route.ts";
 import { GrpcError, GrpcStatus } from "./status.ts";
-import type { Room } from "../../base/platform/byte-budget.ts";
+import type { Reservation } from "../../base/platform/byte-budget.ts";
 import { describeError } from "../../base/errors.ts";
 import { SMALL_REQUEST_BYTES, SMALL_RESPONSE_BYTES } from "../../base/platform/work-memory.ts";
 import { joinParts } from "./handler.ts";
@@ -114,7 +114,7 @@ export class ServerCall
    * Under a memory limit: the room of a large request until its handler is done, or of an answer
    * while it is compressed.
    */
-  #room: Room | undefined = undefined;
+  #room: Reservation | undefined = undefined;
   /** Bytes of an incomplete or waiting request that no grant or room covers. */
   requestBytes = 0;
   /** The request, while it is held back. */
@@ -277,7 +277,7 @@ export class ServerCall
    */
   #withRoom(bytes: number, then: () => void): void {
     this.#releaseRoom();
-    const room = this.#connection.memory!.requestRoom(this.peer, bytes);
+    const room = this.#connection.memory!.requestReservation(this.peer, bytes);
     this.#room = room;
     const proceed = (): void => {
       if (this.#room !== room) return;

@@ -6,7 +6,7 @@
  */
 import type { ClientSecurity } from "../http/messages.ts";
 import { HTTP2_LIMITS } from "../http2/limits.ts";
-import type { Room } from "../../base/platform/byte-budget.ts";
+import type { Reservation } from "../../base/platform/byte-budget.ts";
 
 export type { ClientSecurity } from "../http/messages.ts";
 
@@ -93,7 +93,7 @@ export interface MessageInParts {
    * Its memory in a budget, which a client that does not read loses. A unary call releases it; the
    * handler of a stream does that itself.
    */
-  readonly room?: Room | undefined;
+  readonly room?: Reservation | undefined;
 }
 
 /** The bytes of a message in one buffer. */

@@ -10,10 +10,10 @@ import { isIP } from "node:net";
 import { DAY_MS } from "../../base/units.ts";
 import { addressBytes, type CertificateOptions, makeCertificate } from "./certificates.ts";
 import { sequence } from "./der.ts";
-import { invalid } from "./errors.ts";
+import { invalidTls } from "./errors.ts";
 import { parseCertificate } from "./x509/certificate.ts";
 import { isPermitted } from "./x509/name-constraints.ts";
-import type { Pair } from "./x509/pair.ts";
+import type { KeyPair } from "./x509/key-pair.ts";
 import type { GeneralName, NameConstraints, ParsedCertificate } from "./x509/parsed-certificate.ts";
 import { cleanPem, pemBlocks } from "./x509/pem.ts";
 
@@ -62,7 +62,7 @@ export interface PemFile {
  *
  * @param now milliseconds since 1970
  */
-export function createAuthority(port: "client" | "peer", now: number): Pair {
+export function createAuthority(port: "client" | "peer", now: number): KeyPair {
   const { certificatePem, keyPem } = makeCertificate({
     // The name is unique because some clients distinguish CAs only by name.
     commonName: `Walnut ${port} authority ${randomBytes(4).toString("hex")}`,
@@ -104,7 +104,7 @@ export function readAuthorities(certificateFile: PemFile, keyFile: PemFile): Own
 
   const signer = all.find(({ key }) => key === keys[0]);
   if (signer === undefined) {
-    throw invalid(
+    throw invalidTls(
       `${keyFile.name} is not the key of an authority in ${certificateFile.name}: use the certificate and the key of the same authority`,
     );
   }
@@ -130,14 +130,14 @@ function constraintsOf(
 /** Returns all private keys of a PEM file, in order. */
 function readKeys({ name, bytes }: PemFile): KeyObject[] {
   const blocks = pemBlocks(bytes, name).filter(({ label }) => label.endsWith("PRIVATE KEY"));
-  if (blocks.length === 0) throw invalid(`${name} contains no private key in PEM form`);
+  if (blocks.length === 0) throw invalidTls(`${name} contains no private key in PEM form`);
   if (blocks.some(({ label, hasHeaders }) => hasHeaders || label.startsWith("ENCRYPTED"))) {
-    throw invalid(`${name} is encrypted: decrypt it with \`openssl pkey\``);
+    throw invalidTls(`${name} is encrypted: decrypt it with \`openssl pkey\``);
   }
   try {
     return blocks.map((block) => createPrivateKey(cleanPem(block)));
   } catch (cause) {
-    throw invalid(`${name} contains a damaged private key: copy the file again`, cause);
+    throw invalidTls(`${name} contains a damaged private key: copy the file again`, cause);
   }
 }
 
@@ -166,11 +166,11 @@ export function issue(
   { certificate, key }: Authority,
   request: CertificateRequest,
   now: number,
-): Pair {
+): KeyPair {
   const { x509, subject, issuer, keyId, notBefore, notAfter } = certificate;
   if (now > notAfter.getTime()) {
     const what = `the authority ${x509.subject.replaceAll("\n", ",")} expired at ${notAfter.toISOString()}`;
-    throw invalid(`${what}: replace it, or correct the clock of this machine`);
+    throw invalidTls(`${what}: replace it, or correct the clock of this machine`);
   }
 
   // A clock that is before the CA's start is wrong, as on a machine that boots in 1970. The

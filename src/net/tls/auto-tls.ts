@@ -13,7 +13,7 @@ import type { Disk } from "../../base/platform/disk.ts";
 import { joinPath } from "../../base/platform/paths.ts";
 import { publishFile } from "../../base/platform/publish.ts";
 import { makeCertificate } from "./certificates.ts";
-import { invalid } from "./errors.ts";
+import { invalidTls } from "./errors.ts";
 import type { TlsSettings } from "./settings.ts";
 
 const YEAR_MS = 365 * DAY_MS;
@@ -39,7 +39,7 @@ export async function autoTls(
   { disk, clock }: { readonly disk: Disk; readonly clock: Clock },
 ): Promise<TlsSettings> {
   if (validityYears <= 0) {
-    throw invalid("--self-signed-cert-validity must be greater than 0 (years)");
+    throw invalidTls("--self-signed-cert-validity must be greater than 0 (years)");
   }
 
   const fixtures = joinPath(dataDir, "fixtures");

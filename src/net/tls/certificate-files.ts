@@ -19,13 +19,13 @@ import {
   sourcesOf,
 } from "./loaded-certificates.ts";
 import { ownCertificateFaults } from "./own-certificates.ts";
-import { describeSource, RenewedFiles } from "./renewed-files.ts";
+import { describeSource, ReloadingFiles } from "./reloading-files.ts";
 import type { TlsSettings } from "./settings.ts";
 
 export class CertificateFiles {
   readonly #settings: TlsSettings;
   readonly #log: Log;
-  readonly #files: RenewedFiles;
+  readonly #files: ReloadingFiles;
 
   /** The contents of the files at the last attempt to load them, even if that has failed. */
   #contents: readonly Buffer[];
@@ -40,7 +40,7 @@ export class CertificateFiles {
   constructor(settings: TlsSettings, log: Log) {
     this.#settings = settings;
     this.#log = log;
-    this.#files = new RenewedFiles(sourcesOf(settings));
+    this.#files = new ReloadingFiles(sourcesOf(settings));
     this.#contents = this.#files.current();
     this.#loaded = loadCertificates(settings, this.#contents);
     this.#warnOfFaults();
@@ -62,7 +62,7 @@ export class CertificateFiles {
    */
   current(): LoadedCertificates {
     // Adding nothing repeats a failed write of the record of removed CAs.
-    this.#settings.removedAuthorities?.keep([]);
+    this.#settings.removedAuthorities?.remember([]);
     // Issue before reloading, so that issuing continues while the files are unreadable.
     this.#maybeReissue();
     this.#maybeReload();
@@ -71,13 +71,13 @@ export class CertificateFiles {
 
   /** Issues new certificates once a day, and also after the clock was set back by a day. */
   #maybeReissue(): void {
-    const { own } = this.#loaded;
-    if (own === undefined) return;
+    const { ownAuthorities } = this.#loaded;
+    if (ownAuthorities === undefined) return;
     if (Math.abs(wallNow() - this.#issuedAt) < DAY_MS) return;
 
     this.#issuedAt = wallNow();
     try {
-      this.#loaded = { ...this.#loaded, ...issuePairs(own, this.#settings) };
+      this.#loaded = { ...this.#loaded, ...issuePairs(ownAuthorities, this.#settings) };
       this.#log.info("renewed certificates", this.#logFields);
     } catch (error) {
       this.#log.error("failed to issue a certificate", {
@@ -140,11 +140,11 @@ export class CertificateFiles {
 
   /** Returns the certificates that deserve a warning if they have expired or are not valid yet. */
   #certificatesThatMustBeValid(memberCertificates: CertificateSummary[]): CertificateSummary[] {
-    const { authorities, own } = this.#loaded;
+    const { authorities, ownAuthorities } = this.#loaded;
     const trusted = authorities.pem.map(summaryOfPem);
 
     // An issued certificate is valid whenever its CA is.
-    if (own !== undefined) return [summaryOf(own.signer.certificate.x509)];
+    if (ownAuthorities !== undefined) return [summaryOf(ownAuthorities.signer.certificate.x509)];
 
     // A bundle often keeps CAs that have expired, which matters only if no valid CA is left.
     const hasValidAuthority = trusted.some(

@@ -4,7 +4,7 @@
  * accept the same certificates.
  */
 import type { X509Certificate } from "node:crypto";
-import { hasName, resolveHost } from "../../base/platform/node/names.ts";
+import { hasName, resolveHost } from "../../base/platform/node/dns/names.ts";
 import type { TlsSettings } from "./settings.ts";
 import { hostsOf, isValidForHost } from "./x509/hosts.ts";
 

@@ -9,7 +9,7 @@ import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } fr
 import { isIP } from "node:net";
 import { utf8FromText } from "../../base/binary/text.ts";
 import { bitString, integer, oid, pem, sequence, set, Tag, time, tlv } from "./der.ts";
-import { invalid } from "./errors.ts";
+import { invalidTls } from "./errors.ts";
 import { Oid } from "./x509/oids.ts";
 
 /** The encoded boolean `true`. */
@@ -75,7 +75,9 @@ export function signatureOf(key: KeyObject): {
       algorithm: sequence(oid(Oid.rsaWithSha256), Uint8Array.of(Tag.null, 0)),
     };
   }
-  throw invalid(`an authority with a key of type ${type} cannot sign: use ECDSA, RSA or Ed25519`);
+  throw invalidTls(
+    `an authority with a key of type ${type} cannot sign: use ECDSA, RSA or Ed25519`,
+  );
 }
 
 /** Creates a certificate with a new ECDSA key. */

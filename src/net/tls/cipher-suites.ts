@@ -6,7 +6,7 @@
  */
 import { getCiphers } from "node:tls";
 import { IS_BUN, IS_NODE } from "../../base/platform/node/runtime.ts";
-import { invalid } from "./errors.ts";
+import { invalidTls } from "./errors.ts";
 
 const TLS13_SUITES = [
   "TLS_AES_128_GCM_SHA256",
@@ -92,7 +92,7 @@ export function cipherList(suites: readonly string[]): string {
 
   // Another runtime may ignore the list, as Deno does, and use the suites that it excludes.
   if (!IS_NODE) {
-    throw invalid(
+    throw invalidTls(
       "cipher suites can be chosen only on Node: remove --cipher-suites, or run Walnut on Node",
     );
   }
@@ -102,9 +102,9 @@ export function cipherList(suites: readonly string[]): string {
   for (const name of suites) {
     if (TLS13_SUITES.includes(name)) continue;
     const opensslName = OPENSSL_NAMES[ALIASES[name] ?? name];
-    if (opensslName === undefined) throw invalid(`unexpected TLS cipher suite "${name}"`);
+    if (opensslName === undefined) throw invalidTls(`unexpected TLS cipher suite "${name}"`);
     if (!available.has(opensslName.toLowerCase())) {
-      throw invalid(`cipher suite "${name}" is not supported by this Node's OpenSSL: remove it`);
+      throw invalidTls(`cipher suite "${name}" is not supported by this Node's OpenSSL: remove it`);
     }
     chosen.add(opensslName);
   }

@@ -22,8 +22,12 @@ import type { LoadedCertificates } from "./loaded-certificates.ts";
 import type { TlsSettings } from "./settings.ts";
 import { versionProblem, versionsOf } from "./versions.ts";
 import type { VerifiedConnections } from "./verified-connections.ts";
-import { maybeClockAdvice, sentBy, serverCertificateProblem } from "./x509/connection.ts";
-import type { Pair } from "./x509/pair.ts";
+import {
+  maybeClockAdvice,
+  peerCertificatesOf,
+  serverCertificateProblem,
+} from "./x509/connection.ts";
+import type { KeyPair } from "./x509/key-pair.ts";
 
 /** TLS for outgoing connections. */
 export interface ClientTls {
@@ -43,7 +47,7 @@ export interface ClientTls {
  * @param clientPair the certificate to present to the server, if any
  */
 export function clientContext(
-  clientPair: Pair | undefined,
+  clientPair: KeyPair | undefined,
   settings: Pick<TlsSettings, "minVersion" | "maxVersion" | "cipherSuites"> = {},
 ): SecureContext {
   return createSecureContext({
@@ -58,7 +62,7 @@ export function clientContext(
 }
 
 /** A `ClientTls` that uses the current contents of the certificate files for each connection. */
-export class RenewedClientTls implements ClientTls {
+export class ReloadingClientTls implements ClientTls {
   readonly #settings: TlsSettings;
   readonly #files: CertificateFiles;
   readonly #connections: VerifiedConnections;
@@ -100,7 +104,7 @@ export class RenewedClientTls implements ClientTls {
    * and returns undefined.
    */
   #verifyCertificate(socket: TLSSocket, serverName: string): string | undefined {
-    const sent = sentBy(socket);
+    const sent = peerCertificatesOf(socket);
     const { trusted } = this.#files.current().authorities;
     const reason =
       serverCertificateProblem(sent, trusted, serverName) ??

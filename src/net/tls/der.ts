@@ -7,7 +7,7 @@
  * enclosing field; `x509/strict-der.ts` adds the further checks that Go makes.
  */
 import { concatBytes } from "../../base/binary/bytes.ts";
-import { invalid } from "./errors.ts";
+import { invalidTls } from "./errors.ts";
 
 /** The first byte of a field, which gives its type. */
 export const Tag = {
@@ -119,7 +119,7 @@ export function fieldsOf(bytes: Uint8Array): DerField[] {
     const { length, start } = lengthAt(bytes, at + 1);
     const end = start + length;
     if (end > bytes.length) {
-      throw invalid(
+      throw invalidTls(
         `invalid DER: a field of ${length} bytes at ${at} has only ${bytes.length - start}`,
       );
     }
@@ -140,7 +140,9 @@ function lengthAt(
 
   const count = first & 0x7f;
   // A length of four bytes is enough for any file that Walnut reads.
-  if (count === 0 || count > 4) throw invalid(`invalid DER: a length of ${count} bytes at ${at}`);
+  if (count === 0 || count > 4) {
+    throw invalidTls(`invalid DER: a length of ${count} bytes at ${at}`);
+  }
   let length = 0;
   for (let i = 1; i <= count; i++) length = length * 256 + (bytes[at + i] ?? 0);
   return { length, start: at + 1 + count };

@@ -12,6 +12,6 @@ export class TlsError extends CodedError<"TLS_INVALID" | "TLS_REFUSED"> {
 }
 
 /** Creates the error for an invalid file or setting. */
-export function invalid(detail: string, cause?: unknown): TlsError {
+export function invalidTls(detail: string, cause?: unknown): TlsError {
   return new TlsError("TLS_INVALID", detail, cause === undefined ? undefined : { cause });
 }

@@ -8,10 +8,10 @@ import { silentLog } from "../../base/platform/log.ts";
 import { makeCertificate } from "./certificates.ts";
 import { cipherList, http2CipherProblem } from "./cipher-suites.ts";
 import { fieldsOf, integer, sequence, Tag, time, tlv } from "./der.ts";
-import { RenewedFiles } from "./renewed-files.ts";
+import { ReloadingFiles } from "./reloading-files.ts";
 import { commonNameOf, clientAddressProblem, allowedNamesProblem } from "./certificate-names.ts";
-import { revokedSerials } from "./revocation-list.ts";
-import { Revocations } from "./revocations.ts";
+import { revokedSerials } from "./revocation/revocation-list.ts";
+import { Revocations } from "./revocation/revocations.ts";
 import { type TlsSettings, versionsProblem } from "./settings.ts";
 import { TestAuthority } from "./test-support/authority.ts";
 import { loadTls } from "./load-tls.ts";
@@ -301,7 +301,7 @@ test("a file's current content is returned, even after two writes of the same si
   const authority = TestAuthority.for(t);
   const path = join(authority.folder, "text");
   writeFileSync(path, "0");
-  const files = new RenewedFiles([{ path }, { pem: "constant" }]);
+  const files = new ReloadingFiles([{ path }, { pem: "constant" }]);
   for (let count = 1; count < 50; count++) {
     writeFileSync(path, String(count % 10));
     assert.deepEqual(files.current().map(String), [String(count % 10), "constant"]);

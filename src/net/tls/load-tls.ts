@@ -18,10 +18,10 @@
  */
 import type { Log } from "../../base/platform/log.ts";
 import { CertificateFiles } from "./certificate-files.ts";
-import { type CertificateLife, livesOf } from "./certificate-lives.ts";
-import { type ClientTls, RenewedClientTls } from "./client-tls.ts";
-import { Revocations } from "./revocations.ts";
-import { RenewedServerTls, type ServerTls } from "./server-tls.ts";
+import { type ValidityPeriod, validityPeriodsOf } from "./validity-periods.ts";
+import { type ClientTls, ReloadingClientTls } from "./client-tls.ts";
+import { Revocations } from "./revocation/revocations.ts";
+import { ReloadingServerTls, type ServerTls } from "./server-tls.ts";
 import { assertConsistent, type TlsSettings } from "./settings.ts";
 import { VerifiedConnections } from "./verified-connections.ts";
 
@@ -31,7 +31,7 @@ export interface Tls {
   readonly client: ClientTls;
   readonly connections: VerifiedConnections;
   /** Returns the validity periods of the certificates that are in use now. */
-  readonly lives: () => readonly CertificateLife[];
+  readonly validityPeriods: () => readonly ValidityPeriod[];
 }
 
 /**
@@ -45,10 +45,10 @@ export function loadTls(settings: TlsSettings, log: Log): Tls {
   const files = new CertificateFiles(settings, log);
   const connections = new VerifiedConnections(files, log, new Revocations(settings, log));
   return {
-    server: new RenewedServerTls(settings, files, connections, log),
-    client: new RenewedClientTls(settings, files, connections),
+    server: new ReloadingServerTls(settings, files, connections, log),
+    client: new ReloadingClientTls(settings, files, connections),
     connections,
-    lives: () => livesOf(files.current()),
+    validityPeriods: () => validityPeriodsOf(files.current()),
   };
 }
 
@@ -63,5 +63,5 @@ export function loadClientTls(
   log: Log,
 ): ClientTls {
   const files = new CertificateFiles(settings, log);
-  return new RenewedClientTls(settings, files, new VerifiedConnections(files, log));
+  return new ReloadingClientTls(settings, files, new VerifiedConnections(files, log));
 }

@@ -12,11 +12,11 @@ import {
   type OwnAuthorities,
   readAuthorities,
 } from "./authority.ts";
-import { invalid } from "./errors.ts";
-import { rejectRemovedAuthorities } from "./removed-authorities.ts";
-import { describeSource } from "./renewed-files.ts";
+import { invalidTls } from "./errors.ts";
+import { rejectRemovedAuthorities } from "./revocation/removed-authorities.ts";
+import { describeSource } from "./reloading-files.ts";
 import type { PemSource, TlsSettings } from "./settings.ts";
-import { type Pair, readPair } from "./x509/pair.ts";
+import { type KeyPair, readKeyPair } from "./x509/key-pair.ts";
 import { cleanPem, pemBlocks } from "./x509/pem.ts";
 import { systemAuthorities } from "./x509/system.ts";
 import { type TrustedCertificates, trustedFrom } from "./x509/trusted.ts";
@@ -31,18 +31,18 @@ export interface Authorities {
 /** The certificates of a port at one time. A change of the files gives a new object. */
 export interface LoadedCertificates {
   /** The certificate for incoming connections. */
-  readonly server: Pair | undefined;
+  readonly server: KeyPair | undefined;
   /**
    * The certificate for outgoing connections. It is the same object as `server` unless the port has
    * a separate client certificate.
    */
-  readonly client: Pair | undefined;
+  readonly client: KeyPair | undefined;
   readonly authorities: Authorities;
   /**
    * The CAs whose keys the member has. It is undefined unless the member issues its own
    * certificates.
    */
-  readonly own: OwnAuthorities | undefined;
+  readonly ownAuthorities: OwnAuthorities | undefined;
 }
 
 /**
@@ -69,7 +69,7 @@ export function loadCertificates(
 ): LoadedCertificates {
   const { certificate, key, clientCertificate, clientKey, trustedAuthority, issuing } = settings;
   const remaining = [...contents];
-  const takePair = (certificateSource?: PemSource, keySource?: PemSource): Pair | undefined => {
+  const takePair = (certificateSource?: PemSource, keySource?: PemSource): KeyPair | undefined => {
     if (certificateSource === undefined || keySource === undefined) return undefined;
     return parsePair([certificateSource, keySource], remaining.splice(0, 2));
   };
@@ -85,13 +85,13 @@ export function loadCertificates(
     );
   }
   const authorities = parseAuthorities(trustedAuthority, authorityFile);
-  if (issuing === undefined) return { server, client, authorities, own: undefined };
+  if (issuing === undefined) return { server, client, authorities, ownAuthorities: undefined };
 
-  const own = readAuthorities(
+  const ownAuthorities = readAuthorities(
     { name: describeSource(trustedAuthority!), bytes: authorityFile! },
     { name: describeSource(issuing.key), bytes: authorityKeyFile! },
   );
-  return { ...issuePairs(own, settings), authorities, own };
+  return { ...issuePairs(ownAuthorities, settings), authorities, ownAuthorities };
 }
 
 /** Issues a member's certificates for incoming and outgoing connections. */
@@ -133,18 +133,21 @@ function parseAuthorities(source: PemSource | undefined, file: Buffer | undefine
   try {
     return { pem: blocks.map(cleanPem), trusted: trustedFrom(blocks) };
   } catch (cause) {
-    throw invalid(
+    throw invalidTls(
       `${describeSource(source)} contains no valid authority certificate: ${describeError(cause)}`,
       cause,
     );
   }
 }
 
-function parsePair(sources: readonly PemSource[], [certificates, keys]: readonly Buffer[]): Pair {
+function parsePair(
+  sources: readonly PemSource[],
+  [certificates, keys]: readonly Buffer[],
+): KeyPair {
   try {
-    return readPair(certificates!, keys!);
+    return readKeyPair(certificates!, keys!);
   } catch (cause) {
     const names = sources.map(describeSource).join(" and ");
-    throw invalid(`${names} are not a certificate and its key: ${describeError(cause)}`, cause);
+    throw invalidTls(`${names} are not a certificate and its key: ${describeError(cause)}`, cause);
   }
 }

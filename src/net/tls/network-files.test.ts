@@ -6,8 +6,8 @@ import { join } from "node:path";
 import test from "node:test";
 import { silentLog } from "../../base/platform/log.ts";
 import { until } from "../../base/test-support/until.ts";
-import { RenewedFiles } from "./renewed-files.ts";
-import { Revocations } from "./revocations.ts";
+import { ReloadingFiles } from "./reloading-files.ts";
+import { Revocations } from "./revocation/revocations.ts";
 
 test("changes on a network file system are noticed without a call that blocks, and a list that hangs rejects all", async (t) => {
   const folder = fs.mkdtempSync(join(tmpdir(), "walnut-network-"));
@@ -19,7 +19,7 @@ test("changes on a network file system are noticed without a call that blocks, a
   const [path, optionalRevocationList] = [join(folder, "cert.pem"), join(folder, "crl.pem")];
   fs.writeFileSync(path, "old");
   t.mock.method(fs, "statfsSync", () => ({ type: 0x6969n }));
-  const files = new RenewedFiles([{ path }]);
+  const files = new ReloadingFiles([{ path }]);
   const revocations = new Revocations({ optionalRevocationList }, silentLog);
   const blocking = (["statSync", "lstatSync", "openSync"] as const).map(
     (name) => t.mock.method(fs, name).mock,

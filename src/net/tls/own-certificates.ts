@@ -11,7 +11,7 @@ import type { TlsSettings } from "./settings.ts";
 import { parseCertificate } from "./x509/certificate.ts";
 import { chainProblem, type Purpose } from "./x509/chain.ts";
 import { hostProblem } from "./x509/hosts.ts";
-import type { Pair } from "./x509/pair.ts";
+import type { KeyPair } from "./x509/key-pair.ts";
 import type { ParsedCertificate } from "./x509/parsed-certificate.ts";
 import { pemBlocks } from "./x509/pem.ts";
 import { TrustedCertificates } from "./x509/trusted.ts";
@@ -36,7 +36,7 @@ export function ownCertificateFaults(
   now: number,
 ): CertificateFault[] {
   const { served } = settings;
-  const { server, client, own } = loaded;
+  const { server, client, ownAuthorities } = loaded;
   if (served === undefined || server === undefined) return [];
   const isPeer = served.port === "peer";
   const others = isPeer ? "other members" : "clients";
@@ -54,8 +54,8 @@ export function ownCertificateFaults(
   };
 
   // 1. Check the chains. A member is also a client of its peers, if they ask for certificates.
-  const checkPair = (pair: Pair, purpose: Purpose): void => {
-    const culprit = own === undefined ? "it" : "its authority";
+  const checkPair = (pair: KeyPair, purpose: Purpose): void => {
+    const culprit = ownAuthorities === undefined ? "it" : "its authority";
     const message = `${others} will reject this member's certificate as that of a ${purpose}; replace ${culprit}, or correct the trusted authorities`;
     check(message, () => {
       const sent = chainOf(pair);
@@ -71,7 +71,7 @@ export function ownCertificateFaults(
   // 2. Check that the certificate is valid for each host under which the member is reached.
   for (const host of served.hosts) {
     const remedy =
-      own === undefined || maySign(own.signer, host)
+      ownAuthorities === undefined || maySign(ownAuthorities.signer, host)
         ? "add that host to the certificate, or advertise another URL"
         : "the name constraints of its authority forbid that host; use a permitted one, or another authority";
     check(
@@ -84,7 +84,7 @@ export function ownCertificateFaults(
 }
 
 /** Parses the certificates that a member sends in a handshake, with its own certificate first. */
-function chainOf({ cert }: Pair): ParsedCertificate[] {
+function chainOf({ cert }: KeyPair): ParsedCertificate[] {
   return pemBlocks(Buffer.from(cert)).map(({ bytes }) => parseCertificate(bytes));
 }
 

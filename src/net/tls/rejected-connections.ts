@@ -5,7 +5,7 @@ import { remoteText } from "../../base/addresses/addresses.ts";
 import type { Log } from "../../base/platform/log.ts";
 import { subjectOf } from "./certificate-summary.ts";
 import { handshakeFailure } from "./handshake-failure.ts";
-import { serialOf } from "./revocation-list.ts";
+import { serialOf } from "./revocation/revocation-list.ts";
 import { maybeClockAdvice } from "./x509/connection.ts";
 import { hostsOf } from "./x509/hosts.ts";
 

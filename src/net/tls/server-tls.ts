@@ -30,7 +30,7 @@ import type { TlsSettings } from "./settings.ts";
 import { type VerifiedChain, VerifiedChains } from "./verified-chains.ts";
 import type { VerifiedConnections } from "./verified-connections.ts";
 import { versionProblem, versionsOf } from "./versions.ts";
-import { sentBy } from "./x509/connection.ts";
+import { peerCertificatesOf } from "./x509/connection.ts";
 import { hostsOf } from "./x509/hosts.ts";
 
 /**
@@ -77,7 +77,7 @@ function ignoreOpenSslResult(server: Server): void {
 }
 
 /** A `ServerTls` that uses the current contents of the certificate files for each handshake. */
-export class RenewedServerTls implements ServerTls {
+export class ReloadingServerTls implements ServerTls {
   readonly #settings: TlsSettings;
   readonly #files: CertificateFiles;
   readonly #connections: VerifiedConnections;
@@ -160,7 +160,7 @@ export class RenewedServerTls implements ServerTls {
   }
 
   #verify(socket: TLSSocket): Verdict {
-    const received = sentBy(socket);
+    const received = peerCertificatesOf(socket);
     if (received.length === 0) return "tls: client didn't provide a certificate";
 
     // 1. The chain must lead to a trusted CA.

@@ -1,6 +1,6 @@
 /** The settings of TLS, corresponding to etcd's `TLSInfo`, and their validation. */
 import { cipherList } from "./cipher-suites.ts";
-import { invalid } from "./errors.ts";
+import { invalidTls } from "./errors.ts";
 
 /** The path of a file, or the file's content. */
 export type PemSource = { readonly path: string } | { readonly pem: string };
@@ -19,7 +19,7 @@ export interface KnownRevocations {
    * Adds numbers to the record. It is called at each check of the files, mostly with no new number,
    * so that a stored record can repeat a failed write.
    */
-  keep(serials: readonly string[]): void;
+  remember(serials: readonly string[]): void;
 }
 
 /** The TLS settings of one port. */
@@ -104,18 +104,18 @@ export function assertConsistent(settings: TlsSettings): void {
     cipherSuites = [],
   } = settings;
   if ((allowedNames?.length ?? 0) > 0 && (allowedHostnames?.length ?? 0) > 0) {
-    throw invalid(
+    throw invalidTls(
       "allowed common names and allowed hostnames cannot be combined: set only one of them",
     );
   }
   if ((clientCertificate === undefined) !== (clientKey === undefined)) {
-    throw invalid("a client certificate and its key must be set together: set both or neither");
+    throw invalidTls("a client certificate and its key must be set together: set both or neither");
   }
 
   // This throws for an unknown or unsupported suite.
   cipherList(cipherSuites);
   const problem = versionsProblem(settings);
-  if (problem !== undefined) throw invalid(problem);
+  if (problem !== undefined) throw invalidTls(problem);
 }
 
 /**

@@ -18,7 +18,7 @@ import { clearInterval, setInterval, wallNow } from "../../base/platform/node/re
 import { COMMAND_ORGANIZATION, type PortCertificates } from "../../base/reports/security-page.ts";
 import type { CertificateFiles } from "./certificate-files.ts";
 import { summaryOf } from "./certificate-summary.ts";
-import { Revocations } from "./revocations.ts";
+import { Revocations } from "./revocation/revocations.ts";
 import type { Purpose } from "./x509/chain.ts";
 import { isTrustedAt } from "./x509/connection.ts";
 import type { TrustedCertificates } from "./x509/trusted.ts";
@@ -192,8 +192,8 @@ export class VerifiedConnections {
    */
   report(): PortCertificates {
     this.revocations.reload();
-    const { own } = this.#files.current();
-    const authorities = own?.all.map(({ certificate }) => certificate.x509) ?? [];
+    const { ownAuthorities } = this.#files.current();
+    const authorities = ownAuthorities?.all.map(({ certificate }) => certificate.x509) ?? [];
     const recent = [...this.#recentUses.values()].filter(
       ({ seenAt }) => wallNow() - seenAt < DAY_MS,
     );
@@ -202,7 +202,7 @@ export class VerifiedConnections {
       authorities: authorities.map((authority) => ({
         ...summaryOf(authority),
         id: authority.fingerprint256,
-        isSigner: authority === own?.signer.certificate.x509,
+        isSigner: authority === ownAuthorities?.signer.certificate.x509,
       })),
       ...this.revocations.report(),
       inUse: uses

@@ -16,7 +16,7 @@ import type { Disk, DiskFile } from "../../base/platform/disk.ts";
 import { silentLog } from "../../base/platform/log.ts";
 import { joinPath, parentPath } from "../../base/platform/paths.ts";
 import type { Platform } from "../../base/platform/platform.ts";
-import { renameLockedFolder } from "../../base/platform/publish.ts";
+import { renameLockedDirectory } from "../../base/platform/publish.ts";
 import { MemberError } from "../../server/member/errors.ts";
 import { readDamagedEnd, writeDamagedEnd } from "../../server/member/start/damaged-end.ts";
 import { isRecorded } from "../../server/member/start/plan/start-facts.ts";
@@ -109,7 +109,7 @@ export async function repairDirectory(
     if (await exists(disk, layout.walDir)) {
       const lockedSegments = lockedFiles.filter(({ path }) => path !== layout.dbPath);
       const moveOldLog = (): Promise<string> => setAside(disk, layout.walDir);
-      report.push(await renameLockedFolder(moveOldLog, () => closeFiles(lockedSegments)));
+      report.push(await renameLockedDirectory(moveOldLog, () => closeFiles(lockedSegments)));
     }
     await completeRepair(disk, layout);
     report.push(describeNewLog(recovery));

@@ -5,7 +5,7 @@
  * between a request's body and its reader. A small body passes through. Once a body turns out to be
  * large, the rest is read only after the budget has granted a reservation for all of it.
  */
-import type { Room } from "../../base/platform/byte-budget.ts";
+import type { Reservation } from "../../base/platform/byte-budget.ts";
 import { SMALL_REQUEST_BYTES, type WorkMemory } from "../../base/platform/work-memory.ts";
 import { kibibytes } from "../../base/units.ts";
 import type { HttpRequest } from "../../net/http/messages.ts";
@@ -24,7 +24,7 @@ export class RequestReservation {
   readonly #request: HttpRequest;
   readonly #bytesMax: number;
   /** Undefined while the body is small. */
-  #reservation: Room | undefined;
+  #reservation: Reservation | undefined;
 
   /** @param bytesMax the size limit of a body. A body without a length reserves that much. */
   constructor(memory: WorkMemory, request: HttpRequest, bytesMax: number) {
@@ -75,7 +75,7 @@ export class RequestReservation {
     const request = this.#request;
     const announcedBytes = Number(request.header("content-length"));
     const bytes = announcedBytes > 0 ? Math.min(announcedBytes, this.#bytesMax) : this.#bytesMax;
-    const reservation = memory.requestRoom(request.peer, bytes);
+    const reservation = memory.requestReservation(request.peer, bytes);
     this.#reservation = reservation;
     if (!memory.mayWait(0)) return false;
 

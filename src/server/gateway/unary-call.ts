@@ -6,7 +6,7 @@
  * memory.
  */
 import { CodedError, describeError } from "../../base/errors.ts";
-import type { Room } from "../../base/platform/byte-budget.ts";
+import type { Reservation } from "../../base/platform/byte-budget.ts";
 import type { Handler, MessageInParts } from "../../net/grpc/handler.ts";
 import { OutgoingParts } from "../../net/grpc/outgoing-parts.ts";
 import { GrpcStatus } from "../../net/grpc/status.ts";
@@ -173,7 +173,7 @@ async function* pacedJsonPieces(
 async function* bodyParts(
   pieces: AsyncIterable<Uint8Array>,
   parts: OutgoingParts,
-  reservation: Room | undefined,
+  reservation: Reservation | undefined,
   prefersOnePart: boolean,
 ): AsyncGenerator<BodyPart> {
   const buffered: Uint8Array[] = [];

@@ -14,7 +14,7 @@ import { SEGMENT_BYTES } from "../../base/limits.ts";
 import type { Disk, DiskFile } from "../../base/platform/disk.ts";
 import { DiskError } from "../../base/platform/disk-error.ts";
 import { joinPath, parentPath } from "../../base/platform/paths.ts";
-import { claimFile, renameLockedFolder } from "../../base/platform/publish.ts";
+import { claimFile, renameLockedDirectory } from "../../base/platform/publish.ts";
 import { BEGINNING, checkLogArguments } from "./arguments.ts";
 import { RecordEncoder } from "./format/encoder.ts";
 import { WalError } from "./errors.ts";
@@ -94,7 +94,7 @@ export async function createWal(
     await disk.syncFolder(temporaryDirectory);
 
     // 5. Rename the directory. Once its parent is synced, the log exists for good.
-    await renameLockedFolder(() => disk.rename(temporaryDirectory, directory), giveUpLock);
+    await renameLockedDirectory(() => disk.rename(temporaryDirectory, directory), giveUpLock);
     isRenamed = true;
     await disk.syncFolder(parentPath(directory));
   } catch (error) {

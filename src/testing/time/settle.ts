@@ -1,5 +1,5 @@
 /** Waits for the members, and for clients in this process, to finish what they have begun. */
-import { nextTurn, setTimeout } from "../../base/platform/node/real-time.ts";
+import { nextIteration, setTimeout } from "../../base/platform/node/real-time.ts";
 import type { Member } from "../../server/member/member.ts";
 
 /** Members count as idle when this many event loop iterations in a row have seen the same state. */
@@ -20,7 +20,7 @@ export async function untilIdle(members: readonly Member[]): Promise<void> {
   let previousProgress = "";
   let iterationsWithSameProgress = 0;
   while (iterationsWithSameProgress < IDLE_ITERATIONS) {
-    await nextTurn();
+    await nextIteration();
     const progress = members.map(progressOf).join(" ");
     if (progress === previousProgress) iterationsWithSameProgress++;
     else iterationsWithSameProgress = 1;

@@ -11,7 +11,7 @@ import {
   collectYoungGarbage,
   releaseGarbage,
   returnFreedMemory,
-} from "../../base/platform/node/garbage.ts";
+} from "../../base/platform/node/process/garbage.ts";
 import { IS_NODE } from "../../base/platform/node/runtime.ts";
 
 /** Bytes that are read between two collections, each of which takes about a millisecond. */

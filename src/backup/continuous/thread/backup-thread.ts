@@ -6,7 +6,7 @@ import { Worker } from "node:worker_threads";
 import { describeFailure } from "../../../base/errors.ts";
 import type { Clock } from "../../../base/platform/clock.ts";
 import type { Log } from "../../../base/platform/log.ts";
-import { backupHeaps } from "../../../base/platform/node/memory-owners.ts";
+import { backupHeaps } from "../../../base/platform/node/process/memory-owners.ts";
 import { isSingleExecutable, withOwnFiles } from "../../../base/platform/node/own-files.ts";
 import { BackupError } from "../../service/errors.ts";
 import type { BackupSource, BackupState } from "../../service/contract.ts";

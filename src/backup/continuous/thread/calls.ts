@@ -2,7 +2,7 @@
  * The calls between the member's thread and the backup's worker. A source and a snapshot cannot
  * pass between threads, so they stay in the member's thread, and the calls name them by IDs.
  */
-import type { LogLine } from "../../../base/platform/node/forwarded-log.ts";
+import type { LogLine } from "../../../base/platform/node/logging/forwarded-log.ts";
 import type {
   BackupService,
   BackupSetup,

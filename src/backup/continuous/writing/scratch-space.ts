@@ -4,7 +4,7 @@
  */
 import { humanBytes } from "../../../base/display/human-bytes.ts";
 import type { Disk } from "../../../base/platform/disk.ts";
-import { makeFolders } from "../../../base/platform/make-folders.ts";
+import { makeDirectories } from "../../../base/platform/make-directories.ts";
 import { joinPath } from "../../../base/platform/paths.ts";
 import { mebibytes } from "../../../base/units.ts";
 import { BackupError } from "../../service/errors.ts";
@@ -36,7 +36,7 @@ export class ScratchSpace {
    */
   async pathFor(databaseBytes: number): Promise<string> {
     await this.#emptied;
-    await makeFolders(this.#disk, this.#directory);
+    await makeDirectories(this.#disk, this.#directory);
 
     const space = await this.#disk.space?.(this.#directory);
     const freeBytes = space?.freeBytes ?? Infinity;

@@ -1,7 +1,7 @@
 /** The real clock: monotonic time, and timers that keep the process alive only on request. */
 import { TIMER_MS_MAX } from "../../units.ts";
 import type { Clock, Timer } from "../clock.ts";
-import { clearTimeout, monotonicNow, nextTurn, setTimeout, wallNow } from "./real-time.ts";
+import { clearTimeout, monotonicNow, nextIteration, setTimeout, wallNow } from "./real-time.ts";
 
 /**
  * Repeating timers whose interval is a multiple of this value are aligned to a common beat, so that
@@ -62,7 +62,7 @@ export class NodeClock implements Clock {
   }
 
   yield(): Promise<void> {
-    return nextTurn();
+    return nextIteration();
   }
 }
 

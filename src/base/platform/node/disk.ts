@@ -1,15 +1,15 @@
 /**
- * The real disk, based on `node:fs`. This file has the operations on paths, and `file.ts` has those
- * on open files. They run in libuv's thread pool, so that a slow disk does not block the event
- * loop.
+ * The real disk, based on `node:fs`. This file has the operations on paths, and `files/file.ts` has
+ * those on open files. They run in libuv's thread pool, so that a slow disk does not block the
+ * event loop.
  */
 import * as fs from "node:fs";
 import { constants } from "node:fs";
 import type { Disk, DiskEntry, DiskFile, DiskSpace, Ownership, OpenMode } from "../disk.ts";
 import { diskErrorOf, type DiskError } from "../disk-error.ts";
-import { diskSpaceOf } from "./disk-space.ts";
-import { NodeFile, UnsyncedFile } from "./file.ts";
-import { callFs, systemCodeOf } from "./fs-calls.ts";
+import { diskSpaceOf } from "./files/disk-space.ts";
+import { NodeFile, UnsyncedFile } from "./files/file.ts";
+import { callFs, systemCodeOf } from "./files/fs-calls.ts";
 import { maybeMountOf } from "./mounts.ts";
 
 const OPEN_FLAGS: Readonly<Record<OpenMode, number>> = {

@@ -6,7 +6,7 @@
 import { closeSync, openSync, rmSync } from "node:fs";
 import { mebibytes } from "../../units.ts";
 import type { FileMemory } from "../file-memory.ts";
-import { posixFallocate } from "./allocate.ts";
+import { posixFallocate } from "./files/allocate.ts";
 import { cLibrary, type NativeFunction } from "./libc.ts";
 
 /** The file grows, and is mapped, in chunks of this size. A larger block gets a multiple of it. */

@@ -8,7 +8,7 @@
  */
 import { connect, isIP, isIPv6, type Socket } from "node:net";
 import type { Clock, Timer } from "../clock.ts";
-import { resolveHost } from "./names.ts";
+import { resolveHost } from "./dns/names.ts";
 
 export interface HostConnectionDependencies {
   readonly clock: Clock;

@@ -1,18 +1,18 @@
 /**
- * The real log. Its lines have etcd's formats (`log-formats.ts`), and go to the outputs that
- * `--log-outputs` names (`log-outputs.ts`).
+ * The real log. Its lines have etcd's formats (`logging/log-formats.ts`), and go to the outputs
+ * that `--log-outputs` names (`logging/log-outputs.ts`).
  *
  * Each line has a `caller`, which is the source position of the logging call, unless the log or the
  * line has a field of that name.
  */
 import { escapeLine } from "../../display/control-characters.ts";
 import type { Log, LogFields, LogLevel } from "../log.ts";
-import type { LineSink } from "./line-sink.ts";
-import { consoleLine, jsonLine, jsonText } from "./log-formats.ts";
-import { openEarlySink, openSinks } from "./log-outputs.ts";
+import type { LineSink } from "./logging/line-sink.ts";
+import { consoleLine, jsonLine, jsonText } from "./logging/log-formats.ts";
+import { openEarlySink, openSinks } from "./logging/log-outputs.ts";
 import { wallNow } from "./real-time.ts";
-import type { LogRotation } from "./rotating-file.ts";
-import { callSite } from "./source-positions.ts";
+import type { LogRotation } from "./logging/rotating-file.ts";
+import { callSite } from "./logging/source-positions.ts";
 
 /** Where and how a log is written. */
 export interface LogOptions {

@@ -3,7 +3,7 @@ import type { Platform } from "../platform.ts";
 import { NodeClock } from "./clock.ts";
 import { NodeDisk, UnsyncedDisk } from "./disk.ts";
 import { nodeLog, type LogOptions, type NodeLog } from "./log.ts";
-import { resolveHost } from "./names.ts";
+import { resolveHost } from "./dns/names.ts";
 import { NodeRandom } from "./random.ts";
 
 /** Options of `nodePlatform`. */

@@ -21,6 +21,6 @@ export const nextTick: (run: () => void) => void = process.nextTick.bind(process
 export const queueMicrotask: (run: () => void) => void = globalThis.queueMicrotask;
 
 /** Resolves in the next iteration of the event loop, after pending I/O. */
-export function nextTurn(): Promise<void> {
+export function nextIteration(): Promise<void> {
   return new Promise((resolve) => void setImmediate(resolve));
 }

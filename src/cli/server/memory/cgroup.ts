@@ -4,7 +4,7 @@
  * parent, such as a slice of systemd.
  */
 import { posix } from "node:path";
-import { groupFolders, maybeGroupV1 } from "../../../base/platform/node/cgroup.ts";
+import { cgroupDirectories, maybeGroupV1 } from "../../../base/platform/node/process/cgroup.ts";
 
 /** Returns the text of a file; undefined if it cannot be read. */
 export type ReadText = (path: string) => string | undefined;
@@ -43,7 +43,7 @@ export function groupLimit(read: ReadText, machineBytes: number): GroupLimit | u
 
 function limitFiles(groups: string, mounts: string): string[] {
   const names = maybeGroupV1(groups, "memory") === undefined ? FILES_V2 : FILES_V1;
-  return groupFolders(groups, mounts, "memory").flatMap((folder) =>
+  return cgroupDirectories(groups, mounts, "memory").flatMap((folder) =>
     names.map((name) => posix.join(folder, name)),
   );
 }

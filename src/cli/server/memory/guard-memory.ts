@@ -1,8 +1,8 @@
 /** Fits a server process into its memory limit (docs/operate/memory-limit.md). */
 import type { Log } from "../../../base/platform/log.ts";
 import { NodeClock } from "../../../base/platform/node/clock.ts";
-import { releaseGarbage } from "../../../base/platform/node/garbage.ts";
-import { residentBytes } from "../../../base/platform/node/process-tuning.ts";
+import { releaseGarbage } from "../../../base/platform/node/process/garbage.ts";
+import { residentBytes } from "../../../base/platform/node/process/resident-memory.ts";
 import { MemoryGuard } from "./guard.ts";
 import type { MemoryLimit } from "./limit.ts";
 

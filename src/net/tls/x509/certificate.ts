@@ -12,7 +12,7 @@ import { isUtf8 } from "node:buffer";
 import { X509Certificate } from "node:crypto";
 import { describeError } from "../../../base/errors.ts";
 import { type DerField, Tag } from "../der.ts";
-import { invalid, TlsError } from "../errors.ts";
+import { invalidTls, TlsError } from "../errors.ts";
 import { parseExtensions, readExtensions } from "./extensions.ts";
 import { Oid } from "./oids.ts";
 import type { ParsedCertificate } from "./parsed-certificate.ts";
@@ -48,12 +48,12 @@ export function parseCertificate(source: X509Certificate | Uint8Array): ParsedCe
     if (source instanceof X509Certificate) return parse(source);
     const x509 = new X509Certificate(source);
     // Node also accepts PEM and trailing bytes, which Go does not.
-    if (!x509.raw.equals(source)) throw invalid("x509: trailing data, or not DER");
+    if (!x509.raw.equals(source)) throw invalidTls("x509: trailing data, or not DER");
     return parse(x509);
   } catch (cause) {
     if (cause instanceof TlsError) throw cause;
     // OpenSSL has rejected the bytes, or `parse` has run into a missing field.
-    throw invalid(`x509: malformed certificate: ${describeError(cause)}`, cause);
+    throw invalidTls(`x509: malformed certificate: ${describeError(cause)}`, cause);
   }
 }
 
@@ -66,10 +66,10 @@ function parse(x509: X509Certificate): ParsedCertificate {
   const version = takeVersion(fields);
   const [serial, innerAlgorithm, issuer, validity, subject, key] = fields as BodyFields;
 
-  if (version > 3) throw invalid("x509: invalid version");
-  if ((serial.value[0] ?? 0) >= 0x80) throw invalid("x509: negative serial number");
+  if (version > 3) throw invalidTls("x509: invalid version");
+  if ((serial.value[0] ?? 0) >= 0x80) throw invalidTls("x509: negative serial number");
   if (hexOf(innerAlgorithm.value) !== hexOf(algorithm.value)) {
-    throw invalid("x509: inner and outer signature algorithm identifiers don't match");
+    throw invalidTls("x509: inner and outer signature algorithm identifiers don't match");
   }
   assertName(issuer);
   assertName(subject);
@@ -81,7 +81,7 @@ function parse(x509: X509Certificate): ParsedCertificate {
   // Go ignores the extensions of an older version, while OpenSSL uses them. No tool creates such
   // certificates.
   if (version < 3 && extensions.size > 0) {
-    throw invalid(`x509: extensions in a certificate of version ${version}`);
+    throw invalidTls(`x509: extensions in a certificate of version ${version}`);
   }
 
   return {
@@ -136,7 +136,7 @@ function assertName({ value }: DerField): void {
   for (const attribute of attributes) {
     const [, text] = strictFieldsOf(attribute.value);
     if (text === undefined || STRING_CHECKS[text.tag]?.(text.value) !== true) {
-      throw invalid("x509: invalid RDNSequence");
+      throw invalidTls("x509: invalid RDNSequence");
     }
   }
 }
@@ -158,11 +158,11 @@ function assertKey({ value }: DerField): void {
 
   if (type === Oid.rsaKey) {
     const hasNullParameters = parameters?.tag === Tag.null && parameters.value.length === 0;
-    if (!hasNullParameters) throw invalid("x509: RSA key missing NULL parameters");
+    if (!hasNullParameters) throw invalidTls("x509: RSA key missing NULL parameters");
   } else if (type === Oid.ecKey) {
     const hasKnownCurve = parameters?.tag === Tag.oid && CURVES.includes(oidOf(parameters));
     // The point follows the bit string's count of unused bits.
     const isUncompressed = bits?.value[1] === UNCOMPRESSED;
-    if (!hasKnownCurve || !isUncompressed) throw invalid("x509: unsupported elliptic curve");
+    if (!hasKnownCurve || !isUncompressed) throw invalidTls("x509: unsupported elliptic curve");
   }
 }

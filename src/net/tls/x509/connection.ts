@@ -98,7 +98,7 @@ function sentChainProblem(
  * one past the limit, so that a longer chain is still rejected. Node's `issuerCertificate` is
  * simply the next certificate that was sent, even if that is not the issuer.
  */
-export function sentBy(socket: TLSSocket): X509Certificate[] {
+export function peerCertificatesOf(socket: TLSSocket): X509Certificate[] {
   const sent: X509Certificate[] = [];
   let next = socket.getPeerX509Certificate();
   while (next !== undefined && sent.length <= SENT_MAX) {

@@ -3,7 +3,7 @@
  * throws a `TlsError` with the code `TLS_INVALID`.
  */
 import { type DerField, Tag } from "../der.ts";
-import { invalid } from "../errors.ts";
+import { invalidTls } from "../errors.ts";
 import { isConstraint, isDomain } from "./name-constraints.ts";
 import { Oid } from "./oids.ts";
 import type { GeneralName, NameConstraints, ParsedCertificate } from "./parsed-certificate.ts";
@@ -67,13 +67,13 @@ export function readExtensions(fields: readonly DerField[]): Extensions {
     const critical = takeBoolean(parts);
     const [content, ...extra] = parts;
     if (content?.tag !== Tag.octets || extra.length > 0) {
-      throw invalid(`x509: malformed extension ${id}`);
+      throw invalidTls(`x509: malformed extension ${id}`);
     }
     if (extensions.has(id)) {
-      throw invalid(`x509: certificate contains duplicate extension with OID "${id}"`);
+      throw invalidTls(`x509: certificate contains duplicate extension with OID "${id}"`);
     }
     if (critical && NEVER_CRITICAL.includes(id)) {
-      throw invalid(`x509: extension ${id} is incorrectly marked critical`);
+      throw invalidTls(`x509: extension ${id} is incorrectly marked critical`);
     }
 
     // This throws unless the content of a supported extension is a single field of the right type.
@@ -124,7 +124,7 @@ function basicConstraintsOf(extension: Extension): ParsedCertificate["basicConst
   const isAuthority = takeBoolean(fields);
   const [length, ...extra] = fields;
   if ((length !== undefined && length.tag !== Tag.integer) || extra.length > 0) {
-    throw invalid("x509: invalid basic constraints");
+    throw invalidTls("x509: invalid basic constraints");
   }
   return { isAuthority, pathLengthMax: length === undefined ? Infinity : numberOf(length.value) };
 }
@@ -139,7 +139,7 @@ const CERTIFICATE_SIGNING = 0b0000_0100;
 function allowsCertificateSigning({ value }: Extension): boolean {
   const [unusedBits = 8, ...bytes] = onlyValue(value, Tag.bits);
   const padding = (bytes.at(-1) ?? 0) & ((1 << unusedBits) - 1);
-  if (unusedBits > 7 || padding !== 0) throw invalid("x509: invalid key usage");
+  if (unusedBits > 7 || padding !== 0) throw invalidTls("x509: invalid key usage");
 
   const isEmpty = bytes.every((byte) => byte === 0);
   return isEmpty || (bytes[0]! & CERTIFICATE_SIGNING) !== 0;
@@ -160,14 +160,16 @@ const KINDS: Readonly<Record<number, GeneralName["kind"]>> = {
 
 function generalNameOf({ tag, value }: DerField): GeneralName {
   // OpenSSL would join the parts of such a name, and Go would not.
-  if (KINDS[tag - CONSTRUCTED] !== undefined) throw invalid("x509: a name is in several parts");
+  if (KINDS[tag - CONSTRUCTED] !== undefined) throw invalidTls("x509: a name is in several parts");
   return { kind: KINDS[tag] ?? "other", value: Buffer.from(value) };
 }
 
 function alternativeNamesOf(extension: Extension): GeneralName[] {
   const names = sequenceOf(extension).map(generalNameOf);
   const malformed = names.find((name) => !isWellFormed(name));
-  if (malformed !== undefined) throw invalid(`x509: a name of kind ${malformed.kind} is malformed`);
+  if (malformed !== undefined) {
+    throw invalidTls(`x509: a name of kind ${malformed.kind} is malformed`);
+  }
   return names;
 }
 
@@ -215,7 +217,7 @@ function nameConstraintsOf(extension: Extension): NameConstraints {
   const all = [...permitted, ...excluded];
   const hasValidLayout = CONSTRAINT_LAYOUTS.includes(lists.map(({ tag }) => tag).join(" "));
   if (!hasValidLayout || all.length === 0 || !all.every(isConstraint)) {
-    throw invalid("x509: invalid NameConstraints extension");
+    throw invalidTls("x509: invalid NameConstraints extension");
   }
   return { permitted, excluded };
 }

@@ -7,7 +7,7 @@
  */
 import { decodeTextFile } from "../../../base/input/text-file.ts";
 import { pem } from "../der.ts";
-import { invalid } from "../errors.ts";
+import { invalidTls } from "../errors.ts";
 
 export interface PemBlock {
   /** The text after `BEGIN`, such as `CERTIFICATE` or `EC PRIVATE KEY`. */
@@ -39,7 +39,7 @@ export function pemBlocks(file: Uint8Array, name = "the PEM file"): PemBlock[] {
   const { text } = decodeTextFile(file);
   const blocks = pemBlocksOfText(text);
   if (blocks.length === 0 && text.includes(MISREAD_BEGIN)) {
-    throw invalid(`${name} is UTF-16 without a byte-order mark: save it as UTF-8`);
+    throw invalidTls(`${name} is UTF-16 without a byte-order mark: save it as UTF-8`);
   }
   return blocks;
 }

@@ -3,7 +3,7 @@
  * encoding. Any other encoding throws a `TlsError` with the code `TLS_INVALID`.
  */
 import { type DerField, fieldsOf, Tag } from "../der.ts";
-import { invalid } from "../errors.ts";
+import { invalidTls } from "../errors.ts";
 
 /** These bits of a tag are all set if the tag continues in further bytes. */
 const LONG_TAG = 0x1f;
@@ -20,7 +20,7 @@ export function strictFieldsOf(bytes: Uint8Array): DerField[] {
   }
   const hasLongTag = fields.some(({ tag }) => (tag & LONG_TAG) === LONG_TAG);
   if (shortestBytes !== bytes.length || hasLongTag) {
-    throw invalid("x509: malformed certificate: a tag or a length is not in its shortest form");
+    throw invalidTls("x509: malformed certificate: a tag or a length is not in its shortest form");
   }
   return fields;
 }
@@ -37,7 +37,7 @@ function extraLengthBytes(length: number): number {
 export function onlyValue(bytes: Uint8Array, tag: number): Uint8Array {
   const [field, ...extra] = strictFieldsOf(bytes);
   if (field?.tag !== tag || extra.length > 0) {
-    throw invalid("x509: malformed certificate: another field is expected");
+    throw invalidTls("x509: malformed certificate: another field is expected");
   }
   return field.value;
 }
@@ -51,7 +51,7 @@ export function numberOf(bytes: Uint8Array): number {
   const isOutOfRange = first === undefined || first >= 0x80 || bytes.length > 8;
   const hasLeadingZero = first === 0 && second < 0x80;
   if (isOutOfRange || hasLeadingZero) {
-    throw invalid("x509: malformed certificate: a number is out of its range");
+    throw invalidTls("x509: malformed certificate: a number is out of its range");
   }
   return Number(`0x${hexOf(bytes)}`);
 }
@@ -64,7 +64,7 @@ export function takeBoolean(fields: DerField[]): boolean {
   if (fields[0]?.tag !== Tag.boolean) return false;
   const [value, ...extra] = fields.shift()!.value;
   if ((value !== 0 && value !== 0xff) || extra.length > 0) {
-    throw invalid("x509: malformed certificate: invalid boolean");
+    throw invalidTls("x509: malformed certificate: invalid boolean");
   }
   return value !== 0;
 }
@@ -88,14 +88,14 @@ export function timeOf({ tag, value }: DerField): Date {
   const time = new Date(`${text}Z`);
   // Compare the texts, because `Date` would turn an invalid day into a day of the next month.
   if (Number.isNaN(time.getTime()) || !time.toISOString().startsWith(text)) {
-    throw invalid("x509: malformed time");
+    throw invalidTls("x509: malformed time");
   }
   return time;
 }
 
 /** Returns the dotted form of a field that must be an object identifier. */
 export function oidOf({ tag, value }: DerField): string {
-  if (tag !== Tag.oid) throw invalid("x509: malformed OID");
+  if (tag !== Tag.oid) throw invalidTls("x509: malformed OID");
   return oidText(value);
 }
 
@@ -112,9 +112,9 @@ export function oidText(bytes: Uint8Array): string {
   const numbers: number[] = [];
   let partial: number | undefined;
   for (const byte of bytes) {
-    if (partial === undefined && byte === 0x80) throw invalid("x509: malformed OID");
+    if (partial === undefined && byte === 0x80) throw invalidTls("x509: malformed OID");
     partial = (partial ?? 0) * 128 + (byte & 0x7f);
-    if (partial >= OID_NUMBER_END) throw invalid("x509: malformed OID");
+    if (partial >= OID_NUMBER_END) throw invalidTls("x509: malformed OID");
     if (byte < 0x80) {
       numbers.push(partial);
       partial = undefined;
@@ -123,7 +123,7 @@ export function oidText(bytes: Uint8Array): string {
 
   // The first encoded number holds the first two numbers of the dotted form.
   const [first, ...rest] = numbers;
-  if (first === undefined || partial !== undefined) throw invalid("x509: malformed OID");
+  if (first === undefined || partial !== undefined) throw invalidTls("x509: malformed OID");
   const top = Math.min(Math.floor(first / 40), 2);
   return [top, first - top * 40, ...rest].join(".");
 }

@@ -4,7 +4,7 @@
  * are read from `/proc`, and a metric is left out on a system that does not provide it.
  */
 import { readdirSync, readFileSync, statSync } from "node:fs";
-import { memoryOwners } from "../../../base/platform/node/memory-owners.ts";
+import { memoryOwners } from "../../../base/platform/node/process/memory-owners.ts";
 import type { MetricKind, Registry } from "./registry.ts";
 
 interface SystemMetric {

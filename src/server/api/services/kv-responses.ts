@@ -16,7 +16,7 @@ import {
   type UnaryCall,
 } from "../../../net/grpc/handler.ts";
 import { maybeTooLargeToSend } from "../../../net/grpc/framing.ts";
-import type { Room } from "../../../base/platform/byte-budget.ts";
+import type { Reservation } from "../../../base/platform/byte-budget.ts";
 import { runInSlices } from "../../../base/platform/slices.ts";
 import { SMALL_RESPONSE_BYTES } from "../../../base/platform/work-memory.ts";
 import {
@@ -95,7 +95,7 @@ export function trySend(member: MemberServices, call: UnaryCall, response: Uint8
     return true;
   }
 
-  const reservation = member.memory.responses.roomFor(call.peer);
+  const reservation = member.memory.responses.reservationFor(call.peer);
   if (!reservation.tryKeep(response.length)) return false;
   call.answerInParts({ size: response.length, parts: () => [response], room: reservation });
   return true;
@@ -141,7 +141,7 @@ async function sendWhenReady(
   member: MemberServices,
   call: UnaryCall,
   response: Promise<ResponseInParts>,
-  reservation: Room | undefined,
+  reservation: Reservation | undefined,
 ): Promise<void> {
   try {
     const message = await response;
@@ -175,8 +175,8 @@ async function sendWhenReady(
 }
 
 /** Creates an empty reservation for a call. Returns undefined if the member has no memory limit. */
-function newReservation({ memory }: MemberServices, { peer }: Call): Room | undefined {
-  return memory?.responses.roomFor(peer);
+function newReservation({ memory }: MemberServices, { peer }: Call): Reservation | undefined {
+  return memory?.responses.reservationFor(peer);
 }
 
 /**
@@ -184,11 +184,11 @@ function newReservation({ memory }: MemberServices, { peer }: Call): Room | unde
  * compactions. The reservation is released however the call ends. So a client that has gone delays
  * no compaction, whichever part it was reading.
  */
-function discardOnRelease(reservation: Room | undefined, message: ResponseInParts): void {
+function discardOnRelease(reservation: Reservation | undefined, message: ResponseInParts): void {
   reservation?.whenReleased(() => message.discard?.());
 }
 
 /** Whether more than a small part of a message is not covered by the bytes that are already kept. */
-function needsMoreMemory({ size }: MessageInParts, { keptBytes }: Room): boolean {
+function needsMoreMemory({ size }: MessageInParts, { keptBytes }: Reservation): boolean {
   return size - keptBytes > SMALL_RESPONSE_BYTES;
 }

@@ -12,7 +12,7 @@
  * which the API sends as they are. `range`, `rangeStream` and `txn` return decoded objects. Simple
  * small reads have a fast path without promises, in `FastReads`.
  */
-import type { Room } from "../../../base/platform/byte-budget.ts";
+import type { Reservation } from "../../../base/platform/byte-budget.ts";
 import { runInSlices } from "../../../base/platform/slices.ts";
 import type { GetRequest, SimpleRangeRequest } from "../../../base/proto/fast/get.ts";
 import { rangeMessage } from "../../../base/proto/fast/large-responses.ts";
@@ -67,7 +67,7 @@ const UNRESERVED_KEYS_MAX = 512;
 /** The options with which the API calls `readRange`. */
 export interface RangeReadOptions {
   /** The call's reservation in the memory budget for responses. Undefined without a memory limit. */
-  readonly reservation?: Room | undefined;
+  readonly reservation?: Reservation | undefined;
   /** Whether the fast path has already waited for the read index of this request. */
   readonly isConfirmed?: boolean | undefined;
 }
@@ -199,7 +199,7 @@ export class KeyReads {
   async *readRangeStream(
     request: RangeRequest,
     context?: CallContext,
-    reservation?: Room,
+    reservation?: Reservation,
   ): AsyncGenerator<EncodedRangePiece> {
     const {
       lifecycle,
@@ -258,7 +258,7 @@ export class KeyReads {
   readTxn(
     request: TxnRequest,
     context?: CallContext,
-    reservation?: Room,
+    reservation?: Reservation,
   ): Promise<EncodedTxnResponse> {
     const { slowRequests, clock, loggedRequests, requestTimes, ownVersion } = this.#dependencies;
     const respond = async (): Promise<EncodedTxnResponse> => {
@@ -332,7 +332,7 @@ export class KeyReads {
   #readPiece(
     request: RangeRequest,
     context: CallContext | undefined,
-    reservation: Room | undefined,
+    reservation: Reservation | undefined,
   ): Promise<EncodedRange> {
     const { lifecycle, currentTables, requestTimes, clock } = this.#dependencies;
     lifecycle.assertRunning();
@@ -345,7 +345,7 @@ export class KeyReads {
 
   /** Reserves the memory for a read that scans `keyCount` keys, unless the read is small. */
   #reserve(
-    reservation: Room,
+    reservation: Reservation,
     context: CallContext | undefined,
     keyCount: number,
   ): Promise<void> | undefined {

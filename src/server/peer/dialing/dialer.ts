@@ -19,7 +19,7 @@ import type { Clock, Timer } from "../../../base/platform/clock.ts";
 import { ConnectionPool, type ConnectionSetup } from "./agents.ts";
 import { PeerError } from "../errors.ts";
 import { connectToHost } from "../../../base/platform/node/host-connection.ts";
-import { lookupRemark, resolveHost } from "../../../base/platform/node/names.ts";
+import { lookupRemark, resolveHost } from "../../../base/platform/node/dns/names.ts";
 import type { ClientTls } from "../../../net/tls/client-tls.ts";
 import { withDirectReads } from "./direct-reads.ts";
 import { CertificateFailures } from "./certificate-failures.ts";

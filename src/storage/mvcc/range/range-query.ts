@@ -2,7 +2,7 @@
  * The input and the result of reading a range, and what a request's options mean for that read.
  * `range-reader.ts` explains how a range is read.
  */
-import type { Room } from "../../../base/platform/byte-budget.ts";
+import type { Reservation } from "../../../base/platform/byte-budget.ts";
 import type { Clock } from "../../../base/platform/clock.ts";
 import {
   RangeRequest_SortOrder as Order,
@@ -24,7 +24,7 @@ export const KEYS_PER_STEP = 512;
 export const BYTES_PER_SCANNED_KEY = 64;
 
 /** The memory reservation of a response. It decides whether the key-values may stay in memory. */
-export type KeyValueReservation = Pick<Room, "tryKeep" | "giveBack">;
+export type KeyValueReservation = Pick<Reservation, "tryKeep" | "giveBack">;
 
 /** The parts of the store that a range reads from. */
 export interface RangeSource {

@@ -10,7 +10,7 @@ import * as http from "node:http";
 import * as https from "node:https";
 import { Readable, type Duplex } from "node:stream";
 import type { SecureContext } from "node:tls";
-import { lookUpForSocket } from "../../../../base/platform/node/names.ts";
+import { lookUpForSocket } from "../../../../base/platform/node/dns/names.ts";
 import { clearTimeout, setTimeout } from "../../../../base/platform/node/real-time.ts";
 import { kibibytes, mebibytes, seconds } from "../../../../base/units.ts";
 import { defaultTrust } from "./default-trust.ts";

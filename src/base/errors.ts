@@ -1,58 +1,69 @@
 /**
- * Three families of errors: the environment failed, the caller made an invalid request, or there is
- * a bug in Walnut. The first two are `CodedError`s. The third is an `InvariantError`, which must
- * not be caught to continue.
+ * Walnut has three families of errors:
+ *
+ * - The environment has failed, such as a disk or a peer. This is a `CodedError`.
+ * - The caller has made an invalid request. This is a `CodedError`, too.
+ * - Walnut has a bug. This is an `InvariantError`, and no code may catch it in order to continue.
  */
 
-/** A bug: an invariant does not hold. The process stops. */
+/** Reports a bug: an invariant does not hold. The process stops. */
 export class InvariantError extends Error {
   override readonly name = "InvariantError";
 }
 
 /**
- * Checks an invariant. Also enabled in production.
+ * Checks an invariant. The check also runs in production.
  *
- * @param detail the invariant, with the actual values; a function if building the text is too
- *   expensive for a hot path
+ * @param detail States the invariant, with the actual values. On a hot path, pass a function, so
+ *   that the text is built only after a failure.
  * @throws InvariantError
  */
 export function invariant(condition: boolean, detail: string | (() => string)): asserts condition {
   if (!condition) throw new InvariantError(typeof detail === "string" ? detail : detail());
 }
 
-/** For code that cannot be reached according to the types. */
+/**
+ * Marks code that the types prove unreachable. It throws an `InvariantError` if it is reached
+ * anyway.
+ */
 export function unreachable(value: never, where: string): never {
   throw new InvariantError(`${where}: unexpected ${String(value)}`);
 }
 
 /**
- * The `detail` of an error in parts, for code that needs one of them. Code never searches or cuts
- * the text.
+ * The parts of an error's `detail`. Code that needs one part reads its field, and never searches or
+ * cuts the text, which may be reworded.
  */
 export interface DetailParts {
   /** What is wrong, as one clause. */
   readonly finding: string;
   /**
-   * Further clauses on the damage in a log. They mark an error whose advice `walnut doctor`
-   * replaces by its own.
+   * Further clauses that describe the damage in a WAL. If an error has evidence, `walnut doctor`
+   * replaces the error's advice with its own.
    */
   readonly evidence?: readonly string[];
-  /** What it means and what to do: a clause, or sentences if it begins with a capital. */
+  /**
+   * What the error means, and what to do. This is a clause, or whole sentences if it begins with a
+   * capital letter.
+   */
   readonly advice?: string | undefined;
   /** The flag that the error is about. */
   readonly flag?: string;
 }
 
 /**
- * The environment failed, or the caller made an invalid request. `code` is stable and meant for
- * programs; `detail` is one sentence with the location (file, offset, expected and actual value)
- * and, if the reader can do something, what to do.
+ * Reports that the environment has failed, or that the caller has made an invalid request.
+ *
+ * `code` is stable, and meant for programs. `detail` is meant for people. It names the location,
+ * such as a file and an offset, and the expected and the actual value. If the reader can do
+ * something, it also says what to do.
  */
 export abstract class CodedError<Code extends string> extends Error {
   readonly code: Code;
   /** The message without the code. */
   readonly detail: string;
-  // The parts of `detail`, where it has several.
+  // These are the `DetailParts`. They exist only if the error was created with parts, or got advice
+  // later.
   declare readonly finding?: string;
   declare readonly evidence?: readonly string[];
   declare readonly advice?: string;
@@ -66,7 +77,10 @@ export abstract class CodedError<Code extends string> extends Error {
     if (typeof detail !== "string") Object.assign(this, detail);
   }
 
-  /** Adds a sentence that says what to do, for a caller that knows more than the place of the error. */
+  /**
+   * Appends a sentence that says what to do. It is for a caller that knows more than the code that
+   * threw the error.
+   */
   addAdvice(sentence: string): void {
     const detail = `${this.detail.replace(/\.$/, "")}. ${sentence}`;
     Object.assign(this, {
@@ -78,20 +92,23 @@ export abstract class CodedError<Code extends string> extends Error {
 }
 
 function joinParts({ finding, evidence = [], advice }: DetailParts): string {
-  const found = [finding, ...evidence].join("; ");
-  return advice === undefined ? found : `${found}${/^[A-Z]/.test(advice) ? "." : ";"} ${advice}`;
+  const clauses = [finding, ...evidence].join("; ");
+  if (advice === undefined) return clauses;
+  const isSentence = /^[A-Z]/.test(advice);
+  return `${clauses}${isSentence ? "." : ";"} ${advice}`;
 }
 
-/** The text of any thrown value, for a log line or a longer message. */
+/** Returns the text of any thrown value, for a log line or a longer message. */
 export function describeError(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
 /**
- * The text for an error that ends a command. A coded error says what to do; others are bugs, which
- * need their stack trace.
+ * Returns the text for an error that ends a command. A `CodedError` already says what to do. Any
+ * other error is a bug, so its stack trace is shown.
  */
 export function describeFailure(error: unknown): string {
   const isBug = error instanceof Error && !(error instanceof CodedError);
-  return (isBug ? error.stack : undefined) ?? describeError(error);
+  if (isBug) return error.stack ?? error.message;
+  return describeError(error);
 }

@@ -1,37 +1,36 @@
 /**
- * Memory limit for the large headers of HTTP requests, shared by the connections of a server. Small
- * headers are not counted; larger ones share this limit, so that many clients with much metadata
- * cannot use up all memory.
+ * The memory budget for large HTTP request headers, which all connections of a server share. It
+ * keeps many clients with much metadata from using up all memory. Small headers are not counted.
  */
 
-/** The limit of a server that does not share it. */
+/** The budget of a server that is not given another budget: 32 MiB. */
 const BYTES_MAX_DEFAULT = 33_554_432;
 
 export class HeaderMemory {
-  #free: number;
+  #freeBytes: number;
 
   constructor(bytesMax = BYTES_MAX_DEFAULT) {
-    this.#free = bytesMax;
+    this.#freeBytes = bytesMax;
   }
 
-  /** Bytes that are left; negative when `keep` has exceeded the limit. */
+  /** The bytes that are left. This is negative if `reserveAnyway` has exceeded the budget. */
   get freeBytes(): number {
-    return this.#free;
+    return this.#freeBytes;
   }
 
-  /** Returns false, without reserving anything, when fewer bytes are left. */
+  /** Reserves bytes. If too few bytes are left, it reserves nothing and returns false. */
   reserve(bytes: number): boolean {
-    if (bytes > 0 && bytes > this.#free) return false;
-    this.#free -= bytes;
+    if (bytes > 0 && bytes > this.#freeBytes) return false;
+    this.#freeBytes -= bytes;
     return true;
   }
 
-  /** Reserves bytes even beyond the limit. */
+  /** Reserves bytes, even if that exceeds the budget. */
   reserveAnyway(bytes: number): void {
-    this.#free -= bytes;
+    this.#freeBytes -= bytes;
   }
 
   release(bytes: number): void {
-    this.#free += bytes;
+    this.#freeBytes += bytes;
   }
 }

@@ -1,13 +1,20 @@
-/** Key ranges as in etcd's requests: `[key, rangeEnd)`. */
+/** Ranges of keys, as etcd's requests express them. */
 import { compareBytes, equalBytes } from "./binary/bytes.ts";
 
+/** The keys in `[key, rangeEnd)`. */
 export interface KeyRange {
   readonly key: Uint8Array;
-  /** Empty: the single key. One zero byte: all keys from `key` on. */
+  /**
+   * The end of the range. If it is empty, the range has only `key`. If it is one zero byte, the
+   * range has all keys from `key` on.
+   */
   readonly rangeEnd: Uint8Array;
 }
 
-/** As `rangeEnd`: no upper bound. As `key` of such a range: the smallest key. */
+/**
+ * One zero byte. As `rangeEnd`, it means that the range has no upper bound. As `key`, it is the
+ * smallest key.
+ */
 export const EVERYTHING_FROM: Uint8Array<ArrayBuffer> = Uint8Array.of(0);
 
 /** Whether the end of a range means "no upper bound". */
@@ -21,32 +28,35 @@ export function hasKey({ key: low, rangeEnd: end }: KeyRange, key: Uint8Array): 
   return compareBytes(key, low) >= 0 && (isOpenEnd(end) || compareBytes(key, end) < 0);
 }
 
-/** The first key after all keys with this prefix; "no upper bound" when there is none. */
+/**
+ * Returns the first key after all keys with a prefix. If there is no such key, the result is
+ * `EVERYTHING_FROM`.
+ */
 export function prefixEnd(prefix: Uint8Array): Uint8Array {
-  for (let at = prefix.length - 1; at >= 0; at--) {
-    const byte = prefix[at]!;
+  for (let position = prefix.length - 1; position >= 0; position--) {
+    const byte = prefix[position]!;
     if (byte === 0xff) continue;
     // Copy explicitly: Buffer's `slice` would share the memory.
-    const end = Uint8Array.from(prefix.subarray(0, at + 1));
-    end[at] = byte + 1;
+    const end = Uint8Array.from(prefix.subarray(0, position + 1));
+    end[position] = byte + 1;
     return end;
   }
   return EVERYTHING_FROM;
 }
 
 /**
- * `prefixEnd` for the server, whose keys are latin1 text, and which must not convert them for each
- * write. Empty for no upper bound.
+ * Like `prefixEnd`, for a latin1 string. The server keeps its keys in that form, and must not
+ * convert them for each write. An empty result means that there is no upper bound.
  */
 export function latin1PrefixEnd(prefix: string): string {
-  for (let at = prefix.length - 1; at >= 0; at--) {
-    const byte = prefix.charCodeAt(at);
-    if (byte !== 0xff) return prefix.slice(0, at) + String.fromCharCode(byte + 1);
+  for (let position = prefix.length - 1; position >= 0; position--) {
+    const byte = prefix.charCodeAt(position);
+    if (byte !== 0xff) return prefix.slice(0, position) + String.fromCharCode(byte + 1);
   }
   return "";
 }
 
-/** All keys that begin with `prefix`; every key when it is empty. */
+/** Returns the range of all keys that begin with `prefix`. An empty prefix gives all keys. */
 export function prefixRange(prefix: Uint8Array): {
   readonly key: Uint8Array;
   readonly rangeEnd: Uint8Array;

@@ -1,42 +1,42 @@
 /**
- * Every limit of Walnut, with its reason. The relations between them are checked at the end of this
- * file.
+ * The limits and defaults that several modules share, each with its reason. The end of this file
+ * checks the relations between them.
  */
 import { invariant } from "./errors.ts";
 import { gibibytes, kibibytes, mebibytes } from "./units.ts";
 
 /**
- * etcd's segment size: 64 million bytes, not 64 MiB. A file may be larger, because the size is
- * checked after a save.
+ * The size of a WAL segment. As in etcd, it is 64 million bytes, and not 64 MiB. A file may be
+ * larger, because the size is checked after a save.
  */
 export const SEGMENT_BYTES = 64_000_000;
 
-/** bcrypt uses only this many bytes of a password; Go rejects longer ones, and so does etcd. */
+/** bcrypt uses only this many bytes of a password. Go rejects a longer password, and so does etcd. */
 export const PASSWORD_BYTES_MAX = 72;
 
 /**
- * Idle time after which the system probes a TCP connection, so that it is closed if the other side
- * has disappeared without closing it: etcd's 30 seconds.
+ * The idle time after which the system probes a TCP connection, as in etcd. The probes close a
+ * connection whose other side has disappeared.
  */
 export const TCP_KEEP_ALIVE_MS = 30_000;
 
-/** The unit of a torn write: the smallest unit that a disk writes completely. */
+/** The smallest unit that a disk writes completely. A torn write loses whole sectors. */
 export const SECTOR_BYTES = 512;
 
 /**
- * Segments and snapshots that are kept when old ones are deleted (etcd's `--max-wals` and
+ * The numbers of WAL segments and of snapshots that a purge keeps (etcd's `--max-wals` and
  * `--max-snapshots`).
  */
 export const SEGMENTS_KEPT = 5;
 export const SNAPSHOTS_KEPT = 5;
 
 /**
- * Bytes of applied entries after which a snapshot is taken, however few the entries are. Only a
- * snapshot releases segments, and etcd's 10,000 entries can be 15 GB.
+ * A snapshot is taken after this many bytes of applied entries, however few the entries are. Only a
+ * snapshot releases WAL segments, and etcd's 10,000 entries can be 15 GB.
  */
 export const SNAPSHOT_BYTES = 2 * SEGMENT_BYTES;
 
-/** Interval between deletions of old segments and snapshots: etcd's 30 seconds. */
+/** The interval between purges of old WAL segments and snapshots, as in etcd. */
 export const PURGE_INTERVAL_MS = 30_000;
 
 /**
@@ -48,29 +48,27 @@ export const SLOW_APPLY_MS = 100;
 /** Unary calls that take longer are logged as warnings (as in etcd). */
 export const SLOW_CALL_MS = 300;
 
-/**
- * Approximate bytes of pairs in one message of a streamed range, and keys in its first message,
- * when the size of the pairs is not known yet.
- */
+/** One message of a streamed range has about this many bytes of key-values. */
 export const RANGE_STREAM_MESSAGE_BYTES = 512 * 1024;
+/** The number of keys in the first message, for which the size of the key-values is not known yet. */
 export const RANGE_STREAM_FIRST_KEYS = 16;
 
 /**
- * Frequent warnings are sampled, as in etcd's log: this many are logged in a second, and after that
- * one in this many.
+ * Frequent warnings are sampled, as in etcd's log. In each second, the first `LOG_SAMPLING_INITIAL`
+ * are logged, and after that one in `LOG_SAMPLING_THEREAFTER`.
  */
 export const LOG_SAMPLING_INITIAL = 100;
 export const LOG_SAMPLING_THEREAFTER = 100;
 
 /**
- * An fsync that takes longer is logged as a warning: etcd's limit, above which clusters lose their
- * leaders.
+ * An fsync that takes longer is logged as a warning, as in etcd. With such delays, clusters lose
+ * their leaders.
  */
 export const SLOW_FSYNC_MS = 1_000;
 
 /**
- * Watch responses that are queued for a client that observes an election and does not read them;
- * later ones stay in the store and are read from it.
+ * This many watch responses are queued for a client that observes an election and does not read.
+ * Later events stay in the MVCC store, and are read from there.
  */
 export const OBSERVER_RESPONSES_QUEUED_MAX = 16;
 
@@ -78,18 +76,19 @@ export const OBSERVER_RESPONSES_QUEUED_MAX = 16;
 export const REQUEST_BYTES_MAX = mebibytes(1.5);
 
 /**
- * The largest request that is logged, whatever `--max-request-bytes` says. Node writes less than 2
- * GiB at once, and a save has other entries, too.
+ * The largest request that is written to the WAL, whatever `--max-request-bytes` says. Node writes
+ * less than 2 GiB at once, and a save may have other entries, too.
  */
 export const LOGGED_REQUEST_BYTES_MAX = gibibytes(1);
 
 /**
- * The size of entries that every reader accepts at once: the most that gRPC and bbolt allow. It
- * depends on no flag, because the entry may come from a member with other flags, or from etcd.
+ * Every reader accepts entries of this total size at once, which is the most that gRPC and bbolt
+ * allow. It depends on no flag, because an entry may come from a member with other flags, or from
+ * etcd.
  */
 export const ENTRIES_BYTES_MAX = gibibytes(2);
 
-/** The largest response, as in etcd: gRPC's clients accept no more. */
+/** The largest response, as in etcd. gRPC's clients accept no larger message. */
 export const RESPONSE_BYTES_MAX = gibibytes(2) - 1;
 
 /** Additional size allowed for the encoding of a request on the wire (as in etcd). */
@@ -99,28 +98,38 @@ export const REQUEST_OVERHEAD_BYTES = kibibytes(512);
 export const TXN_OPERATIONS_MAX = 128;
 
 /**
- * Maximum nesting of transactions. Every accepted transaction is applied by recursive functions, by
- * every member and again at each start, and the stack of a Node process is enough for some 1,500
- * levels. etcd has no limit except `--max-txn-ops`, and needs seconds for 4,000 levels.
+ * The maximum nesting of transactions. Recursive functions apply each accepted transaction, on
+ * every member and again at each start, and Node's stack is enough for about 1,500 levels. etcd has
+ * no limit except `--max-txn-ops`, and needs seconds for 4,000 levels.
  */
 export const TXN_LEVELS_MAX = 500;
 
-/** Entries up to the snapshot's index that are kept in the log for slow followers, as in etcd. */
+/**
+ * After a snapshot, this many entries up to its index stay in raft's log for slow followers, as in
+ * etcd.
+ */
 export const CATCH_UP_ENTRIES = 5_000;
 
 /**
- * Rate at which missing entries are sent to a learner when one turn sends more than this size, so
- * that other users of the machine or the network are not delayed. No message is delayed for longer
- * than the maximum, because the leader keeps the entries in memory meanwhile.
+ * A leader sends missing entries to a learner at this rate, so that it does not delay other users
+ * of the machine or the network.
  */
 export const CATCH_UP_BYTES_PER_SECOND = mebibytes(4);
+/** That rate applies once raft sends this many bytes to a learner at once. */
 export const CATCH_UP_THROTTLED_BYTES_MIN = mebibytes(8);
+/**
+ * No such message is delayed for longer than this, because the leader keeps its entries in memory
+ * meanwhile.
+ */
 export const CATCH_UP_DELAY_MS_MAX = 10_000;
 
-/** Total pauses in the verification of a received database, and in its installation. */
+/**
+ * The verification of a database pauses for other work at most this long in total, and so does the
+ * installation of a received database.
+ */
 export const SNAPSHOT_PAUSES_MS_MAX = 4_000;
 
-/** etcd's default `--quota-backend-bytes`, and the maximum that etcd recommends. */
+/** The default of etcd's `--quota-backend-bytes`. */
 export const QUOTA_BYTES_DEFAULT = gibibytes(2);
 
 /** A batch of writes to `db` is committed after this time or this many writes, as in etcd. */
@@ -131,76 +140,84 @@ export const BATCH_WRITES_MAX = 10_000;
 export const BUSY_BATCH_INTERVAL_MS = 1_000;
 
 /**
- * A batch is also committed at this size: etcd counts only writes, but 10,000 large ones would take
- * gigabytes of memory.
+ * A batch is also committed at this size. etcd counts only the writes, but 10,000 large writes
+ * would take gigabytes of memory.
  */
 export const BATCH_BYTES_MAX = mebibytes(4);
 
 /**
- * Full batches that may wait for a running commit. Above that entries are not applied: when `db` is
- * slower than the log, or a long log is replayed, pending writes must not grow without a limit.
+ * This many full batches may wait for a running commit. Beyond that, applying entries pauses.
+ * Otherwise the pending writes would grow without a limit when `db` is slower than the WAL, or when
+ * a long WAL is replayed.
  */
 export const BATCHES_QUEUED_MAX = 4;
 
 /**
- * Revisions that a compaction scans in one batch, and its pause after each: etcd's
- * `--experimental-compaction-*` defaults.
+ * A compaction scans this many revisions in one batch, and then pauses. These are the defaults of
+ * etcd's `--experimental-compaction-*` flags.
  */
 export const COMPACTION_BATCH_MAX = 1_000;
 export const COMPACTION_PAUSE_MS = 10;
 /**
- * Bytes of values in one such batch: they are read and hashed in one turn of the event loop, in
- * some 2 ms.
+ * A batch of a compaction also ends at this many bytes of values. They are read and hashed in one
+ * event loop iteration, which takes about 2 ms.
  */
 export const COMPACTION_BATCH_BYTES_MAX = mebibytes(2);
 
 /**
- * Revocations of expired leases that may be proposed at the same time: each is an entry, and
- * requests of clients are queued after them. Fewer would delay the expiry where commits are slow;
- * etcd allows 16. The campaign `leases` checks both the expiry and the latency of puts.
+ * This many revocations of expired leases may be proposed at the same time. Each is an entry, and
+ * the requests of clients queue behind them. A lower limit would delay the expiry where commits are
+ * slow; etcd allows 16. The test campaign `leases` checks both the expiry and the latency of puts.
  */
 export const REVOCATIONS_IN_FLIGHT_MAX = 100;
 
 /**
- * Interval between checkpoints of the remaining time of long leases, and leases per checkpoint
- * entry (as in etcd).
+ * The interval between checkpoints of the remaining time of long leases, and the number of leases
+ * in one checkpoint entry. Both are as in etcd.
  */
 export const LEASE_CHECKPOINT_MS = 300_000;
 export const LEASE_CHECKPOINTS_PER_ENTRY = 1_000;
 
-/** Requests of one watch stream that may wait until the caller's token is known through the log. */
+/**
+ * This many requests of one watch stream may wait until the member has applied the entry that
+ * created the caller's token.
+ */
 export const WATCH_REQUESTS_WAITING_MAX = 1_000;
 
-/** Keep-alive requests of one stream that may wait for their response; usually none do. */
+/**
+ * This many keep-alive requests of one stream may wait for their responses. Usually no request
+ * waits.
+ */
 export const KEEP_ALIVES_WAITING_MAX = 1_000;
 
 /**
- * Bytes of entries in one message between members (etcd's `maxSizePerMsg`), and of requests that
- * are proposed together.
+ * The maximum size of the entries in one message between members (etcd's `maxSizePerMsg`). It also
+ * limits the requests that are proposed together.
  */
 export const MESSAGE_ENTRY_BYTES_MAX = mebibytes(1);
 
 /**
- * Proposals that may be committed but not applied before new ones are rejected (etcd's
+ * New proposals are rejected while more entries than this are committed but not applied (etcd's
  * `maxGapBetweenApplyAndCommitIndex`).
  */
 export const APPLY_BACKLOG_MAX = 5_000;
 
 /**
- * Election timeouts without a leader after which a member with a damaged end of its log votes for
- * members that may have the lost entries: as many as ten elections that undamaged members could
- * have won (docs/decisions/damaged-end.md) ...
+ * A member whose WAL has a damaged end may have lost entries, so it withholds votes at first
+ * (docs/decisions/damaged-end.md). After this many election timeouts without a leader, it votes for
+ * members that may have the lost entries. By then, undamaged members have had ten chances to win an
+ * election.
  */
 export const DAMAGED_END_VOTE_SOME_TIMEOUTS = 10;
 /**
- * ... and after this number for any member: members with the lost entries will not return, or no
- * member ever had them.
+ * After this many election timeouts, such a member votes for any member. It assumes that the
+ * members with the lost entries will not return, or that no member ever had those entries.
  */
 export const DAMAGED_END_VOTE_ANY_TIMEOUTS = 30;
 
 /**
- * For connections between members. Timeout of a read, and of a write without progress: etcd's 5
- * seconds. An idle stream is kept alive by a heartbeat after each third of this time.
+ * On a connection between members, this is the timeout of a read, and of a write without progress,
+ * as in etcd. An idle stream sends a heartbeat after each third of this time.
  */
 export const PEER_CONNECTION_TIMEOUT_MS = 5_000;
 
@@ -208,33 +225,34 @@ export const PEER_CONNECTION_TIMEOUT_MS = 5_000;
 export const PEER_DIAL_PAUSE_MS = 100;
 
 /**
- * Messages queued for one stream, and for the pipeline when there is no stream (as in etcd).
- * Further ones are dropped.
+ * The numbers of messages that may be queued for one stream to a peer, and for the pipeline, which
+ * is used while there is no stream. Further messages are dropped, as in etcd.
  */
 export const STREAM_MESSAGES_MAX = 4_096;
 export const PIPELINE_MESSAGES_MAX = 64;
 /** Parallel requests of the pipeline (as in etcd). */
 export const PIPELINE_REQUESTS_MAX = 4;
 /**
- * Connections for small requests to one member; further requests share them. The connections of six
- * followers fit into the leader's `PEER_CONNECTIONS_MAX`.
+ * A member opens at most this many connections for small requests to one peer, and further requests
+ * share them. The connections of six followers then fit into the leader's `PEER_CONNECTIONS_MAX`.
  */
 export const PEER_CALL_CONNECTIONS_MAX = 64;
 /**
- * The limit towards etcd and earlier releases, where renewing an expired lease blocks a connection.
- * Two followers stay within `PEER_CONNECTIONS_MAX`.
+ * The same limit if the peer runs etcd or an earlier release of Walnut, where the renewal of an
+ * expired lease blocks a connection. The connections of two followers stay within
+ * `PEER_CONNECTIONS_MAX`.
  */
 export const BLOCKING_PEER_CALL_CONNECTIONS_MAX = 224;
 
 /**
- * Bytes of entries queued for one stream: etcd's only limit are raft's 512 appends of 512 KiB.
- * Above it a follower is probed.
+ * The maximum size of the entries that are queued for one stream. Beyond it, raft falls back to
+ * probing the follower. etcd's only limit is raft's 512 appends of 512 KiB.
  */
 export const STREAM_BYTES_MAX = mebibytes(64);
 
 /**
- * Bytes of entries that a follower has not acknowledged. The leader then waits, so that it does not
- * overflow the stream's queue.
+ * A leader waits when a follower has not acknowledged this many bytes of entries, so that the
+ * stream's queue does not overflow.
  */
 export const BYTES_IN_FLIGHT_MAX = mebibytes(48);
 
@@ -242,115 +260,131 @@ export const BYTES_IN_FLIGHT_MAX = mebibytes(48);
 export const STREAM_WRITE_BYTES = kibibytes(256);
 
 /**
- * Uncommitted entries that are sent to a follower in one turn. It is Linux's first receive buffer,
- * which does not always grow.
+ * At most this many bytes of uncommitted entries are sent to a follower in one event loop
+ * iteration. It is the initial size of Linux's receive buffer, which does not always grow.
  */
 export const STREAM_PART_BYTES = kibibytes(128);
 
-/** Entries in one message: raft sends at most 512 KiB of them, and none is smaller than 6 bytes. */
+/**
+ * The maximum number of entries in one message. Raft sends at most 512 KiB of entries, and an entry
+ * has at least 6 bytes.
+ */
 export const PEER_MESSAGE_ENTRIES_MAX = 131_072;
 
 /**
- * Memory for all pipeline requests that are being received, which anybody can send. A larger
- * `--max-request-bytes` raises it.
+ * The memory budget for all pipeline requests that are being received, which anybody can send. A
+ * larger `--max-request-bytes` raises it.
  */
 export const PEER_REQUESTS_BYTES_MAX = mebibytes(256);
 
-/**
- * Maximum size of the bodies of small requests (`/members/hashkv` and the like), and of the
- * responses to this member's requests, except the keys of a lease.
- */
+/** The maximum size of the body of a small request from a peer, such as `/members/hashkv`. */
 export const PEER_BODY_BYTES_MAX = kibibytes(64);
+/**
+ * The maximum size of a peer's response to this member's request. It does not apply to the keys of
+ * a lease.
+ */
 export const PEER_RESPONSE_BYTES_MAX = mebibytes(4);
 
 /**
- * Maximum number of connections to the peer port. Each member of a large cluster opens about ten:
- * two streams, pipeline, probes.
+ * The maximum number of connections to the peer port. Each member of a large cluster opens about
+ * ten, for its two streams, its pipeline and its probes.
  */
 export const PEER_CONNECTIONS_MAX = 512;
 
 /**
- * File descriptors reserved for the member itself: its log, `db` and listeners (etcd's 150).
- * Without them a client that opens enough connections would prevent the log from creating its next
- * segment, and the member would fail.
+ * This many file descriptors are reserved for the member's WAL, `db` and listeners, as in etcd.
+ * Otherwise a client could open so many connections that the WAL cannot create its next segment,
+ * and the member would fail.
  */
 export const RESERVED_FILE_DESCRIPTORS = 150;
 
 /**
- * Snapshots that may be received at the same time: one from the leader, and others from previous
- * leaders.
+ * This many snapshots may be received at the same time. One comes from the leader, and the others
+ * from previous leaders.
  */
 export const SNAPSHOTS_RECEIVED_MAX = 4;
 
 /**
- * Maximum time without progress while a snapshot is sent (the receiver syncs its data), and for the
- * response after it.
+ * The maximum time without progress while a snapshot is sent. The receiver syncs its data
+ * meanwhile.
  */
 export const SNAPSHOT_STALL_TIMEOUT_MS = 30_000;
+/** The maximum time for the response after a snapshot has been sent. */
 export const SNAPSHOT_RESPONSE_TIMEOUT_MS = 300_000;
 
-/** Bytes of a snapshot processed in one turn of the event loop. */
+/** This many bytes of a snapshot are processed in one event loop iteration. */
 export const SNAPSHOT_SLICE_BYTES = kibibytes(256);
 
 /**
- * Members that are known only from their own requests (such as the leader of a joining member), and
- * URLs of each of them.
+ * The maximum number of peers that are known only from their own requests, as the leader is to a
+ * joining member, and the maximum number of URLs of each such peer.
  */
 export const PEER_REMOTES_MAX = 64;
 export const PEER_URLS_MAX = 16;
 
 /**
- * A term that no cluster reaches; as many terms are left for elections. A message with a higher one
- * is an attack.
+ * No cluster reaches this term, so a message with a higher term is an attack. As many terms again
+ * are left for elections before 2^53.
  */
 export const RAFT_TERM_MAX = 2 ** 52;
 
 /**
- * Events sent to watchers in one turn of the event loop, counted for each watcher: some 5 ms.
- * Watchers above the limit become unsynced, and get several events at once in the next turns, which
- * costs less per event.
+ * This many events are sent to watchers in one event loop iteration, which takes about 5 ms. An
+ * event counts once for each watcher. The remaining watchers become unsynced. In later iterations
+ * they get several events at once, which costs less for each event.
  */
 export const WATCH_DELIVERIES_PER_TURN_MAX = 10_000;
 
 /**
- * An unsynced watcher gets at most this many revisions at once (etcd's 1,000, `watchBatchMaxRevs`),
- * or this many bytes, for which etcd has no limit. The bytes limit what a stream without a reader
- * can buffer above its threshold. A revision is sent as a whole, however large it is, but only this
- * many of its changes are read in one turn; the events of a larger transaction are sent in later
- * turns.
+ * An unsynced watcher gets at most this many revisions at once (etcd's `watchBatchMaxRevs`). A
+ * revision is sent as a whole, however large it is. But only this many of its changes are read in
+ * one event loop iteration, so the events of a larger transaction are sent in a later iteration.
  */
 export const WATCH_SCAN_ROWS_MAX = 1_000;
+/**
+ * A response to an unsynced watcher also ends at this size, for which etcd has no limit. It bounds
+ * what a stream without a reader can buffer above its threshold.
+ */
 export const WATCH_RESPONSE_BYTES_MAX = kibibytes(256);
 
 /**
- * The same limit for all watchers served by one scan of the history, counted for each: one to two
- * milliseconds of copying.
+ * One scan of the history delivers at most this many bytes, counted once for each watcher that it
+ * serves. Copying them takes one to two milliseconds.
  */
 export const WATCH_SCAN_BYTES_MAX = mebibytes(2);
 
 /**
- * Data that may be queued on a watch stream, per watcher and in total: one put for a thousand
- * watchers of a stream is 300 KB, and watchers above the limit become unsynced and are served from
- * `db`. The connection has its own limit for all streams.
+ * How much data may be queued on a watch stream, for each watcher and in total. One put for a
+ * thousand watchers of a stream is 300 KB. Watchers above the limit become unsynced, and are served
+ * from `db`. The connection has its own limit for all streams.
  */
 export const WATCH_QUEUE_BYTES_PER_WATCHER = kibibytes(1);
 export const WATCH_QUEUE_BYTES_MAX = mebibytes(1);
 
-/** etcd's `--experimental-watch-progress-notify-interval`: its default and its minimum. */
+/** The default and the minimum of etcd's `--experimental-watch-progress-notify-interval`. */
 export const WATCH_PROGRESS_MS = 600_000;
 export const WATCH_PROGRESS_MS_MIN = 100;
 
-/** An entry with more keys is applied in steps: deleting a key takes some 5 us. */
+/**
+ * An entry that changes more keys is applied over several event loop iterations. Deleting one key
+ * takes about 5 µs.
+ */
 export const APPLIED_KEYS_PER_TURN_MAX = 500;
 
-/** Maximum planned duration of work without a pause: the event loop also has to send heartbeats. */
+/**
+ * The longest time that work is planned to run without a pause, because the event loop must also
+ * send heartbeats.
+ */
 export const SLICE_MS_MAX = 10;
 
 /**
- * Long requests pause after this time: a put needs the event loop four or five times, and waits for
- * the end of a slice each time.
+ * Long requests pause after this time. A put needs the event loop four or five times, and waits for
+ * the end of a time slice each time.
  */
 export const REQUEST_SLICE_MS = 1;
+
+/** How far back `walnut doctor` looks for slow disks, failed writes and a lack of CPU time. */
+export const RECENT_MINUTES = 15;
 
 invariant(SEGMENT_BYTES % SECTOR_BYTES === 0, "a segment ends on a sector boundary");
 invariant(REQUEST_BYTES_MAX < SEGMENT_BYTES, "a request fits into a segment");
@@ -367,6 +401,3 @@ invariant(
   BYTES_IN_FLIGHT_MAX + REQUEST_BYTES_MAX < STREAM_BYTES_MAX,
   "the entries in flight fit into that queue",
 );
-
-/** How far back `walnut doctor` looks for slow disks, failed writes and a lack of CPU time. */
-export const RECENT_MINUTES = 15;

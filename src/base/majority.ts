@@ -1,28 +1,30 @@
-/** What a majority is, and which members have one for their data. */
+/** Counts majorities, and finds the group of members whose data has a majority. */
 
-/** The smallest number of voters that is more than half of them. */
-export function majorityOf(voters: number): number {
-  return Math.floor(voters / 2) + 1;
+/** Returns the smallest number of voters that is more than half of them. */
+export function majorityOf(voterCount: number): number {
+  return Math.floor(voterCount / 2) + 1;
 }
 
-/** Groups of equal items, the largest group first. */
+/**
+ * Groups the items that have the same key. The largest group comes first, and groups of equal size
+ * keep the order of their first items.
+ */
 export function groupsOf<Item>(items: Iterable<Item>, keyOf: (item: Item) => unknown): Item[][] {
-  const groups = new Map<unknown, Item[]>();
-  for (const item of items) groups.set(keyOf(item), [...(groups.get(keyOf(item)) ?? []), item]);
+  const groups = Map.groupBy(items, (item) => keyOf(item));
   return [...groups.values()].sort((a, b) => b.length - a.length);
 }
 
 /**
- * The verdict on members whose hashes differ: the group that outvotes all others, even if each
- * missing voter is against it.
+ * Decides between groups of members whose hashes differ. Returns the group that has a majority even
+ * if every missing voter is against it, or undefined if there is no such group.
  *
- * @param voters all of them, also those in no group
- * @param votesOf for groups in which not each item has a vote
+ * @param voterCount The number of all voters, including those that are in no group.
+ * @param votesOf Counts the votes of a group. By default, each item has one vote.
  */
 export function maybeMajority<Group extends readonly unknown[]>(
   groups: readonly Group[],
-  voters: number,
+  voterCount: number,
   votesOf = (group: Group): number => group.length,
 ): Group | undefined {
-  return groups.find((group) => votesOf(group) >= majorityOf(voters));
+  return groups.find((group) => votesOf(group) >= majorityOf(voterCount));
 }

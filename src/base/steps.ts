@@ -1,16 +1,27 @@
 /**
- * Work in steps: a generator that yields wherever other work may run, at least every few hundred
- * microseconds. The caller decides whether to pause there: `runToCompletion` never does,
- * `runInSlices` (platform) lets the event loop run every few milliseconds.
+ * Cooperative tasks let long work share the event loop.
  *
- * A step may yield the promise of a read that spares the next step a wait for the disk. It never
- * rejects. A caller that ignores it blocks instead.
+ * A member has one thread, which must keep sending heartbeats. So long work is written as a
+ * generator that yields wherever other work may run, at least every few hundred microseconds. The
+ * work between two yields is a _step_.
+ *
+ * The caller decides whether a yield becomes a pause. `runToCompletion` never pauses, and
+ * `runInSlices` (`platform/slices.ts`) lets the event loop run every few milliseconds.
+ */
+
+/**
+ * A cooperative task that returns a `Result`.
+ *
+ * A step may yield the promise of a read from the disk, which never rejects. If the caller waits
+ * for that promise, the next step finds its data in memory. If the caller ignores it, the next step
+ * blocks on the disk.
  */
 export type Steps<Result> = Generator<void | Promise<void>, Result, void>;
 
-export function runToCompletion<Result>(steps: Steps<Result>): Result {
+/** Runs a task without a pause, and returns its result. */
+export function runToCompletion<Result>(task: Steps<Result>): Result {
   for (;;) {
-    const step = steps.next();
+    const step = task.next();
     if (step.done === true) return step.value;
   }
 }

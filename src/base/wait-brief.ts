@@ -1,33 +1,41 @@
 /**
- * The parts of a wait that offers choices. A member makes its log line from them, and the commands
- * lay them out for a person.
+ * Describes a situation in which autopilot waits for an operator to choose, for example between two
+ * histories that have diverged. Such a _brief_ is kept in parts, because a member joins the parts
+ * into a log line, whereas the commands lay them out for a person.
  */
 import { count, list, object, optional, text, type Reader } from "./input/json.ts";
 import { utcText } from "./display/utc-time.ts";
 
-/** One copy of a history. */
+/** One of the copies of the cluster's history between which the operator chooses. */
 export interface Side {
-  /** `this member`, `the backup`, or the name of another member. */
+  /** Who has the copy: `this member`, `the backup`, or the name of another member. */
   readonly name: string;
+  /** The raft index of the copy's last entry. */
   readonly lastIndex: number;
   readonly revision?: number | undefined;
   readonly clusterId: string;
-  /** Their names or their peer URLs. */
+  /** The members of the copy's cluster, by their names or their peer URLs. */
   readonly members: readonly string[];
-  /** When its last entry was written, as `timeText`. */
+  /** When the last entry was written, in the format of `timeText`. */
   readonly writtenAt?: string | undefined;
 }
 
-/** Texts are sentences without the last full stop. */
+/**
+ * What an operator needs to know in order to choose. The texts are sentences without their last
+ * full stop.
+ */
 export interface WaitBrief {
   /** What the member has found. */
   readonly finding: string;
   readonly sides: readonly Side[];
-  /** What to check or to know before a choice. */
+  /** What the operator should check or know before choosing. */
   readonly advice?: string | undefined;
-  /** A command that makes the choices needless. `advice` introduces it. */
+  /** A command that solves the problem without a choice. `advice` introduces it. */
   readonly cure?: string | undefined;
-  /** What only a person knows, with its question mark. Each choice begins with one answer. */
+  /**
+   * A question that only a person can answer, with its question mark. Each choice begins with one
+   * possible answer.
+   */
   readonly question?: string | undefined;
 }
 
@@ -40,6 +48,7 @@ const side = object<Side>({
   writtenAt: optional(text),
 });
 
+/** Reads a brief from a JSON value. */
 export const waitBrief: Reader<WaitBrief> = object<WaitBrief>({
   finding: text,
   sides: list(side),
@@ -48,7 +57,7 @@ export const waitBrief: Reader<WaitBrief> = object<WaitBrief>({
   question: optional(text),
 });
 
-/** Undefined for any other value. */
+/** Reads a brief from a JSON value. Returns undefined if the value is not a valid brief. */
 export function maybeBrief(value: unknown): WaitBrief | undefined {
   try {
     return waitBrief(value, "brief");
@@ -57,5 +66,7 @@ export function maybeBrief(value: unknown): WaitBrief | undefined {
   }
 }
 
-/** @param at in milliseconds since 1970 */
-export const timeText = (at: number): string => `${utcText(Math.floor(at / 1000))}Z`;
+/** Formats milliseconds since 1970 in UTC, in whole seconds: `2026-03-14T09:26:53Z`. */
+export function timeText(timeMs: number): string {
+  return `${utcText(Math.floor(timeMs / 1000))}Z`;
+}

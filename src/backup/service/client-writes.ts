@@ -3,7 +3,7 @@
  * have diverged, a side without a client's write since the fork can be given up without loss.
  */
 import { AUTH_CHANGES } from "../../base/proto/auth-changes.ts";
-import { WireError } from "../../base/binary/bytes.ts";
+import { WireError } from "../../base/binary/wire.ts";
 import { decodeRaftRequest } from "../../base/proto/raft-request.ts";
 import { EntryType, type Entry } from "../../base/proto/raft.ts";
 

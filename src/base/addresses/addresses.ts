@@ -1,29 +1,36 @@
-/** Addresses of sockets, in the format of Go. */
+/** Formats the addresses of sockets as Go does, and tells who can reach a host. */
 
-/** The remote address of a socket. Undefined for a closed socket and for a unix socket. */
+/** The remote address of a socket. A closed socket and a unix socket have neither field. */
 interface RemoteEnd {
   readonly remoteAddress?: string | undefined;
   readonly remotePort?: number | undefined;
 }
 
-/** The remote IP address. A dual-stack socket has IPv4 addresses as `::ffff:10.0.0.1`. */
+/**
+ * Returns the remote IP address of a socket. A dual-stack socket reports an IPv4 address as
+ * `::ffff:10.0.0.1`, so that prefix is removed.
+ */
 export function remoteHost({ remoteAddress }: RemoteEnd): string | undefined {
   return remoteAddress?.replace(/^::ffff:(?=\d+\.)/, "");
 }
 
-/** `10.0.0.1:2379` or `[fd00::1]:2379`. */
+/** Returns the remote address of a socket as `10.0.0.1:2379` or `[fd00::1]:2379`. */
 export function remoteText(socket: RemoteEnd): string {
   const host = remoteHost(socket) ?? "";
-  return `${host.includes(":") ? `[${host}]` : host}:${socket.remotePort ?? 0}`;
+  const bracketedHost = host.includes(":") ? `[${host}]` : host;
+  return `${bracketedHost}:${socket.remotePort ?? 0}`;
 }
 
 /**
- * The host to pass to Node for listening on the host of a URL. `0.0.0.0` and `::` both mean all
- * IPv4 and IPv6 addresses, which Node uses when no host is given (only IPv4 on a machine without
- * IPv6); `localhost` is IPv4.
+ * Converts the host of a listen URL to the host that Node's `listen` needs.
+ *
+ * `0.0.0.0` and `::` both mean all IPv4 and IPv6 addresses. For these hosts the result is
+ * undefined, because Node listens on all addresses when it gets no host (only on IPv4 if the
+ * machine has no IPv6). `localhost` means the IPv4 loopback address.
  */
 export function listeningHost(host: string): string | undefined {
-  if (host === "0.0.0.0" || /^[0:]*:[0:]*$/.test(host)) return undefined;
+  const isWildcard = host === "0.0.0.0" || /^[0:]*:[0:]*$/.test(host);
+  if (isWildcard) return undefined;
   return host === "localhost" ? "127.0.0.1" : host;
 }
 
@@ -33,14 +40,31 @@ interface HostAndPort {
 }
 
 /**
- * Whether listening on `wider` includes `other`, so that the system would not bind both. Port 0 is
- * a different port each time.
+ * Whether a listener on `wider` also covers the address `other`, so that the system would not bind
+ * both. Port 0 covers nothing, because each listener then gets a different port.
  */
 export function includesAddress(wider: HostAndPort, other: HostAndPort): boolean {
-  const host = listeningHost(wider.host);
-  return (
-    wider.port === other.port &&
-    wider.port !== 0 &&
-    (host === undefined || host === listeningHost(other.host))
-  );
+  const widerHost = listeningHost(wider.host);
+  const isSamePort = wider.port === other.port && wider.port !== 0;
+  return isSamePort && (widerHost === undefined || widerHost === listeningHost(other.host));
+}
+
+/** Whether only the machine itself can connect to a host. An IPv6 address must have no brackets. */
+export function isLoopback(host: string): boolean {
+  return /^(localhost|127\.\d+\.\d+\.\d+|::1)$/i.test(host);
+}
+
+/**
+ * Returns the host of an http or https URL, without brackets. Returns undefined for any other URL,
+ * such as that of a unix socket.
+ */
+export function hostOfUrl(url: string): string | undefined {
+  const match = /^https?:\/\/(?:\[([^\]]*)\]|([^:/]*))/.exec(url);
+  return match?.[1] ?? match?.[2];
+}
+
+/** Whether other machines can connect to a URL. */
+export function isOnNetwork(url: string): boolean {
+  const host = hostOfUrl(url);
+  return host !== undefined && !isLoopback(host);
 }

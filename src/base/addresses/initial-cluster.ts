@@ -1,28 +1,37 @@
-/** The value of `--initial-cluster`: `name=URL,name=URL,…`. A name occurs once for each of its URLs. */
+/**
+ * Parses the value of `--initial-cluster`: `name=URL,name=URL,…`. A member with several peer URLs
+ * appears once for each URL.
+ */
 
-/** One `name=URL`, as it was written. Without `=`, all of it is the name and the URL is empty. */
+/**
+ * One `name=URL` as it was written. If the text has no `=`, all of it is the name, and the URL is
+ * empty.
+ */
 export interface ClusterPair {
   readonly name: string;
   readonly url: string;
 }
 
 /**
- * The URLs of each name, in the order given. Empty parts are ignored. Nothing is checked here,
- * because the server reports a bad pair in its own words and `snapshot restore` in those of
- * etcdutl.
+ * Returns the URLs of each name, in the order of the text. Empty items are ignored.
  *
- * @param accept gets each pair and its text; returns the pair to use, or undefined to leave it out
+ * Nothing is validated here, because the server reports an invalid item in its own words, and
+ * `snapshot restore` in the words of etcdutl.
+ *
+ * @param accept Gets each item and its text. It returns the item to use, or undefined to leave the
+ *   item out.
  */
 export function parseInitialCluster(
   text: string,
-  accept: (pair: ClusterPair, text: string) => ClusterPair | undefined = (pair) => pair,
+  accept: (item: ClusterPair, text: string) => ClusterPair | undefined = (item) => item,
 ): Map<string, string[]> {
   const urlsByName = new Map<string, string[]>();
-  for (const part of text.split(",")) {
-    if (part === "") continue;
-    const cut = part.includes("=") ? part.indexOf("=") : part.length;
-    const pair = accept({ name: part.slice(0, cut), url: part.slice(cut + 1) }, part);
-    if (pair !== undefined) urlsByName.getOrInsert(pair.name, []).push(pair.url);
+  for (const itemText of text.split(",")) {
+    if (itemText === "") continue;
+    const nameEnd = itemText.includes("=") ? itemText.indexOf("=") : itemText.length;
+    const written = { name: itemText.slice(0, nameEnd), url: itemText.slice(nameEnd + 1) };
+    const item = accept(written, itemText);
+    if (item !== undefined) urlsByName.getOrInsert(item.name, []).push(item.url);
   }
   return urlsByName;
 }

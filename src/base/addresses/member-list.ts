@@ -1,30 +1,38 @@
 /**
- * The list of members in a file: `NAME=PLACE`, separated by line ends or commas. A `#` at the start
- * of a line or after a space begins a comment.
+ * Parses a file that lists the members of a cluster. Each item is `NAME=ADDRESS`, and line ends or
+ * commas separate the items. A `#` at the start of a line or after a space begins a comment.
  *
- * A place is a peer URL, or for a member with TLS `HOST` or `HOST:CLIENT_PORT:PEER_PORT`. A single
- * port is rejected, because it could be either.
+ * An address is a peer URL, as in `--initial-cluster`. A member with TLS can also use the short
+ * forms `HOST` and `HOST:CLIENT_PORT:PEER_PORT`. A single port is rejected, because it could be the
+ * client port or the peer port.
  */
-import { listeningHost } from "./addresses.ts";
+import { hostOfUrl, isLoopback, listeningHost } from "./addresses.ts";
 import { parseInitialCluster } from "./initial-cluster.ts";
+import { isMalformedAddress } from "./ip-address.ts";
 import { parsePeerUrls } from "./peer-urls.ts";
-import { hostOfUrl, isLoopback } from "../reports/security-page.ts";
 
+/** etcd's default ports. */
 const CLIENT_PORT = 2379;
 export const PEER_PORT = 2380;
 const PORT_MAX = 65_535;
 
+/** A member as the file lists it. */
 export interface ListedMember {
   readonly name: string;
   readonly peerUrls: readonly string[];
+  /** The default port, unless the member's address has the short form with two ports. */
   readonly clientPort: number;
 }
 
-const SHORT_PLACE = /^(\[[\da-f:.]+\]|[\w-]+(?:\.[\w-]+)*\.?)(?::(\d+):(\d+))?$/i;
+/** Throws the caller's error, with a clause that says what is wrong with the file. */
+type Reject = (reason: string) => never;
+
+/** `HOST` or `HOST:CLIENT_PORT:PEER_PORT`. An IPv6 address is in brackets. */
+const SHORT_ADDRESS = /^(\[[\da-f:.]+\]|[\w-]+(?:\.[\w-]+)*\.?)(?::(\d+):(\d+))?$/i;
 
 /**
- * etcd accepts any name, but these are remains of another syntax, and would name a member that does
- * not exist.
+ * Patterns of names that are rejected, each with its advice. etcd accepts any name. But these names
+ * contain remains of another syntax, and would name a member that does not exist.
  */
 const NAME_MISTAKES: readonly (readonly [RegExp, string])[] = [
   [
@@ -39,104 +47,143 @@ const NAME_MISTAKES: readonly (readonly [RegExp, string])[] = [
   [/[:+<>]$/, "has something after the name: write NAME=HOST or NAME=URL"],
 ];
 
-/** The members in the order of the file. @param refuse throws the caller's error */
-export function parseMemberList(content: string, refuse: (why: string) => never): ListedMember[] {
+/** Returns the members in the order of the file. Calls `reject` for the first mistake that it finds. */
+export function parseMemberList(content: string, reject: Reject): ListedMember[] {
   const lines = content.split(/\r\n?|\n/).map((line) => line.replace(/(^|\s)#.*/, ""));
-  checkNames(lines, refuse);
+  checkNames(lines, reject);
+
+  // Convert each address to a peer URL. Only a short address also gives a client port.
   const clientPorts = new Map<string, number>();
-  const urlsByName = parseInitialCluster(lines.join(","), (written, pair) => {
-    if (pair.trim() === "") return undefined;
-    const [name, place] = [written.name.trim(), written.url.trim()];
-    if (name === "" || place === "") {
-      refuse(`${JSON.stringify(pair.slice(0, 100))} is not name=URL or name=HOST`);
-    }
-    const [, host, clientPort = CLIENT_PORT, peerPort = PEER_PORT] = SHORT_PLACE.exec(place) ?? [];
-    if (host === undefined) {
-      const parsed = parsePeerUrls([place]);
-      const forms =
-        "write HOST, or HOST:CLIENT_PORT:PEER_PORT with both ports, or a peer URL, whose scheme must be http or https";
-      if ("fault" in parsed && !place.includes("//")) {
-        refuse(`${JSON.stringify(pair.trim().slice(0, 100))}: ${forms}`);
-      }
-      return { name, url: "fault" in parsed ? refuse(parsed.fault) : parsed.urls[0]! };
-    }
-    if (clientPorts.has(name)) refuse(`it has ${name} twice; each member needs its own name`);
-    const ports = [Number(clientPort), Number(peerPort)] as const;
-    if (ports.some((port) => port < 1 || port > PORT_MAX) || ports[0] === ports[1]) {
-      refuse(`${name} needs two different ports from 1 to ${PORT_MAX}`);
-    }
-    clientPorts.set(name, ports[0]);
-    return { name, url: `https://${host}:${ports[1]}` };
+  const urlsByName = parseInitialCluster(lines.join(","), (item, itemText) => {
+    if (itemText.trim() === "") return undefined;
+    const name = item.name.trim();
+    const address = item.url.trim();
+    if (name === "" || address === "") reject(`${quote(itemText)} is not name=URL or name=HOST`);
+
+    const shortAddress = maybeShortAddress(address);
+    if (shortAddress === undefined) return { name, url: mustPeerUrl(address, itemText, reject) };
+
+    if (clientPorts.has(name)) reject(`it has ${name} twice; each member needs its own name`);
+    const { host, clientPort, peerPort } = shortAddress;
+    const arePortsValid = isPort(clientPort) && isPort(peerPort) && clientPort !== peerPort;
+    if (!arePortsValid) reject(`${name} needs two different ports from 1 to ${PORT_MAX}`);
+    clientPorts.set(name, clientPort);
+    return { name, url: `https://${host}:${peerPort}` };
   });
+
   const urls = [...urlsByName.values()].flat();
-  if (urls.length === 0) refuse("it names no member; write one name=URL for each");
-  const repeated = urls.find((url, at) => urls.indexOf(url) !== at);
-  if (repeated !== undefined) refuse(`it has ${repeated} twice; each member needs its own URL`);
+  if (urls.length === 0) reject("it names no member; write one name=URL for each");
+  const repeatedUrl = firstRepeated(urls);
+  if (repeatedUrl !== undefined)
+    reject(`it has ${repeatedUrl} twice; each member needs its own URL`);
+
   const members = [...urlsByName].map(([name, peerUrls]) => ({
     name,
     peerUrls,
     clientPort: clientPorts.get(name) ?? CLIENT_PORT,
   }));
-  // A list of peer URLs alone is a value of `--initial-cluster`, in which etcd accepts any host,
-  // and which has no client ports.
-  if (clientPorts.size > 0) checkPlaces(members, (member) => clientPorts.has(member.name), refuse);
+  // A list with only peer URLs is a value of `--initial-cluster`. It has no client ports, and etcd
+  // accepts any host in it, so its addresses are not checked further.
+  if (clientPorts.size > 0) {
+    checkAddresses(members, (member) => clientPorts.has(member.name), reject);
+  }
   return members;
 }
 
-function checkNames(lines: readonly string[], refuse: (why: string) => never): void {
-  for (const [at, line] of lines.entries()) {
-    for (const pair of line.split(",").filter((part) => part.includes("="))) {
-      const name = pair.slice(0, pair.indexOf("=")).trim();
-      const mistake = NAME_MISTAKES.find(([form]) => form.test(name));
-      if (mistake !== undefined) {
-        refuse(`line ${at + 1}: ${JSON.stringify(name.slice(0, 100))} ${mistake[1]}`);
+interface ShortAddress {
+  readonly host: string;
+  readonly clientPort: number;
+  readonly peerPort: number;
+}
+
+/** Parses the short form of an address. The ports are not checked. */
+function maybeShortAddress(address: string): ShortAddress | undefined {
+  const match = SHORT_ADDRESS.exec(address);
+  if (match === null) return undefined;
+  const [, host, clientPort = CLIENT_PORT, peerPort = PEER_PORT] = match;
+  return { host: host!, clientPort: Number(clientPort), peerPort: Number(peerPort) };
+}
+
+/** Returns an address as a normalized peer URL, or rejects the item. */
+function mustPeerUrl(address: string, itemText: string, reject: Reject): string {
+  const parsed = parsePeerUrls([address]);
+  if (!("fault" in parsed)) return parsed.urls[0]!;
+
+  const isMeantAsUrl = address.includes("//");
+  if (isMeantAsUrl) reject(parsed.fault);
+  const validForms =
+    "write HOST, or HOST:CLIENT_PORT:PEER_PORT with both ports, or a peer URL, whose scheme must be http or https";
+  reject(`${quote(itemText.trim())}: ${validForms}`);
+}
+
+/** Rejects the first name that matches one of `NAME_MISTAKES`. */
+function checkNames(lines: readonly string[], reject: Reject): void {
+  for (const [lineIndex, line] of lines.entries()) {
+    const items = line.split(",").filter((item) => item.includes("="));
+    for (const item of items) {
+      const name = item.slice(0, item.indexOf("=")).trim();
+      for (const [pattern, advice] of NAME_MISTAKES) {
+        if (pattern.test(name)) reject(`line ${lineIndex + 1}: ${quote(name)} ${advice}`);
       }
     }
   }
 }
 
-const IPV4 = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/;
-
-function checkPlaces(
+/** Rejects a URL that would be used twice, and a host that the other members cannot reach. */
+function checkAddresses(
   members: readonly ListedMember[],
   hasClientPort: (member: ListedMember) => boolean,
-  refuse: (why: string) => never,
+  reject: Reject,
 ): void {
-  const urls = members.flatMap((member) => [
-    ...(hasClientPort(member) ? [clientUrlOf(member)] : []),
-    ...member.peerUrls,
-  ]);
-  const shared = urls.find((url, at) => urls.indexOf(url) !== at);
-  if (shared !== undefined) {
-    refuse(`two members would use ${shared}: give each HOST:CLIENT_PORT:PEER_PORT`);
+  const urls = members.flatMap((member) =>
+    hasClientPort(member) ? [clientUrlOf(member), ...member.peerUrls] : member.peerUrls,
+  );
+  const sharedUrl = firstRepeated(urls);
+  if (sharedUrl !== undefined) {
+    reject(`two members would use ${sharedUrl}: give each HOST:CLIENT_PORT:PEER_PORT`);
   }
-  const hosts = urls.flatMap((url) => hostOfUrl(url) ?? []);
-  const bad = hosts.find((host) => listeningHost(host) === undefined || isMalformedAddress(host));
-  const unreachable = bad ?? (hosts.every(isLoopback) ? undefined : hosts.find(isLoopback));
-  if (unreachable !== undefined) {
-    refuse(`${unreachable} is not an address at which the other members can reach a member`);
-  }
-}
 
-/** Whether a host looks like an IP address, but is not a valid one. */
-function isMalformedAddress(host: string): boolean {
-  if (!host.includes(":")) return /^[\d.]+$/.test(host) && !IPV4.test(host);
-  const halves = host.replace(/(?<=:)[\d.]+$/, (end) => (IPV4.test(end) ? "0:0" : end)).split("::");
-  const groups = halves.filter(Boolean).flatMap((half) => half.split(":"));
-  const hasLength =
-    halves.length === 1 ? groups.length === 8 : halves.length === 2 && groups.length < 8;
-  return !hasLength || groups.some((group) => !/^[\da-f]{1,4}$/i.test(group));
+  const unreachableHost = maybeUnreachableHost(urls.flatMap((url) => hostOfUrl(url) ?? []));
+  if (unreachableHost !== undefined) {
+    reject(`${unreachableHost} is not an address at which the other members can reach a member`);
+  }
 }
 
 /**
- * Where a member of a cluster directory serves clients: at the host of its first peer URL, with
- * TLS.
+ * Finds a wildcard such as `0.0.0.0`, a malformed IP address, or a loopback address in a cluster
+ * that spans several machines.
+ */
+function maybeUnreachableHost(hosts: readonly string[]): string | undefined {
+  const invalidHost = hosts.find(
+    (host) => listeningHost(host) === undefined || isMalformedAddress(host),
+  );
+  if (invalidHost !== undefined) return invalidHost;
+  const isOneMachine = hosts.every(isLoopback);
+  return isOneMachine ? undefined : hosts.find(isLoopback);
+}
+
+function isPort(port: number): boolean {
+  return port >= 1 && port <= PORT_MAX;
+}
+
+function firstRepeated(urls: readonly string[]): string | undefined {
+  return urls.find((url, position) => urls.indexOf(url) !== position);
+}
+
+/** Quotes the beginning of a text from the file, for an error message. */
+function quote(text: string): string {
+  return JSON.stringify(text.slice(0, 100));
+}
+
+/**
+ * Returns the URL at which a member that runs with `--cluster-dir` serves clients: its client port
+ * at the host of its first peer URL, with TLS.
  */
 export function clientUrlOf({ peerUrls, clientPort }: ListedMember): string {
   return peerUrls[0]!.replace(/^http:/, "https:").replace(/\d*$/, String(clientPort));
 }
 
-/** The list as a value of `--initial-cluster`. */
+/** Formats the members as a value of `--initial-cluster`. */
 export function initialClusterOf(members: readonly ListedMember[]): string {
   return members.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`)).join(",");
 }

@@ -1,55 +1,49 @@
 /**
- * Lists of peer URLs, as accepted by etcd: a scheme and a host with a port, without a path. Used by
- * the checks of the API, by the client before it sends a request, and for the flags of a restore.
+ * Validates lists of peer URLs as etcd does. An http or https URL needs a host and a port, and must
+ * have no path. The API's checks use this, as do the client before it sends a request, and the
+ * flags of a restore.
  *
  * The errors have the texts of Go's `net/url` and of etcd's `types.NewURLs`, because etcdctl prints
  * them.
  */
 
-/** URLs without surrounding spaces, in ascending order; or the error of the first invalid one. */
-export type PeerUrls = { readonly urls: readonly string[] } | { readonly fault: string };
+/** The valid URLs, or the error text for the first invalid URL. */
+type PeerUrls = { readonly urls: readonly string[] } | { readonly fault: string };
 
+/** Captures the scheme, and the text after its colon. */
+const SCHEME = /^([a-zA-Z][a-zA-Z0-9+.-]*):(.*)$/s;
+/** Captures the authority after `//`, and the path, which may be empty. */
+const AUTHORITY_AND_PATH = /^\/\/([^/?#]*)([^?#]*)/s;
+
+/**
+ * Validates peer URLs. The result is sorted, has no surrounding spaces, and has its schemes in
+ * lower case.
+ */
 export function parsePeerUrls(texts: readonly string[]): PeerUrls {
   if (texts.length === 0) return { fault: "no valid URLs given" };
   const urls: string[] = [];
   for (const text of texts) {
     const url = text.trim();
-    const fault = faultIn(url);
+    const fault = maybeUrlFault(url);
     if (fault !== undefined) return { fault };
     urls.push(url.replace(/^[^:]*/, (scheme) => scheme.toLowerCase()));
   }
   return { urls: urls.sort() };
 }
 
-/** The scheme, and the text after its colon; no scheme if the text begins differently. */
-const SCHEME = /^([a-zA-Z][a-zA-Z0-9+.-]*):(.*)$/s;
-/** The authority after `//`, then a path, if there is one. */
-const AUTHORITY = /^\/\/([^/?#]*)([^?#]*)/s;
+/** Returns etcd's error text for a URL, or undefined if the URL is valid. */
+function maybeUrlFault(url: string): string | undefined {
+  const [, scheme = "", afterScheme = url] = SCHEME.exec(url) ?? [];
+  const [, authority = "", path = ""] = AUTHORITY_AND_PATH.exec(afterScheme) ?? [];
+  const hostAndPort = authority.slice(authority.lastIndexOf("@") + 1);
 
-function faultIn(url: string): string | undefined {
-  const unparsable = (why: string): string => `parse ${JSON.stringify(url)}: ${why}`;
-  // oxlint-disable-next-line no-control-regex -- Go rejects these characters
-  if (/[\u0000-\u001f\u007f]/.test(url)) {
-    return unparsable("net/url: invalid control character in URL");
-  }
-  const [, scheme, rest] = SCHEME.exec(url) ?? [undefined, "", url];
-  if (scheme === "") {
-    if (url.startsWith(":")) return unparsable("missing protocol scheme");
-    if (/^[^/?]*:/.test(url)) return unparsable("first path segment in URL cannot contain colon");
-  }
-  const [, authority = "", path = ""] = AUTHORITY.exec(rest) ?? [];
-  const host = authority.slice(authority.lastIndexOf("@") + 1);
-  const port = host.startsWith("[")
-    ? host.slice(host.lastIndexOf("]") + 1)
-    : host.slice(hostEnd(host));
-  if (port !== "" && !/^:\d*$/.test(port)) {
-    return unparsable(`invalid port ${JSON.stringify(port)} after host`);
-  }
-  if (host.includes(" ")) return unparsable('invalid character " " in host name');
+  const syntaxFault = maybeSyntaxFault(url, scheme, hostAndPort);
+  if (syntaxFault !== undefined) return `parse ${JSON.stringify(url)}: ${syntaxFault}`;
+
   switch (scheme.toLowerCase()) {
     case "http":
     case "https":
-      if (!/^(\[[^\]]*\]|[^:[\]]*):\d*$/.test(host)) {
+      if (!/^(\[[^\]]*\]|[^:[\]]*):\d*$/.test(hostAndPort)) {
         return `URL address does not have the form "host:port": ${url}`;
       }
       return path === "" ? undefined : `URL must not contain a path: ${url}`;
@@ -61,8 +55,30 @@ function faultIn(url: string): string | undefined {
   }
 }
 
-/** Position of the colon before the port, for a host without brackets. */
-function hostEnd(host: string): number {
-  const colon = host.lastIndexOf(":");
-  return colon < 0 ? host.length : colon;
+/**
+ * Returns why Go's `url.Parse` rejects a URL, if it does. `scheme` is empty if the URL has no
+ * scheme.
+ */
+function maybeSyntaxFault(url: string, scheme: string, hostAndPort: string): string | undefined {
+  // oxlint-disable-next-line no-control-regex -- Go rejects these characters
+  if (/[\u0000-\u001f\u007f]/.test(url)) return "net/url: invalid control character in URL";
+
+  if (scheme === "") {
+    if (url.startsWith(":")) return "missing protocol scheme";
+    if (/^[^/?]*:/.test(url)) return "first path segment in URL cannot contain colon";
+  }
+
+  const portText = hostAndPort.slice(hostEnd(hostAndPort));
+  if (portText !== "" && !/^:\d*$/.test(portText)) {
+    return `invalid port ${JSON.stringify(portText)} after host`;
+  }
+  if (hostAndPort.includes(" ")) return 'invalid character " " in host name';
+  return undefined;
+}
+
+/** Returns the position after the host, where the colon of the port should be. */
+function hostEnd(hostAndPort: string): number {
+  if (hostAndPort.startsWith("[")) return hostAndPort.lastIndexOf("]") + 1;
+  const colon = hostAndPort.lastIndexOf(":");
+  return colon < 0 ? hostAndPort.length : colon;
 }

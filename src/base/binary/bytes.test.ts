@@ -1,16 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import {
-  compareBytes,
-  readUint64BE,
-  readUint64LE,
-  WireError,
-  WireReader,
-  WireWriter,
-  writeUint64BE,
-  writeUint64LE,
-} from "./bytes.ts";
+import { compareBytes, readUint64BE, readUint64LE, writeUint64BE, writeUint64LE } from "./bytes.ts";
+import { WireError, WireReader, WireWriter } from "./wire.ts";
 
 const safeInteger = fc.oneof(
   fc.maxSafeNat(),

@@ -1,34 +1,68 @@
 /**
- * CRC-32C in WebAssembly, over bytes in the module's own memory.
+ * Calculates CRC-32C in WebAssembly. From about fifty bytes on, which is the size of most records,
+ * this is several times as fast as lookup tables in JavaScript (docs/decisions/checksums.md).
  *
- * For spans from some fifty bytes on, the size of most records, this is several times as fast as
- * the tables in JavaScript (docs/decisions/checksums.md). The module has no source file in another
- * language and no compiled file: its bytes are written here, instruction by instruction, so that
- * the code that runs can be read here.
+ * The module has no source file in another language, and no compiled file. It is assembled at run
+ * time from the instructions at the end of this file, so the code that runs can be read here.
  *
- *     (func (param $crc i32) (param $at i32) (param $end i32) (result i32) ...)      the state of CRC-32C, not yet inverted
+ * A CRC is the remainder of a division by a polynomial, and adding a multiple of the polynomial to
+ * the message does not change that remainder. ("Adding" means XOR here.) The function `crc` uses
+ * this in two phases:
  *
- * There are two steps. The long part of a span is folded: modulo the polynomial, x^290 equals x^136 +
- * x^113 + x^107 + x^32 + 1, so a bit can be removed from the message by adding it to those 154,
- * 177, 183, 258 and 290 places after it. This needs only shifts and XORs, on sixteen bytes at a
- * time. The remaining 16 to 52 bytes, including everything that was folded into them, are processed
- * by slicing-by-16: sixteen tables, sixteen bytes per step. They are placed so that they end at the
- * end of a step; zeros before a message have no effect when the state is zero, and the state was
- * folded into the message as well.
+ * 1. It _folds_ most of the input into the last bytes. Modulo the polynomial, x^290 equals x^136 +
+ *    x^113 + x^107 + x^32 + 1. So a bit can be removed from the message by adding it to the bits
+ *    that come 154, 177, 183, 258 and 290 positions later. That needs only shifts and XORs, on
+ *    sixteen bytes at a time. The initial state is folded into the message, too.
+ * 2. It processes the remaining 16 to 52 bytes with sixteen lookup tables, sixteen bytes at a time
+ *    ("slicing-by-16").
  *
- * A long span that was copied, and so may be overwritten, is shortened first by a second function,
- * `shorten`. The equation also holds for x^8 in place of x, which makes the distances whole bytes:
- * folding needs no shifts then.
+ * A long input that is a copy, and so may be overwritten, first passes through the function
+ * `shorten`. The equation also holds for x^8 in place of x. The distances are then whole bytes, and
+ * folding needs no shifts.
  *
- * Layout of a memory: sixteen tables of 1 KiB (`tables`, made by `crc32c.ts`), 16 zeros, 64 bytes
- * for the rest after folding, the bytes of the owner, and 64 bytes that may be read past their
- * end.
+ * WebAssembly can read only its own memory. Such a memory contains, in this order:
+ *
+ * - the sixteen tables of 1 KiB each, which `crc32c.ts` calculates;
+ * - 16 zeros;
+ * - 64 bytes for the remainder of the input after folding;
+ * - the bytes of the memory's owner;
+ * - 64 bytes of padding, because the code may read past the end of its input.
  */
+import {
+  add,
+  and,
+  assembleModule,
+  type Code,
+  constant,
+  get,
+  joinHalves,
+  lessOrEqual,
+  loadByte,
+  loadVector,
+  loadWord,
+  loopWhile,
+  set,
+  shiftHalvesLeft,
+  shiftHalvesRight,
+  shiftLeft,
+  shiftRight,
+  storeVector,
+  subtract,
+  VECTOR_BYTES,
+  vectorOfWord,
+  when,
+  xor,
+  xorVectors,
+  zeroVector,
+} from "./wasm-code.ts";
 
-/** The parts of the WebAssembly interface that are used; the ES library does not declare them. */
+/**
+ * The parts of the global `WebAssembly` that this file uses. TypeScript's ES library does not
+ * declare them.
+ */
 interface WebAssemblyInterface {
   readonly Module: new (bytes: Uint8Array) => object;
-  /** Sizes are in pages. */
+  /** `initial` is the size in pages. */
   readonly Memory: new (size: { readonly initial: number }) => Memory;
   readonly Instance: new (
     module: object,
@@ -40,416 +74,342 @@ interface Memory {
   readonly buffer: ArrayBuffer;
 }
 
-type Run = (state: number, at: number, end: number) => number;
+/**
+ * An exported function of the module. It processes the bytes at the addresses `[start, end)`.
+ * `state` is the checksum so far, with its bits inverted.
+ */
+type WasmFunction = (state: number, start: number, end: number) => number;
 
-/** Advances a checksum over all of `bytes`. Argument and result are signed 32-bit integers. */
+/** Continues a checksum over all of `bytes`, and returns it as a signed 32-bit integer. */
 export type WasmCrc32c = (crc: number, bytes: Uint8Array) => number;
 
 const PAGE_BYTES = 64 * 1024;
 const TABLE_BYTES = 1024;
-const TABLES = 16;
-const VECTOR_BYTES = 16;
-/** Number of vectors for the rest after folding. */
-const REST_VECTORS = 4;
-const REST_AT = TABLES * TABLE_BYTES + VECTOR_BYTES;
-const REST_BYTES = REST_VECTORS * VECTOR_BYTES;
-const BYTES_AT = REST_AT + REST_BYTES;
-/** The distances of `shorten` in bytes, and the largest one. */
-const DISTANCES = [154, 177, 183, 258, 290];
-const REACH = DISTANCES.at(-1)!;
-/** Shorter spans gain nothing from `shorten`. */
-const SHORTENED_BYTES_MIN = 3 * REACH;
-/** Number of zeros before a copied span, which `shorten` reads. */
-const SCRATCH_AT = Math.ceil(REACH / VECTOR_BYTES) * VECTOR_BYTES;
-/** Space for the owner in a memory of one page: spans are copied there in parts of this size. */
-export const SCRATCH_BYTES = PAGE_BYTES - BYTES_AT - REST_BYTES - SCRATCH_AT;
+const TABLE_COUNT = 16;
 
-/** Compiled once; undefined if WebAssembly is missing or not allowed. */
-let compiled: object | undefined;
+/** The area to which the remainder of the input is copied after folding. */
+const REMAINDER_VECTORS = 4;
+const REMAINDER_ADDRESS = TABLE_COUNT * TABLE_BYTES + VECTOR_BYTES;
+const REMAINDER_BYTES = REMAINDER_VECTORS * VECTOR_BYTES;
+/** The address at which the bytes of the memory's owner begin. */
+const OWNER_ADDRESS = REMAINDER_ADDRESS + REMAINDER_BYTES;
 
 /**
- * Bytes in a WebAssembly memory, which are checksummed in place.
+ * How far ahead a removed part of the input is added: in bits for `crc`, and in bytes for
+ * `shorten`.
+ */
+const FOLD_DISTANCES = [154, 177, 183, 258, 290];
+const DISTANCE_MAX = FOLD_DISTANCES.at(-1)!;
+/** A shorter input gains nothing from `shorten`. */
+const SHORTENED_BYTES_MIN = 3 * DISTANCE_MAX;
+
+/**
+ * Where a copied input begins in the owner's bytes. The bytes before it are zeros, which `shorten`
+ * reads.
+ */
+const SCRATCH_OFFSET = Math.ceil(DISTANCE_MAX / VECTOR_BYTES) * VECTOR_BYTES;
+/**
+ * The longest copy that fits into a memory of one page. A longer input is copied in parts of this
+ * size.
+ */
+export const SCRATCH_BYTES = PAGE_BYTES - OWNER_ADDRESS - REMAINDER_BYTES - SCRATCH_OFFSET;
+
+const IMPORT_NAME = "walnut";
+
+/**
+ * The module, which is compiled at its first use. It stays undefined if WebAssembly is missing or
+ * not allowed.
+ */
+let compiledModule: object | undefined;
+
+/**
+ * A WebAssembly memory with an instance of the module, which checksums bytes in that memory.
  *
- * It never grows: that would detach its views, and after the first detached view V8 checks for one
- * before each access to any typed array of the process.
+ * The memory never grows, because growing would detach its views. Once any view has been detached,
+ * V8 checks for that before each access to any typed array in the process.
  */
 export class WasmCrc32cMemory {
-  /** The part of the memory for the owner. */
+  /** The part of the memory that the owner may use. */
   readonly bytes: Uint8Array;
-  readonly #run: Run;
-  readonly #shorten: Run;
+  readonly #crc: WasmFunction;
+  readonly #shorten: WasmFunction;
 
-  private constructor({ buffer }: Memory, run: Run, shorten: Run) {
-    this.bytes = new Uint8Array(buffer, BYTES_AT, buffer.byteLength - BYTES_AT - REST_BYTES);
-    this.#run = run;
+  private constructor({ buffer }: Memory, crc: WasmFunction, shorten: WasmFunction) {
+    this.bytes = new Uint8Array(
+      buffer,
+      OWNER_ADDRESS,
+      buffer.byteLength - OWNER_ADDRESS - REMAINDER_BYTES,
+    );
+    this.#crc = crc;
     this.#shorten = shorten;
   }
 
   /**
-   * Creates a memory of at least `capacity` bytes, or returns undefined if that is not possible.
+   * Creates a memory with at least `capacity` bytes for its owner, or returns undefined if that is
+   * not possible.
    *
-   * @param tables sixteen tables of 256 entries: table k has the effect of a byte that is followed
-   *   by k more bytes
+   * @param tables Sixteen tables of 256 entries. Table k has the effect on the checksum of a byte
+   *   that is followed by k more bytes.
    */
   static make(tables: Int32Array, capacity: number): WasmCrc32cMemory | undefined {
     const { WebAssembly } = globalThis as { WebAssembly?: WebAssemblyInterface };
     if (WebAssembly === undefined) return undefined;
     try {
-      compiled ??= new WebAssembly.Module(moduleBytes());
+      compiledModule ??= new WebAssembly.Module(moduleBytes());
       const memory = new WebAssembly.Memory({
-        initial: Math.ceil((BYTES_AT + capacity + REST_BYTES) / PAGE_BYTES),
+        initial: Math.ceil((OWNER_ADDRESS + capacity + REMAINDER_BYTES) / PAGE_BYTES),
       });
-      new Int32Array(memory.buffer, 0, TABLES * 256).set(tables);
-      const { exports } = new WebAssembly.Instance(compiled, { [IMPORT]: { memory } });
-      return new WasmCrc32cMemory(memory, exports["crc"] as Run, exports["shorten"] as Run);
+      new Int32Array(memory.buffer, 0, TABLE_COUNT * 256).set(tables);
+      const { exports } = new WebAssembly.Instance(compiledModule, { [IMPORT_NAME]: { memory } });
+      return new WasmCrc32cMemory(
+        memory,
+        exports["crc"] as WasmFunction,
+        exports["shorten"] as WasmFunction,
+      );
     } catch {
-      // Code generation may be forbidden, or memory too small: the tables are used instead.
+      // Code generation may be forbidden, or memory may be short. The caller then uses the tables
+      // in JavaScript.
       return undefined;
     }
   }
 
-  /** Advances a checksum over `bytes[start, end)`. Argument and result are signed 32-bit integers. */
+  /** Continues a checksum over `bytes[start, end)`, and returns it as a signed 32-bit integer. */
   crc32c(crc: number, start: number, end: number): number {
-    return ~this.#run(~crc, BYTES_AT + start, BYTES_AT + end);
+    return ~this.#crc(~crc, OWNER_ADDRESS + start, OWNER_ADDRESS + end);
   }
 
   /**
-   * The same for at most `SCRATCH_BYTES` of other memory. Overwrites `bytes` from `SCRATCH_AT` on;
-   * those before must be zero.
+   * Continues a checksum over at most `SCRATCH_BYTES` that lie outside of this memory. The copy
+   * overwrites `bytes` from `SCRATCH_OFFSET` on. The bytes before that offset must be zero.
    */
   crc32cOfCopy(crc: number, source: Uint8Array): number {
-    this.bytes.set(source, SCRATCH_AT);
-    const at = BYTES_AT + SCRATCH_AT;
-    const end = at + source.length;
-    if (source.length < SHORTENED_BYTES_MIN) return ~this.#run(~crc, at, end);
-    return ~this.#run(0, this.#shorten(~crc, at, end), end - REACH);
+    this.bytes.set(source, SCRATCH_OFFSET);
+    const start = OWNER_ADDRESS + SCRATCH_OFFSET;
+    const end = start + source.length;
+    if (source.length < SHORTENED_BYTES_MIN) return ~this.#crc(~crc, start, end);
+
+    // `shorten` folds the state into the bytes, so `crc` begins with the state 0.
+    const shortenedStart = this.#shorten(~crc, start, end);
+    return ~this.#crc(0, shortenedStart, end - DISTANCE_MAX);
   }
 }
 
 /**
- * Creates the checksum function for bytes in other memory, or returns undefined without
- * WebAssembly.
+ * Creates a checksum function for any array, which copies its input into a memory of its own.
+ * Returns undefined if WebAssembly is not available.
  */
 export function makeWasmCrc32c(tables: Int32Array): WasmCrc32c | undefined {
-  const memory = WasmCrc32cMemory.make(tables, SCRATCH_AT + SCRATCH_BYTES);
+  const memory = WasmCrc32cMemory.make(tables, SCRATCH_OFFSET + SCRATCH_BYTES);
   if (memory === undefined) return undefined;
   return (crc, bytes) => {
     if (bytes.length <= SCRATCH_BYTES) return memory.crc32cOfCopy(crc, bytes);
     let chained = crc;
-    for (let at = 0; at < bytes.length; at += SCRATCH_BYTES) {
-      chained = memory.crc32cOfCopy(chained, bytes.subarray(at, at + SCRATCH_BYTES));
+    for (let offset = 0; offset < bytes.length; offset += SCRATCH_BYTES) {
+      chained = memory.crc32cOfCopy(chained, bytes.subarray(offset, offset + SCRATCH_BYTES));
     }
     return chained;
   };
 }
 
-// ---- the module -----------------------------------------------------------------------------------------------------
-// Instructions are lists of bytes in the order of the stack machine: operands first. Numbers are
-// those of the WebAssembly core specification 1.0, chapter 5 ("Binary Format").
+// ---- The code of the module ----
 
-type Code = readonly number[];
-
-/** "\0asm", version 1. */
-const MAGIC_AND_VERSION = [0x00, 0x61, 0x73, 0x6d, 0x01, 0x00, 0x00, 0x00];
-const I32 = 0x7f;
-const V128 = 0x7b;
-const EMPTY_BLOCK = 0x40;
-const Section = { type: 1, import: 2, function: 3, export: 7, code: 10 } as const;
-const Kind = { function: 0, memory: 2 } as const;
-const IMPORT = "walnut";
-const Op = {
-  loop: 0x03,
-  if: 0x04,
-  end: 0x0b,
-  branch: 0x0c,
-  localGet: 0x20,
-  localSet: 0x21,
-  i32Load: 0x28,
-  i32LoadByte: 0x2d,
-  i32Const: 0x41,
-  i32LessOrEqualUnsigned: 0x4d,
-  i32Add: 0x6a,
-  i32Subtract: 0x6b,
-  i32And: 0x71,
-  i32Xor: 0x73,
-  i32ShiftLeft: 0x74,
-  i32ShiftRightUnsigned: 0x76,
+/** The indexes of the locals of both functions. The first three are the parameters. */
+const Local = {
+  state: 0,
+  /** The address of the next input byte. */
+  cursor: 1,
+  end: 2,
+  /** The first of four 32-bit words. */
+  word: 3,
+  /** The vector that `foldVector` is removing from the input. */
+  vector: 7,
+  // Bits that have been folded, but not yet added to the input, wait in the following locals.
+  // `evenN` is to be added to the vector that lies N vectors after the cursor. `oddN` is to be
+  // added eight bytes before that vector, so only the second half of `odd0` is still needed.
+  even0: 8,
+  even1: 9,
+  odd0: 10,
+  odd1: 11,
+  odd2: 12,
 } as const;
-/** Vector instructions have a prefix (WebAssembly core specification 2.0). */
-const Vector = {
-  load: [0xfd, 0x00, 0],
-  store: [0xfd, 0x0b, 0],
-  constant: [0xfd, 0x0c],
-  shuffle: [0xfd, 0x0d],
-  replaceI32: [0xfd, 0x1c],
-  xor: [0xfd, 0x51],
-  shiftLeftI64: [0xfd, 0xcb, 0x01],
-  shiftRightI64: [0xfd, 0xcd, 0x01],
-} as const;
-
-/** Parameters are the first locals of a function. */
-const Local = { crc: 0, at: 1, end: 2, word: 3, vector: 7, even: 8, odd: 10 } as const;
-const WORD_LOCALS = 4;
-const VECTOR_LOCALS = 6;
-
-function moduleBytes(): Uint8Array {
-  return Uint8Array.from([
-    ...MAGIC_AND_VERSION,
-    ...section(Section.type, [1, 0x60, 3, I32, I32, I32, 1, I32]),
-    // Of at least one page.
-    ...section(Section.import, [1, ...name(IMPORT), ...name("memory"), Kind.memory, 0, 1]),
-    ...section(Section.function, [2, 0, 0]),
-    ...section(Section.export, [
-      2,
-      ...name("crc"),
-      Kind.function,
-      0,
-      ...name("shorten"),
-      Kind.function,
-      1,
-    ]),
-    ...section(Section.code, [2, ...withLocals(body()), ...withLocals(shorten())]),
-  ]);
-}
-
-const withLocals = (code: Code): Code =>
-  sized([2, WORD_LOCALS, I32, VECTOR_LOCALS, V128, ...code, Op.end]);
-/** Whether this many bytes are left. */
-const atLeast = (count: number): Code => [
-  ...add(get(Local.at), constant(count)),
-  ...get(Local.end),
-  Op.i32LessOrEqualUnsigned,
-];
 
 /**
- * Replaces the state and the span by about `REACH` bytes with the same checksum, and returns their
- * start. They end `REACH` bytes before the span did. `at` stays that far behind the current vector,
- * because offsets cannot be negative.
+ * The fold distances from 128 bits on, less 128. A bit moves by this much, and then by one whole
+ * vector.
  */
-function shorten(): Code {
-  const read = (offset: number): Code => [...get(Local.at), ...Vector.load, ...unsigned(offset)];
-  const write = (offset: number, vector: Code): Code => [
-    ...get(Local.at),
-    ...vector,
-    ...Vector.store,
-    ...unsigned(offset),
-  ];
-  const folded = xorVectors(read(REACH), ...DISTANCES.map((distance) => read(REACH - distance)));
-  const advance = set(Local.at, add(get(Local.at), constant(VECTOR_BYTES)));
+const SHIFTS_ONE_AHEAD = [154 - 128, 177 - 128, 183 - 128];
+/**
+ * The fold distances from 256 bits on, less 256. A bit moves by this much, and then by two whole
+ * vectors.
+ */
+const SHIFTS_TWO_AHEAD = [258 - 256, 290 - 256];
+/** A vector can be folded only if at least this many bytes follow it. */
+const BYTES_AFTER_FOLD_MIN = Math.ceil(DISTANCE_MAX / 8);
+
+function moduleBytes(): Uint8Array {
+  return assembleModule({
+    importName: IMPORT_NAME,
+    integerLocals: 4,
+    vectorLocals: 6,
+    functions: { crc: crcFunction(), shorten: shortenFunction() },
+  });
+}
+
+/** The body of `crc`, which returns the state after the input. It does not change the input. */
+function crcFunction(): Code {
   return [
-    ...write(0, xorVectors(read(0), [...zeroVector(), ...get(Local.crc), ...Vector.replaceI32, 0])),
-    ...set(Local.at, subtract(get(Local.at), constant(REACH))),
-    ...loopWhile(atLeast(2 * REACH + VECTOR_BYTES), [...write(REACH, folded), ...advance]),
-    ...set(Local.word, get(Local.at)),
-    // The last bytes must not be folded into each other: they move to places that were read for the
-    // last time.
-    ...loopWhile(atLeast(REACH + 1), [
-      ...write(0, folded),
-      ...write(REACH, zeroVector()),
-      ...advance,
+    ...when(hasBytesLeft(VECTOR_BYTES), [
+      ...set(Local.even0, vectorOfWord(get(Local.state))),
+      ...loopWhile(hasBytesLeft(VECTOR_BYTES + BYTES_AFTER_FOLD_MIN), foldVector()),
+      ...copyRemainder(),
+      ...loopWhile(hasBytesLeft(1), processSixteenBytes()),
+    ]),
+    // Only an input that is shorter than one vector has bytes left here.
+    ...loopWhile(hasBytesLeft(1), processOneByte()),
+    ...get(Local.state),
+  ];
+}
+
+/**
+ * The body of `shorten`, which overwrites the input. It reduces the state and the input to about
+ * `DISTANCE_MAX` bytes with the same checksum, and returns their address. These bytes end
+ * `DISTANCE_MAX` bytes before the end of the input.
+ */
+function shortenFunction(): Code {
+  const cursor = get(Local.cursor);
+  // The current vector, plus the earlier bytes that are folded into it.
+  const foldedVector = xorVectors(
+    loadVector(cursor, DISTANCE_MAX),
+    ...FOLD_DISTANCES.map((distance) => loadVector(cursor, DISTANCE_MAX - distance)),
+  );
+
+  return [
+    // 1. Add the state to the first bytes.
+    ...storeVector(cursor, 0, xorVectors(loadVector(cursor, 0), vectorOfWord(get(Local.state)))),
+
+    // 2. Fold in place. The cursor stays `DISTANCE_MAX` bytes behind the current vector, because
+    //    the offset of a load cannot be negative.
+    ...set(Local.cursor, subtract(cursor, constant(DISTANCE_MAX))),
+    ...loopWhile(hasBytesLeft(2 * DISTANCE_MAX + VECTOR_BYTES), [
+      ...storeVector(cursor, DISTANCE_MAX, foldedVector),
+      ...advance(VECTOR_BYTES),
+    ]),
+
+    // 3. The last bytes are the result, so they must not be folded into each other. Move each
+    //    vector to an address that has been read for the last time, and leave zeros behind.
+    ...set(Local.word, cursor),
+    ...loopWhile(hasBytesLeft(DISTANCE_MAX + 1), [
+      ...storeVector(cursor, 0, foldedVector),
+      ...storeVector(cursor, DISTANCE_MAX, zeroVector()),
+      ...advance(VECTOR_BYTES),
     ]),
     ...get(Local.word),
   ];
 }
 
-function body(): Code {
-  const byte = xor(get(Local.crc), [...get(Local.at), Op.i32LoadByte, 0, 0]);
-  const oneByte = [
-    ...set(Local.crc, xor(lookUp(0, byte, 0), shiftRight(get(Local.crc), 8))),
-    ...set(Local.at, add(get(Local.at), constant(1))),
-  ];
-  return [
-    ...when(atLeast(VECTOR_BYTES), [
-      ...set(Local.even, [...zeroVector(), ...get(Local.crc), ...Vector.replaceI32, 0]),
-      ...loopWhile(atLeast(VECTOR_BYTES + FOLD_BYTES), fold()),
-      ...layOutTheRest(),
-      ...loopWhile(atLeast(1), sixteenBytes()),
-    ]),
-    ...loopWhile(atLeast(1), oneByte),
-    ...get(Local.crc),
-  ];
-}
-
-// The values folded into later bytes are kept in vectors: `even[i]` is added to the vector i
-// vectors ahead, `odd[i]` begins eight bytes after that place; of `odd[0]` only the second half is
-// left. For a place 128 + s or 256 + s after a bit, shift left by s within the words of the vector
-// one or two ahead; the bits that are shifted out of a word are added to the next one.
-
-/** Shift distances beyond 128 and beyond 256 bits. */
-const ONE_AHEAD = [154 - 128, 177 - 128, 183 - 128];
-const TWO_AHEAD = [258 - 256, 290 - 256];
-/** Minimum number of bytes after a vector that is folded. */
-const FOLD_BYTES = Math.ceil(290 / 8);
-const [EVEN_0, EVEN_1] = [Local.even, Local.even + 1];
-const [ODD_0, ODD_1, ODD_2] = [Local.odd, Local.odd + 1, Local.odd + 2];
-
-function fold(): Code {
+/**
+ * Removes the vector at the cursor from the input, by folding it into the locals `evenN` and
+ * `oddN`.
+ *
+ * A shift works on each 64-bit half of a vector. The bits that stay in their half go to an `even`
+ * local. The bits that are shifted out belong eight bytes later, and go to an `odd` local.
+ */
+function foldVector(): Code {
   const vector = get(Local.vector);
-  const left = (bits: number): Code => [...vector, ...constant(bits), ...Vector.shiftLeftI64];
-  const right = (bits: number): Code => [
-    ...vector,
-    ...constant(64 - bits),
-    ...Vector.shiftRightI64,
-  ];
+  const keptBits = (shift: number): Code => shiftHalvesLeft(vector, shift);
+  const carriedBits = (shift: number): Code => shiftHalvesRight(vector, 64 - shift);
   return [
-    ...set(Local.vector, xorVectors(loadVector(0), get(EVEN_0), between(get(ODD_0), get(ODD_1)))),
-    ...set(EVEN_0, xorVectors(get(EVEN_1), ...ONE_AHEAD.map(left))),
-    ...set(EVEN_1, xorVectors(...TWO_AHEAD.map(left))),
-    ...set(ODD_0, get(ODD_1)),
-    ...set(ODD_1, xorVectors(get(ODD_2), ...ONE_AHEAD.map(right))),
-    ...set(ODD_2, xorVectors(...TWO_AHEAD.map(right))),
-    ...set(Local.at, add(get(Local.at), constant(VECTOR_BYTES))),
+    ...set(Local.vector, currentVector()),
+    ...set(Local.even0, xorVectors(get(Local.even1), ...SHIFTS_ONE_AHEAD.map(keptBits))),
+    ...set(Local.even1, xorVectors(...SHIFTS_TWO_AHEAD.map(keptBits))),
+    ...set(Local.odd0, get(Local.odd1)),
+    ...set(Local.odd1, xorVectors(get(Local.odd2), ...SHIFTS_ONE_AHEAD.map(carriedBits))),
+    ...set(Local.odd2, xorVectors(...SHIFTS_TWO_AHEAD.map(carriedBits))),
+    ...advance(VECTOR_BYTES),
   ];
 }
 
+/** Returns the vector at the cursor, plus the bits that have been folded into it. */
+function currentVector(): Code {
+  return xorVectors(inputVector(0), get(Local.even0), joinHalves(get(Local.odd0), get(Local.odd1)));
+}
+
 /**
- * Copies the remaining bytes to a separate place, adds the folded values, and sets `at` and `end`
- * to it.
+ * Copies the rest of the input to `REMAINDER_ADDRESS`, adds the folded bits, and makes that copy
+ * the new input.
  */
-function layOutTheRest(): Code {
-  const rest = [
-    xorVectors(loadVector(0), get(EVEN_0), between(get(ODD_0), get(ODD_1))),
-    xorVectors(loadVector(1), get(EVEN_1), between(get(ODD_1), get(ODD_2))),
-    xorVectors(loadVector(2), between(get(ODD_2), zeroVector())),
-    loadVector(3),
+function copyRemainder(): Code {
+  const vectors = [
+    currentVector(),
+    xorVectors(inputVector(1), get(Local.even1), joinHalves(get(Local.odd1), get(Local.odd2))),
+    xorVectors(inputVector(2), joinHalves(get(Local.odd2), zeroVector())),
+    inputVector(3),
   ];
-  const length = subtract(get(Local.end), get(Local.at));
+  const address = constant(REMAINDER_ADDRESS);
+  const length = subtract(get(Local.end), get(Local.cursor));
+  const paddingLength = and(subtract(address, get(Local.end)), constant(VECTOR_BYTES - 1));
   return [
-    ...rest.flatMap((vector, i) => [
-      ...constant(REST_AT + i * VECTOR_BYTES),
-      ...vector,
-      ...Vector.store,
-      ...unsigned(0),
-    ]),
-    ...set(Local.end, add(length, constant(REST_AT))),
-    // Begin with zeros before the rest, so that the length is a multiple of sixteen.
-    ...set(
-      Local.at,
-      subtract(constant(REST_AT), and(subtract(constant(REST_AT), get(Local.end)), constant(15))),
+    ...vectors.flatMap((vector, i) =>
+      storeVector(constant(REMAINDER_ADDRESS + i * VECTOR_BYTES), 0, vector),
     ),
-    ...set(Local.crc, constant(0)),
+    ...set(Local.end, add(length, address)),
+    // Begin in the zeros before the copy, so that the length is a multiple of sixteen. Leading
+    // zeros do not change the state 0, and the initial state has been folded into the input.
+    ...set(Local.cursor, subtract(address, paddingLength)),
+    ...set(Local.state, constant(0)),
   ];
 }
 
 /**
- * Slicing-by-16: loads four words, adds the checksum to the first, then looks up the effect of each
- * byte.
+ * Loads four words, adds the state to the first word, and combines the table entries of all sixteen
+ * bytes.
  */
-function sixteenBytes(): Code {
+function processSixteenBytes(): Code {
+  const cursor = get(Local.cursor);
   const words = [0, 1, 2, 3].map((i) => Local.word + i);
+  const effects = words.map((word, i) => effectOfWord(word, 12 - 4 * i));
   return [
-    ...set(words[0]!, xor(get(Local.crc), load(get(Local.at), 0))),
-    ...words.slice(1).flatMap((word, i) => set(word, load(get(Local.at), 4 * (i + 1)))),
-    ...set(
-      Local.crc,
-      words
-        .map((word, i) => effectOfWord(word, 12 - 4 * i))
-        .reduce((left, right) => xor(left, right)),
-    ),
-    ...set(Local.at, add(get(Local.at), constant(16))),
+    ...set(words[0]!, xor(get(Local.state), loadWord(cursor, 0))),
+    ...words.slice(1).flatMap((word, i) => set(word, loadWord(cursor, 4 * (i + 1)))),
+    ...set(Local.state, effects.reduce(xor)),
+    ...advance(16),
+  ];
+}
+
+function processOneByte(): Code {
+  const tableIndex = xor(get(Local.state), loadByte(get(Local.cursor)));
+  return [
+    ...set(Local.state, xor(tableEntry(0, tableIndex, 0), shiftRight(get(Local.state), 8))),
+    ...advance(1),
   ];
 }
 
 /**
- * The effect of the four bytes of a word on the checksum when `following` bytes come after the
+ * Returns the effect on the state of the word in a local, if `followingBytes` bytes come after that
  * word.
  */
-function effectOfWord(word: number, following: number): Code {
-  return [0, 1, 2, 3]
-    .map((i) => lookUp(following + 3 - i, get(word), i))
-    .reduce((left, right) => xor(left, right));
+function effectOfWord(local: number, followingBytes: number): Code {
+  return [0, 1, 2, 3].map((i) => tableEntry(followingBytes + 3 - i, get(local), i)).reduce(xor);
 }
 
 /**
- * The table entry for byte `i` of a word: the byte is extracted as an offset, already multiplied by
- * four.
+ * Loads the entry of a table for one byte of a word. An entry has four bytes, so the byte is
+ * extracted already multiplied by four.
  */
-function lookUp(table: number, word: Code, i: number): Code {
-  const moved = i === 0 ? shiftLeft(word, 2) : shiftRight(word, 8 * i - 2);
-  return load(and(moved, constant(0x3fc)), table * TABLE_BYTES);
+function tableEntry(table: number, word: Code, byteIndex: number): Code {
+  const shifted = byteIndex === 0 ? shiftLeft(word, 2) : shiftRight(word, 8 * byteIndex - 2);
+  return loadWord(and(shifted, constant(0xff * 4)), table * TABLE_BYTES);
 }
 
-/** The declared alignment is 1 byte, because spans may begin anywhere. */
-const load = (address: Code, offset: number): Code => [
-  ...address,
-  Op.i32Load,
-  0,
-  ...unsigned(offset),
-];
-const get = (local: number): Code => [Op.localGet, local];
-const set = (local: number, value: Code): Code => [...value, Op.localSet, local];
-const constant = (value: number): Code => [Op.i32Const, ...signed(value)];
-const xor = (left: Code, right: Code): Code => [...left, ...right, Op.i32Xor];
-const and = (left: Code, right: Code): Code => [...left, ...right, Op.i32And];
-const add = (left: Code, right: Code): Code => [...left, ...right, Op.i32Add];
-const subtract = (left: Code, right: Code): Code => [...left, ...right, Op.i32Subtract];
-const shiftLeft = (value: Code, bits: number): Code => [
-  ...value,
-  ...constant(bits),
-  Op.i32ShiftLeft,
-];
-const shiftRight = (value: Code, bits: number): Code => [
-  ...value,
-  ...constant(bits),
-  Op.i32ShiftRightUnsigned,
-];
-
-const loadVector = (ahead: number): Code => [
-  ...get(Local.at),
-  ...Vector.load,
-  ...unsigned(ahead * VECTOR_BYTES),
-];
-const zeroVector = (): Code => [
-  ...Vector.constant,
-  ...Array.from({ length: VECTOR_BYTES }, () => 0),
-];
-/** The second half of a vector and the first half of the next one. */
-const between = (low: Code, high: Code): Code => [
-  ...low,
-  ...high,
-  ...Vector.shuffle,
-  ...Array.from({ length: VECTOR_BYTES }, (_, i) => VECTOR_BYTES / 2 + i),
-];
-/** XOR of one or more vectors. */
-const xorVectors = (...vectors: readonly Code[]): Code =>
-  vectors.reduce((left, right) => [...left, ...right, ...Vector.xor]);
-
-const when = (condition: Code, steps: Code): Code => [
-  ...condition,
-  Op.if,
-  EMPTY_BLOCK,
-  ...steps,
-  Op.end,
-];
-
-/** Repeats `steps` while `condition` is true; it is checked before each iteration. */
-function loopWhile(condition: Code, steps: Code): Code {
-  const again = 1; // branches count blocks from the inside: the `if` is 0, the loop around it 1
-  return [
-    Op.loop,
-    EMPTY_BLOCK,
-    ...condition,
-    Op.if,
-    EMPTY_BLOCK,
-    ...steps,
-    Op.branch,
-    again,
-    Op.end,
-    Op.end,
-  ];
+function inputVector(vectorsAhead: number): Code {
+  return loadVector(get(Local.cursor), vectorsAhead * VECTOR_BYTES);
 }
 
-const sized = (content: Code): Code => [...unsigned(content.length), ...content];
-const section = (id: number, content: Code): Code => [id, ...sized(content)];
-const name = (text: string): Code =>
-  sized(Array.from(text, (character) => character.charCodeAt(0)));
-
-/** LEB128: seven bits per byte, lowest first. */
-function unsigned(value: number): Code {
-  return value < 0x80 ? [value] : [(value & 0x7f) | 0x80, ...unsigned(value >>> 7)];
+/** Tests whether at least `count` bytes lie between the cursor and the end. */
+function hasBytesLeft(count: number): Code {
+  return lessOrEqual(add(get(Local.cursor), constant(count)), get(Local.end));
 }
 
-/** The signed form for values that are not negative: bit 6 of the last byte is the sign and must be 0. */
-function signed(value: number): Code {
-  return value < 0x40 ? [value] : [(value & 0x7f) | 0x80, ...signed(value >>> 7)];
+function advance(count: number): Code {
+  return set(Local.cursor, add(get(Local.cursor), constant(count)));
 }

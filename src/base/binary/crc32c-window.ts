@@ -1,24 +1,26 @@
 /**
- * Checksums many short spans that follow each other in one buffer, such as the records of a log.
+ * Checksums many short ranges that follow each other in one buffer, such as the records of a WAL.
  *
- * WebAssembly reads only its own memory, and for a short span the copy into that memory costs more
- * than the checksum. So one copy takes a window of the buffer that has many spans.
+ * WebAssembly can read only its own memory, and copying a short range there costs more than its
+ * checksum. So this class copies a whole window of the buffer at once, and checksums the ranges in
+ * that copy.
  */
 import { EMPTY_BYTES } from "./bytes.ts";
 import { Crc32cBuffer, crc32cSpan, IN_PLACE_BYTES_MAX, WASM_BYTES_MIN } from "./crc32c.ts";
 
-/** The window stays in the processor's cache. */
+/** A window of this size stays in the processor's cache. */
 const WINDOW_BYTES = 64 * 1024;
 
 export class Crc32cWindow {
   readonly #window = new Crc32cBuffer(WINDOW_BYTES);
+  /** The buffer that contains the ranges. */
   #source = EMPTY_BYTES;
-  /** The window has a copy of `#source[#start, #end)`. */
+  /** The window holds a copy of `#source[#start, #end)`. */
   #start = 0;
   #end = 0;
 
   /**
-   * Sets the buffer that has the spans. Call it again whenever the content of the buffer has
+   * Sets the buffer that contains the ranges. Call it again whenever the content of the buffer has
    * changed.
    */
   setSource(source: Uint8Array): void {
@@ -33,18 +35,23 @@ export class Crc32cWindow {
     return this.#window.crc32c(crc, start - this.#start, end - this.#start);
   }
 
-  /** Gives up the memory. The window cannot be used afterwards. */
+  /** Releases the window's memory for reuse. The window must not be used afterwards. */
   release(): void {
     this.#window.release();
   }
 
+  /**
+   * Checksums a range that is not in the window. Usually the window then moves to the start of that
+   * range.
+   */
   #crc32cOutside(crc: number, start: number, end: number): number {
     const length = end - start;
-    // A long span is copied by itself. A very short one may lie between long ones, and needs no
-    // copy at all.
+    // The window stays for two kinds of ranges. A long range is copied separately anyway. A very
+    // short range needs no copy, and may lie between long ranges.
     if (length > IN_PLACE_BYTES_MAX || length < WASM_BYTES_MIN) {
       return crc32cSpan(crc, this.#source, start, end);
     }
+
     this.#start = start;
     this.#end = Math.min(start + WINDOW_BYTES, this.#source.length);
     this.#window.bytes.set(this.#source.subarray(this.#start, this.#end));

@@ -1,22 +1,26 @@
 /**
- * A queue that may grow long: `Array.shift` moves all other items once an array has some ten
- * thousand.
+ * A first-in, first-out queue that may grow long. A plain array is not suitable, because
+ * `Array.shift` moves all remaining items once the array has about ten thousand.
  */
 
-/** Taken slots are removed when there are at least this many, and they are half of the array. */
-const TAKEN_MIN = 1_024;
+/**
+ * The empty slots at the front are removed when there are at least this many, and they make up half
+ * of the array.
+ */
+const EMPTY_SLOTS_MIN = 1_024;
 
 export class Fifo<Item extends object> {
+  /** The items, oldest first. The slots before `#head` are empty. */
   #items: (Item | undefined)[] = [];
-  #taken = 0;
+  #head = 0;
 
   get size(): number {
-    return this.#items.length - this.#taken;
+    return this.#items.length - this.#head;
   }
 
   /** The oldest item. */
   get first(): Item | undefined {
-    return this.#items[this.#taken];
+    return this.#items[this.#head];
   }
 
   push(item: Item): void {
@@ -25,25 +29,28 @@ export class Fifo<Item extends object> {
 
   /** Removes and returns the oldest item. */
   shift(): Item | undefined {
-    const item = this.#items[this.#taken];
+    const item = this.#items[this.#head];
     if (item === undefined) return undefined;
-    this.#items[this.#taken++] = undefined;
-    if (this.#taken === this.#items.length) this.clear();
-    else if (this.#taken >= TAKEN_MIN && this.#taken * 2 >= this.#items.length) {
-      this.#items = this.#items.slice(this.#taken);
-      this.#taken = 0;
+    this.#items[this.#head] = undefined;
+    this.#head++;
+
+    if (this.#head === this.#items.length) {
+      this.clear();
+    } else if (this.#head >= EMPTY_SLOTS_MIN && this.#head * 2 >= this.#items.length) {
+      this.#items = this.#items.slice(this.#head);
+      this.#head = 0;
     }
     return item;
   }
 
-  /** Removes the other items. */
+  /** Removes all items for which `isKept` returns false. */
   keep(isKept: (item: Item) => boolean): void {
     this.#items = this.#items.filter((item) => item !== undefined && isKept(item));
-    this.#taken = 0;
+    this.#head = 0;
   }
 
   clear(): void {
     this.#items = [];
-    this.#taken = 0;
+    this.#head = 0;
   }
 }

@@ -1,36 +1,43 @@
 /**
- * A set of keys, as sorted half-open ranges. A lookup is a binary search without allocations.
+ * A set of keys, stored as sorted half-open ranges `[begin, end)`. A lookup is a binary search, and
+ * allocates nothing. Keys are latin1 strings, which sort like their bytes.
  *
- * Invariant: ranges that overlap or touch are merged, so a range is covered exactly when one stored
- * range covers it.
- *
- * Keys are latin1 text, which sorts like its bytes.
+ * Invariant: ranges that overlap or touch are merged. So the set covers a range exactly if one
+ * stored range covers it.
  */
 
 /** The end of a range without an upper bound. */
 export const OPEN = "";
 
 export class KeySet {
+  /** Range i is `[#begins[i], #ends[i])`. */
   readonly #begins: string[] = [];
   readonly #ends: string[] = [];
 
   /**
-   * A range whose end is not after its beginning is empty. Adding ranges in the order of their
-   * beginnings moves none.
+   * Adds the keys of a range. If `end` is not after `begin`, the range is empty. Adding ranges in
+   * ascending order is fastest, because no stored range has to move.
    */
   add(begin: string, end: string): void {
     if (!isBefore(begin, end)) return;
-    let low = this.#lastBeginningUpTo(begin);
+
+    // Find the stored ranges `[low, high)` that overlap or touch the new range.
+    let low = this.#lastRangeBeginningUpTo(begin);
     if (low < 0 || !reaches(this.#ends[low]!, begin)) low++;
     let high = low;
-    let first = begin;
-    let last = end;
-    for (; high < this.#begins.length && reaches(last, this.#begins[high]!); high++) {
-      if (this.#begins[high]! < first) first = this.#begins[high]!;
-      if (last !== OPEN && isBefore(last, this.#ends[high]!)) last = this.#ends[high]!;
+    let mergedBegin = begin;
+    let mergedEnd = end;
+    while (high < this.#begins.length && reaches(mergedEnd, this.#begins[high]!)) {
+      const storedBegin = this.#begins[high]!;
+      const storedEnd = this.#ends[high]!;
+      if (storedBegin < mergedBegin) mergedBegin = storedBegin;
+      if (mergedEnd !== OPEN && isBefore(mergedEnd, storedEnd)) mergedEnd = storedEnd;
+      high++;
     }
-    this.#begins.splice(low, high - low, first);
-    this.#ends.splice(low, high - low, last);
+
+    // Replace those ranges with the merged range.
+    this.#begins.splice(low, high - low, mergedBegin);
+    this.#ends.splice(low, high - low, mergedEnd);
   }
 
   addAll(other: KeySet): void {
@@ -38,8 +45,8 @@ export class KeySet {
   }
 
   has(key: string): boolean {
-    const at = this.#lastBeginningUpTo(key);
-    return at >= 0 && isBefore(key, this.#ends[at]!);
+    const position = this.#lastRangeBeginningUpTo(key);
+    return position >= 0 && isBefore(key, this.#ends[position]!);
   }
 
   /** Like `has`, for the key `bytes[start, end)`. */
@@ -52,27 +59,30 @@ export class KeySet {
       else high = middle;
     }
     if (low === 0) return false;
-    const limit = this.#ends[low - 1]!;
-    return limit === OPEN || compareToText(bytes, start, end, limit) < 0;
+    const rangeEnd = this.#ends[low - 1]!;
+    return rangeEnd === OPEN || compareToText(bytes, start, end, rangeEnd) < 0;
   }
 
-  /** Whether it has every key of the range. That is true of an empty range. */
+  /** Whether the set has every key of a range. That is true for an empty range. */
   covers(begin: string, end: string): boolean {
     if (!isBefore(begin, end)) return true;
-    const at = this.#lastBeginningUpTo(begin);
-    if (at < 0) return false;
-    const limit = this.#ends[at]!;
-    return limit === OPEN || (end !== OPEN && end <= limit);
+    const position = this.#lastRangeBeginningUpTo(begin);
+    if (position < 0) return false;
+    const rangeEnd = this.#ends[position]!;
+    return rangeEnd === OPEN || (end !== OPEN && end <= rangeEnd);
   }
 
-  /** Whether it has `begin`, or a later key before `end`. */
+  /** Whether the set has `begin`, or a later key before `end`. */
   overlaps(begin: string, end: string): boolean {
-    const next = this.#begins[this.#lastBeginningUpTo(begin) + 1];
-    return this.has(begin) || (next !== undefined && isBefore(next, end));
+    const nextBegin = this.#begins[this.#lastRangeBeginningUpTo(begin) + 1];
+    return this.has(begin) || (nextBegin !== undefined && isBefore(nextBegin, end));
   }
 
-  /** Index of the last range that begins at or before the key; -1 for none. */
-  #lastBeginningUpTo(key: string): number {
+  /**
+   * Returns the position of the last range that begins at or before a key, or -1 if there is no
+   * such range.
+   */
+  #lastRangeBeginningUpTo(key: string): number {
     let low = 0;
     let high = this.#begins.length;
     while (low < high) {
@@ -84,16 +94,20 @@ export class KeySet {
   }
 }
 
-/** Whether a key is before the end of a range. */
+/** Whether a key is before the end of a range, which may be `OPEN`. */
 export function isBefore(key: string, end: string): boolean {
   return end === OPEN || key < end;
 }
 
-/** Whether a range with this end overlaps or touches one that begins at the key. */
+/** Whether a range with this end overlaps or touches a later range that begins at `key`. */
 function reaches(end: string, key: string): boolean {
   return end === OPEN || key <= end;
 }
 
+/**
+ * Compares `bytes[start, end)` with a latin1 string. The result is negative if the bytes sort
+ * first.
+ */
 function compareToText(bytes: Uint8Array, start: number, end: number, text: string): number {
   const size = Math.min(end - start, text.length);
   for (let i = 0; i < size; i++) {

@@ -1,9 +1,10 @@
-/** Buckets in memory, for tables that are not stored. */
+/** A `BucketTable` in memory, for tables that need not be stored in `db`. */
 import type { BucketTable } from "./bucket-table.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../binary/text.ts";
 
 export class MemoryTable implements BucketTable {
-  readonly #rows = new Map<string, Map<string, Uint8Array>>();
+  /** The buckets by name. Each maps latin1 keys to their values. */
+  readonly #buckets = new Map<string, Map<string, Uint8Array>>();
 
   get(bucket: string, key: Uint8Array): Uint8Array | undefined {
     return this.#bucket(bucket).get(latin1FromBytes(key));
@@ -22,6 +23,6 @@ export class MemoryTable implements BucketTable {
   }
 
   #bucket(name: string): Map<string, Uint8Array> {
-    return this.#rows.getOrInsertComputed(name, () => new Map());
+    return this.#buckets.getOrInsertComputed(name, () => new Map());
   }
 }

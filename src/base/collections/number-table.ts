@@ -1,34 +1,40 @@
 /**
- * Values by 32-bit integers, for entries that are added and removed all the time, such as the
- * running calls of a server.
+ * A hash table with 32-bit integer keys, for entries that are added and removed all the time, such
+ * as the running calls of a server.
  *
- * Why not a `Map`: V8 records deletions in its table and creates a new table when it is full, and
- * the old one, with everything that it had, has a reference to the new one. If one of them is in
- * old space, even unreachable, it keeps everything added later alive until the next full
- * collection: with a thousand running calls, every call ever made. (A third of all garbage was
- * copied twice for that.) Here a deletion clears the slot immediately.
+ * A `Map` would keep deleted values alive. V8 only marks deletions in a map's table, and creates a
+ * new table when the old table is full. The old table, with all that it held, then refers to the
+ * new table. Once any of these tables is in the old generation, even if it is unreachable, it keeps
+ * everything that is added later alive until the next full collection. With a thousand running
+ * calls, that was every call ever made, and a third of all garbage was copied twice. In this table,
+ * a deletion clears the slot at once.
  *
- * Open addressing with linear probing; when a slot becomes free, later entries are moved into it,
- * so that no deletion marks are needed. The table doubles when half of it is used, and halves at an
- * eighth, down to `SLOTS_KEPT`.
+ * The table uses open addressing with linear probing. The _home slot_ of a key is where the search
+ * for it begins. When a slot becomes free, later entries move into it, so no tombstones are needed.
+ * The table doubles when it is half full. It halves when less than an eighth is in use, down to
+ * `SLOTS_KEPT`.
  *
- * Invariant: between the home slot of a key and the slot in which it is there is no free one.
+ * Invariant: there is no free slot between the home slot of a key and the slot that holds the key.
  */
 import { invariant } from "../errors.ts";
 
 const SLOTS_MIN = 16;
-/** Calls end in batches: a smaller table would shrink and grow again for each. */
+/**
+ * The table does not shrink below this size. Calls end in batches, so a smaller table would shrink
+ * and grow again for each batch.
+ */
 const SLOTS_KEPT = 2_048;
 /**
- * 2^32 divided by the golden ratio: distributes consecutive numbers, and numbers at equal
- * distances.
+ * 2^32 divided by the golden ratio. Multiplying by it spreads consecutive keys over the table, and
+ * also keys at equal distances.
  */
-const SPREAD = 0x9e37_79b1;
+const HASH_MULTIPLIER = 0x9e37_79b1;
 
 export class NumberTable<Value extends object> {
   #keys = new Int32Array(SLOTS_MIN);
+  /** The value in each slot. A slot is free if its value is undefined. */
   #values: (Value | undefined)[] = emptySlots(SLOTS_MIN);
-  /** The home slot is given by the upper bits of the multiplied key. */
+  /** The upper bits of a multiplied key are its home slot. This shift drops the other bits. */
   #shift = Math.clz32(SLOTS_MIN - 1);
   #size = 0;
 
@@ -36,30 +42,30 @@ export class NumberTable<Value extends object> {
     return this.#size;
   }
 
-  /** @param key a signed 32-bit integer */
+  /** Returns the value of a key, which must be a signed 32-bit integer. */
   get(key: number): Value | undefined {
     const keys = this.#keys;
     const values = this.#values;
     const mask = keys.length - 1;
-    for (let slot = this.#homeOf(key); ; slot = (slot + 1) & mask) {
+    for (let slot = this.#homeSlotOf(key); ; slot = (slot + 1) & mask) {
       const value = values[slot];
       if (value === undefined || keys[slot] === key) return value;
     }
   }
 
-  /** Adds a value with a new key. */
+  /** Adds a value. The key must not be in the table yet. */
   add(key: number, value: Value): void {
     invariant(key === (key | 0), () => `the key ${key} is not a 32-bit integer`);
     if ((this.#size + 1) * 2 > this.#keys.length) this.#resize(this.#keys.length * 2);
-    this.#place(key, value);
+    this.#insert(key, value);
     this.#size++;
   }
 
-  #place(key: number, value: Value): void {
+  #insert(key: number, value: Value): void {
     const keys = this.#keys;
     const values = this.#values;
     const mask = keys.length - 1;
-    let slot = this.#homeOf(key);
+    let slot = this.#homeSlotOf(key);
     for (; values[slot] !== undefined; slot = (slot + 1) & mask) {
       invariant(keys[slot] !== key, () => `the key ${key} already exists`);
     }
@@ -72,18 +78,23 @@ export class NumberTable<Value extends object> {
     const keys = this.#keys;
     const values = this.#values;
     const mask = keys.length - 1;
-    for (let slot = this.#homeOf(key); ; slot = (slot + 1) & mask) {
+    for (let slot = this.#homeSlotOf(key); ; slot = (slot + 1) & mask) {
       const value = values[slot];
       if (value === undefined) return undefined;
       if (keys[slot] !== key) continue;
+
       this.#closeGap(slot);
       this.#size--;
-      if (this.#size * 8 < keys.length && keys.length > SLOTS_KEPT) this.#resize(keys.length / 2);
+      const shouldShrink = this.#size * 8 < keys.length && keys.length > SLOTS_KEPT;
+      if (shouldShrink) this.#resize(keys.length / 2);
       return value;
     }
   }
 
-  /** The values, in ascending order of their keys. The table may change during the iteration. */
+  /**
+   * Returns the values in ascending order of their keys. The result is a copy, so the table may
+   * change while the caller iterates.
+   */
   values(): Value[] {
     const slots: number[] = [];
     this.#values.forEach((value, slot) => {
@@ -93,12 +104,12 @@ export class NumberTable<Value extends object> {
     return slots.map((slot) => this.#values[slot]!);
   }
 
-  /** The same in any order, which is much faster for a large table. */
+  /** Like `values`, but in any order, which is much faster for a large table. */
   unorderedValues(): Value[] {
     return this.#values.filter((value) => value !== undefined);
   }
 
-  /** Checks the invariants of this module; for tests. */
+  /** Checks the invariants. Only tests call this. */
   check(): void {
     let size = 0;
     this.#values.forEach((value, slot) => {
@@ -110,21 +121,22 @@ export class NumberTable<Value extends object> {
     invariant(this.#values.length === this.#keys.length, "each slot has a key and a value");
   }
 
-  #homeOf(key: number): number {
-    return Math.imul(key, SPREAD) >>> this.#shift;
+  #homeSlotOf(key: number): number {
+    return Math.imul(key, HASH_MULTIPLIER) >>> this.#shift;
   }
 
-  /** Moves later entries forward that would not be found any more after a slot has become free. */
-  #closeGap(from: number): void {
+  /** Frees a slot. Later entries that a search would no longer reach move into the gap. */
+  #closeGap(freedSlot: number): void {
     const keys = this.#keys;
     const values = this.#values;
     const mask = keys.length - 1;
-    let gap = from;
+    let gap = freedSlot;
     for (let slot = (gap + 1) & mask; values[slot] !== undefined; slot = (slot + 1) & mask) {
-      const home = this.#homeOf(keys[slot]!);
-      // An entry may move unless its home slot is between the gap and its current slot, going round
-      // the end of the table.
-      if (((slot - home) & mask) < ((slot - gap) & mask)) continue;
+      const home = this.#homeSlotOf(keys[slot]!);
+      // An entry must not move before its home slot. The distances wrap around the end of the
+      // table.
+      const isHomeAfterGap = ((slot - home) & mask) < ((slot - gap) & mask);
+      if (isHomeAfterGap) continue;
       keys[gap] = keys[slot]!;
       values[gap] = values[slot];
       gap = slot;
@@ -140,13 +152,14 @@ export class NumberTable<Value extends object> {
     this.#shift = Math.clz32(slots - 1);
     for (let slot = 0; slot < keys.length; slot++) {
       const value = values[slot];
-      if (value !== undefined) this.#place(keys[slot]!, value);
-      values[slot] = undefined; // the old array must not keep the value alive
+      if (value !== undefined) this.#insert(keys[slot]!, value);
+      // The old array must not keep the value alive.
+      values[slot] = undefined;
     }
   }
 }
 
-/** An array without holes. */
+/** Returns an array of `undefined` that has no holes, unlike `new Array(slots)`. */
 function emptySlots<Value>(slots: number): (Value | undefined)[] {
   const values: (Value | undefined)[] = [];
   while (values.length < slots) values.push(undefined);

@@ -1,23 +1,24 @@
 /**
- * Large buffers that their owners have given up. The system takes longer to provide new memory than
- * to fill it, and many new buffers cause full garbage collections. They are held weakly, so they
- * take memory only for as long as they would as garbage.
+ * A pool of large buffers that their users have returned. The system takes longer to provide new
+ * memory than a user takes to fill it, and many new buffers cause full garbage collections.
+ *
+ * The pool holds its buffers weakly, so a buffer takes memory only as long as it would as garbage.
  */
 
 /**
- * Sizes are rounded up to one of eight between two powers of two, so that similar requests share
- * buffers.
+ * Sizes are rounded up to one of 2^3 steps between two powers of two, so that similar requests
+ * share buffers.
  */
 const STEP_BITS = 3;
 const SPARES_PER_SIZE_MAX = 64;
 
 export class RecycledBuffers {
-  readonly #bySize = new Map<number, WeakRef<Uint8Array>[]>();
+  readonly #sparesBySize = new Map<number, WeakRef<Uint8Array>[]>();
 
-  /** A buffer of at least this size, with any content. */
+  /** Returns a buffer of at least `bytesMin` bytes. It may still have the content of an earlier use. */
   take(bytesMin: number): Uint8Array {
-    const size = roundedUp(bytesMin);
-    const spares = this.#bySize.get(size) ?? [];
+    const size = roundUpToStep(bytesMin);
+    const spares = this.#sparesBySize.get(size) ?? [];
     while (spares.length > 0) {
       const spare = spares.pop()!.deref();
       if (spare !== undefined) return spare;
@@ -25,15 +26,14 @@ export class RecycledBuffers {
     return new Uint8Array(size);
   }
 
-  /** @param buffer from `take`; no view of it may be used afterwards */
+  /** Returns a buffer from `take` to the pool. No view of the buffer may be used afterwards. */
   give(buffer: Uint8Array): void {
-    const spares = this.#bySize.get(buffer.length) ?? [];
-    this.#bySize.set(buffer.length, spares);
+    const spares = this.#sparesBySize.getOrInsert(buffer.length, []);
     if (spares.length < SPARES_PER_SIZE_MAX) spares.push(new WeakRef(buffer));
   }
 }
 
-function roundedUp(bytes: number): number {
+function roundUpToStep(bytes: number): number {
   const step = 2 ** Math.max(0, 31 - Math.clz32(bytes) - STEP_BITS);
   return Math.ceil(bytes / step) * step;
 }

@@ -1,20 +1,26 @@
 /**
- * Row numbers by the hash of their keys, for millions of rows: like a `Map`, but without objects
- * that the garbage collector would have to mark.
+ * A hash table that finds a row by its key, for millions of rows. A row is only a number here, and
+ * the caller stores the keys. Unlike a `Map`, the table has no objects that the garbage collector
+ * would have to mark.
  *
- * Hash and row are adjacent in one array of integers, so that looking up a missing key costs one
- * CPU cache miss. Collisions are stored in the next slot (linear probing); when a slot becomes
- * free, later ones are moved into it, so that no deletion marks are needed.
+ * A slot is two adjacent integers, the hash and the row, so looking up a missing key costs one miss
+ * of the CPU cache. The _home slot_ of a key is where the search for it begins, and a collision
+ * goes to the next free slot (linear probing). When a slot becomes free, later entries move into
+ * it, so no tombstones are needed.
  *
- * The table is divided into shards by other bits of the hash. A full shard grows separately, in a
- * fraction of a millisecond, while growing a single table of a million keys would block the event
- * loop for a hundred.
+ * The upper bits of the hash select one of 256 shards. Each shard grows separately, in a fraction
+ * of a millisecond. Growing a single table of a million keys would block the event loop for a
+ * hundred milliseconds.
  *
- * The hash is not secret: clients with write permission can choose keys that collide, and slow down
- * lookups near them. There is no protection against such clients, which could also fill the store.
+ * The hash is not secret. A client with write permission can choose keys that collide, and so slow
+ * down the lookups near them. There is no protection against such a client, which could also fill
+ * the database.
  *
- * Invariants: a slot with hash 0 is free; between the home slot of a row and the slot in which it
- * is there is no free one; no key is in the table twice.
+ * Invariants:
+ *
+ * - A slot is free if its hash is 0.
+ * - There is no free slot between the home slot of a key and the slot that holds the key.
+ * - No key is in the table twice.
  */
 import { crc32cSpan } from "../binary/crc32c.ts";
 import { allocateInMemory, type Allocate } from "./allocate.ts";
@@ -27,19 +33,19 @@ const SHARD_BITS = 8;
 const SLOTS_MIN = 8;
 /** From this size on, the checksum is faster than the loop of `hashOf`. */
 const CHECKSUMMED_BYTES_MIN = 256;
-/** Of this number of slots of a shard ... */
-const LOAD_OF = 4;
-/** ... at most this many are used. */
-const LOAD_MAX = 3;
+/** A shard grows when more than this fraction of its slots is in use. */
+const LOAD_NUMERATOR = 3;
+const LOAD_DENOMINATOR = 4;
 
 interface Shard {
-  /** Hash and row of each slot; a power of two of slots. */
+  /** The hash and the row of each slot. The number of slots is a power of two. */
   slots: Int32Array;
+  /** The number of slots in use. */
   size: number;
 }
 
 /** Whether a row's key is `bytes[start, end)`. */
-export type HasKey = (row: number, bytes: Uint8Array, start: number, end: number) => boolean;
+type HasKey = (row: number, bytes: Uint8Array, start: number, end: number) => boolean;
 
 export class RowTable {
   readonly #hasKey: HasKey;
@@ -56,54 +62,57 @@ export class RowTable {
     return this.#size;
   }
 
-  /** The row of a key with its hash, or `NO_ROW`. */
+  /** Returns the row with the key `bytes[start, end)`, or `NO_ROW`. `hash` is the `hashOf` that key. */
   find(hash: number, bytes: Uint8Array, start: number, end: number): number {
     const { slots } = this.#shards[hash >>> (32 - SHARD_BITS)]!;
     const mask = slots.length - 1;
-    for (let at = (hash << 1) & mask; slots[at] !== 0; at = (at + 2) & mask) {
-      if (slots[at] === hash && this.#hasKey(slots[at + 1]!, bytes, start, end)) {
-        return slots[at + 1]!;
+    for (let offset = (hash << 1) & mask; slots[offset] !== 0; offset = (offset + 2) & mask) {
+      if (slots[offset] === hash && this.#hasKey(slots[offset + 1]!, bytes, start, end)) {
+        return slots[offset + 1]!;
       }
     }
     return NO_ROW;
   }
 
-  /** Adds a row with a new key. */
+  /** Adds a row with the hash of its key. No other row may have that key. */
   add(hash: number, row: number): void {
     const shard = this.#shards[hash >>> (32 - SHARD_BITS)]!;
     insert(shard.slots, hash, row);
     this.#size++;
-    if (++shard.size * 2 * LOAD_OF > shard.slots.length * LOAD_MAX) grow(shard, this.#allocate);
+    shard.size++;
+
+    const isOverloaded = shard.size * 2 * LOAD_DENOMINATOR > shard.slots.length * LOAD_NUMERATOR;
+    if (isOverloaded) grow(shard, this.#allocate);
   }
 
-  /** Removes a row; returns whether it existed. */
+  /** Removes a row, given the hash of its key. Returns whether the row existed. */
   delete(hash: number, row: number): boolean {
     const shard = this.#shards[hash >>> (32 - SHARD_BITS)]!;
     const { slots } = shard;
     const mask = slots.length - 1;
-    let at = (hash << 1) & mask;
-    while (slots[at] !== hash || slots[at + 1] !== row) {
-      if (slots[at] === 0) return false;
-      at = (at + 2) & mask;
+    let offset = (hash << 1) & mask;
+    while (slots[offset] !== hash || slots[offset + 1] !== row) {
+      if (slots[offset] === 0) return false;
+      offset = (offset + 2) & mask;
     }
-    closeGap(slots, at);
+    closeGap(slots, offset);
     shard.size--;
     this.#size--;
     return true;
   }
 
-  /** Checks the invariants of this module; for tests. */
+  /** Checks the invariants. Only tests call this. */
   check(keyOf: (row: number) => Uint8Array): void {
     let size = 0;
     for (const { slots, size: shardSize } of this.#shards) {
       let used = 0;
-      for (let at = 0; at < slots.length; at += 2) {
-        if (slots[at] === 0) continue;
-        const key = keyOf(slots[at + 1]!);
+      for (let offset = 0; offset < slots.length; offset += 2) {
+        if (slots[offset] === 0) continue;
+        const key = keyOf(slots[offset + 1]!);
         const hash = hashOf(key, 0, key.length);
-        invariant(hash === slots[at], "a slot has the hash of its row");
+        invariant(hash === slots[offset], "a slot has the hash of its row");
         invariant(
-          this.find(hash, key, 0, key.length) === slots[at + 1],
+          this.find(hash, key, 0, key.length) === slots[offset + 1],
           "a row is found by its key",
         );
         used++;
@@ -116,23 +125,29 @@ export class RowTable {
 }
 
 /**
- * The hash of `bytes[start, end)`; never 0. Similar to MurmurHash3, four bytes at a time with less
- * mixing, but with its complete final mixing, since the shard and the slot are parts of the
- * result.
+ * Returns the hash of `bytes[start, end)`, which is never 0.
+ *
+ * The function resembles MurmurHash3, with less mixing for each four bytes. It keeps the whole
+ * final mixing, because the shard and the slot are taken from different bits of the result.
  */
 export function hashOf(bytes: Uint8Array, start: number, end: number): number {
   let hash = (end - start) ^ 0x811c_9dc5;
-  let at = start;
+  let offset = start;
   if (end - start >= CHECKSUMMED_BYTES_MIN) {
     hash = crc32cSpan(hash, bytes, start, end);
-    at = end;
+    offset = end;
   }
-  for (; at + 4 <= end; at += 4) {
+  for (; offset + 4 <= end; offset += 4) {
     const word =
-      bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24);
+      bytes[offset]! |
+      (bytes[offset + 1]! << 8) |
+      (bytes[offset + 2]! << 16) |
+      (bytes[offset + 3]! << 24);
     hash = Math.imul(((hash << 13) | (hash >>> 19)) ^ word, 0x9e37_79b1);
   }
-  for (; at < end; at++) hash = Math.imul(((hash << 13) | (hash >>> 19)) ^ bytes[at]!, 0x9e37_79b1);
+  for (; offset < end; offset++)
+    hash = Math.imul(((hash << 13) | (hash >>> 19)) ^ bytes[offset]!, 0x9e37_79b1);
+
   hash = Math.imul(hash ^ (hash >>> 16), 0x85eb_ca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2_ae35);
   hash ^= hash >>> 16;
@@ -145,32 +160,33 @@ function emptyShard(slots: number): Shard {
 
 function insert(slots: Int32Array, hash: number, row: number): void {
   const mask = slots.length - 1;
-  let at = (hash << 1) & mask;
-  while (slots[at] !== 0) at = (at + 2) & mask;
-  slots[at] = hash;
-  slots[at + 1] = row;
+  let offset = (hash << 1) & mask;
+  while (slots[offset] !== 0) offset = (offset + 2) & mask;
+  slots[offset] = hash;
+  slots[offset + 1] = row;
 }
 
+/** Doubles the number of slots of a shard. */
 function grow(shard: Shard, allocate: Allocate): void {
   const { slots } = shard;
   shard.slots = new Int32Array(allocate(slots.length * 2 * 4, "scattered"));
-  for (let at = 0; at < slots.length; at += 2) {
-    if (slots[at] !== 0) insert(shard.slots, slots[at]!, slots[at + 1]!);
+  for (let offset = 0; offset < slots.length; offset += 2) {
+    if (slots[offset] !== 0) insert(shard.slots, slots[offset]!, slots[offset + 1]!);
   }
 }
 
-/** Moves later entries forward that would not be found any more after a slot has become free. */
-function closeGap(slots: Int32Array, from: number): void {
+/** Frees a slot. Later entries that a search would no longer reach move into the gap. */
+function closeGap(slots: Int32Array, freedOffset: number): void {
   const mask = slots.length - 1;
-  let gap = from;
-  for (let at = (gap + 2) & mask; slots[at] !== 0; at = (at + 2) & mask) {
-    const home = (slots[at]! << 1) & mask;
-    // An entry may move unless its home slot is between the gap and its current slot, going round
-    // the end of the table.
-    if (((at - home) & mask) < ((at - gap) & mask)) continue;
-    slots[gap] = slots[at]!;
-    slots[gap + 1] = slots[at + 1]!;
-    gap = at;
+  let gap = freedOffset;
+  for (let offset = (gap + 2) & mask; slots[offset] !== 0; offset = (offset + 2) & mask) {
+    const home = (slots[offset]! << 1) & mask;
+    // An entry must not move before its home slot. The distances wrap around the end of the shard.
+    const isHomeAfterGap = ((offset - home) & mask) < ((offset - gap) & mask);
+    if (isHomeAfterGap) continue;
+    slots[gap] = slots[offset]!;
+    slots[gap + 1] = slots[offset + 1]!;
+    gap = offset;
   }
   slots[gap] = 0;
 }

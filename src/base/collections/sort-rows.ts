@@ -1,75 +1,94 @@
 /**
- * Sorts millions of row numbers by their keys, in steps.
+ * Sorts millions of row numbers by their keys, as a cooperative task.
  *
- * Comparing two keys means reading both from memory that is not in the processor's cache, so keys
- * are not compared. Four bytes of each key at a time are read into a number, and numbers are
- * sorted. Rows with equal numbers are then sorted by their next four bytes:
+ * Comparing two keys means reading both from memory that is not in the processor's cache, so this
+ * sort compares no keys. It reads four bytes of each key into a number, called a _word_, and sorts
+ * the words. Each group of rows with equal words is then sorted by the next four bytes:
  *
- *     keys     pods/a2  pods/b1  nodes/x  pods/a1
- *     pods     nodes/x | pods/a2  pods/b1  pods/a1
- *     /a2 ...            pods/a1  pods/a2  pods/b1
+ * ```text
+ * unsorted        pods/a2   pods/b1   nodes/x   pods/a1
+ * by bytes 0-3    nodes/x | pods/a2   pods/b1   pods/a1
+ * by bytes 4-7    nodes/x | pods/a1 | pods/a2 | pods/b1
+ * ```
  *
- * A group that is too large to be sorted within one step is first divided by ranges of its numbers,
- * which takes linear time in any order.
+ * A group that is too large to be sorted without a pause is first distributed into buckets by the
+ * values of its words. That takes linear time, whatever the order of the rows.
  */
 import type { Steps } from "../steps.ts";
 
-/** Rows that are sorted within one step, which takes a few milliseconds. */
+/** The number of rows that are processed between two pauses. Sorting them takes a few milliseconds. */
 const STEP_ROWS = 1 << 13;
 
-/** Number of ranges into which a large group is divided. */
-const RANGES = 1 << 10;
+/** The number of buckets into which a large group is distributed. */
+const BUCKET_COUNT = 1 << 10;
 
-/** Bytes of a key that one number has. */
+/** The number of key bytes in one word. */
 const WORD_BYTES = 4;
-/** The numbers of bytes from 0 to `WORD_BYTES`, as a factor. */
-const COUNTS = 8;
+/**
+ * A word is `bytes * LENGTH_FACTOR + length`. Its low three bits say how many of its bytes exist in
+ * the key.
+ */
+const LENGTH_FACTOR = 8;
 
-/** Rows whose keys have the first `at` bytes in common: `[from, to)`. */
+/**
+ * The rows at the positions `[from, to)`, which are not sorted yet. The first `keyOffset` bytes of
+ * their keys are equal.
+ */
 interface Group {
   readonly from: number;
   readonly to: number;
-  readonly at: number;
-  /** Whether the numbers of the bytes from `at` on were read. */
-  readonly isRead: boolean;
+  readonly keyOffset: number;
+  /** Whether `#words` already holds the words at `keyOffset` for these rows. */
+  readonly hasWords: boolean;
 }
 
-/** The result of `keyWord` for the row's key. */
-export type WordOf = (row: number, at: number) => number;
+/** Returns the `keyWord` at an offset of a row's key. */
+export type WordOf = (row: number, keyOffset: number) => number;
 
 /**
- * The bytes from `at` to `end`, at most four, as a number: it is in the same order as the bytes,
- * and that of a shorter key is below that of a longer one with the same beginning.
+ * Returns the first four bytes of `bytes[offset, end)` as a word, or all bytes if there are fewer.
+ * Words sort like the bytes, and a key sorts before a longer key with the same beginning.
  */
-export function keyWord(bytes: Uint8Array, at: number, end: number): number {
-  if (at + WORD_BYTES <= end) {
+export function keyWord(bytes: Uint8Array, offset: number, end: number): number {
+  if (offset + WORD_BYTES <= end) {
     const word =
-      (bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!;
-    return (word >>> 0) * COUNTS + WORD_BYTES;
+      (bytes[offset]! << 24) |
+      (bytes[offset + 1]! << 16) |
+      (bytes[offset + 2]! << 8) |
+      bytes[offset + 3]!;
+    return (word >>> 0) * LENGTH_FACTOR + WORD_BYTES;
   }
   let word = 0;
-  for (let i = 0; i < WORD_BYTES; i++) word = word * 256 + (at + i < end ? bytes[at + i]! : 0);
-  return word * COUNTS + Math.max(0, end - at);
+  for (let i = 0; i < WORD_BYTES; i++) {
+    const byte = offset + i < end ? bytes[offset + i]! : 0;
+    word = word * 256 + byte;
+  }
+  return word * LENGTH_FACTOR + Math.max(0, end - offset);
 }
 
-/** Sorts `rows` in place. Their keys must not change meanwhile. */
+/** Sorts `rows` in place. Their keys must not change until the task has finished. */
 export function sortRows(rows: Int32Array, wordOf: WordOf): Steps<void> {
   return new RowSorter(rows, wordOf).run();
 }
 
-/** Whether keys with this word may have more bytes. */
-function hasMore(word: number): boolean {
-  return word % COUNTS === WORD_BYTES;
+/** Whether a word has all four bytes, so that its key may have more bytes. */
+function mayContinue(word: number): boolean {
+  return word % LENGTH_FACTOR === WORD_BYTES;
 }
 
-/** Equally wide ranges of the numbers `[low, high]`. All numbers are included first, then counted. */
-class Ranges {
+/**
+ * Divides the words `[low, high]` of a large group into buckets of equal width. Call `include` for
+ * all words, then `count` for all words, and then `assignPositions`.
+ */
+class Buckets {
   low = Infinity;
   high = -Infinity;
-  /** For each range: the number of its rows, and the position for the next one. */
-  readonly sizes = new Int32Array(RANGES);
-  readonly free = new Int32Array(RANGES);
+  /** The number of rows that belong to each bucket. */
+  readonly sizes = new Int32Array(BUCKET_COUNT);
+  /** For each bucket, the position to which its next row moves. */
+  readonly nextPositions = new Int32Array(BUCKET_COUNT);
 
+  /** Widens `[low, high]` so that it includes the words. */
   include(words: Float64Array): void {
     for (let i = 0; i < words.length; i++) {
       if (words[i]! < this.low) this.low = words[i]!;
@@ -77,19 +96,21 @@ class Ranges {
     }
   }
 
+  /** Adds the words to the sizes of their buckets. */
   count(words: Float64Array): void {
-    for (let i = 0; i < words.length; i++) this.sizes[this.of(words[i]!)]!++;
+    for (let i = 0; i < words.length; i++) this.sizes[this.bucketOf(words[i]!)]!++;
   }
 
-  placeFrom(position: number): void {
-    this.free[0] = position;
-    for (let range = 1; range < RANGES; range++) {
-      this.free[range] = this.free[range - 1]! + this.sizes[range - 1]!;
+  /** Lays the buckets out one after another, from the position `start` on. */
+  assignPositions(start: number): void {
+    this.nextPositions[0] = start;
+    for (let bucket = 1; bucket < BUCKET_COUNT; bucket++) {
+      this.nextPositions[bucket] = this.nextPositions[bucket - 1]! + this.sizes[bucket - 1]!;
     }
   }
 
-  of(word: number): number {
-    return Math.floor(((word - this.low) * RANGES) / (this.high - this.low + 1));
+  bucketOf(word: number): number {
+    return Math.floor(((word - this.low) * BUCKET_COUNT) / (this.high - this.low + 1));
   }
 }
 
@@ -97,87 +118,103 @@ class RowSorter {
   readonly #rows: Int32Array;
   readonly #wordOf: WordOf;
   /**
-   * The number of each row, at the same position: reading it again from the key would take longer
-   * than all the rest.
+   * The current word of each row, at the row's position. Reading it from the key again would take
+   * longer than all other work.
    */
   readonly #words: Float64Array;
   /**
-   * For the rows of a small group: the number, and the position in the group as the lowest digits.
-   * This is sorted without a callback.
+   * Scratch space for a small group. Each word is tagged with its position in the group, as `word *
+   * STEP_ROWS + position`, so that the native sort needs no callback.
    */
-  readonly #packed: Float64Array;
-  readonly #unsorted: Int32Array;
-  readonly #groups: Group[];
+  readonly #taggedWords: Float64Array;
+  /** Scratch space for the rows of a small group in their previous order. */
+  readonly #unsortedRows: Int32Array;
+  readonly #pendingGroups: Group[];
 
   constructor(rows: Int32Array, wordOf: WordOf) {
     this.#rows = rows;
     this.#wordOf = wordOf;
     this.#words = new Float64Array(rows.length);
-    this.#packed = new Float64Array(Math.min(rows.length, STEP_ROWS));
-    this.#unsorted = new Int32Array(this.#packed.length);
-    this.#groups = [{ from: 0, to: rows.length, at: 0, isRead: false }];
+    this.#taggedWords = new Float64Array(Math.min(rows.length, STEP_ROWS));
+    this.#unsortedRows = new Int32Array(this.#taggedWords.length);
+    this.#pendingGroups = [{ from: 0, to: rows.length, keyOffset: 0, hasWords: false }];
   }
 
   *run(): Steps<void> {
-    let sorted = 0;
-    for (let group = this.#groups.pop(); group !== undefined; group = this.#groups.pop()) {
-      const { from, to, at, isRead } = group;
-      for (let next = isRead ? to : from; next < to; next += STEP_ROWS) {
-        if (next > from) yield;
-        this.#read(next, Math.min(next + STEP_ROWS, to), at);
+    let rowsSincePause = 0;
+    while (this.#pendingGroups.length > 0) {
+      const group = this.#pendingGroups.pop()!;
+      const { from, to, keyOffset, hasWords } = group;
+
+      if (!hasWords) {
+        for (let next = from; next < to; next += STEP_ROWS) {
+          if (next > from) yield;
+          this.#readWords(next, Math.min(next + STEP_ROWS, to), keyOffset);
+        }
       }
+
       if (to - from > STEP_ROWS) {
-        yield* this.#divide(group);
+        yield* this.#distribute(group);
         continue;
       }
-      this.#sort(group);
-      sorted += to - from;
-      if (sorted < STEP_ROWS) continue;
-      sorted = 0;
-      yield;
-    }
-  }
 
-  #read(from: number, to: number, at: number): void {
-    for (let i = from; i < to; i++) this.#words[i] = this.#wordOf(this.#rows[i]!, at);
-  }
-
-  /**
-   * Divides a group into equally wide ranges of its numbers: counts the rows of each range, then
-   * moves them there.
-   */
-  *#divide({ from, to, at }: Group): Steps<void> {
-    const ranges = new Ranges();
-    for (let next = from; next < to; next += STEP_ROWS) {
-      ranges.include(this.#words.subarray(next, Math.min(next + STEP_ROWS, to)));
-      yield;
-    }
-    if (ranges.low === ranges.high) {
-      if (hasMore(ranges.low)) this.#add(from, to, at + WORD_BYTES, false);
-      return;
-    }
-    for (let next = from; next < to; next += STEP_ROWS) {
-      ranges.count(this.#words.subarray(next, Math.min(next + STEP_ROWS, to)));
-      yield;
-    }
-    ranges.placeFrom(from);
-    for (let range = 0, start = from; range < RANGES; range++) {
-      const end = start + ranges.sizes[range]!;
-      while (ranges.free[range]! < end) {
-        this.#moveRows(ranges, range, end);
+      this.#sortSmallGroup(group);
+      rowsSincePause += to - from;
+      if (rowsSincePause >= STEP_ROWS) {
+        rowsSincePause = 0;
         yield;
       }
-      this.#add(start, end, at, true);
+    }
+  }
+
+  #readWords(from: number, to: number, keyOffset: number): void {
+    for (let i = from; i < to; i++) this.#words[i] = this.#wordOf(this.#rows[i]!, keyOffset);
+  }
+
+  /** Distributes a large group into buckets, each of which becomes a new group. */
+  *#distribute({ from, to, keyOffset }: Group): Steps<void> {
+    // 1. Find the lowest and the highest word. If all words are equal, the next bytes decide.
+    const buckets = new Buckets();
+    for (let next = from; next < to; next += STEP_ROWS) {
+      buckets.include(this.#words.subarray(next, Math.min(next + STEP_ROWS, to)));
+      yield;
+    }
+    if (buckets.low === buckets.high) {
+      if (mayContinue(buckets.low)) this.#pushGroup(from, to, keyOffset + WORD_BYTES, false);
+      return;
+    }
+
+    // 2. Count the rows of each bucket, which gives the buckets their positions.
+    for (let next = from; next < to; next += STEP_ROWS) {
+      buckets.count(this.#words.subarray(next, Math.min(next + STEP_ROWS, to)));
+      yield;
+    }
+    buckets.assignPositions(from);
+
+    // 3. Fill the buckets one after another.
+    let start = from;
+    for (let bucket = 0; bucket < BUCKET_COUNT; bucket++) {
+      const end = start + buckets.sizes[bucket]!;
+      while (buckets.nextPositions[bucket]! < end) {
+        this.#moveRows(buckets, bucket, end);
+        yield;
+      }
+      this.#pushGroup(start, end, keyOffset, true);
       start = end;
     }
   }
 
-  /** Moves rows that are at the free positions of a range to the ranges where they belong. */
-  #moveRows(ranges: Ranges, range: number, end: number): void {
-    const { free } = ranges;
-    for (let moved = 0; moved < STEP_ROWS && free[range]! < end; moved++) {
-      const position = free[range]!;
-      this.#swap(position, free[ranges.of(this.#words[position]!)]!++);
+  /**
+   * Swaps the row at a bucket's next position into the bucket where that row belongs. It repeats
+   * this until the bucket is filled up to `end`, or a pause is due.
+   */
+  #moveRows(buckets: Buckets, bucket: number, end: number): void {
+    const { nextPositions } = buckets;
+    for (let moved = 0; moved < STEP_ROWS && nextPositions[bucket]! < end; moved++) {
+      const position = nextPositions[bucket]!;
+      const targetBucket = buckets.bucketOf(this.#words[position]!);
+      this.#swap(position, nextPositions[targetBucket]!);
+      nextPositions[targetBucket]!++;
     }
   }
 
@@ -190,29 +227,35 @@ class RowSorter {
     this.#words[b] = word;
   }
 
-  #add(from: number, to: number, at: number, isRead: boolean): void {
-    if (to - from > 1) this.#groups.push({ from, to, at, isRead });
+  /** Queues a group for sorting, unless it has fewer than two rows. */
+  #pushGroup(from: number, to: number, keyOffset: number, hasWords: boolean): void {
+    if (to - from > 1) this.#pendingGroups.push({ from, to, keyOffset, hasWords });
   }
 
-  /** Sorts a small group, and adds the parts with equal numbers as new groups. */
-  #sort({ from, to, at }: Group): void {
+  /**
+   * Sorts a group by its words. Each run of rows with equal words becomes a new group, unless their
+   * keys have ended.
+   */
+  #sortSmallGroup({ from, to, keyOffset }: Group): void {
     const rows = this.#rows;
     const size = to - from;
     for (let i = 0; i < size; i++) {
-      this.#unsorted[i] = rows[from + i]!;
-      this.#packed[i] = this.#words[from + i]! * STEP_ROWS + i;
+      this.#unsortedRows[i] = rows[from + i]!;
+      this.#taggedWords[i] = this.#words[from + i]! * STEP_ROWS + i;
     }
-    const packed = this.#packed.subarray(0, size).sort();
-    let equalFrom = from;
-    let before = -1;
+    const taggedWords = this.#taggedWords.subarray(0, size).sort();
+
+    let runStart = from;
+    let previousWord = -1;
     for (let i = 0; i < size; i++) {
-      const word = Math.floor(packed[i]! / STEP_ROWS);
-      rows[from + i] = this.#unsorted[packed[i]! - word * STEP_ROWS]!;
-      if (word === before) continue;
-      if (hasMore(before)) this.#add(equalFrom, from + i, at + WORD_BYTES, false);
-      equalFrom = from + i;
-      before = word;
+      const word = Math.floor(taggedWords[i]! / STEP_ROWS);
+      rows[from + i] = this.#unsortedRows[taggedWords[i]! - word * STEP_ROWS]!;
+      if (word === previousWord) continue;
+      if (mayContinue(previousWord))
+        this.#pushGroup(runStart, from + i, keyOffset + WORD_BYTES, false);
+      runStart = from + i;
+      previousWord = word;
     }
-    if (hasMore(before)) this.#add(equalFrom, to, at + WORD_BYTES, false);
+    if (mayContinue(previousWord)) this.#pushGroup(runStart, to, keyOffset + WORD_BYTES, false);
   }
 }

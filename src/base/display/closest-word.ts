@@ -1,25 +1,33 @@
-/** Which word a mistyped one was meant to be. */
+/** Guesses which word a user meant to type, for a "did you mean" hint. */
 import leven from "leven";
 
-/** Typing errors that still leave a word recognizable; a short word is another word after one. */
+/** A word with at most this many typing errors is still recognizable. */
 const EDITS_MAX = 2;
-const SHORT_LENGTH = 4;
+/**
+ * A word of at most this length may have only one error, because a second error would make it a
+ * different word.
+ */
+const SHORT_WORD_LENGTH_MAX = 4;
 
 /**
- * The candidate with the fewest differences, or the only one that begins with the word; undefined
- * where none is similar.
+ * Returns the similar candidate with the smallest edit distance. If no candidate is similar,
+ * returns the only candidate that begins with the word, or else undefined.
  */
 export function closestWord(word: string, candidates: Iterable<string>): string | undefined {
-  const all = [...candidates];
-  let edits = word.length <= SHORT_LENGTH ? 1 : EDITS_MAX;
-  let found: string | undefined;
-  for (const candidate of all) {
+  const allCandidates = [...candidates];
+  const editsMax = word.length <= SHORT_WORD_LENGTH_MAX ? 1 : EDITS_MAX;
+
+  let closest: string | undefined;
+  let closestDistance = editsMax + 1;
+  for (const candidate of allCandidates) {
     const distance = leven(word, candidate);
-    if (distance > edits || (distance === edits && found !== undefined)) continue;
-    edits = distance;
-    found = candidate;
+    if (distance < closestDistance) {
+      closest = candidate;
+      closestDistance = distance;
+    }
   }
-  if (found !== undefined) return found;
-  const longer = all.filter((candidate) => candidate.startsWith(word));
-  return longer.length === 1 ? longer[0] : undefined;
+  if (closest !== undefined) return closest;
+
+  const completions = allCandidates.filter((candidate) => candidate.startsWith(word));
+  return completions.length === 1 ? completions[0] : undefined;
 }

@@ -1,8 +1,8 @@
 /** Lays text out in columns. */
 
 /**
- * One row. As in `printf`, a negative width aligns left. A cell is never cut, and one without a
- * width is not padded.
+ * Formats one row. As in `printf`, a positive width aligns a cell to the right, and a negative
+ * width to the left. A cell is never cut, and a cell without a width is not padded.
  */
 export function columnsLine(
   cells: readonly (string | number)[],
@@ -15,13 +15,19 @@ export function columnsLine(
 }
 
 /**
- * Indented rows, whose columns are as wide as their cells. @param rightAligned the number of first
- * columns that have figures
+ * Formats indented rows, with each column as wide as its widest cell. The last cell of a row is not
+ * padded.
+ *
+ * @param rightAlignedCount The number of leading columns that are aligned to the right, for
+ *   figures.
  */
-export function columnsTable(rows: readonly (readonly string[])[], rightAligned = 0): string[] {
+export function columnsTable(
+  rows: readonly (readonly string[])[],
+  rightAlignedCount = 0,
+): string[] {
   const widths = (rows[0] ?? []).map((_, column) => {
-    const width = rows.reduce((most, row) => Math.max(most, row[column]?.length ?? 0), 0);
-    return column < rightAligned ? width : -width;
+    const width = rows.reduce((widest, row) => Math.max(widest, row[column]?.length ?? 0), 0);
+    return column < rightAlignedCount ? width : -width;
   });
   return rows.map((row) => `  ${columnsLine(row, widths.slice(0, row.length - 1), "  ")}`);
 }

@@ -1,11 +1,11 @@
-/** Numbers with their nouns. */
+/** Formats numbers with their nouns. */
 
-/** The form of a noun that follows a number. */
-export function nounFor(count: number, one: string, many = `${one}s`): string {
-  return count === 1 ? one : many;
+/** Returns the form of a noun that follows a number. By default, the plural adds an `s`. */
+export function nounFor(count: number, singular: string, plural = `${singular}s`): string {
+  return count === 1 ? singular : plural;
 }
 
-/** `1 entry`, `2 entries`. */
-export function counted(count: number, one: string, many?: string): string {
-  return `${count} ${nounFor(count, one, many)}`;
+/** Returns a number with its noun, such as `1 entry` or `2 entries`. */
+export function counted(count: number, singular: string, plural?: string): string {
+  return `${count} ${nounFor(count, singular, plural)}`;
 }

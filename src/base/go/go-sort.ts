@@ -1,40 +1,45 @@
 /**
- * Sorting with the same order of equal elements as Go's `sort.Sort`.
+ * Sorts so that equal elements end up in the same order as with Go's `sort.Sort`.
  *
- * etcd sorts the pairs of a response with it, and it is not stable: from 13 elements on the order
- * of equal pairs depends on Go's algorithm. Clients see that order, and a limit is applied to it.
- * So this is the same algorithm, pattern-defeating quicksort as in Go 1.24 (introduced in 1.19 with
- * another shift register), with the same decisions:
+ * etcd sorts the key-values of a response with `sort.Sort`, which is not stable. From 13 elements
+ * on, the order of equal elements depends on the algorithm. Clients see that order, and it decides
+ * which elements a limit cuts off. So this file uses the same algorithm, pattern-defeating
+ * quicksort, and makes the same decisions as Go 1.24. (Go 1.19 introduced the algorithm, with a
+ * different shift register.)
  *
- * - up to 12 elements: insertion sort;
- * - otherwise a pivot, the median of three, or of three medians from 50 elements on. No swap among
- *   the candidates indicates an ascending span, twelve a descending one, which is reversed first;
- * - in a span that seems to be ascending, up to five elements are repaired by insertion before it
- *   is partitioned;
- * - a span whose pivot is not greater than the element before it is split into elements equal to
- *   the pivot and greater ones;
- * - after an unbalanced split three elements in the middle are swapped with pseudo-random ones, and
- *   after too many of those: heap sort.
+ * - A range of up to 12 elements is sorted by insertion.
+ * - For a longer range, the pivot is the median of three elements. From 50 elements on, it is the
+ *   median of three medians. If finding it needs no swap, the range is probably ascending. If it
+ *   needs twelve swaps, the range is probably descending, and is reversed.
+ * - In a range that is probably ascending, up to five misplaced elements are moved by insertion. If
+ *   that sorts the range, it is not partitioned.
+ * - If the pivot is not greater than the element before the range, the range is partitioned into
+ *   the elements that equal the pivot and the greater elements.
+ * - After an unbalanced partition, three elements in the middle are swapped with pseudo-random
+ *   elements. After too many unbalanced partitions, heap sort takes over.
  *
- * Invariants: the result is a sorted permutation; the same input gives the same result.
+ * The same input always gives the same result.
  */
 import { runToCompletion, type Steps } from "../steps.ts";
 
-/** Elements up to which insertion is used. */
+/** A range of at most this length is sorted by insertion. */
 const INSERTION_MAX = 12;
-/** Elements from which the pivot is a median of medians, and from which repairs are tried. */
-const LONG_SPAN = 50;
 /**
- * Number of swaps among pivot candidates that indicates a descending span: four medians with three
+ * From this length on, the pivot is a median of medians, and misplaced elements are moved by
+ * insertion.
+ */
+const LONG_RANGE_MIN = 50;
+/**
+ * This many swaps in the choice of a pivot indicate a descending range: four medians, with three
  * swaps each.
  */
 const SWAPS_DESCENDING = 12;
 const REPAIRS_MAX = 5;
 const TWO_64 = 1n << 64n;
-/** Comparisons between two steps, less one: a power of two, less one. */
+/** By default, the sort pauses whenever these bits of its comparison count are zero. */
 const STEP_MASK = 0x7ff;
 
-/** An array, or numbers outside of the garbage-collected heap. */
+/** An array, or a typed array. */
 interface Sortable<Item> {
   readonly length: number;
   [index: number]: Item;
@@ -50,84 +55,112 @@ export function goSort<Item>(items: Item[], less: (a: Item, b: Item) => boolean)
 }
 
 /**
- * The same in steps. The elements must not be changed before the last one.
+ * Like `goSort`, as a cooperative task. The elements must not change until the task has finished.
  *
- * @param isStepOver called after each comparison in a long loop, for comparisons of varying cost;
- *   by default a step has 2,048 of them
+ * @param isPauseDue Decides whether to pause, after each comparison in a long loop. It is for
+ *   comparisons whose cost varies. By default, the task pauses after every 2,048 comparisons.
  */
 export function* goSortInSteps<Item>(
   items: Sortable<Item>,
   less: (a: Item, b: Item) => boolean,
-  isStepOver?: () => boolean,
+  isPauseDue?: () => boolean,
 ): Steps<void> {
   if (items.length > 1) {
-    yield* new Sorter(items, less, isStepOver).sort(0, items.length, bitLength(items.length));
+    yield* new Sorter(items, less, isPauseDue).sort(0, items.length, bitLength(items.length));
   }
 }
 
 interface Pivot {
-  readonly at: number;
-  readonly hint: "ascending" | "descending" | undefined;
+  readonly position: number;
+  /** Whether the elements that were sampled for the pivot are now in ascending order. */
+  readonly seemsAscending: boolean;
+}
+
+interface Partition {
+  /** The position of the pivot. The smaller elements are before it, and all others after it. */
+  readonly pivotPosition: number;
+  /** Whether no element except the pivot had to move. */
+  readonly wasPartitioned: boolean;
 }
 
 class Sorter<Item> {
   readonly #items: Sortable<Item>;
   readonly #less: (a: Item, b: Item) => boolean;
-  /** Comparisons so far in loops over a whole span. */
-  #compared = 0;
-
-  readonly #judge: (() => boolean) | undefined;
+  readonly #customPauseCheck: (() => boolean) | undefined;
+  /** The number of comparisons so far in loops that may be long. */
+  #comparisonCount = 0;
 
   constructor(
     items: Sortable<Item>,
     less: (a: Item, b: Item) => boolean,
-    isStepOver: (() => boolean) | undefined,
+    isPauseDue: (() => boolean) | undefined,
   ) {
     this.#items = items;
     this.#less = less;
-    this.#judge = isStepOver;
+    this.#customPauseCheck = isPauseDue;
   }
 
-  /** @param unbalancedMax unbalanced splits before heap sort is used */
+  /**
+   * Sorts the range `[from, to)`. It is the counterpart of Go's `pdqsort`.
+   *
+   * @param unbalancedMax The number of unbalanced partitions after which heap sort takes over.
+   */
   *sort(from: number, to: number, unbalancedMax: number): Steps<void> {
-    let [low, high, patience] = [from, to, unbalancedMax];
-    let balanced = true;
-    let inOrder = true;
+    let low = from;
+    let high = to;
+    let unbalancedLeft = unbalancedMax;
+    // These two describe the previous partition.
+    let wasBalanced = true;
+    let wasPartitioned = true;
+
     while (high - low > INSERTION_MAX) {
-      if (patience === 0) {
+      if (unbalancedLeft === 0) {
         yield* this.#heapSort(low, high);
         return;
       }
-      if (!balanced) {
+      if (!wasBalanced) {
         this.#breakPattern(low, high);
-        patience--;
+        unbalancedLeft--;
       }
+
       const pivot = yield* this.#choosePivot(low, high);
-      if (balanced && inOrder && pivot.hint !== undefined && (yield* this.#repair(low, high))) {
-        return;
+      if (wasBalanced && wasPartitioned && pivot.seemsAscending) {
+        const isSorted = yield* this.#repair(low, high);
+        if (isSorted) return;
       }
-      if (low > 0 && !this.#isLess(low - 1, pivot.at)) {
-        low = yield* this.#splitEqual(low, high, pivot.at);
+
+      // No element of the range is less than the element before the range. So if the pivot is not
+      // greater than that element, it is a minimum, and its equals need no more sorting.
+      const isPivotMinimum = low > 0 && !this.#isLess(low - 1, pivot.position);
+      if (isPivotMinimum) {
+        low = yield* this.#partitionEqual(low, high, pivot.position);
         continue;
       }
-      const split = yield* this.#split(low, high, pivot.at);
-      inOrder = split.inOrder;
-      const [below, above] = [split.at - low, high - split.at];
-      balanced = Math.min(below, above) >= Math.floor((high - low) / 8);
-      if (below < above) {
-        yield* this.sort(low, split.at, patience);
-        low = split.at + 1;
+
+      const partition = yield* this.#partition(low, high, pivot.position);
+      const middle = partition.pivotPosition;
+      const leftLength = middle - low;
+      const rightLength = high - middle;
+      wasPartitioned = partition.wasPartitioned;
+      wasBalanced = Math.min(leftLength, rightLength) >= Math.floor((high - low) / 8);
+
+      // Recurse into the shorter side, and continue this loop with the longer side.
+      if (leftLength < rightLength) {
+        yield* this.sort(low, middle, unbalancedLeft);
+        low = middle + 1;
       } else {
-        yield* this.sort(split.at + 1, high, patience);
-        high = split.at;
+        yield* this.sort(middle + 1, high, unbalancedLeft);
+        high = middle;
       }
     }
     this.#insertionSort(low, high);
   }
 
-  /** Whether to end the step. Called once for each comparison in a long loop. */
-  get #isStepOver(): boolean {
-    return this.#judge === undefined ? (++this.#compared & STEP_MASK) === 0 : this.#judge();
+  /** Whether the task should pause. Each loop that may be long calls this once for each comparison. */
+  #isPauseDue(): boolean {
+    if (this.#customPauseCheck !== undefined) return this.#customPauseCheck();
+    this.#comparisonCount++;
+    return (this.#comparisonCount & STEP_MASK) === 0;
   }
 
   #isLess(a: number, b: number): boolean {
@@ -140,28 +173,32 @@ class Sorter<Item> {
     this.#items[b] = item;
   }
 
-  /** Moves the element at `at` down while it is less than the one before it, not below `low`. */
-  #sink(at: number, low: number): void {
-    for (let i = at; i > low && this.#isLess(i, i - 1); i--) this.#swap(i, i - 1);
+  /** Moves an element down while it is less than the element before it, but not below `low`. */
+  #moveDown(position: number, low: number): void {
+    for (let i = position; i > low && this.#isLess(i, i - 1); i--) this.#swap(i, i - 1);
   }
 
   #insertionSort(low: number, high: number): void {
-    for (let i = low + 1; i < high; i++) this.#sink(i, low);
+    for (let i = low + 1; i < high; i++) this.#moveDown(i, low);
   }
 
   *#heapSort(low: number, high: number): Steps<void> {
     const size = high - low;
     for (let root = Math.floor((size - 1) / 2); root >= 0; root--) {
       this.#siftDown(low, root, size);
-      if (this.#isStepOver) yield;
+      if (this.#isPauseDue()) yield;
     }
     for (let end = size - 1; end >= 0; end--) {
       this.#swap(low, low + end);
       this.#siftDown(low, 0, end);
-      if (this.#isStepOver) yield;
+      if (this.#isPauseDue()) yield;
     }
   }
 
+  /**
+   * Moves an element down in the max-heap that has `size` elements and begins at `low`. `from` is
+   * the element's position in that heap.
+   */
   #siftDown(low: number, from: number, size: number): void {
     for (let root = from; ;) {
       let child = 2 * root + 1;
@@ -173,25 +210,27 @@ class Sorter<Item> {
     }
   }
 
-  /**
-   * Chooses a pivot, and reverses the span if it seems to be descending. Only a span that then
-   * seems to be ascending has a hint.
-   */
+  /** Chooses a pivot. If the range seems to be descending, it is reversed. */
   *#choosePivot(low: number, high: number): Steps<Pivot> {
     const quarter = Math.floor((high - low) / 4);
     const swaps = { count: 0 };
     let candidates = [low + quarter, low + 2 * quarter, low + 3 * quarter];
-    if (high - low >= LONG_SPAN) {
-      candidates = candidates.map((at) => this.#median([at - 1, at, at + 1], swaps));
+    if (high - low >= LONG_RANGE_MIN) {
+      candidates = candidates.map((center) =>
+        this.#median([center - 1, center, center + 1], swaps),
+      );
     }
-    const at = this.#median(candidates, swaps);
-    if (swaps.count === 0) return { at, hint: "ascending" };
-    if (swaps.count < SWAPS_DESCENDING) return { at, hint: undefined };
+    const position = this.#median(candidates, swaps);
+    if (swaps.count < SWAPS_DESCENDING) return { position, seemsAscending: swaps.count === 0 };
+
     yield* this.#reverse(low, high);
-    return { at: high - 1 - (at - low), hint: "descending" };
+    return { position: high - 1 - (position - low), seemsAscending: true };
   }
 
-  /** Position of the middle one of three; counts the swaps. */
+  /**
+   * Returns the position of the median of three elements. It counts the swaps that would sort the
+   * three, but moves no element.
+   */
   #median(positions: readonly number[], swaps: { count: number }): number {
     let [a, b, c] = positions as [number, number, number];
     if (this.#isLess(b, a)) {
@@ -212,99 +251,120 @@ class Sorter<Item> {
   *#reverse(low: number, high: number): Steps<void> {
     for (let [i, j] = [low, high - 1]; i < j; i++, j--) {
       this.#swap(i, j);
-      if (this.#isStepOver) yield;
+      if (this.#isPauseDue()) yield;
     }
   }
 
-  /** Repairs a few misplaced elements in a long span; returns whether the span is sorted then. */
+  /**
+   * Moves a few misplaced elements of a long range, and returns whether the range is sorted
+   * afterwards. A short range is only checked.
+   */
   *#repair(low: number, high: number): Steps<boolean> {
-    let at = low + 1;
+    let position = low + 1;
     for (let repairs = 0; repairs < REPAIRS_MAX; repairs++) {
-      for (; at < high && !this.#isLess(at, at - 1); at++) if (this.#isStepOver) yield;
-      if (at === high) return true;
-      if (high - low < LONG_SPAN) return false;
-      this.#swap(at, at - 1);
-      // Stops at the beginning of the span, since no element before it is greater.
-      if (at - low >= 2) yield* this.#sinkFar(at - 1);
-      if (high - at >= 2) yield* this.#rise(at + 1, high);
+      while (position < high && !this.#isLess(position, position - 1)) {
+        if (this.#isPauseDue()) yield;
+        position++;
+      }
+      if (position === high) return true;
+      if (high - low < LONG_RANGE_MIN) return false;
+
+      this.#swap(position, position - 1);
+      if (position - low >= 2) yield* this.#moveDownInSteps(position - 1);
+      if (high - position >= 2) yield* this.#moveUpInSteps(position + 1, high);
     }
     return false;
   }
 
-  *#sinkFar(at: number): Steps<void> {
-    for (let i = at; i > 0 && this.#isLess(i, i - 1); i--) {
-      this.#swap(i, i - 1);
-      if (this.#isStepOver) yield;
-    }
-  }
-
-  /** Moves the element before `at` up while the one after it is less. */
-  *#rise(at: number, high: number): Steps<void> {
-    for (let i = at; i < high && this.#isLess(i, i - 1); i++) {
-      this.#swap(i, i - 1);
-      if (this.#isStepOver) yield;
-    }
-  }
-
   /**
-   * Moves elements less than the pivot before it, the others after it. `inOrder` is true if nothing
-   * had to move.
+   * Moves an element down while it is less than the element before it. It stops at the beginning of
+   * the current range at the latest, because no earlier element is greater.
    */
-  *#split(
-    low: number,
-    high: number,
-    pivot: number,
-  ): Steps<{ readonly at: number; readonly inOrder: boolean }> {
-    this.#swap(low, pivot);
-    let [i, j] = [low + 1, high - 1];
-    for (let moved = false; ; moved = true) {
-      for (; i <= j && this.#isLess(i, low); i++) if (this.#isStepOver) yield;
-      for (; i <= j && !this.#isLess(j, low); j--) if (this.#isStepOver) yield;
-      if (i > j) {
-        this.#swap(j, low);
-        return { at: j, inOrder: !moved };
-      }
-      this.#swap(i++, j--);
-      if (this.#isStepOver) yield;
+  *#moveDownInSteps(position: number): Steps<void> {
+    for (let i = position; i > 0 && this.#isLess(i, i - 1); i--) {
+      this.#swap(i, i - 1);
+      if (this.#isPauseDue()) yield;
     }
   }
 
-  /**
-   * For spans without an element less than the pivot: moves those equal to it to the beginning;
-   * returns where the greater ones begin.
-   */
-  *#splitEqual(low: number, high: number, pivot: number): Steps<number> {
+  /** Moves the element before `position` up while the element after it is less. */
+  *#moveUpInSteps(position: number, high: number): Steps<void> {
+    for (let i = position; i < high && this.#isLess(i, i - 1); i++) {
+      this.#swap(i, i - 1);
+      if (this.#isPauseDue()) yield;
+    }
+  }
+
+  /** Moves the elements that are less than the pivot before it, and all other elements after it. */
+  *#partition(low: number, high: number, pivot: number): Steps<Partition> {
+    // The pivot waits at `low` until its position is known.
     this.#swap(low, pivot);
-    let [i, j] = [low + 1, high - 1];
+    let left = low + 1;
+    let right = high - 1;
+    let wasPartitioned = true;
     for (;;) {
-      for (; i <= j && !this.#isLess(low, i); i++) if (this.#isStepOver) yield;
-      for (; i <= j && this.#isLess(low, j); j--) if (this.#isStepOver) yield;
-      if (i > j) return i;
-      this.#swap(i++, j--);
-      if (this.#isStepOver) yield;
+      for (; left <= right && this.#isLess(left, low); left++) {
+        if (this.#isPauseDue()) yield;
+      }
+      for (; left <= right && !this.#isLess(right, low); right--) {
+        if (this.#isPauseDue()) yield;
+      }
+      if (left > right) break;
+
+      this.#swap(left, right);
+      left++;
+      right--;
+      wasPartitioned = false;
+      if (this.#isPauseDue()) yield;
+    }
+    this.#swap(right, low);
+    return { pivotPosition: right, wasPartitioned };
+  }
+
+  /**
+   * Partitions a range in which no element is less than the pivot. The elements that equal the
+   * pivot move to the front. Returns the position of the first greater element.
+   */
+  *#partitionEqual(low: number, high: number, pivot: number): Steps<number> {
+    this.#swap(low, pivot);
+    let left = low + 1;
+    let right = high - 1;
+    for (;;) {
+      for (; left <= right && !this.#isLess(low, left); left++) {
+        if (this.#isPauseDue()) yield;
+      }
+      for (; left <= right && this.#isLess(low, right); right--) {
+        if (this.#isPauseDue()) yield;
+      }
+      if (left > right) return left;
+
+      this.#swap(left, right);
+      left++;
+      right--;
+      if (this.#isPauseDue()) yield;
     }
   }
 
   /**
-   * Swaps three elements in the middle with ones that a shift register, seeded with the length,
-   * selects.
+   * Swaps three elements in the middle of a range with pseudo-random elements. The generator is a
+   * xorshift register, seeded with the length of the range.
    */
   #breakPattern(low: number, high: number): void {
     const length = high - low;
     const modulus = 2 ** bitLength(length);
     let register = BigInt(length);
     const middle = low + Math.floor(length / 4) * 2;
-    for (let at = middle - 1; at <= middle + 1; at++) {
+    for (let position = middle - 1; position <= middle + 1; position++) {
       register ^= (register << 13n) % TWO_64;
       register ^= register >> 7n;
       register ^= (register << 17n) % TWO_64;
       const chosen = Number(register % BigInt(modulus));
-      this.#swap(at, low + (chosen >= length ? chosen - length : chosen));
+      this.#swap(position, low + (chosen >= length ? chosen - length : chosen));
     }
   }
 }
 
-/** Binary digits of a positive integer below 2^32. */
+/** Returns the number of binary digits of a positive integer below 2^32. */
 function bitLength(value: number): number {
   return 32 - Math.clz32(value);
 }

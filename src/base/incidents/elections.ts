@@ -1,125 +1,115 @@
 /**
- * Finds out why the leader has changed, from the records of the members.
+ * Finds the elections in the records of the members, and explains why each former leader lost its
+ * role.
  *
- * Invariant: a cause is named only if the member concerned has recorded it. That others did not
- * hear a member proves nothing about the network.
+ * The explanations are tried in this order:
  *
- * Invariant: a cause comes before its effect. What happened to a member after it had fallen silent
- * explains nothing.
+ * 1. The leader handed its role over.
+ * 2. The leader kept running, but lost its followers.
+ * 3. The leader stalled, or its process ended.
+ * 4. The cause is unknown.
+ *
+ * A wrong cause would send the operator to the wrong place, so two rules hold:
+ *
+ * - A cause is named only if the member concerned has recorded it. If the other members did not
+ *   hear a member, that alone proves nothing about the network.
+ * - A cause comes before its effect. What happened to a member after it had fallen silent explains
+ *   nothing.
  */
 import { groupsOf } from "../majority.ts";
 import { type Reason, reasonOfEnd, reasonOfPartition, reasonOfStall } from "./causes.ts";
-import { eventsOf, isStartOrEnd, type MemberEvent } from "./events.ts";
-import { isWithin, overlapMs, type Records, type Span } from "./records.ts";
+import { eventsOf, isStartOrEnd, type MemberEvent, type TransferReason } from "./events.ts";
+import { isWithin, overlapMs, type Period, type Records } from "./records.ts";
 
-/** A change of the leader, as the best witness saw it. */
+/**
+ * A change of the leader. Several members record it, and this is the `leader` event of the best
+ * witness.
+ */
 export interface Election extends Required<MemberEvent<"leader">> {
-  /** The time around the end of the former leadership. */
-  readonly span: Span;
-  /** The ID of the member that saw it. */
+  /** The period in which causes are searched: two election timeouts before and after `lostAt`. */
+  readonly period: Period;
+  /** The ID of the member whose event this is. */
   readonly witness: string;
 }
 
-/** Followers wait a whole election timeout, of which this share must be explained. */
+// The following shares are fractions of an election timeout.
+
+/**
+ * Followers wait a whole election timeout before they campaign. A stall must cover this share of it
+ * to explain the election.
+ */
 const EXPLAINED_SHARE = 0.7;
-/** The share of an election timeout by which two members may disagree on the time of one event. */
+/** Two members may disagree by this much on the time of one event. */
 const SLACK_SHARE = 0.4;
 /**
- * A silence is dated from the last message, which may precede its cause by this share of an
- * election timeout.
+ * A silence is dated from the last message, which may precede the cause of the silence by this
+ * much.
  */
 const LAST_HEARD_SHARE = 0.25;
 
-/** One election for each term whose leader followed another one. */
+/** Returns one election for each term whose leader followed an earlier leader. */
 export function electionsOf(records: Records): Election[] {
-  const seen = records.all.flatMap((record) =>
+  const sightings = records.all.flatMap((record) =>
     eventsOf(record, "leader")
-      .filter(hasFormer)
+      .filter(hasFormerLeader)
       .map((event) => ({ ...event, witness: record.memberId })),
   );
-  return groupsOf(seen, ({ term }) => term).map((sightings) => {
-    // A member that was cut off learns of an election late, and may have missed others.
-    const best = sightings.toSorted((a, b) => b.formerTerm - a.formerTerm || a.at - b.at)[0]!;
-    return {
-      ...best,
-      span: { at: best.lostAt - 2 * records.electionMs, ms: 4 * records.electionMs },
-    };
+
+  return groupsOf(sightings, ({ term }) => term).map((sightingsOfTerm) => {
+    // A member that was cut off learns of an election late, and may have missed earlier elections.
+    // So the best witness knew the most recent former leader, and saw the election first.
+    const best = sightingsOfTerm.toSorted((a, b) => b.formerTerm - a.formerTerm || a.at - b.at)[0]!;
+    const period = { at: best.lostAt - 2 * records.electionMs, ms: 4 * records.electionMs };
+    return { ...best, period };
   });
 }
 
-const hasFormer = (event: MemberEvent<"leader">): event is Required<MemberEvent<"leader">> =>
-  event.former !== undefined && event.formerTerm !== undefined && event.lostAt !== undefined;
-
-/** For example `m2 replaced m3 as leader.` */
-export function changeText(records: Records, { leader, former }: Election): string {
-  const name = records.nameOf(leader);
-  return leader === former
-    ? `${name} lost its leadership, and was elected again.`
-    : `${name} replaced ${records.nameOf(former)} as leader.`;
+function hasFormerLeader(event: MemberEvent<"leader">): event is Required<MemberEvent<"leader">> {
+  return event.former !== undefined && event.formerTerm !== undefined && event.lostAt !== undefined;
 }
 
+/** Returns the sentence that states the result of an election, such as "m2 replaced m3 as leader." */
+export function changeText(records: Records, { leader, former }: Election): string {
+  const name = records.nameOf(leader);
+  if (leader === former) return `${name} lost its leadership, and was elected again.`;
+  return `${name} replaced ${records.nameOf(former)} as leader.`;
+}
+
+/** Explains why the former leader lost its role. */
 export function reasonOfElection(records: Records, election: Election): Reason {
   return (
     maybeTransfer(records, election) ??
-    maybeCutOff(records, election) ??
-    maybeFellSilent(records, election) ??
-    unknown(records, election)
+    maybeLostFollowers(records, election) ??
+    maybeLeaderFellSilent(records, election) ??
+    unknownReason(records, election)
   );
 }
 
-/** The former leader stalled or ended when the witness ceased to hear it. */
-function maybeFellSilent(records: Records, election: Election): Reason | undefined {
-  const { witness, former, lostAt, span } = election;
-  // After a stall, a follower reads old heartbeats. If their sender had lost another follower, it
-  // may have stepped down long before.
-  const hasLostOther = records
-    .silencesOf(former, span)
-    .some(({ peer, at }) => peer !== witness && at < lostAt - records.electionMs);
-  if (witness !== former && hasJustResumed(records, witness, lostAt) && hasLostOther) {
-    return undefined;
-  }
-  return (
-    maybeStall(records, election, former, EXPLAINED_SHARE, silenceOf(records, election)) ??
-    maybeEnd(records, election)
-  );
-}
-
-/** Whether a stall of a whole election timeout ended at about this time. */
-function hasJustResumed(records: Records, id: string, time: number): boolean {
-  return eventsOf(records.of(id), "stall").some(
-    ({ at, ms }) => ms >= records.electionMs && isWithin(at + ms, around(records, time)),
-  );
-}
-
-/** Why the former leader meant to give up its role, while it still had it. */
-function transfersOf(
-  { all, electionMs }: Records,
-  { formerTerm, span, lostAt, at: electedAt }: Election,
-): string[] {
-  const until = Math.min(lostAt, electedAt) + SLACK_SHARE * electionMs;
-  return all
-    .flatMap((record) => eventsOf(record, "transfer"))
-    .filter(({ term, at }) => term === formerTerm && at >= span.at && at <= until)
-    .map(({ why }) => why);
-}
+// ---- 1. The leader handed its role over ----
 
 function maybeTransfer(records: Records, election: Election): Reason | undefined {
   const member = records.nameOf(election.former);
-  const reasons = transfersOf(records, election);
+  const reasons = transferReasonsOf(records, election);
+
   if (reasons.includes("disk")) {
-    const text = `${member} handed over because its disk was stalled.`;
-    const reason = maybeStall(records, election, election.former, SLACK_SHARE);
-    return reason?.stall === undefined ? { cause: "disk", member, text } : reason;
+    // If the leader has recorded the stall itself, that gives the more exact sentence.
+    const stallReason = maybeStall(records, election, election.former, SLACK_SHARE);
+    if (stallReason?.stall !== undefined) return stallReason;
+    return { cause: "disk", member, text: `${member} handed over because its disk was stalled.` };
   }
   if (reasons.includes("entries")) {
     const text = `The heartbeats of ${member} reached the others, but its entries did not. Check the MTU of the network.`;
     return { cause: "network", member, text };
   }
-  // An intended transfer explains the election only if the successor was told to take over.
-  const hasOwnSighting = eventsOf(records.of(election.leader), "leader").some(
+
+  // A planned transfer explains the election only if the successor was told to take over. If the
+  // successor's record of the election is missing, that cannot be checked.
+  const wasSuccessorTold = reasons.includes("told");
+  const hasSuccessorRecord = eventsOf(records.of(election.leader), "leader").some(
     ({ term }) => term === election.term,
   );
-  if (hasOwnSighting && !reasons.includes("told")) return undefined;
+  if (hasSuccessorRecord && !wasSuccessorTold) return undefined;
+
   if (reasons.includes("stop")) {
     return { cause: "stop", member, text: `${member} handed over before it stopped.` };
   }
@@ -129,162 +119,260 @@ function maybeTransfer(records: Records, election: Election): Reason | undefined
   if (reasons.includes("autopilot")) {
     return { cause: "transfer", member, text: "Autopilot asked for that." };
   }
-  // A leader also hands over when its disk hangs, which is when it cannot record that.
-  const text = `${member} handed over. Its reason is not on record: a stop, a request or a stalled disk.`;
-  return reasons.includes("told") ? { cause: "unknown", member, text } : undefined;
-}
-
-/** The leader ran, but lost its followers: through the network, or through their own faults. */
-function maybeCutOff(records: Records, election: Election): Reason | undefined {
-  const { former, formerTerm, span } = election;
-  const silences = records
-    .silencesOf(former, span)
-    .filter(({ term, at }) => term === formerTerm && at < election.at);
-  // A follower that was lost long before has not ended the leadership.
-  const recent = silences.filter(({ at }) => at >= span.at);
-  const mutual = silences.filter((silence) => records.isMutual(former, silence));
-  if (recent.some((silence) => mutual.includes(silence))) {
-    const others = [...new Set(mutual.map(({ peer }) => records.nameOf(peer)))];
-    const ms = Math.min(...mutual.map((silence) => silence.ms));
-    return reasonOfPartition(
-      records.nameOf(former),
-      others,
-      ms,
-      records.hasDnsFailure(former, mutual),
-    );
+  if (wasSuccessorTold) {
+    // A leader also hands over when its disk hangs, and then it cannot record its reason.
+    const text = `${member} handed over. Its reason is not on record: a stop, a request or a stalled disk.`;
+    return { cause: "unknown", member, text };
   }
+  return undefined;
+}
+
+/**
+ * Returns the reasons of all `transfer` events from the time when the former leader was about to
+ * lose its role.
+ */
+function transferReasonsOf(records: Records, election: Election): TransferReason[] {
+  const { formerTerm, period, lostAt, at: electedAt } = election;
+  const until = Math.min(lostAt, electedAt) + SLACK_SHARE * records.electionMs;
+  return records.all
+    .flatMap((record) => eventsOf(record, "transfer"))
+    .filter(({ term, at }) => term === formerTerm && at >= period.at && at <= until)
+    .map(({ why }) => why);
+}
+
+// ---- 2. The leader kept running, but lost its followers ----
+
+/**
+ * Explains an election by a partition, or by the stall or the end of a follower that the leader
+ * needed for its quorum.
+ */
+function maybeLostFollowers(records: Records, election: Election): Reason | undefined {
+  const { former, formerTerm, period } = election;
+  const leaderName = records.nameOf(former);
+  const silences = records
+    .silencesOf(former, period)
+    .filter(({ term, at }) => term === formerTerm && at < election.at);
+  // A follower that was lost long before the election has not ended the leadership.
+  const recentSilences = silences.filter(({ at }) => at >= period.at);
+
+  // If a follower was running and did not hear the leader either, the network is to blame.
+  const mutualSilences = silences.filter((silence) => records.isMutual(former, silence));
+  if (recentSilences.some((silence) => mutualSilences.includes(silence))) {
+    const peerNames = [...new Set(mutualSilences.map(({ peer }) => records.nameOf(peer)))];
+    const ms = Math.min(...mutualSilences.map((silence) => silence.ms));
+    const hasDnsFailure = records.hasDnsFailure(former, mutualSilences);
+    return reasonOfPartition(leaderName, peerNames, ms, hasDnsFailure);
+  }
+
+  // The loss of a single follower does not explain why another member was elected.
   if (election.leader !== former && silences.length < 2) return undefined;
-  const lost = recent
-    .filter(({ at }) => !wasOverAt(records, election, at))
-    .toSorted((a, b) => b.at - a.at)
-    .flatMap(
-      ({ peer, at }) =>
-        maybeStall(records, election, peer, EXPLAINED_SHARE, onsetAt(records, at)) ??
-        maybeEnd(records, election, peer, at) ??
-        [],
-    )[0];
-  return lost && { ...lost, text: `${records.nameOf(former)} had lost its quorum. ${lost.text}` };
+
+  // Blame the last follower that fell silent while the leader still had its role.
+  const newestFirst = recentSilences
+    .filter(({ at }) => !hadLostLeadership(records, election, at))
+    .toSorted((a, b) => b.at - a.at);
+  for (const { peer, at } of newestFirst) {
+    const reason =
+      maybeStall(records, election, peer, EXPLAINED_SHARE, onsetPeriod(records, at)) ??
+      maybeEnd(records, election, peer, at);
+    if (reason !== undefined) {
+      return { ...reason, text: `${leaderName} had lost its quorum. ${reason.text}` };
+    }
+  }
+  return undefined;
 }
 
-/**
- * The beginning of the former leader's silence. A stall that had ended before it, or began later,
- * has not caused it. Only a follower knows that time.
- */
-function silenceOf(records: Records, { witness, former, lostAt, span }: Election): Span {
-  return witness === former ? { at: span.at, ms: lostAt - span.at } : onsetAt(records, lostAt);
-}
+// ---- 3. The leader stalled, or its process ended ----
 
 /**
- * Whether the former leader had stepped down or lost all other members before this time, by its own
- * record. What began then explains nothing.
+ * Explains an election by a stall or the end of the former leader, at the time when the witness
+ * stopped hearing it.
  */
-function wasOverAt(records: Records, { former, formerTerm }: Election, time: number): boolean {
-  const record = records.of(former);
-  if (record === undefined) return false;
-  const own = eventsOf(record, "leader").find(
-    (each) => each.former === former && each.formerTerm === formerTerm,
-  );
-  if (own?.lostAt !== undefined && own.lostAt < time) return true;
-  const lost = eventsOf(record, "silence").filter(
-    (silence) =>
-      silence.at < time - LAST_HEARD_SHARE * records.electionMs && isWithin(time, silence),
-  );
-  // A record does not say who votes, so only the loss of all proves that of the quorum. A replaced
-  // member keeps its name.
-  const others = Object.values(record.names).filter((name) => name !== record.names[former]);
+function maybeLeaderFellSilent(records: Records, election: Election): Reason | undefined {
+  const { witness, former, lostAt, period } = election;
+
+  // A follower that resumes after a stall reads old heartbeats, so its `lostAt` is too late. If the
+  // leader had also lost another follower, it may have stepped down long before.
+  const hadLostOtherFollower = records
+    .silencesOf(former, period)
+    .some(({ peer, at }) => peer !== witness && at < lostAt - records.electionMs);
+  const hasWitnessJustResumed = witness !== former && hasJustResumed(records, witness, lostAt);
+  if (hasWitnessJustResumed && hadLostOtherFollower) return undefined;
+
   return (
-    others.length > 0 &&
-    others.every((name) => lost.some(({ peer }) => record.names[peer] === name))
+    maybeStall(records, election, former, EXPLAINED_SHARE, leaderSilenceOnset(records, election)) ??
+    maybeEnd(records, election, former, lostAt)
   );
 }
 
-const onsetAt = ({ electionMs }: Records, at: number): Span => ({
-  at,
-  ms: EXPLAINED_SHARE * electionMs,
-});
+/**
+ * Returns the period in which the former leader fell silent. A stall that ended before this period,
+ * or began after it, has not caused the silence.
+ */
+function leaderSilenceOnset(records: Records, election: Election): Period {
+  const { witness, former, lostAt, period } = election;
+  // Only a follower knows when the silence began. The leader only knows when it stepped down.
+  if (witness === former) return { at: period.at, ms: lostAt - period.at };
+  return onsetPeriod(records, lostAt);
+}
 
-/** @param during a period that the stall must reach into */
+// ---- 4. The cause is unknown ----
+
+/** Describes what was observed, without naming a cause. */
+function unknownReason(records: Records, { former, lostAt, period }: Election): Reason {
+  const name = records.nameOf(former);
+  const sentences: string[] = [];
+  if (records.hasRefused(former, slackAround(records, lostAt))) {
+    sentences.push(`${name} refused connections.`);
+  }
+  if (records.silencesOf(former, period).length > 0) {
+    sentences.push(`${name} was running, but heard nothing from a follower.`);
+  }
+  const hasLeaderRecord = records.of(former) !== undefined;
+  sentences.push(hasLeaderRecord ? "The cause is unknown." : records.remarkOn(former, period));
+  return { cause: "unknown", member: null, text: sentences.join(" ") };
+}
+
+// ---- Stalls and ends of a leader or a follower ----
+
+/**
+ * Explains an election by the longest stall of a member that can have caused it.
+ *
+ * @param share The stall must overlap the election's period by more than this share of an election
+ *   timeout. It must also begin at least that long before the new leader was seen.
+ * @param onset A period into which the stall must reach.
+ */
 function maybeStall(
   records: Records,
   election: Election,
-  id: string,
+  memberId: string,
   share: number,
-  during = election.span,
+  onset = election.period,
 ): Reason | undefined {
-  const { span, former, formerTerm, at: electedAt } = election;
-  // After a restart, the former leader had no leadership to lose.
-  const restart = eventsOf(records.of(id), "start").find(
-    ({ term, at }) => id === former && term >= formerTerm && at >= span.at,
-  );
-  const [longest] = eventsOf(records.of(id), "stall")
-    .filter((stall) => id !== former || !wasOverAt(records, election, stall.at))
-    .filter((stall) => restart === undefined || stall.at < restart.at)
-    .filter(
-      (stall) => stall.term <= formerTerm && overlapMs(stall, span) > share * records.electionMs,
-    )
-    .filter(
-      (stall) => overlapMs(stall, during) > 0 && stall.at < electedAt - share * records.electionMs,
-    )
-    .toSorted((a, b) => b.ms - a.ms);
-  // The member is known, but the recorded cause may have begun after the election. That cause keeps
-  // a sentence of its own.
-  if (longest?.isMixed === true) {
-    return reasonOfStall(records.nameOf(id), {
+  const { period, former, formerTerm, at: electedAt } = election;
+  const requiredMs = share * records.electionMs;
+
+  const stalls = eventsOf(records.of(memberId), "stall").filter((stall) => {
+    const isTooLate = memberId === former && isAfterLeadership(records, election, stall);
+    const beganInTime = stall.term <= formerTerm && stall.at < electedAt - requiredMs;
+    const isLongEnough = overlapMs(stall, period) > requiredMs;
+    return !isTooLate && beganInTime && isLongEnough && overlapMs(stall, onset) > 0;
+  });
+  const [longest] = stalls.toSorted((a, b) => b.ms - a.ms);
+  if (longest === undefined) return undefined;
+
+  const name = records.nameOf(memberId);
+  if (longest.isMixed === true) {
+    // The member is to blame, but the recorded cause may have begun after the election. So the
+    // election names no cause, and the stall keeps an incident of its own.
+    return reasonOfStall(name, {
       ...longest,
       cause: "unknown",
       client: undefined,
       lackedCpu: undefined,
     });
   }
-  return longest && { ...reasonOfStall(records.nameOf(id), longest), stall: longest };
+  return { ...reasonOfStall(name, longest), stall: longest };
 }
 
-const around = ({ electionMs }: Records, at: number): Span => ({
-  at: at - SLACK_SHARE * electionMs,
-  ms: 2 * SLACK_SHARE * electionMs,
-});
+/**
+ * Whether a stall of the former leader began when it had no leadership to lose, because it had
+ * already lost it, or had restarted.
+ */
+function isAfterLeadership(
+  records: Records,
+  election: Election,
+  stall: MemberEvent<"stall">,
+): boolean {
+  const { former, formerTerm, period } = election;
+  if (hadLostLeadership(records, election, stall.at)) return true;
+  const restart = eventsOf(records.of(former), "start").find(
+    ({ term, at }) => term >= formerTerm && at >= period.at,
+  );
+  return restart !== undefined && stall.at >= restart.at;
+}
 
-/** Returns a reason if the member fell silent because its process ended. */
+/**
+ * Explains an election by the end of a member's process, if that is why the member fell silent at
+ * `silentAt`.
+ */
 function maybeEnd(
   records: Records,
   election: Election,
-  id = election.former,
-  silentAt = election.lostAt,
+  memberId: string,
+  silentAt: number,
 ): Reason | undefined {
-  const [member, onset] = [records.nameOf(id), around(records, silentAt)];
-  const later = records.of(id)?.events.filter(({ at }) => at >= onset.at) ?? [];
-  const next = later.find((event) => isStartOrEnd(event) || !isWithin(event.at, onset));
+  const member = records.nameOf(memberId);
+  const onset = slackAround(records, silentAt);
+
+  // Find what the member did next. During the onset, only a start or an end counts.
+  const laterEvents = records.of(memberId)?.events.filter(({ at }) => at >= onset.at) ?? [];
+  const next = laterEvents.find((event) => isStartOrEnd(event) || !isWithin(event.at, onset));
+
+  // The member has recorded its end.
   if (next?.kind === "stop" || next?.kind === "exit") {
-    // An election can take less time than the clocks disagree by. Then only a closed port shows
-    // that the end came first.
-    const isEarlier =
-      next.at <= election.at || (next.term <= election.formerTerm && records.hasRefused(id, onset));
-    // After a long stall, the others had given their leader up already.
-    const isLate =
-      id === election.former &&
-      (hasJustResumed(records, id, next.at) || wasOverAt(records, election, next.at));
-    return isEarlier && !isLate && isWithin(next.at, onset) ? reasonOfEnd(member, next) : undefined;
+    if (!isWithin(next.at, onset)) return undefined;
+    // The clocks can disagree by more than an election takes. Then only a closed port shows that
+    // the end came first.
+    const endedBeforeElection =
+      next.at <= election.at ||
+      (next.term <= election.formerTerm && records.hasRefused(memberId, onset));
+    // If the leader ended after a long stall, its followers had already given up on it.
+    const endedAfterLeadership =
+      memberId === election.former &&
+      (hasJustResumed(records, memberId, next.at) || hadLostLeadership(records, election, next.at));
+    return endedBeforeElection && !endedAfterLeadership ? reasonOfEnd(member, next) : undefined;
   }
-  // With a later term, the member has run again meanwhile, and its record of that is lost.
-  if (next?.kind !== "start" || !next.isUnclean || next.term > election.formerTerm) {
-    return undefined;
+
+  // Otherwise only a start after a crash shows an end. If that start has a later term, the member
+  // has run again in between, and its record of that run is lost.
+  const hasCrashed = next?.kind === "start" && next.isUnclean && next.term <= election.formerTerm;
+  if (!hasCrashed) return undefined;
+  if (records.hasRefused(memberId, onset)) {
+    return reasonOfEnd(member, records.endBefore(memberId, next));
   }
-  if (records.hasRefused(id, onset)) return reasonOfEnd(member, records.endBefore(id, next));
   const text = `${member} fell silent, and did not stop cleanly. The cause is unknown: it hung until it was killed, or its machine failed.`;
   return { cause: "unknown", member, text };
 }
 
-/** The reason for an election whose cause is unknown: it only describes what was observed. */
-function unknown(records: Records, { former, lostAt, span }: Election): Reason {
-  const name = records.nameOf(former);
-  const seen = [
-    ...(records.hasRefused(former, around(records, lostAt))
-      ? [`${name} refused connections.`]
-      : []),
-    ...(records.silencesOf(former, span).length > 0
-      ? [`${name} was running, but heard nothing from a follower.`]
-      : []),
-    records.of(former) === undefined ? records.remarkOn(former, span) : "The cause is unknown.",
-  ];
-  return { cause: "unknown", member: null, text: seen.join(" ") };
+/**
+ * Whether the former leader's own record shows that it had stepped down, or had lost all other
+ * members, before a time. What began after that explains nothing.
+ */
+function hadLostLeadership(records: Records, election: Election, time: number): boolean {
+  const { former, formerTerm } = election;
+  const record = records.of(former);
+  if (record === undefined) return false;
+
+  const ownSighting = eventsOf(record, "leader").find(
+    (event) => event.former === former && event.formerTerm === formerTerm,
+  );
+  if (ownSighting?.lostAt !== undefined && ownSighting.lostAt < time) return true;
+
+  // A record does not say which members vote, so only the loss of all members proves the loss of
+  // the quorum. Members are compared by name, because a replaced member keeps its name.
+  const ongoingSilences = eventsOf(record, "silence").filter(
+    (silence) =>
+      silence.at < time - LAST_HEARD_SHARE * records.electionMs && isWithin(time, silence),
+  );
+  const silentNames = new Set(ongoingSilences.map(({ peer }) => record.names[peer]));
+  const peerNames = Object.values(record.names).filter((name) => name !== record.names[former]);
+  return peerNames.length > 0 && peerNames.every((name) => silentNames.has(name));
+}
+
+/** Whether a member had a stall of at least an election timeout that ended at about this time. */
+function hasJustResumed(records: Records, memberId: string, time: number): boolean {
+  return eventsOf(records.of(memberId), "stall").some(
+    ({ at, ms }) => ms >= records.electionMs && isWithin(at + ms, slackAround(records, time)),
+  );
+}
+
+/** Returns the first part of a silence that begins at `silentAt`. */
+function onsetPeriod({ electionMs }: Records, silentAt: number): Period {
+  return { at: silentAt, ms: EXPLAINED_SHARE * electionMs };
+}
+
+/** Returns the period in which another member may have recorded an event of this time. */
+function slackAround({ electionMs }: Records, time: number): Period {
+  return { at: time - SLACK_SHARE * electionMs, ms: 2 * SLACK_SHARE * electionMs };
 }

@@ -1,20 +1,33 @@
-/** Answers questions on the records of several members, whose times are by one clock. */
+/**
+ * Queries on the event records of several members. The times of all records must be by the same
+ * clock.
+ */
 import { type EventRecord, eventsOf, isStartOrEnd, type MemberEvent } from "./events.ts";
 
-/** A period of time, in milliseconds. */
-export interface Span {
+/**
+ * A period of time, which begins at `at` and lasts `ms`. The events of stalls and silences are
+ * periods, too.
+ */
+export interface Period {
   readonly at: number;
   readonly ms: number;
 }
 
-/** How long two periods overlap; negative if they are apart. */
-export const overlapMs = (a: Span, b: Span): number =>
-  Math.min(a.at + a.ms, b.at + b.ms) - Math.max(a.at, b.at);
+/** Returns how long two periods overlap. The result is negative if there is a gap between them. */
+export function overlapMs(a: Period, b: Period): number {
+  return Math.min(a.at + a.ms, b.at + b.ms) - Math.max(a.at, b.at);
+}
 
-export const isWithin = (time: number, { at, ms }: Span): boolean => time >= at && time <= at + ms;
+/** Whether a time lies in a period, including both of its ends. */
+export function isWithin(time: number, { at, ms }: Period): boolean {
+  return time >= at && time <= at + ms;
+}
 
-/** Explains the replacement of a leader that has no record of events, such as an etcd member. */
-export type Remark = (id: string, around: Span) => string | undefined;
+/**
+ * Returns a sentence on why a leader was replaced that has no record of events, such as an etcd
+ * member. `around` is the period around the election.
+ */
+export type Remark = (memberId: string, around: Period) => string | undefined;
 
 export class Records {
   readonly all: readonly EventRecord[];
@@ -29,96 +42,116 @@ export class Records {
   }
 
   /**
-   * A member that was replaced has a new ID, and keeps the events of the old one only if its
-   * process ran on.
+   * Returns the record of a member, if it is available. A member that was replaced has a new ID.
+   * Its record has the events from under its old ID only if its process kept running.
    */
-  of(id: string): EventRecord | undefined {
-    return this.all.find(({ memberId }) => memberId === id);
+  of(memberId: string): EventRecord | undefined {
+    return this.all.find((record) => record.memberId === memberId);
   }
 
-  /** The member's name, or its ID if no name is known. */
-  nameOf(id: string): string {
+  /** Returns the name of a member, or its ID if no record has a name for it. */
+  nameOf(memberId: string): string {
+    for (const { names } of this.all) {
+      if (Object.hasOwn(names, memberId) && names[memberId] !== "") return names[memberId]!;
+    }
+    return memberId;
+  }
+
+  /** Returns the sentence that takes the place of a cause if the former leader has no record. */
+  remarkOn(memberId: string, around: Period): string {
     return (
-      this.all.map(({ names }) => (Object.hasOwn(names, id) ? names[id] : "")).find(Boolean) ?? id
+      this.#remark?.(memberId, around) ??
+      `Without the events of ${this.nameOf(memberId)}, the cause is unknown.`
     );
-  }
-
-  remarkOn(id: string, around: Span): string {
-    return (
-      this.#remark?.(id, around) ??
-      `Without the events of ${this.nameOf(id)}, the cause is unknown.`
-    );
-  }
-
-  /** How the run before a start has ended; undefined if it has recorded no end. */
-  endBefore(id: string, start: MemberEvent): MemberEvent<"stop" | "exit"> | undefined {
-    const last = this.#before(id, start);
-    return last?.kind === "start" ? undefined : last;
   }
 
   /**
-   * Whether the run before this start ended before it served. In that phase, a stop and a kill
-   * leave the same record.
+   * Returns the event that ended the run before a start, or undefined if that run has recorded no
+   * end.
    */
-  followsWaitingRun(id: string, start: MemberEvent): boolean {
-    const last = this.#before(id, start);
-    return last?.kind === "start" && last.isWaiting === true;
+  endBefore(memberId: string, start: MemberEvent): MemberEvent<"stop" | "exit"> | undefined {
+    const previous = this.#previousStartOrEnd(memberId, start);
+    return previous?.kind === "start" ? undefined : previous;
   }
 
-  #before(id: string, start: MemberEvent): MemberEvent<"start" | "stop" | "exit"> | undefined {
-    const { events } = this.of(id)!;
+  /**
+   * Whether the run before a start ended before it served. In that phase, a stop and a kill leave
+   * the same record.
+   */
+  followsWaitingRun(memberId: string, start: MemberEvent): boolean {
+    const previous = this.#previousStartOrEnd(memberId, start);
+    return previous?.kind === "start" && previous.isWaiting === true;
+  }
+
+  #previousStartOrEnd(
+    memberId: string,
+    start: MemberEvent,
+  ): MemberEvent<"start" | "stop" | "exit"> | undefined {
+    const { events } = this.of(memberId)!;
     return events.slice(0, Math.max(0, events.indexOf(start))).findLast(isStartOrEnd);
   }
 
-  /** The silences that the member recorded in this period, except while it was stalled itself. */
-  silencesOf(id: string, span: Span): MemberEvent<"silence">[] {
-    return eventsOf(this.of(id), "silence").filter(
-      (each) => overlapMs(each, span) > 0 && !this.wasStalled(id, each),
+  /**
+   * Returns the silences that a member has recorded in a period, except those during which it was
+   * stalled itself.
+   */
+  silencesOf(memberId: string, period: Period): MemberEvent<"silence">[] {
+    return eventsOf(this.of(memberId), "silence").filter(
+      (silence) => overlapMs(silence, period) > 0 && !this.wasStalled(memberId, silence),
     );
-  }
-
-  /** Whether the member was stalled for most of the first two election timeouts of a silence. */
-  wasStalled(id: string, { at, ms }: Span): boolean {
-    const start = { at, ms: Math.min(ms, 2 * this.electionMs) };
-    const stalledMs = eventsOf(this.of(id), "stall").reduce(
-      (sum, each) => sum + Math.max(0, overlapMs(each, start)),
-      0,
-    );
-    return stalledMs > start.ms / 2;
-  }
-
-  /** Whether the silent peer was running, and did not hear this member either. */
-  isMutual(id: string, silence: MemberEvent<"silence">): boolean {
-    return this.#answersTo(id, silence).length > 0;
-  }
-
-  /** Whether either side of a mutual silence found no address for the other. */
-  hasDnsFailure(id: string, silences: readonly MemberEvent<"silence">[]): boolean {
-    return silences
-      .flatMap((each) => [each, ...this.#answersTo(id, each)])
-      .some(({ failure }) => failure === "dns");
-  }
-
-  /** Whether the member fell silent in this period, and another member found its port closed. */
-  hasRefused(id: string, span: Span): boolean {
-    return this.all
-      .flatMap((record) => eventsOf(record, "silence"))
-      .some((each) => each.peer === id && each.failure === "refused" && isWithin(each.at, span));
   }
 
   /**
-   * The peer's records of the same silence: they begin within an election timeout of it, in the
-   * same term, and overlap it.
+   * Whether a member was stalled for most of the beginning of a silence, which is its first two
+   * election timeouts.
    */
-  #answersTo(id: string, silence: MemberEvent<"silence">): MemberEvent<"silence">[] {
+  wasStalled(memberId: string, { at, ms }: Period): boolean {
+    const beginning = { at, ms: Math.min(ms, 2 * this.electionMs) };
+    const stalledMs = eventsOf(this.of(memberId), "stall").reduce(
+      (totalMs, stall) => totalMs + Math.max(0, overlapMs(stall, beginning)),
+      0,
+    );
+    return stalledMs > beginning.ms / 2;
+  }
+
+  /** Whether the peer of a member's silence was running, and did not hear that member either. */
+  isMutual(memberId: string, silence: MemberEvent<"silence">): boolean {
+    return this.#peerSilencesOf(memberId, silence).length > 0;
+  }
+
+  /** Whether either side of one of these silences found no address for the other side. */
+  hasDnsFailure(memberId: string, silences: readonly MemberEvent<"silence">[]): boolean {
+    return silences
+      .flatMap((silence) => [silence, ...this.#peerSilencesOf(memberId, silence)])
+      .some(({ failure }) => failure === "dns");
+  }
+
+  /** Whether a member fell silent in a period, and another member found its port closed. */
+  hasRefused(memberId: string, period: Period): boolean {
+    return this.all
+      .flatMap((record) => eventsOf(record, "silence"))
+      .some(
+        (silence) =>
+          silence.peer === memberId &&
+          silence.failure === "refused" &&
+          isWithin(silence.at, period),
+      );
+  }
+
+  /**
+   * Returns the events in which the peer has recorded the same silence. Such an event begins within
+   * an election timeout of the silence, has the same term, and overlaps the silence by more than a
+   * third of an election timeout.
+   */
+  #peerSilencesOf(memberId: string, silence: MemberEvent<"silence">): MemberEvent<"silence">[] {
     const { peer, at, term } = silence;
     const around = { at: at - this.electionMs, ms: 2 * this.electionMs };
     return this.silencesOf(peer, around).filter(
-      (each) =>
-        each.peer === id &&
-        each.at >= around.at &&
-        each.term === term &&
-        overlapMs(each, silence) > this.electionMs / 3,
+      (other) =>
+        other.peer === memberId &&
+        other.at >= around.at &&
+        other.term === term &&
+        overlapMs(other, silence) > this.electionMs / 3,
     );
   }
 }

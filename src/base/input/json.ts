@@ -1,9 +1,13 @@
 /**
- * Checks JSON from files, members and proxies: strictly with readers, or field by field where a
- * missing one has a default.
+ * Validates JSON that comes from files, members and proxies. There are two ways:
+ *
+ * - A `Reader` checks a value strictly. Readers are combined like a schema, as in `object({ name:
+ *   text, sizes: list(count) })`.
+ * - `fieldsOf` and `textOf` never fail. They are for callers that have a default for each missing
+ *   field.
  */
 
-/** Undefined for a text that is not JSON. */
+/** Parses JSON. Returns undefined if the text is not JSON. */
 export function maybeJson(json: string): unknown {
   try {
     return JSON.parse(json);
@@ -12,91 +16,119 @@ export function maybeJson(json: string): unknown {
   }
 }
 
-/** False for null and for lists. */
-export const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === "object" && value !== null && !Array.isArray(value);
-/** Anything but an object has no fields. */
-export const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> =>
-  isObject(value) ? value : {};
-export const textOf = (value: unknown): string | null => (typeof value === "string" ? value : null);
+/** Whether a value is a JSON object, and so neither null nor an array. */
+export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
 
-/** Checks and converts a JSON value. Call it through `readJson` or `fits`. */
-export type Reader<Value> = (value: unknown, where: string) => Value;
+/** Returns the fields of a JSON object. Any other value has no fields. */
+export function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
+  return isObject(value) ? value : {};
+}
 
-class Mismatch extends Error {}
-
-function malformed(where: string, expected: string): never {
-  throw new Mismatch(`${where} is not ${expected}`);
+/** Returns a value if it is a string, and otherwise null. */
+export function textOf(value: unknown): string | null {
+  return typeof value === "string" ? value : null;
 }
 
 /**
- * @param errorOf makes the error to throw, from a clause that names the field and never shows its
- *   value
+ * Checks and converts a JSON value, and throws if the value is invalid. `where` names the value in
+ * the error. Call a reader through `readJson` or `fits`, which handle that error.
+ */
+export type Reader<Value> = (value: unknown, where: string) => Value;
+
+/** A reader throws this for an invalid value. */
+class MismatchError extends Error {}
+
+function throwMismatch(where: string, expected: string): never {
+  throw new MismatchError(`${where} is not ${expected}`);
+}
+
+/**
+ * Parses a JSON text, and passes the value to a reader.
+ *
+ * @param errorOf Creates the error to throw for invalid input. It gets a clause that names the
+ *   field, and never shows the field's value.
  */
 export function readJson<Value>(
   json: string,
   read: Reader<Value>,
   where: string,
-  errorOf: (why: string) => Error,
+  errorOf: (reason: string) => Error,
 ): Value {
   try {
     const value = maybeJson(json);
-    return value === undefined ? malformed("the message", "JSON") : read(value, where);
+    if (value === undefined) throwMismatch("the message", "JSON");
+    return read(value, where);
   } catch (error) {
-    throw error instanceof Mismatch ? errorOf(error.message) : error;
+    throw error instanceof MismatchError ? errorOf(error.message) : error;
   }
 }
 
-/** Whether the reader accepts the value, for callers that keep it with its unknown fields. */
+/**
+ * Whether a reader accepts a value. It is for callers that keep the original value, with its
+ * unknown fields.
+ */
 export function fits(read: Reader<unknown>, value: unknown): boolean {
   try {
     read(value, "the value");
     return true;
   } catch (error) {
-    if (error instanceof Mismatch) return false;
+    if (error instanceof MismatchError) return false;
     throw error;
   }
 }
 
-/** Accepts only those values of `read` that pass the test. */
-export function only<Value>(read: Reader<Value>, test: (value: Value) => boolean): Reader<Value> {
+/** Returns a reader that also requires the result of `read` to pass a test. */
+export function only<Value>(
+  read: Reader<Value>,
+  isValid: (value: Value) => boolean,
+): Reader<Value> {
   return (value, where) => {
     const found = read(value, where);
-    return test(found) ? found : malformed(where, "valid");
+    return isValid(found) ? found : throwMismatch(where, "valid");
   };
 }
 
 export const text: Reader<string> = (value, where) =>
-  typeof value === "string" ? value : malformed(where, "a string");
+  typeof value === "string" ? value : throwMismatch(where, "a string");
+
 export const flag: Reader<boolean> = (value, where) =>
-  typeof value === "boolean" ? value : malformed(where, "true or false");
+  typeof value === "boolean" ? value : throwMismatch(where, "true or false");
+
+/** Reads a safe integer that is not negative. */
 export const count: Reader<number> = (value, where) =>
   typeof value === "number" && Number.isSafeInteger(value) && value >= 0
     ? value
-    : malformed(where, "a whole number");
+    : throwMismatch(where, "a whole number");
+
+/** Reads a 64-bit ID, which JSON has as lower-case hexadecimal digits. */
 export const id: Reader<bigint> = (value, where) =>
   typeof value === "string" && /^[0-9a-f]{1,16}$/.test(value)
     ? BigInt(`0x${value}`)
-    : malformed(where, "an ID");
+    : throwMismatch(where, "an ID");
 
-/** An ID that stays a string. */
+/** Like `id`, but it returns the hexadecimal digits, without leading zeros. */
 export const idText: Reader<string> = (value, where) => id(value, where).toString(16);
 
+/** Returns a reader that also accepts a missing value. */
 export function optional<Value>(read: Reader<Value>): Reader<Value | undefined> {
   return (value, where) => (value === undefined ? undefined : read(value, where));
 }
 
+/** Returns a reader for an array whose items all pass `read`. */
 export function list<Value>(read: Reader<Value>): Reader<Value[]> {
   return (value, where) =>
-    Array.isArray(value) ? value.map((item) => read(item, where)) : malformed(where, "a list");
+    Array.isArray(value) ? value.map((item) => read(item, where)) : throwMismatch(where, "a list");
 }
 
+/** Returns a reader for an object, given a reader for each field. Unknown fields are dropped. */
 export function object<Value>(fields: {
   readonly [Name in keyof Value]-?: Reader<Value[Name]>;
 }): Reader<Value> {
   const readers = Object.entries<Reader<unknown>>(fields);
   return (value, where) => {
-    if (typeof value !== "object" || value === null) return malformed(where, "an object");
+    if (typeof value !== "object" || value === null) return throwMismatch(where, "an object");
     const result: Record<string, unknown> = {};
     for (const [name, read] of readers) result[name] = read(Reflect.get(value, name), name);
     return result as Value;

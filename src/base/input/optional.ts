@@ -1,6 +1,6 @@
 /**
- * Options that are `undefined` count as left out, so that a program can pass on a value that it may
- * not have.
+ * Helpers for options objects. An option that is `undefined` counts as left out, so that a program
+ * can pass on a value that it may not have.
  */
 
 /** Like `Partial`, but it also accepts `undefined` under `exactOptionalPropertyTypes`. */
@@ -9,7 +9,10 @@ export type Optional<Options> = { [Name in keyof Options]?: Options[Name] | unde
 /** Like `Required`, but it also removes `undefined`. */
 export type Complete<Options> = { [Name in keyof Options]-?: Exclude<Options[Name], undefined> };
 
-/** The options that have a value. Spread these over defaults, which an `undefined` would replace. */
+/**
+ * Returns the options that have a value. Spread the result over the defaults, because an
+ * `undefined` option would replace its default.
+ */
 export function withoutUndefined<Options extends object>(
   options: Options | undefined,
 ): Partial<Complete<Options>> {

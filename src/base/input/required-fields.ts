@@ -4,8 +4,10 @@
  */
 
 /**
- * @param description the function and its argument, such as `openBolt: the platform`
- * @throws TypeError that names each missing field
+ * Checks that an object has all the named fields.
+ *
+ * @param description Names the function and its argument, such as `openBolt: the platform`.
+ * @throws TypeError that names each missing field.
  */
 export function requireFields<Given extends object>(
   description: string,

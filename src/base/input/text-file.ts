@@ -1,15 +1,19 @@
 /**
- * Decodes the text files that people write. A file is UTF-8, unless it has the byte-order mark of
- * UTF-16, which PowerShell's `>` writes. Nothing is guessed or repaired.
+ * Decodes the text files that people write. A file is UTF-8, unless it begins with the byte-order
+ * mark of UTF-16, which PowerShell's `>` writes. The encoding is never guessed, and invalid content
+ * is never repaired.
  */
 
 /** The content of a text file. */
-export interface TextFile {
-  /** Without the byte-order mark, and with the line ends of the file. Invalid bytes are U+FFFD. */
+interface TextFile {
+  /**
+   * The text, without the byte-order mark. Line ends are unchanged, and invalid bytes are replaced
+   * with U+FFFD.
+   */
   readonly text: string;
   /**
-   * Set if the file is no valid text. It continues a sentence that begins with the file's name, and
-   * shows no content.
+   * Why the file is not valid text, or undefined if it is valid. This continues a sentence that
+   * begins with the file's name, and never shows the file's content.
    */
   readonly fault: string | undefined;
 }
@@ -17,8 +21,8 @@ export interface TextFile {
 type Encoding = "UTF-8" | "UTF-16LE" | "UTF-16BE";
 
 /**
- * The one decoder of files. Where each character counts, as in YAML and JSON, the caller rejects a
- * file with a `fault`.
+ * Decodes a text file. All of Walnut uses this function for that. Where each character counts, as
+ * in YAML and JSON, the caller must reject a file that has a `fault`.
  */
 export function decodeTextFile(bytes: Uint8Array): TextFile {
   const encoding = encodingOf(bytes);
@@ -29,23 +33,24 @@ export function decodeTextFile(bytes: Uint8Array): TextFile {
       fault: `has a zero byte in line ${lineOf(text, "\0")} (is it UTF-16 without a byte-order mark?)`,
     };
   }
-  // The file itself may contain U+FFFD.
+
+  // U+FFFD alone proves nothing, because a valid file may contain that character.
   if (!text.includes("\ufffd") || isValid(bytes, encoding)) return { text, fault: undefined };
   return { text, fault: `is not ${encoding} in line ${lineOf(text, "\ufffd")}` };
 }
 
 /**
- * The text of a file of lines, which end with LF or CR LF. Invalid bytes do no harm in a comment,
- * so the caller's parser judges them.
+ * Decodes a file of lines that end with LF or CR LF. Invalid bytes are not rejected here. They do
+ * no harm in a comment, so the caller's parser judges them.
  *
- * @param refuse throws the caller's error; `why` continues a sentence that begins with the file's
- *   name
+ * @param reject Throws the caller's error. `reason` continues a sentence that begins with the
+ *   file's name.
  */
-export function textOfFile(bytes: Uint8Array, refuse: (why: string) => never): string {
+export function textOfFile(bytes: Uint8Array, reject: (reason: string) => never): string {
   const { text, fault } = decodeTextFile(bytes);
   // Programs in C may write a zero byte after the text.
-  if (/\0[^\0]/.test(text)) refuse(`${fault}: save it as UTF-8`);
-  if (/\r[^\r\n]/.test(text)) refuse("has lines that end with CR alone: save it with LF");
+  if (/\0[^\0]/.test(text)) reject(`${fault}: save it as UTF-8`);
+  if (/\r[^\r\n]/.test(text)) reject("has lines that end with CR alone: save it with LF");
   return text;
 }
 
@@ -59,11 +64,12 @@ function isValid(bytes: Uint8Array, encoding: Encoding): boolean {
     new TextDecoder(encoding, { fatal: true }).decode(bytes);
     return true;
   } catch {
-    return false; // its error does not say where
+    // The error is of no use, because it does not say where the invalid bytes are.
+    return false;
   }
 }
 
-/** The number of the first line with a character. */
+/** Returns the number of the first line that contains a character, counted from 1. */
 export function lineOf(text: string, character: string): number {
   return text.slice(0, text.indexOf(character)).split("\n").length;
 }

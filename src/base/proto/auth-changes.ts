@@ -1,4 +1,7 @@
-/** The fields of `InternalRaftRequest` that write to users and roles, or switch authentication. */
+/**
+ * The fields of `InternalRaftRequest` whose requests change users or roles, or turn authentication
+ * on or off.
+ */
 export const AUTH_CHANGES = [
   "authEnable",
   "authDisable",

@@ -1,61 +1,71 @@
 /**
- * The reader and writer for the generated codecs (`generated/`), used instead of the generator's
- * own.
+ * The reader and the writer that the generated codecs (`generated/`) use instead of those of the
+ * generator's library. The names of the methods are those that the generated code calls.
  *
- * They read and write 64-bit fields that are `number` in memory without a `bigint`, and share empty
- * byte arrays. The reader is as strict as Go's: it rejects a known field with the wrong wire type,
- * the end of a group, field number 0 and a message that exceeds its length, which the generator's
- * reader ignores. Distinguishing the two kinds of log entries in 3.5 depends on that.
+ * These classes differ from the library's in two ways:
  *
- * Invariants:
+ * - They are faster. A 64-bit field that is a `number` in memory needs no `bigint`, and all empty
+ *   byte arrays are one shared array.
+ * - The reader is as strict as Go's. It rejects a known field with the wrong wire type, the end of
+ *   a group, field number 0, and a message that exceeds its length. Telling the two kinds of 3.5's
+ *   log entries apart depends on that (`raft-request.ts`).
  *
- * - Decoded bytes are views of the input.
- * - A 64-bit integer outside `[-(2^53-1), 2^53-1]` in a `number` field is changed to the nearest
- *   end of that range. No revision, index or count is that large, so the request still refers to
- *   something beyond all existing data. Data from a disk is read with stricter codecs (`fast/`,
- *   `wal.ts`, `raft.ts`), which throw.
+ * Decoded bytes are views of the input.
+ *
+ * A 64-bit integer outside `[-(2^53-1), 2^53-1]` in a `number` field becomes the nearest end of
+ * that range. No revision, index or count is that large, so the request still refers to something
+ * beyond all existing data. Data from a disk is read with stricter codecs, which throw instead
+ * (`fast/`, `wal.ts`, `raft.ts`).
  */
 import { Arena } from "../collections/arena.ts";
-import { checkBytes, EMPTY_BYTES, plainView, tagOfVarint, WireError } from "../binary/bytes.ts";
+import { checkBytes, EMPTY_BYTES, plainView } from "../binary/bytes.ts";
+import { tagOfVarint, WireError, WireType } from "../binary/wire.ts";
 import { exactBigint, exactNumber } from "../input/exact-integers.ts";
 import { TXN_LEVELS_MAX } from "../limits.ts";
 import { latin1FromBytes, textFromUtf8, utf8FromText } from "../binary/text.ts";
 import { bigintOf, requestIdOf } from "./request-id.ts";
 
-/** Limit of nested messages. A nested transaction needs two levels, and its log entry some more. */
+/**
+ * The maximum nesting of messages. Each nested transaction needs two levels, and its log entry
+ * needs a few more.
+ */
 export const DEPTH_MAX = 2 * TXN_LEVELS_MAX + 10;
 
 /**
- * A buffer up to this size is reused for the next writer: larger ones are rare, and would never be
- * released.
+ * A buffer of up to this size is kept for the next writer. A larger buffer is rarely needed, and
+ * would never be released.
  */
 const KEPT_BYTES_MAX = 65_536;
 
 /**
- * Room for the fields and lengths after a large value, so that they do not make the buffer grow
- * again.
+ * Free space that a writer leaves after a large value, so that the following fields and lengths do
+ * not make the buffer grow again.
  */
-const SPARE_BYTES = 512;
+const TAIL_BYTES = 512;
 
 const TWO_32 = 0x1_0000_0000;
 
-/**
- * The tag of the highest field number that fits into 32 bits, without a wire type. No message has
- * this field.
- */
-const LAST_FIELD_TAG = 0xffff_fff8;
+/** The highest tag that fits into 32 bits, without its wire type. No message has this field. */
+const UNKNOWN_FIELD_TAG = 0xffff_fff8;
 
+/** The buffer of the last finished writer, which the next writer takes over. */
 let keptBuffer: Uint8Array | undefined;
 
-/** Memory for the results of writers: log entries and responses of the same moment. */
-const finished = new Arena();
+/**
+ * The memory for the results of writers. These are log entries and responses that are created at
+ * about the same time.
+ */
+const finishedMessages = new Arena();
 
-/** Appends fields to a growing buffer. Invariant: `finish` is called once, and ends the writer. */
+/**
+ * Appends fields to a buffer that grows as needed. Call `finish` once, and do not use the writer
+ * afterwards.
+ */
 export class BinaryWriter {
   #buffer: Uint8Array;
   #length = 0;
-  /** Start offsets of the open messages, the outermost first. */
-  readonly #starts: number[] = [];
+  /** The offsets at which the open nested messages begin, outermost first. */
+  readonly #messageStarts: number[] = [];
 
   constructor() {
     this.#buffer = keptBuffer ?? new Uint8Array(1024);
@@ -70,40 +80,43 @@ export class BinaryWriter {
     this.#length = 0;
     if (buffer.length > KEPT_BYTES_MAX) return buffer.subarray(0, size);
     keptBuffer = buffer;
-    return finished.copy(buffer, 0, size);
+    return finishedMessages.copy(buffer, 0, size);
   }
 
   /** Begins a nested message. One byte is reserved for its length. */
   fork(): this {
     this.#reserve(1);
-    this.#starts.push(++this.#length);
+    this.#length++;
+    this.#messageStarts.push(this.#length);
     return this;
   }
 
   /**
-   * Ends the nested message and writes its length; if that needs more than the reserved byte, the
-   * message is moved.
+   * Ends a nested message, and writes its length in front of it. If the length needs more than the
+   * reserved byte, the message is moved.
    */
   join(): this {
-    const start = this.#starts.pop()!;
+    const start = this.#messageStarts.pop()!;
     const size = this.#length - start;
     if (size < 0x80) {
       this.#buffer[start - 1] = size;
       return this;
     }
-    const extra = extraLengthBytes(size);
-    this.#reserve(extra);
-    this.#buffer.copyWithin(start + extra, start, this.#length);
+
+    const extraBytes = extraLengthBytes(size);
+    this.#reserve(extraBytes);
+    this.#buffer.copyWithin(start + extraBytes, start, this.#length);
     this.#length = start - 1;
     this.uint32(size);
-    this.#length = start + extra + size;
+    this.#length = start + extraBytes + size;
     return this;
   }
 
+  /** Makes sure that `count` more bytes fit into the buffer. */
   #reserve(count: number): void {
     const needed = this.#length + count;
     if (needed <= this.#buffer.length) return;
-    const grown = new Uint8Array(Math.max(needed + SPARE_BYTES, this.#buffer.length * 2));
+    const grown = new Uint8Array(Math.max(needed + TAIL_BYTES, this.#buffer.length * 2));
     grown.set(this.#buffer.subarray(0, this.#length));
     this.#buffer = grown;
   }
@@ -111,14 +124,14 @@ export class BinaryWriter {
   uint32(value: number): this {
     this.#reserve(5);
     const buffer = this.#buffer;
-    let at = this.#length;
+    let offset = this.#length;
     let rest = value >>> 0;
     while (rest > 0x7f) {
-      buffer[at++] = (rest & 0x7f) | 0x80;
+      buffer[offset++] = (rest & 0x7f) | 0x80;
       rest >>>= 7;
     }
-    buffer[at++] = rest;
-    this.#length = at;
+    buffer[offset++] = rest;
+    this.#length = offset;
     return this;
   }
 
@@ -132,7 +145,7 @@ export class BinaryWriter {
 
   /** Writes an integer in `[-(2^53-1), 2^53-1]`. */
   int64Number(value: number): this {
-    // From untyped programs, for which `null` means "not set".
+    // A program without types may pass any value. It uses `null` for a field that is not set.
     if (typeof value !== "number") {
       return this.int64Number(exactNumber(value ?? 0, "a revision, a count or a TTL"));
     }
@@ -143,7 +156,7 @@ export class BinaryWriter {
         `${value} is not an integer that JavaScript can represent exactly`,
       );
     }
-    return this.#varint(value >>> 0, Math.floor(value / TWO_32) >>> 0);
+    return this.#writeVarint(value >>> 0, Math.floor(value / TWO_32) >>> 0);
   }
 
   uint64Number(value: number): this {
@@ -152,45 +165,53 @@ export class BinaryWriter {
   }
 
   /**
-   * The generated code of oneofs passes a `number`, and untyped programs anything. @throws
-   * TypeError unless it is exact
+   * Writes a 64-bit integer. The generated code for a oneof passes a `number`, and a program
+   * without types may pass any value.
+   *
+   * @throws TypeError if the value is not an exact integer.
    */
   int64(value: bigint | number): this {
     if (Number.isSafeInteger(value)) return this.int64Number(value as number);
     const { high, low } = requestIdOf(exactBigint(value, "an ID or a revision"));
-    return this.#varint(low >>> 0, high >>> 0);
+    return this.#writeVarint(low >>> 0, high >>> 0);
   }
 
   uint64(value: bigint | number): this {
     return this.int64(value);
   }
 
-  #varint(low: number, high: number): this {
+  /** Writes a 64-bit integer, given as its two unsigned halves. */
+  #writeVarint(low: number, high: number): this {
     this.#reserve(10);
     const buffer = this.#buffer;
-    let at = this.#length;
+    let offset = this.#length;
     let rest = low;
-    let top = high;
-    while (top > 0) {
-      buffer[at++] = (rest & 0x7f) | 0x80;
-      rest = ((rest >>> 7) | (top << 25)) >>> 0;
-      top >>>= 7;
+    let restHigh = high;
+    while (restHigh > 0) {
+      buffer[offset++] = (rest & 0x7f) | 0x80;
+      rest = ((rest >>> 7) | (restHigh << 25)) >>> 0;
+      restHigh >>>= 7;
     }
     while (rest > 0x7f) {
-      buffer[at++] = (rest & 0x7f) | 0x80;
+      buffer[offset++] = (rest & 0x7f) | 0x80;
       rest >>>= 7;
     }
-    buffer[at++] = rest;
-    this.#length = at;
+    buffer[offset++] = rest;
+    this.#length = offset;
     return this;
   }
 
-  /** @throws TypeError for a string, which untyped programs may pass: it would be written as zeros */
+  /**
+   * Writes a length-delimited value. It also accepts a plain array of bytes.
+   *
+   * @throws TypeError for any other value from a program without types. A string, for example,
+   *   would be written as zeros.
+   */
   bytes(value: Uint8Array): this {
     if (typeof value === "string") {
-      const start = JSON.stringify((value as string).slice(0, 50));
+      const beginning = JSON.stringify((value as string).slice(0, 50));
       throw new TypeError(
-        `expected bytes, found a string (${start}): convert it with Buffer.from()`,
+        `expected bytes, found a string (${beginning}): convert it with Buffer.from()`,
       );
     }
     if (!(value instanceof Uint8Array) && !isByteList(value)) checkBytes(value, "a key or a value");
@@ -206,36 +227,44 @@ export class BinaryWriter {
   }
 }
 
-const isByteList = (value: unknown): boolean =>
-  Array.isArray(value) && value.every((item) => item === (item & 0xff));
+function isByteList(value: unknown): boolean {
+  return Array.isArray(value) && value.every((item) => item === (item & 0xff));
+}
 
-/** Reads the fields of a message and of its nested messages. */
+/**
+ * Reads the fields of a message and of its nested messages. Its methods throw a `WireError` for
+ * invalid bytes.
+ */
 export class BinaryReader {
   readonly #bytes: Uint8Array;
-  /** Offset of the next byte; the generated loops compare it with the end of their message. */
+  /** The offset of the next byte. The generated loops compare it with the end of their message. */
   pos = 0;
   #depth = 0;
-  /** The upper half of the last varint read by `#halves`, which returns the lower one. */
+  /** The upper half of the last varint that `#readVarint` has read. */
   #high = 0;
 
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
   }
 
-  /** Enters a message of this size (all remaining bytes when undefined) and returns its end. */
+  /**
+   * Enters a message of `size` bytes, and returns its end. If `size` is undefined, the message is
+   * the rest of the input.
+   */
   begin(size: number | undefined): number {
-    if (++this.#depth > DEPTH_MAX) {
+    this.#depth++;
+    if (this.#depth > DEPTH_MAX) {
       throw new WireError(
         "WIRE_TOO_DEEP",
         `more than ${DEPTH_MAX} nested messages at byte ${this.pos}`,
       );
     }
-    const left = this.#bytes.length - this.pos;
+    const remainingBytes = this.#bytes.length - this.pos;
     if (size === undefined) return this.#bytes.length;
-    if (size > left) {
+    if (size > remainingBytes) {
       throw new WireError(
         "WIRE_TRUNCATED",
-        `a message of ${size} bytes at byte ${this.pos}, ${left} left`,
+        `a message of ${size} bytes at byte ${this.pos}, ${remainingBytes} left`,
       );
     }
     return this.pos + size;
@@ -261,20 +290,21 @@ export class BinaryReader {
   }
 
   /**
-   * The next tag. The generated code takes it apart with 32-bit operators, so a larger one is
-   * changed to another unknown field's.
+   * Reads a tag. The generated code takes the tag apart with 32-bit operators, so a larger tag is
+   * replaced with the tag of another unknown field.
    */
   tag(): number {
     const start = this.pos;
     const low = this.uint32();
+    // Only a varint of five or more bytes can exceed 32 bits.
     if (this.pos - start < 5) return low;
     const tag = tagOfVarint(bigintOf({ high: this.#high | 0, low: low | 0 }), this.pos);
-    return tag < TWO_32 ? tag : LAST_FIELD_TAG + (tag % 8);
+    return tag < TWO_32 ? tag : UNKNOWN_FIELD_TAG + (tag % 8);
   }
 
   /**
-   * The size of a length-delimited value in bytes. Unlike `uint32`, it keeps the upper bits, so a
-   * size beyond the input is noticed.
+   * Reads the length of a length-delimited value. Unlike `uint32`, it keeps the upper bits, so that
+   * a huge length is not mistaken for a small length.
    */
   size(): number {
     const start = this.pos;
@@ -289,27 +319,27 @@ export class BinaryReader {
       this.pos++;
       return first;
     }
-    return this.#halves() >>> 0;
+    return this.#readVarint() >>> 0;
   }
 
   int32(): number {
-    return this.#halves() | 0;
+    return this.#readVarint() | 0;
   }
 
   bool(): boolean {
-    const low = this.#halves();
+    const low = this.#readVarint();
     return low !== 0 || this.#high !== 0;
   }
 
   int64Number(): number {
-    const low = this.#halves();
+    const low = this.#readVarint();
     const high = this.#high;
-    return high === 0 ? low : clamp((high | 0) * TWO_32 + low);
+    return high === 0 ? low : clampToSafeInteger((high | 0) * TWO_32 + low);
   }
 
   uint64Number(): number {
-    const low = this.#halves();
-    return clamp(this.#high * TWO_32 + low);
+    const low = this.#readVarint();
+    return clampToSafeInteger(this.#high * TWO_32 + low);
   }
 
   int64(): bigint {
@@ -317,11 +347,11 @@ export class BinaryReader {
   }
 
   uint64(): bigint {
-    const low = this.#halves();
+    const low = this.#readVarint();
     return bigintOf({ high: this.#high | 0, low: low | 0 });
   }
 
-  /** A view of the input. */
+  /** Reads a length-delimited value, and returns a view of the input. */
   bytes(): Uint8Array {
     const size = this.size();
     const start = this.pos;
@@ -338,7 +368,10 @@ export class BinaryReader {
 
   string(): string {
     const bytes = this.bytes();
-    for (const byte of bytes) if (byte > 0x7f) return textFromUtf8(bytes);
+    for (const byte of bytes) {
+      if (byte > 0x7f) return textFromUtf8(bytes);
+    }
+    // ASCII is the same in latin1 and in UTF-8.
     return latin1FromBytes(bytes);
   }
 
@@ -346,54 +379,59 @@ export class BinaryReader {
   skip(tag: number): void {
     if (tag < 8) throw new WireError("WIRE_MALFORMED", `field number 0 before byte ${this.pos}`);
     switch (tag & 7) {
-      case 0:
-        this.#halves();
+      case WireType.varint:
+        this.#readVarint();
         return;
-      case 1:
+      case WireType.fixed64:
         this.#advance(8);
         return;
-      case 2:
+      case WireType.bytes:
         this.#advance(this.size());
         return;
-      case 5:
+      case WireType.fixed32:
         this.#advance(4);
         return;
       default:
-        // Groups (3 and 4) exist only in proto2; none of etcd's messages has one.
+        // The wire types 3 and 4 are groups. Only proto2 has groups, and no message of etcd uses
+        // them.
         throw new WireError("WIRE_MALFORMED", `wire type ${tag & 7} before byte ${this.pos}`);
     }
   }
 
   #advance(count: number): void {
-    const left = this.#bytes.length - this.pos;
-    if (count > left) {
+    const remainingBytes = this.#bytes.length - this.pos;
+    if (count > remainingBytes) {
       throw new WireError(
         "WIRE_TRUNCATED",
-        `${count} bytes expected at byte ${this.pos}, ${left} left`,
+        `${count} bytes expected at byte ${this.pos}, ${remainingBytes} left`,
       );
     }
     this.pos += count;
   }
 
-  /** Reads a varint: returns its lower 32 bits, leaves the upper ones in `#high`. */
-  #halves(): number {
+  /** Reads a varint. It returns the lower 32 bits, and leaves the upper 32 bits in `#high`. */
+  #readVarint(): number {
     const bytes = this.#bytes;
-    let at = this.pos;
+    let offset = this.pos;
     let low = 0;
     let high = 0;
     for (let shift = 0; shift < 70; shift += 7) {
-      const byte = bytes[at++];
+      const byte = bytes[offset++];
       if (byte === undefined) {
         throw new WireError("WIRE_TRUNCATED", `a varint is cut off at byte ${bytes.length}`);
       }
       const bits = byte & 0x7f;
-      if (shift < 28) low |= bits << shift;
-      else if (shift === 28) {
+      if (shift < 28) {
+        low |= bits << shift;
+      } else if (shift === 28) {
+        // The fifth byte has bits of both halves.
         low |= bits << 28;
         high = bits >>> 4;
-      } else high |= bits << (shift - 32);
+      } else {
+        high |= bits << (shift - 32);
+      }
       if (byte < 0x80) {
-        this.pos = at;
+        this.pos = offset;
         this.#high = high >>> 0;
         return low >>> 0;
       }
@@ -402,12 +440,12 @@ export class BinaryReader {
   }
 }
 
-function clamp(value: number): number {
+function clampToSafeInteger(value: number): number {
   if (value > Number.MAX_SAFE_INTEGER) return Number.MAX_SAFE_INTEGER;
   return value < -Number.MAX_SAFE_INTEGER ? -Number.MAX_SAFE_INTEGER : value;
 }
 
-/** Returns how many bytes a length of at least 0x80 needs in addition to the reserved one. */
+/** Returns how many bytes a length of at least 0x80 needs in addition to the one reserved byte. */
 function extraLengthBytes(length: number): number {
   if (length < 0x4000) return 1;
   if (length < 0x20_0000) return 2;

@@ -1,10 +1,11 @@
 /**
- * Descriptions of messages, for code that handles any message by the names of its fields: the JSON
- * gateway. The table itself is generated from the definitions (`generated/descriptors.ts`); here it
- * is converted to types that refer to each other.
+ * Describes protobuf messages at run time, for code that handles any message by the names of its
+ * fields, such as the JSON gateway. The tables in `generated/descriptors.ts` are generated from the
+ * `.proto` files. This file converts their rows, on first use, to objects that refer to each
+ * other.
  *
- * Invariant: fields have the order of the definition, which is also their order in JSON responses
- * and error messages.
+ * Invariant: fields have the order of their definition, which is also their order in JSON responses
+ * and in error messages.
  */
 import { invariant } from "../errors.ts";
 import type { FieldRow, MethodKind } from "./descriptor-rows.ts";
@@ -15,13 +16,13 @@ export type ScalarKind = (typeof SCALARS)[number];
 
 interface FieldBase {
   readonly name: string;
-  /** In camel case, as in protobuf's JSON. */
+  /** The name in camel case, as in protobuf's JSON mapping. */
   readonly jsonName: string;
   readonly number: number;
   readonly isRepeated: boolean;
   /**
-   * Name of the oneof: only one of the fields with the same name is set, and it is written even
-   * when it is zero.
+   * The name of the field's oneof, if it belongs to a oneof. At most one field of a oneof is set,
+   * and that field is written even if it is zero.
    */
   readonly oneof: string | undefined;
 }
@@ -53,30 +54,38 @@ export interface Method {
   readonly kind: MethodKind;
 }
 
-/** The method for a path such as `/etcdserverpb.KV/Put`; undefined when the definitions have none. */
+/**
+ * Returns the method for a gRPC path such as `/etcdserverpb.KV/Put`, or undefined if there is no
+ * such method.
+ */
 export function methodOf(path: string): Method | undefined {
   const row = Object.hasOwn(METHODS, path) ? METHODS[path] : undefined;
-  return row && { request: messageType(row[0]), response: messageType(row[1]), kind: row[2] };
+  if (row === undefined) return undefined;
+  const [request, response, kind] = row;
+  return { request: messageType(request), response: messageType(response), kind };
 }
 
-/** All paths in the definitions. */
+/** The gRPC paths of all methods. */
 export const METHOD_PATHS: readonly string[] = Object.keys(METHODS);
 
-const messages = new Map<string, MessageType>();
-const enums = new Map<string, EnumType>();
+/** The types that have been converted so far, by their full names. */
+const messageTypes = new Map<string, MessageType>();
+const enumTypes = new Map<string, EnumType>();
 
 /** Returns a message by its full name, such as `mvccpb.KeyValue`. An unknown name is a bug. */
 export function messageType(name: string): MessageType {
-  const known = messages.get(name);
-  if (known !== undefined) return known;
+  const cached = messageTypes.get(name);
+  if (cached !== undefined) return cached;
   const rows = MESSAGES[name];
   invariant(rows !== undefined, () => `no message ${name} in the definitions`);
+
   const fields: Field[] = [];
   const byNumber = new Map<number, Field>();
   const byName = new Map<string, Field>();
   const byJsonName = new Map<string, Field>();
   const type = { name, fields, byNumber, byName, byJsonName };
-  messages.set(name, type); // before its fields, because a transaction can contain transactions
+  // Cache the type before its fields are converted, because a transaction can contain transactions.
+  messageTypes.set(name, type);
   for (const row of rows) {
     const field = fieldOf(row);
     fields.push(field);
@@ -87,13 +96,13 @@ export function messageType(name: string): MessageType {
   return type;
 }
 
-function fieldOf([name, number, kindAndType, more]: FieldRow): Field {
+function fieldOf([name, number, kindAndType, modifier]: FieldRow): Field {
   const base = {
     name,
     jsonName: name.replaceAll(/_(.)/g, (_, letter: string) => letter.toUpperCase()),
     number,
-    isRepeated: more === "repeated",
-    oneof: more?.startsWith("oneof ") === true ? more.slice("oneof ".length) : undefined,
+    isRepeated: modifier === "repeated",
+    oneof: modifier?.startsWith("oneof ") === true ? modifier.slice("oneof ".length) : undefined,
   };
   const [kind, type] = kindAndType.split(" ");
   if (kind === "message") return { ...base, kind, message: messageType(type!) };
@@ -106,8 +115,8 @@ function fieldOf([name, number, kindAndType, more]: FieldRow): Field {
 }
 
 function enumType(name: string): EnumType {
-  const known = enums.get(name);
-  if (known !== undefined) return known;
+  const cached = enumTypes.get(name);
+  if (cached !== undefined) return cached;
   const rows = ENUMS[name];
   invariant(rows !== undefined, () => `no enum ${name} in the definitions`);
   const type = {
@@ -115,6 +124,6 @@ function enumType(name: string): EnumType {
     byName: new Map(rows),
     byNumber: new Map(rows.map(([value, number]) => [number, value])),
   };
-  enums.set(name, type);
+  enumTypes.set(name, type);
   return type;
 }

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { WireError } from "../binary/bytes.ts";
+import { WireError } from "../binary/wire.ts";
 import { BinaryReader, BinaryWriter } from "./binary.ts";
 import { base64FromBytes, bytesFromBase64 } from "./base64.ts";
 import { decodeKeyValue, encodeKeyValue } from "./fast/key-value.ts";

@@ -1,15 +1,19 @@
 /**
- * raft's messages (etcd's `raftpb`): types and codecs.
+ * The types and codecs of raft's messages, which are etcd's `raftpb`.
  *
- * Invariant: the encoders write the same bytes as Go. Fields that etcd always writes are written
- * even when they are zero; bytes are written unless they are empty. Decoders accept fields in any
- * order, keep the last value of a repeated scalar, and skip unknown fields, as protobuf requires.
- * Decoded `Uint8Array`s are views of the input.
+ * The encoders write the same bytes as etcd. So a number is written even if it is zero, and a byte
+ * string is written unless it is empty. As protobuf requires, the decoders accept fields in any
+ * order, keep the last value of a scalar that occurs twice, and skip unknown fields. A decoded
+ * `Uint8Array` is a view of the input.
  *
- * Terms and indexes are integers in `[0, 2^53-1]`; larger ones are rejected with
+ * The encoders name a field by its number, and the decoders by its tag, which is `number * 8 +
+ * wireType`. For example, 0x08 is field 1 as a varint, and 0x22 is field 4 as bytes.
+ *
+ * Terms and indexes are integers in `[0, 2^53-1]`. A larger value is rejected with
  * `WIRE_OUT_OF_RANGE`.
  */
-import { EMPTY_BYTES, equalBytes, WireError, WireReader, WireWriter } from "../binary/bytes.ts";
+import { EMPTY_BYTES, equalBytes } from "../binary/bytes.ts";
+import { WireError, WireReader, WireType, WireWriter } from "../binary/wire.ts";
 import { varintSize } from "./fast/varint.ts";
 
 /** The kinds of log entries: data of the application, or a change of the configuration. */
@@ -24,7 +28,7 @@ export interface Entry {
   readonly data: Uint8Array;
 }
 
-/** An entry that knows the length of its data, because reading `data` itself is costly. */
+/** An entry that knows the length of its data, for entries whose `data` is costly to read. */
 export interface SizedEntry extends Entry {
   readonly dataBytes: number;
 }
@@ -32,7 +36,7 @@ export interface SizedEntry extends Entry {
 /** The state that a member must store durably before it sends messages that depend on it. */
 export interface HardState {
   readonly term: number;
-  /** The member voted for in `term`; 0n when none. */
+  /** The member that got this member's vote in `term`, or 0n if it has not voted. */
   readonly vote: bigint;
   readonly commit: number;
 }
@@ -104,8 +108,8 @@ const LOCAL_MESSAGES: ReadonlySet<MessageType> = new Set([
 ]);
 
 /**
- * Whether only the member itself may create such a message. From another member it is an attack or
- * a bug, and raft would act on it.
+ * Whether only the member itself may create a message of this type. If a peer sends such a message,
+ * that is an attack or a bug, and raft would act on it.
  */
 export function isLocalMessage(type: MessageType): boolean {
   return LOCAL_MESSAGES.has(type);
@@ -124,13 +128,13 @@ export interface Message {
   readonly index: number;
   readonly entries: readonly Entry[];
   readonly commit: number;
-  /** Only in local storage messages. */
+  /** Only local storage messages use this field. */
   readonly vote: bigint;
   readonly snapshot: Snapshot | undefined;
   readonly reject: boolean;
   readonly rejectHint: number;
   readonly context: Uint8Array;
-  /** Only in local storage messages. */
+  /** The messages to deliver when a local storage message has been carried out. */
   readonly responses: readonly Message[];
 }
 
@@ -187,8 +191,8 @@ const NO_ENTRIES: readonly Entry[] = [];
 const NO_MESSAGES: readonly Message[] = [];
 
 /**
- * Creates a message; omitted fields are zero. The fields are listed because a spread costs several
- * times as much.
+ * Creates a message in which the omitted fields are zero. Each field is listed, because a spread
+ * costs several times as much.
  */
 export function makeMessage(fields: Partial<Message> & Pick<Message, "type">): Message {
   return {
@@ -215,22 +219,19 @@ export function equalHardStates(a: HardState, b: HardState): boolean {
 
 // ---- entries ------------------------------------------------------------------------------------------------------
 
-/** The length of an entry's data. The data of a `SizedEntry` is not read. */
+/** Returns the length of an entry's data. The data of a `SizedEntry` is not read. */
 export function dataBytesOf(entry: Entry & Partial<SizedEntry>): number {
   return entry.dataBytes ?? entry.data.length;
 }
 
-/** Number of bytes that `writeEntry` writes. */
+/** Returns the number of bytes that `writeEntry` writes. */
 export function entrySize(entry: Entry): number {
-  const data = dataBytesOf(entry);
-  return (
-    2 +
-    1 +
-    varintSize(entry.term) +
-    1 +
-    varintSize(entry.index) +
-    (data > 0 ? 1 + varintSize(data) + data : 0)
-  );
+  const dataBytes = dataBytesOf(entry);
+  // Each field has a tag of one byte, and the type's value has one byte.
+  const numberFieldsBytes = 2 + (1 + varintSize(entry.term)) + (1 + varintSize(entry.index));
+  return dataBytes > 0
+    ? numberFieldsBytes + 1 + varintSize(dataBytes) + dataBytes
+    : numberFieldsBytes;
 }
 
 export function writeEntry(writer: WireWriter, entry: Entry): void {
@@ -261,15 +262,15 @@ function readEntry(reader: WireReader): Entry {
     else if (tag === 0x22) data = reader.bytes();
     else reader.skip(tag);
   }
-  return { type: known(type, 2, "entry type"), term, index, data };
+  return { type: checkedEnum(type, EntryType.confChangeV2, "entry type"), term, index, data };
 }
 
 // ---- hard state ---------------------------------------------------------------------------------------------------
 
 /** Encodes a hard state in etcd's format. */
 export function encodeHardState(state: HardState): Uint8Array {
-  // Each write of the log encodes a hard state. V8 allocates up to 64 bytes on its heap, which is
-  // much cheaper.
+  // Each write to the WAL encodes a hard state. V8 allocates an array of up to 64 bytes in its own
+  // heap, which is much cheaper than a separate buffer.
   return new WireWriter(64)
     .uintField(1, state.term)
     .uint64Field(2, state.vote)
@@ -314,28 +315,35 @@ export function decodeConfState(bytes: Uint8Array): ConfState {
 }
 
 function readConfState(reader: WireReader): ConfState {
-  const lists: [bigint[], bigint[], bigint[], bigint[]] = [[], [], [], []];
+  // These are the fields 1 to 4.
+  const idLists: [bigint[], bigint[], bigint[], bigint[]] = [[], [], [], []];
   let autoLeave = false;
   while (!reader.done) {
     const tag = reader.tag();
-    const list = lists[Math.floor(tag / 8) - 1];
-    if (list !== undefined && tag % 8 === 0) list.push(reader.varint64());
-    else if (list !== undefined && tag % 8 === 2) {
+    const ids = idLists[Math.floor(tag / 8) - 1];
+    const wireType = tag % 8;
+    if (ids !== undefined && wireType === WireType.varint) {
+      ids.push(reader.varint64());
+    } else if (ids !== undefined && wireType === WireType.bytes) {
+      // Protobuf also allows a repeated number to be packed into one field.
       const packed = reader.message();
-      while (!packed.done) list.push(packed.varint64());
-    } else if (tag === 0x28) autoLeave = reader.bool();
-    else reader.skip(tag);
+      while (!packed.done) ids.push(packed.varint64());
+    } else if (tag === 0x28) {
+      autoLeave = reader.bool();
+    } else {
+      reader.skip(tag);
+    }
   }
-  const [voters, learners, votersOutgoing, learnersNext] = lists;
+  const [voters, learners, votersOutgoing, learnersNext] = idLists;
   return { voters, learners, votersOutgoing, learnersNext, autoLeave };
 }
 
 /** Encodes a configuration change of version 1 in etcd's format. */
 export function encodeConfChange(change: ConfChange): Uint8Array {
-  return encodeWith((writer, value) => {
-    writer.uint64Field(1, value.id).uintField(2, value.type).uint64Field(3, value.nodeId);
-    if (value.context.length > 0) writer.bytesField(4, value.context);
-  }, change);
+  const writer = new WireWriter();
+  writer.uint64Field(1, change.id).uintField(2, change.type).uint64Field(3, change.nodeId);
+  if (change.context.length > 0) writer.bytesField(4, change.context);
+  return writer.finish();
 }
 
 /** Decodes a configuration change of version 1. @throws WireError */
@@ -353,21 +361,24 @@ export function decodeConfChange(bytes: Uint8Array): ConfChange {
     else if (tag === 0x22) context = reader.bytes();
     else reader.skip(tag);
   }
-  return { id, type: known(type, 3, "configuration change type"), nodeId, context };
+  return {
+    id,
+    type: checkedEnum(type, ConfChangeType.addLearnerNode, "configuration change type"),
+    nodeId,
+    context,
+  };
 }
 
 /** Encodes a configuration change of version 2 in etcd's format. */
 export function encodeConfChangeV2(change: ConfChangeV2): Uint8Array {
-  return encodeWith((writer, value) => {
-    writer.uintField(1, value.transition);
-    const inner = new WireWriter(32);
-    for (const single of value.changes) {
-      inner.reset();
-      inner.uintField(1, single.type).uint64Field(2, single.nodeId);
-      writer.bytesField(2, inner.view());
-    }
-    if (value.context.length > 0) writer.bytesField(3, value.context);
-  }, change);
+  const writer = new WireWriter();
+  writer.uintField(1, change.transition);
+  for (const { type, nodeId } of change.changes) {
+    const single = new WireWriter(32).uintField(1, type).uint64Field(2, nodeId);
+    writer.bytesField(2, single.view());
+  }
+  if (change.context.length > 0) writer.bytesField(3, change.context);
+  return writer.finish();
 }
 
 /** Decodes a configuration change of version 2. @throws WireError */
@@ -383,7 +394,15 @@ export function decodeConfChangeV2(bytes: Uint8Array): ConfChangeV2 {
     else if (tag === 0x1a) context = reader.bytes();
     else reader.skip(tag);
   }
-  return { transition: known(transition, 2, "configuration change transition"), changes, context };
+  return {
+    transition: checkedEnum(
+      transition,
+      ConfChangeTransition.jointExplicit,
+      "configuration change transition",
+    ),
+    changes,
+    context,
+  };
 }
 
 function readConfChangeSingle(reader: WireReader): ConfChangeSingle {
@@ -395,7 +414,10 @@ function readConfChangeSingle(reader: WireReader): ConfChangeSingle {
     else if (tag === 0x10) nodeId = reader.varint64();
     else reader.skip(tag);
   }
-  return { type: known(type, 3, "configuration change type"), nodeId };
+  return {
+    type: checkedEnum(type, ConfChangeType.addLearnerNode, "configuration change type"),
+    nodeId,
+  };
 }
 
 // ---- snapshots ----------------------------------------------------------------------------------------------------
@@ -448,17 +470,20 @@ function readSnapshotMetadata(reader: WireReader): SnapshotMetadata {
 
 const NO_SNAPSHOT_BYTES = encodeSnapshot(EMPTY_SNAPSHOT);
 
-/** Encodes a message like etcd 3.5: one without a snapshot contains an empty one. */
+/**
+ * Encodes a message as etcd 3.5 does, which writes an empty snapshot if the message has no
+ * snapshot.
+ */
 export function encodeMessage(message: Message): Uint8Array {
   return encodeWith(writeMessage, message);
 }
 
-/** Like `encodeMessage`, into an existing writer, for callers that send many messages. */
+/** Like `encodeMessage`, but it appends to an existing writer, for callers that send many messages. */
 export function writeMessage(writer: WireWriter, message: Message): void {
   writer.uintField(1, message.type).uint64Field(2, message.to).uint64Field(3, message.from);
   writer.uintField(4, message.term).uintField(5, message.logTerm).uintField(6, message.index);
   for (const entry of message.entries) {
-    writer.tag(7, 2).varint(entrySize(entry));
+    writer.tag(7, WireType.bytes).varint(entrySize(entry));
     writeEntry(writer, entry);
   }
   writer.uintField(8, message.commit);
@@ -473,7 +498,8 @@ export function writeMessage(writer: WireWriter, message: Message): void {
 /** Decodes a message. The data of its entries are views of `bytes`. @throws WireError */
 export function decodeMessage(bytes: Uint8Array): Message {
   const reader = new WireReader(bytes);
-  // The object is created at the end: adding fields to an object costs more than reading them.
+  // The object is created at the end, because adding fields to an object costs more than decoding
+  // them.
   let type = 0;
   let to = 0n;
   let from = 0n;
@@ -490,24 +516,52 @@ export function decodeMessage(bytes: Uint8Array): Message {
   while (!reader.done) {
     const tag = reader.tag();
     switch (tag) {
-      case 0x08: type = reader.varint(); break; // prettier-ignore
-      case 0x10: to = reader.varint64(); break; // prettier-ignore
-      case 0x18: from = reader.varint64(); break; // prettier-ignore
-      case 0x20: term = reader.varint(); break; // prettier-ignore
-      case 0x28: logTerm = reader.varint(); break; // prettier-ignore
-      case 0x30: index = reader.varint(); break; // prettier-ignore
-      case 0x3a: (entries ??= []).push(readEntry(reader.message())); break; // prettier-ignore
-      case 0x40: commit = reader.varint(); break; // prettier-ignore
-      case 0x4a: snapshot = nonEmptySnapshot(reader.bytes()); break; // prettier-ignore
-      case 0x50: reject = reader.bool(); break; // prettier-ignore
-      case 0x58: rejectHint = reader.varint(); break; // prettier-ignore
-      case 0x62: context = reader.bytes(); break; // prettier-ignore
-      case 0x68: vote = reader.varint64(); break; // prettier-ignore
-      default: reader.skip(tag); // prettier-ignore
+      case 0x08:
+        type = reader.varint();
+        break;
+      case 0x10:
+        to = reader.varint64();
+        break;
+      case 0x18:
+        from = reader.varint64();
+        break;
+      case 0x20:
+        term = reader.varint();
+        break;
+      case 0x28:
+        logTerm = reader.varint();
+        break;
+      case 0x30:
+        index = reader.varint();
+        break;
+      case 0x3a:
+        entries ??= [];
+        entries.push(readEntry(reader.message()));
+        break;
+      case 0x40:
+        commit = reader.varint();
+        break;
+      case 0x4a:
+        snapshot = nonEmptySnapshot(reader.bytes());
+        break;
+      case 0x50:
+        reject = reader.bool();
+        break;
+      case 0x58:
+        rejectHint = reader.varint();
+        break;
+      case 0x62:
+        context = reader.bytes();
+        break;
+      case 0x68:
+        vote = reader.varint64();
+        break;
+      default:
+        reader.skip(tag);
     }
   }
   return {
-    type: known(type, 23, "message type"),
+    type: checkedEnum(type, MessageType.forgetLeader, "message type"),
     to,
     from,
     term,
@@ -524,7 +578,10 @@ export function decodeMessage(bytes: Uint8Array): Message {
   };
 }
 
-/** Every message contains a snapshot; nearly always it is etcd's empty one. */
+/**
+ * Decodes the snapshot of a message, or returns undefined if it is empty. Nearly every message has
+ * the empty snapshot, so those bytes are recognized without decoding them.
+ */
 function nonEmptySnapshot(bytes: Uint8Array): Snapshot | undefined {
   if (bytes.length === NO_SNAPSHOT_BYTES.length && equalBytes(bytes, NO_SNAPSHOT_BYTES)) {
     return undefined;
@@ -544,7 +601,8 @@ function encodeWith<Value>(
   return writer.finish();
 }
 
-function known<Type extends number>(value: number, largest: number, what: string): Type {
+/** Checks that a decoded number is a value of an enum whose values are 0 to `largest`. */
+function checkedEnum<Type extends number>(value: number, largest: number, what: string): Type {
   if (value > largest) {
     throw new WireError("WIRE_OUT_OF_RANGE", `${what} ${value}, expected 0 to ${largest}`);
   }

@@ -1,28 +1,29 @@
 /**
- * The ID by which a member recognizes the log entry of its own request: 64 bits, in two halves of 32.
+ * The ID by which a member recognizes the log entry of its own request. It has 64 bits, which are
+ * kept in two halves of 32 bits.
  *
- * Every write has an ID, and a bigint would allocate an object in each step from decoding to the
- * lookup in a table.
+ * Every write has an ID. As a `bigint`, the ID would allocate an object in each step from its
+ * decoding to its lookup in a table.
  */
 export interface RequestId {
-  /** Bits 32 to 63, as a signed integer, because larger unsigned ones would be allocated as objects. */
+  /** Bits 32 to 63, as a signed integer. V8 would allocate a large unsigned integer as an object. */
   readonly high: number;
   /** Bits 0 to 31, in the same form. */
   readonly low: number;
 }
 
-/** Converts without arithmetic on bigints, each step of which allocates one. */
-const bits = new DataView(new ArrayBuffer(8));
+/** Converts between a bigint and its halves. Each arithmetic step on a bigint would allocate. */
+const conversionView = new DataView(new ArrayBuffer(8));
 
-/** A negative integer counts as its two's complement. */
+/** Splits a 64-bit integer into its halves. A negative integer counts as its two's complement. */
 export function requestIdOf(id: bigint): RequestId {
-  bits.setBigUint64(0, id);
-  return { high: bits.getInt32(0), low: bits.getInt32(4) };
+  conversionView.setBigUint64(0, id);
+  return { high: conversionView.getInt32(0), low: conversionView.getInt32(4) };
 }
 
-/** As an unsigned integer. */
+/** Joins two halves into an unsigned 64-bit integer. */
 export function bigintOf({ high, low }: RequestId): bigint {
-  bits.setInt32(0, high);
-  bits.setInt32(4, low);
-  return bits.getBigUint64(0);
+  conversionView.setInt32(0, high);
+  conversionView.setInt32(4, low);
+  return conversionView.getBigUint64(0);
 }

@@ -1,4 +1,8 @@
-/** The walk through a transaction: which writes a request makes. */
+/**
+ * Finds the writes that a request makes, or may make, by walking through the branches of its
+ * transactions. Readers of a log need this, because an entry does not record which branch was
+ * taken.
+ */
 import { equalBytes } from "../binary/bytes.ts";
 import { hasKey } from "../key-ranges.ts";
 import type { DeleteRangeRequest, PutRequest, TxnRequest } from "./generated/etcdserverpb/kv.ts";
@@ -12,65 +16,84 @@ export type KeyRequest = Partial<
 export type Write = PutRequest | DeleteRangeRequest;
 
 /**
- * Whether a transaction succeeds. It is asked for each one that the walk reaches; where it does not
- * know, the walk takes both branches.
+ * Tells whether the compares of a transaction succeed. It is called for each transaction that the
+ * walk reaches. If it returns undefined, the walk takes both branches.
  */
-type Decide = (txn: TxnRequest) => boolean | undefined;
+type BranchDecider = (txn: TxnRequest) => boolean | undefined;
 
-/** What a walk has passed. */
+/** What a walk has found in the branches that it took. */
 export interface Path {
+  /** The writes, in the order of the walk. */
   readonly writes: Write[];
   /**
-   * Whether a read names a revision. If that is compacted or in the future, the whole request
-   * fails.
+   * Whether a range asks for a specific revision. If that revision is compacted or in the future,
+   * the whole request fails.
    */
   readsAtRevision: boolean;
   /**
-   * For the key that the walk follows: each write that can be its last one, and undefined if it can
-   * be left alone.
+   * Each write that may be the last write to the key that the walk follows. The list includes
+   * undefined if the request may leave that key unchanged.
    */
   lastWrites: readonly (Write | undefined)[];
 }
 
+/** The `lastWrites` of a key that no write has touched. */
 const UNTOUCHED = [undefined];
 
-/** Tells a put from a deletion. */
-export const isPut = (write: object): write is PutRequest => "value" in write;
+/** Whether a write is a put, and not a deletion. */
+export function isPut(write: object): write is PutRequest {
+  return "value" in write;
+}
 
-/** Walks through a request, by default through all of its branches. @param key a key to follow */
+/**
+ * Walks through a request. Without `decide`, it takes all branches.
+ *
+ * @param key The key to follow for `Path.lastWrites`.
+ */
 export function pathOf(
   { put, deleteRange, txn }: KeyRequest,
-  decide?: Decide,
+  decide?: BranchDecider,
   key?: Uint8Array,
 ): Path {
   const path: Path = { writes: [], readsAtRevision: false, lastWrites: UNTOUCHED };
-  const single = put ?? deleteRange;
-  if (single !== undefined) addWrite(path, single, key);
+  const write = put ?? deleteRange;
+  if (write !== undefined) addWrite(path, write, key);
   else if (txn !== undefined) walk(path, txn, decide?.(txn), decide, key);
   return path;
 }
 
+/**
+ * Adds the branches of a transaction to the path. If `succeeds` is undefined, either branch may
+ * run.
+ */
 function walk(
   path: Path,
   txn: TxnRequest,
   succeeds: boolean | undefined,
-  decide?: Decide,
+  decide?: BranchDecider,
   key?: Uint8Array,
 ): void {
-  const before = path.lastWrites;
-  for (const { request } of succeeds === false ? txn.failure : txn.success) {
-    if (request?.$case === "requestTxn") {
+  const lastWritesBefore = path.lastWrites;
+  const operations = succeeds === false ? txn.failure : txn.success;
+  for (const { request } of operations) {
+    if (request === undefined) continue;
+    if (request.$case === "requestTxn") {
       walk(path, request.value, decide?.(request.value), decide, key);
-    } else if (request?.$case === "requestRange") {
-      path.readsAtRevision ||= request.value.revision !== 0;
-    } else if (request !== undefined) addWrite(path, request.value, key);
+    } else if (request.$case === "requestRange") {
+      if (request.value.revision !== 0) path.readsAtRevision = true;
+    } else {
+      addWrite(path, request.value, key);
+    }
   }
   if (succeeds !== undefined) return;
-  const afterSuccess = path.lastWrites;
-  path.lastWrites = before;
+
+  // The loop above took the success branch. Walk the failure branch from the same state, and keep
+  // the last writes of both.
+  const lastWritesOfSuccess = path.lastWrites;
+  path.lastWrites = lastWritesBefore;
   walk(path, txn, false, decide, key);
-  if (path.lastWrites !== afterSuccess) {
-    path.lastWrites = [...new Set([...afterSuccess, ...path.lastWrites])];
+  if (path.lastWrites !== lastWritesOfSuccess) {
+    path.lastWrites = [...new Set([...lastWritesOfSuccess, ...path.lastWrites])];
   }
 }
 

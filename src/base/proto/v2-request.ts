@@ -1,15 +1,18 @@
 /**
- * etcd's v2 request, the only proto2 message in raft entries.
+ * The codec of etcd's v2 request, which is the only proto2 message in raft entries.
  *
- * 3.5 still writes two kinds of them to its log, without an enclosing `InternalRaftRequest`: the
- * attributes that a member publishes (PUT /0/members/ID/attributes) and the cluster version (PUT
- * /0/version).
+ * etcd 3.5 still writes two kinds of v2 requests to its log, without an enclosing
+ * `InternalRaftRequest`. One publishes the attributes of a member (PUT /0/members/ID/attributes),
+ * and one sets the cluster version (PUT /0/version).
  *
- * Invariant: every field is written even when it is zero, ordered by number; `prevExist` and
- * `refresh` only when they are set.
+ * Fields are written in the order of their numbers, even if they are zero. Only `prevExist` and
+ * `refresh` are left out if they are not set.
  */
-import { WireError, WireReader, WireWriter } from "../binary/bytes.ts";
+import { WireError, WireReader, WireType, WireWriter } from "../binary/wire.ts";
 import { textFromUtf8, utf8FromText } from "../binary/text.ts";
+
+/** The highest field number of the request. */
+const FIELD_MAX = 17;
 
 export interface V2Request {
   readonly id: bigint;
@@ -21,20 +24,20 @@ export interface V2Request {
   readonly prevValue: string;
   readonly prevIndex: bigint;
   readonly prevExist: boolean | undefined;
-  /** Nanoseconds since 1970; 0 for never. */
+  /** When the key expires, in nanoseconds since 1970, or 0 for never. */
   readonly expiration: bigint;
   readonly wait: boolean;
   readonly since: bigint;
   readonly recursive: boolean;
   readonly sorted: boolean;
   readonly quorum: boolean;
-  /** Nanoseconds since 1970: SYNC expires keys up to this time. */
+  /** A SYNC request expires all keys up to this time, in nanoseconds since 1970. */
   readonly time: bigint;
   readonly stream: boolean;
   readonly refresh: boolean | undefined;
 }
 
-/** Creates a request; omitted fields are zero. */
+/** Creates a request in which the omitted fields are zero. */
 export function makeV2Request(
   fields: Partial<V2Request> & Pick<V2Request, "id" | "method">,
 ): V2Request {
@@ -81,7 +84,11 @@ export function encodeV2Request(request: V2Request): Uint8Array {
   return writer.finish();
 }
 
-/** @throws WireError for an invalid v2 request, including a known field with the wrong wire type */
+/**
+ * Decodes a v2 request.
+ *
+ * @throws WireError for invalid bytes, which include a known field with the wrong wire type.
+ */
 export function decodeV2Request(bytes: Uint8Array): V2Request {
   const reader = new WireReader(bytes);
   const integers = new Map<number, bigint>();
@@ -89,19 +96,21 @@ export function decodeV2Request(bytes: Uint8Array): V2Request {
   while (!reader.done) {
     const tag = reader.tag();
     const field = Math.floor(tag / 8);
-    if (field > 17) {
+    const expectedWireType = isTextField(field) ? WireType.bytes : WireType.varint;
+    if (field > FIELD_MAX) {
       reader.skip(tag);
-    } else if (tag % 8 !== (isText(field) ? 2 : 0)) {
+    } else if (tag % 8 !== expectedWireType) {
       throw new WireError(
         "WIRE_MALFORMED",
         `wire type ${tag % 8} for field ${field} before byte ${reader.offset}`,
       );
-    } else if (isText(field)) {
+    } else if (isTextField(field)) {
       texts.set(field, textFromUtf8(reader.bytes()));
     } else {
       integers.set(field, reader.varint64());
     }
   }
+
   const integer = (field: number): bigint => integers.get(field) ?? 0n;
   const flag = (field: number): boolean => integer(field) !== 0n;
   const text = (field: number): string => texts.get(field) ?? "";
@@ -126,6 +135,7 @@ export function decodeV2Request(bytes: Uint8Array): V2Request {
   };
 }
 
-function isText(field: number): boolean {
+/** Whether a field is `method`, `path`, `val` or `prevValue`. All other fields are varints. */
+function isTextField(field: number): boolean {
   return field === 2 || field === 3 || field === 4 || field === 6;
 }

@@ -1,8 +1,15 @@
-/** The messages in a write-ahead log (etcd's `walpb`), in the same form as Go writes them. */
-import { EMPTY_BYTES, WireReader, WireType, WireWriter } from "../binary/bytes.ts";
+/**
+ * The codecs of the small messages in a WAL (etcd's `walpb`) and in a `.snap` file. They write the
+ * same bytes as etcd, and follow the conventions of `raft.ts`.
+ */
+import { EMPTY_BYTES } from "../binary/bytes.ts";
+import { WireReader, WireType, WireWriter } from "../binary/wire.ts";
 import { decodeConfState, encodeConfState, type ConfState } from "./raft.ts";
 
-/** A snapshot record in a log: index and term and, since 3.5, the configuration at that index. */
+/**
+ * A snapshot record in a WAL. It has the snapshot's index and term and, since etcd 3.5, the
+ * configuration at that index.
+ */
 export interface WalSnapshot {
   readonly index: number;
   readonly term: number;
@@ -32,8 +39,8 @@ export function decodeWalSnapshot(bytes: Uint8Array): WalSnapshot {
 }
 
 /**
- * The metadata record of every segment (etcdserverpb `Metadata`): identifies the member and the
- * cluster.
+ * The metadata record of every segment, which identifies the member and its cluster (etcd's
+ * `etcdserverpb.Metadata`).
  */
 export interface WalMetadata {
   readonly nodeId: bigint;
@@ -62,13 +69,19 @@ export function decodeWalMetadata(bytes: Uint8Array): WalMetadata {
   return { nodeId, clusterId };
 }
 
-/** The envelope of a `.snap` file (etcd's `snappb`): a checksum and the bytes of a raft snapshot. */
+/**
+ * The content of a `.snap` file (etcd's `snappb.Snapshot`): an encoded raft snapshot and its
+ * checksum.
+ */
 export interface SnapshotEnvelope {
   readonly crc: number;
   readonly data: Uint8Array;
 }
 
-/** The bytes of an envelope before its data, which may be too large to copy. */
+/**
+ * Encodes the bytes of an envelope that precede its data. The caller appends the data, which may be
+ * too large to copy.
+ */
 export function encodeEnvelopeHead({ crc, data }: SnapshotEnvelope): Uint8Array {
   return new WireWriter(32).uintField(1, crc).tag(2, WireType.bytes).varint(data.length).finish();
 }

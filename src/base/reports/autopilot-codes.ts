@@ -1,11 +1,12 @@
 /**
- * The codes of autopilot's journal and metrics, each with the words that follow the name of the
- * member in a sentence about it.
+ * The codes that autopilot uses in its journal and its metrics. Each code has the words that
+ * describe it in a sentence, where they follow the name of a member.
  */
 
 export type AutopilotAction = keyof typeof AUTOPILOT_ACTIONS;
 export type WaitCause = keyof typeof AUTOPILOT_WAITS;
 
+/** The actions that autopilot can take. */
 export const AUTOPILOT_ACTIONS = {
   add: "added a learner",
   alarm: "raised the CORRUPT alarm",
@@ -37,6 +38,7 @@ export const AUTOPILOT_ACTIONS = {
   update: "updated the peer URLs of a member",
 };
 
+/** The causes for which autopilot waits instead of acting. */
 export const AUTOPILOT_WAITS = {
   admission: "waits to be added to the cluster",
   agreement: "makes sure that it may bootstrap a new cluster",

@@ -1,34 +1,42 @@
 /**
- * Why a backup rejects a cluster (`BACKUP_OTHER_CLUSTER`). A member sends this beside its
- * sentences, and `doctor` chooses the way out by it.
- *
- * - `other-owner` the backup belongs to another cluster or history
- * - `old-disk` the same, but this cluster is at the owner's addresses, and has no client write of
- *   its own
- * - `other-addresses` this cluster has all that the backup has, but may be a clone whose original
- *   is only switched off
- * - `left-over` this cluster was restored, and gets the backup once the last member of the former
- *   one has stopped
- * - `copy` this cluster is from `snapshot restore --copy`, and never gets the backup of another one
+ * Reports why a backup rejects the writes of a cluster (`BACKUP_OTHER_CLUSTER`). A member sends
+ * this report beside its error message, and `walnut doctor` chooses its advice by the cause.
  */
-export type RejectionCause = (typeof CAUSES)[number];
-
-const CAUSES = ["other-owner", "old-disk", "other-addresses", "left-over", "copy"] as const;
-
-export const isKnownCause = (cause: string | undefined): cause is RejectionCause =>
-  CAUSES.some((each) => each === cause);
 
 /**
- * @template Cause any text for a reader, because a newer member may have a cause that is unknown
- *   here
+ * The causes of a rejection:
+ *
+ * - `other-owner`: the backup belongs to another cluster, or to another history of this cluster.
+ * - `old-disk`: as before, but this cluster is at the owner's addresses, and has no client write
+ *   that the backup lacks.
+ * - `other-addresses`: this cluster has everything that the backup has. But it may be a clone whose
+ *   original is only switched off.
+ * - `left-over`: this cluster was restored. It gets the backup once the last member of the former
+ *   cluster has stopped.
+ * - `copy`: this cluster comes from `snapshot restore --copy`, and never gets the backup of another
+ *   cluster.
+ */
+const CAUSES = ["other-owner", "old-disk", "other-addresses", "left-over", "copy"] as const;
+type RejectionCause = (typeof CAUSES)[number];
+
+export function isKnownCause(cause: string | undefined): cause is RejectionCause {
+  return CAUSES.some((knownCause) => knownCause === cause);
+}
+
+/**
+ * A rejection as a member reports it. A reader of the report sets `Cause` to `string`, because a
+ * newer member may send a cause that this release does not know.
  */
 export interface Rejection<Cause extends string = RejectionCause> {
   readonly cause: Cause;
-  /** The reason without the advice for the reader of a log. Only root gets it. */
+  /**
+   * The reason as a sentence, without the advice that the member's log adds. Only root gets this
+   * field.
+   */
   readonly finding?: string | undefined;
   /**
-   * For `old-disk`, the revision up to which the writes were counted: a client may write
-   * afterwards. Only root gets it.
+   * For `old-disk`, the revision up to which the cluster had no writes of its own. A client may
+   * have written since. Only root gets this field.
    */
   readonly revision?: number | undefined;
 }

@@ -1,6 +1,6 @@
 /**
- * A denied call as a member reports it in its log and to `walnut doctor`, and the commands that
- * would allow it.
+ * Describes a call that was denied for lack of a permission, and creates the commands that would
+ * allow it. A member reports such calls in its log and to `walnut doctor`.
  */
 import { shellBytes } from "../display/shell-word.ts";
 import { latin1FromBytes, utf8FromText } from "../binary/text.ts";
@@ -8,15 +8,18 @@ import { latin1FromBytes, utf8FromText } from "../binary/text.ts";
 /** The denied calls of a user for one range of keys. */
 export interface DeniedCall {
   readonly user: string;
-  /** Completes "the user may not". */
+  /** What was denied, in words that complete "the user may not". */
   readonly action: string;
   /** The time of the last denied call, in milliseconds since 1970. */
   readonly at: number;
-  /** The permission that would allow the calls; undefined if no command line can or should grant it. */
+  /**
+   * The permission that would allow the calls. It is undefined if no command line can or should
+   * grant that permission.
+   */
   readonly grant?: Grant | undefined;
   /**
-   * Another user, not root, that may write some of these keys. The keys then probably belong to
-   * another application.
+   * Another user, not root, that may write some of these keys. If there is such a user, the keys
+   * probably belong to another application.
    */
   readonly holder?: string | undefined;
 }
@@ -26,38 +29,43 @@ export interface Grant {
   readonly role: string;
   /** Whether the role must first be added, and granted to the user. */
   readonly isNewRole: boolean;
+  /** The type of the permission, such as `read`. */
   readonly type: string;
   readonly flags: readonly string[];
-  /** The key, and perhaps the end of the range, as latin1 text. */
+  /** The key, and the end of the range if there is one, as latin1 strings. */
   readonly keys: readonly string[];
 }
 
 /**
- * Lines for a shell. @param begin writes the start of the line for a command's name, with any flags
- * for the connection
+ * Returns the shell commands that grant a permission to a user.
+ *
+ * @param beginCommand Returns the start of a command line for the words of a command's name,
+ *   including any flags for the connection.
  */
 export function grantCommands(
   user: string,
   { role, isNewRole, type, flags, keys }: Grant,
-  begin: (name: readonly string[]) => string,
+  beginCommand: (name: readonly string[]) => string,
 ): string[] {
-  const [userWord, roleWord] = [user, role].map((name) => latin1FromBytes(utf8FromText(name))) as [
-    string,
-    string,
-  ];
-  const line = (
+  const commandLine = (
     name: readonly string[],
     options: readonly string[],
-    ...words: readonly string[]
+    operands: readonly string[],
   ): string => {
-    const dashes = words.some((word) => word.startsWith("-")) ? ["--"] : [];
-    return [begin(name), ...[...options, ...dashes, ...words].map(shellBytes)].join(" ");
+    const needsSeparator = operands.some((operand) => operand.startsWith("-"));
+    const words = needsSeparator ? [...options, "--", ...operands] : [...options, ...operands];
+    return [beginCommand(name), ...words.map(shellBytes)].join(" ");
   };
-  const grant = line(["role", "grant-permission"], flags, roleWord, type, ...keys);
+
+  // `shellBytes` takes bytes, so the names are converted to the same form as the keys.
+  const userBytes = latin1FromBytes(utf8FromText(user));
+  const roleBytes = latin1FromBytes(utf8FromText(role));
+
+  const grant = commandLine(["role", "grant-permission"], flags, [roleBytes, type, ...keys]);
   if (!isNewRole) return [grant];
   return [
-    line(["role", "add"], [], roleWord),
-    line(["user", "grant-role"], [], userWord, roleWord),
+    commandLine(["role", "add"], [], [roleBytes]),
+    commandLine(["user", "grant-role"], [], [userBytes, roleBytes]),
     grant,
   ];
 }

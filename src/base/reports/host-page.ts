@@ -1,72 +1,81 @@
 /**
- * What a member knows of its machine, and no call of etcd's API tells: the page `/walnut/host`,
- * which `walnut doctor` reads.
+ * The JSON page `/walnut/host`, which `walnut doctor` reads. It has facts about a member and its
+ * machine that etcd's API does not offer.
  */
 import { count, fits, flag, list, maybeJson, object, optional, text } from "../input/json.ts";
 
 export const HOST_PATH = "/walnut/host";
 
-/** The file system of a part of the data directory. */
+/** The free space of the file system that holds a part of the data directory. */
 export interface PartSpace {
-  /** `log` or `db`. */
+  /** The part: `log` for the WAL, or `db`. */
   readonly part: string;
   readonly freeBytes: number;
-  /** What the part takes when it grows the next time. */
+  /** The space that the part needs to grow the next time. */
   readonly neededBytes: number;
   /** False when no inode is left. */
   readonly canCreateFiles: boolean;
 }
 
 /**
- * A member of another cluster, or of another history of this one, that asks for a stream. Only root
- * gets its address and its URL.
+ * A peer that asks for a stream, but belongs to another cluster, or to another history of this
+ * cluster. Only root gets its address and its URL.
  */
 export interface RejectedPeer {
-  /** The cluster ID that it has sent. */
+  /** The cluster ID that the peer has sent. */
   readonly clusterId: string;
-  /** Where its connection comes from. */
+  /** The address from which the peer connects. */
   readonly address?: string | undefined;
-  /** The first one that it advertises. */
+  /** The first URL that the peer advertises. */
   readonly peerUrl?: string | undefined;
 }
 
 export interface HostPage {
-  /** The peer URLs of its settings, which the member list may contradict. Empty without a peer port. */
+  /**
+   * The peer URLs in the member's settings, which may differ from those in the member list. This is
+   * empty if the member has no peer port.
+   */
   readonly peerUrls: readonly string[];
-  /** Empty if the file system does not report its space. */
+  /**
+   * The free space for each part of the data directory. This is empty if the file system does not
+   * report its space.
+   */
   readonly space: readonly PartSpace[];
-  /** Those that still call. Earlier releases do not report them. */
+  /** The rejected peers that are still trying to connect. Earlier releases do not report them. */
   readonly rejectedPeers?: readonly RejectedPeer[] | undefined;
   /**
-   * Whether the member has found that the pages of `db` do not have their sum. Earlier releases
-   * have no sum.
+   * Whether the member has found that the pages of `db` do not match their page checksum. Earlier
+   * releases have no such checksum.
    */
   readonly hasWrongSum?: boolean | undefined;
-  /** Whether it has found a malformed page in `db`, after another member had rejected its snapshot. */
+  /**
+   * Whether the member has found a malformed page in `db`, after another member had rejected its
+   * snapshot.
+   */
   readonly hasDamagedPage?: boolean | undefined;
 }
 
-const partSpace = object<PartSpace>({
+const readPartSpace = object<PartSpace>({
   part: text,
   freeBytes: count,
   neededBytes: count,
   canCreateFiles: flag,
 });
-const rejectedPeer = object<RejectedPeer>({
+const readRejectedPeer = object<RejectedPeer>({
   clusterId: text,
   address: optional(text),
   peerUrl: optional(text),
 });
-const hostPage = object<HostPage>({
+const readHostPage = object<HostPage>({
   peerUrls: list(text),
-  space: list(partSpace),
-  rejectedPeers: optional(list(rejectedPeer)),
+  space: list(readPartSpace),
+  rejectedPeers: optional(list(readRejectedPeer)),
   hasWrongSum: optional(flag),
   hasDamagedPage: optional(flag),
 });
 
-/** Null for any other page, such as that of a proxy. */
+/** Parses the page. Returns null for any other body, such as the error page of a proxy. */
 export function parseHostPage(body: string): HostPage | null {
   const page = maybeJson(body);
-  return fits(hostPage, page) ? (page as HostPage) : null;
+  return fits(readHostPage, page) ? (page as HostPage) : null;
 }

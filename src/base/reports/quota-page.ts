@@ -1,21 +1,21 @@
 /**
- * The page `/walnut/quotas`: the use of the prefixes that have a quota
+ * The JSON page `/walnut/quotas`, on which a member reports how much each prefix uses of its quota
  * (docs/operate/prefix-quotas.md).
  */
 import { count, fits, flag, list, maybeJson, object, text, textOf } from "../input/json.ts";
 
 export const QUOTAS_PATH = "/walnut/quotas";
 
-/** The share of a quota from which tools warn. */
+/** Tools warn when a prefix uses this share of its quota. */
 export const QUOTA_WARNING_SHARE = 0.8;
 
 /**
- * A prefix with a quota. Sizes are the bytes of live keys and their values, and 64 bytes for each
- * key.
+ * A prefix with a quota. Its usage is the size of its live keys and their values, plus 64 bytes for
+ * each key.
  */
 export interface PrefixQuota {
   readonly prefix: string;
-  /** The number of the line of the file that sets the limit. */
+  /** The line of the quota file that sets the limit. */
   readonly line: number;
   readonly usedBytes: number;
   readonly limitBytes: number;
@@ -30,15 +30,21 @@ export interface QuotaRejection {
 
 /** The quotas of one member. */
 export interface QuotaPage {
-  /** Path of the file. */
+  /** The path of the quota file. */
   readonly file: string;
-  /** Why the file, or a line of it, is not in effect; null if all of it is. */
+  /**
+   * Why the file, or one of its lines, is not in effect. This is null if the whole file is in
+   * effect.
+   */
   readonly fault: string | null;
-  /** Whether the keys are still being counted: the sizes are too low, and no write is rejected. */
+  /**
+   * Whether the member is still counting its keys. Until it has finished, the usage is too low, and
+   * no write is rejected.
+   */
   readonly isCounting: boolean;
   /**
-   * The fullest first. A line with `*` has a row for each of its largest children, or one under its
-   * own name if it has none.
+   * The prefixes, fullest first. A line with `*` has a row for each of its largest child prefixes.
+   * If it has no children, it has one row under its own name.
    */
   readonly quotas: readonly PrefixQuota[];
   /** The lines that are in effect. A pattern is a prefix as it is written, with its `*`. */
@@ -47,12 +53,12 @@ export interface QuotaPage {
   readonly rejections: readonly QuotaRejection[];
 }
 
-/** The use of a quota: 1 or more for a full prefix. */
+/** Returns the share of its quota that a prefix uses, which is at least 1 if the prefix is full. */
 export function quotaShare({ usedBytes, limitBytes }: PrefixQuota): number {
   return usedBytes / limitBytes;
 }
 
-const QUOTA_PAGE = object<QuotaPage>({
+const readQuotaPage = object<QuotaPage>({
   file: text,
   fault: textOf,
   isCounting: flag,
@@ -63,8 +69,8 @@ const QUOTA_PAGE = object<QuotaPage>({
   rejections: list(object<QuotaRejection>({ prefix: text, at: count })),
 });
 
-/** Null for any other page, such as that of a proxy. */
+/** Parses the page. Returns null for any other body, such as the error page of a proxy. */
 export function parseQuotaPage(body: string): QuotaPage | null {
   const page = maybeJson(body);
-  return fits(QUOTA_PAGE, page) ? QUOTA_PAGE(page, "the page") : null;
+  return fits(readQuotaPage, page) ? readQuotaPage(page, "the page") : null;
 }

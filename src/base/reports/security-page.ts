@@ -1,6 +1,9 @@
 /**
- * The page on which a member tells root how its ports are protected, for `walnut doctor` and
- * `walnut authority`. Times are in ISO 8601 unless noted.
+ * The JSON page `/walnut/security`, on which a member tells root how its ports are protected.
+ * `walnut doctor` and `walnut authority` read it. Times are in ISO 8601 unless noted.
+ *
+ * A _cluster directory_ is the directory of `--cluster-dir`, which has the member list, the
+ * certificate authorities and the secrets of a cluster.
  */
 import { DAY_MS } from "../units.ts";
 import type { DeniedCall } from "./denied-call.ts";
@@ -14,8 +17,8 @@ export const COMMAND_ORGANIZATION = "walnut command";
 export const MEMBER_CERTIFICATE_MS: number = 365.25 * DAY_MS;
 
 /**
- * The revocation list of a cluster directory. A member reads it, if it exists, from the folder of
- * `--trusted-ca-file`.
+ * The name of the revocation list in a cluster directory. If this file exists beside
+ * `--trusted-ca-file`, a member reads it.
  */
 export const REVOKED_CLIENTS_FILE = "revoked-clients.crl";
 
@@ -25,58 +28,74 @@ export interface SecurityPage {
   readonly plainClientUrls: readonly string[];
   readonly client: PortSecurity;
   readonly peer: PortSecurity;
-  /** Set for a member with `--cluster-dir`, unless it is of an earlier release. */
+  /**
+   * The files of the member's cluster directory. This is missing without `--cluster-dir`, and for a
+   * member of an earlier release.
+   */
   readonly folder?: readonly FolderFile[] | undefined;
   /** The calls that the member has denied in the last hour. Earlier releases do not report them. */
   readonly denied?: readonly DeniedCall[] | undefined;
 }
 
-/** A file of a cluster directory as it is now. A file that a member does without is left out. */
+/**
+ * The current state of a file in a cluster directory. A file that the member does not need is left
+ * out.
+ */
 export interface FolderFile {
   readonly name: string;
-  /** A fingerprint of the file's relevant content; null if the file is missing or invalid. */
+  /** A fingerprint of the file's relevant content, or null if the file is missing or invalid. */
   readonly fingerprint: string | null;
   /**
-   * Another file whose secret is part of the fingerprint. Fingerprints can be compared only where
-   * that file is the same.
+   * The name of another file whose secret is part of the fingerprint. Two fingerprints can be
+   * compared only if that other file is the same on both members.
    */
   readonly keyedWith?: string | undefined;
-  /** Whether it has a change that applies only at the member's next start. */
+  /** Whether the file has a change that applies only at the member's next start. */
   readonly awaitsRestart?: boolean | undefined;
-  /** Set for the file of root's password if root has another password in the cluster. */
+  /** Set on the file with root's password if root has a different password in the cluster. */
   readonly isNotInUse?: boolean | undefined;
 }
 
 /**
- * Returns the files of a member's cluster directory. @param rootHasOther whether root has a
- * password, and not this one
+ * Returns the files of a member's cluster directory.
+ *
+ * @param rootHasOtherPassword Tells whether root has a password that differs from the given
+ *   password.
  */
 export type DescribeFolder = (
-  rootHasOther: (password: string) => Promise<boolean>,
+  rootHasOtherPassword: (password: string) => Promise<boolean>,
 ) => Promise<readonly FolderFile[]>;
 
+/** How the client port or the peer port is protected. */
 export interface PortSecurity extends PortCertificates {
   /** The listen URLs that other machines can use without a certificate or a password. */
   readonly openUrls: readonly string[];
 }
 
+/** The certificates that a port trusts, has seen, and rejects. */
 export interface PortCertificates {
   /**
-   * The trusted authorities whose keys the member has, the newest last. Empty if it issues no
-   * certificates.
+   * The trusted authorities whose private keys the member has, newest last. `isSigner` marks the
+   * authority that signs new certificates. The list is empty if the member issues no certificates.
    */
   readonly authorities: readonly (CertificateSummary & {
     readonly id: string;
     readonly isSigner: boolean;
   })[];
-  /** The certificates of the other side of open connections, and those of clients within a day. */
+  /**
+   * The certificates of the other side of all open connections, and those that clients have used
+   * within the last day.
+   */
   readonly inUse: readonly UsedCertificate[];
   /**
-   * The serial numbers in `REVOKED_CLIENTS_FILE`. Undefined for a member of an earlier release,
-   * which ignores that file.
+   * The serial numbers in `REVOKED_CLIENTS_FILE`. This is missing for a member of an earlier
+   * release, which ignores that file.
    */
   readonly revoked?: readonly string[] | undefined;
-  /** Those that the file has lost. The member still rejects them. */
+  /**
+   * The serial numbers that have disappeared from that file. The member still rejects their
+   * certificates.
+   */
   readonly revokedEarlier?: readonly string[] | undefined;
 }
 
@@ -85,38 +104,31 @@ export interface CertificateSummary {
   readonly issuer: string;
   readonly notBefore: string;
   readonly notAfter: string;
+  /** Whether this is the certificate of an authority. */
   readonly canSign: boolean;
 }
 
+/** A certificate that a client or a peer has presented. */
 export interface UsedCertificate extends CertificateSummary {
-  /** Which of the port's `authorities` has signed it; null for another. */
+  /**
+   * The ID of the certificate's issuer among the port's `authorities`, or null if another authority
+   * has signed it.
+   */
   readonly authorityId: string | null;
-  /** Where it was last used from; empty for a unix socket. */
+  /** The address from which the certificate was last used. It is empty for a unix socket. */
   readonly address: string;
   /**
-   * The users that have logged in with a password and sent their tokens with it. Earlier releases
-   * report neither this nor the next field.
+   * The users that have logged in with a password, and have sent their tokens on connections with
+   * this certificate. Earlier releases do not report them.
    */
   readonly tokenUsers?: readonly string[] | undefined;
-  /** When its first and its last connection began. */
+  /** When the first connection with this certificate began. Earlier releases do not report it. */
   readonly firstConnectedAt?: string | undefined;
+  /** When the latest connection with this certificate began. */
   readonly connectedAt: string;
-  /** 0 if its connections have ended, or were rejected because it has expired. */
+  /**
+   * The number of open connections. It is 0 if all have ended, or were rejected because the
+   * certificate has expired.
+   */
   readonly connections: number;
-}
-
-/** Whether only the machine itself can connect to this host. @param host without brackets */
-export function isLoopback(host: string): boolean {
-  return /^(localhost|127\.\d+\.\d+\.\d+|::1)$/i.test(host);
-}
-
-/** The host of an http or https URL, without brackets; undefined for a unix socket. */
-export function hostOfUrl(url: string): string | undefined {
-  const match = /^https?:\/\/(?:\[([^\]]*)\]|([^:/]*))/.exec(url);
-  return match?.[1] ?? match?.[2];
-}
-
-/** Whether other machines can connect to this URL. */
-export function isOnNetwork(url: string): boolean {
-  return !isLoopback(hostOfUrl(url) ?? "localhost");
 }

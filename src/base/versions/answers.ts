@@ -1,4 +1,4 @@
-/** What the server version changes in the answers to clients. Nothing here changes the log or `db`. */
+/** How the responses to clients depend on the server version. Nothing here changes the WAL or `db`. */
 import type { EtcdVersion } from "./server.ts";
 
 export interface AnswerBehaviour {
@@ -11,25 +11,31 @@ export interface AnswerBehaviour {
   readonly acceptsBearerPrefix: boolean;
   /** Whether a JWT is rejected before the time in its claim `iat`. */
   readonly checksTokenIssueTime: boolean;
-  /** Whether RoleGet of `root` returns the permission for all keys, and not those that were granted. */
+  /**
+   * Whether RoleGet for `root` returns the permission for all keys. Otherwise it returns the
+   * permissions that were granted.
+   */
   readonly showsRootPermission: boolean;
 
   // ---- errors
   /**
-   * Whether Hash, HashKV, Defragment and Snapshot reject a caller with the usual status, and not
-   * with UNKNOWN.
+   * Whether Hash, HashKV, Defragment and Snapshot reject an unauthorized caller with the usual gRPC
+   * status. Otherwise the status is UNKNOWN.
    */
   readonly maintenanceHasAuthStatus: boolean;
   /**
-   * Codes of the errors whose status is FAILED_PRECONDITION, and not UNAVAILABLE as in 3.5. Clients
-   * do not repeat these calls.
+   * The codes of the errors whose status is FAILED_PRECONDITION, where 3.5 has UNAVAILABLE. Clients
+   * do not retry such calls.
    */
   readonly failedPreconditions: readonly string[];
   /** Whether a range with an unknown sort order is rejected. Otherwise it is not sorted. */
   readonly rejectsUnknownSortOrder: boolean;
   /** Whether a call is rejected if its metadata `client-api-version` is not UTF-8. */
   readonly checksClientVersion: boolean;
-  /** The reason given for all bytes that are not a message; undefined if each fault has its own. */
+  /**
+   * The reason that is given for every request that cannot be decoded. If it is undefined, each
+   * kind of fault has its own reason.
+   */
   readonly malformedReason: string | undefined;
   /**
    * Whether errors of the JSON gateway also have the fields of grpc-gateway 1: `error`,
@@ -37,15 +43,15 @@ export interface AnswerBehaviour {
    */
   readonly hasOldGatewayFields: boolean;
   /**
-   * HTTP status of the redirect from a path such as `/v3//kv/put`. With 307 a client repeats its
-   * POST.
+   * The HTTP status of the redirect from a path such as `/v3//kv/put`. After 307, a client repeats
+   * its POST.
    */
   readonly redirectStatus: 301 | 307;
 
   // ---- keys
   /**
-   * Whether pairs have their lease with `keys_only`. They always have it when they are sorted by
-   * value.
+   * Whether key-values include their lease when `keys_only` is set. They always include it when
+   * they are sorted by value.
    */
   readonly keysOnlyHasLease: boolean;
   /**
@@ -53,7 +59,10 @@ export interface AnswerBehaviour {
    * errors is returned.
    */
   readonly checksPutsFirst: boolean;
-  /** Whether a put in a transaction is checked for its lease before the key whose value it keeps. */
+  /**
+   * Whether a put in a transaction has its lease checked before the existence of the key whose
+   * value it keeps.
+   */
   readonly checksLeaseFirst: boolean;
 
   // ---- maintenance
@@ -63,11 +72,11 @@ export interface AnswerBehaviour {
   readonly alarmEndsWithSpace: boolean;
 
   // ---- metrics
-  /** The metrics of other versions that this one does not have. */
+  /** The metrics that other versions have, but this version lacks. */
   readonly absentMetrics: readonly string[];
   /** Whether requests are timed for `etcd_server_request_duration_seconds`. */
   readonly timesRequests: boolean;
-  /** Whether the series of RangeStream exist before its first call. */
+  /** Whether the metrics have the series for RangeStream before its first call. */
   readonly listsRangeStream: boolean;
   /** Whether a unary call that fails counts in `grpc_server_msg_sent_total`. */
   readonly countsErrorsAsSent: boolean;
@@ -141,6 +150,7 @@ const V3_7: AnswerBehaviour = {
   listsRangeStream: true,
 };
 
+/** The behaviour of each server version. */
 export const ANSWERS: Readonly<Record<EtcdVersion, AnswerBehaviour>> = {
   "3.5": V3_5,
   "3.6": V3_6,

@@ -1,12 +1,12 @@
 /**
- * What `etcdctl` and `etcdutl` of each version print differently. Walnut always has the commands
- * and flags of all versions.
+ * How the output of `etcdctl` and `etcdutl` differs between versions. Walnut always has the
+ * commands and flags of all versions.
  */
 import type { EtcdVersion } from "./server.ts";
 
 /**
- * The version of the commands without `--emulate`. Scripts parse their output, so it does not
- * follow the server.
+ * The version that the commands act as without `--emulate`. It does not follow the server's
+ * version, because scripts parse the output.
  */
 export const DEFAULT_COMMAND_VERSION: EtcdVersion = "3.5";
 
@@ -18,15 +18,18 @@ export interface CommandBehaviour {
   /** Whether `completion` without a known shell is an error. Otherwise it shows the help. */
   readonly completionNeedsShell: boolean;
 
-  /** `ascii`: `+--+`, and long cells are wrapped. `box`: `┌──┐`, and cells are never wrapped. */
+  /**
+   * How tables are drawn. `ascii` uses `+--+`, and wraps long cells. `box` uses `┌──┐`, and never
+   * wraps a cell.
+   */
   readonly tableStyle: "ascii" | "box";
   /** Whether `--hex` applies to the IDs of clusters, members and leases in the format `fields`. */
   readonly fieldsShowHexIds: boolean;
-  /** Whether the format `fields` has the revision of a header without one. */
+  /** Whether the format `fields` prints the revision of a header even if it is 0. */
   readonly fieldsShowZeroRevision: boolean;
   /**
-   * The commands of `member` whose JSON has hexadecimal IDs with `--hex`. With `all`, empty fields
-   * are omitted and learners are marked.
+   * Which `member` commands print hexadecimal IDs in JSON with `--hex`. With `all`, empty fields
+   * are also omitted, and learners are marked.
    */
   readonly hexMemberJson: "list" | "all";
   /** The name of the client URLs in the JSON of `member list --hex`. */
@@ -34,16 +37,16 @@ export interface CommandBehaviour {
   /** Whether the JSON of `watch` has the field `CancelReason`. */
   readonly watchJsonHasCancelReason: boolean;
   /**
-   * Whether the JSON of `endpoint status`, `hashkv` and `health` is `null` without any response.
-   * Otherwise it is `[]`.
+   * Whether the JSON of `endpoint status`, `hashkv` and `health` is `null` if no endpoint has
+   * responded. Otherwise it is `[]`.
    */
   readonly noEndpointsAreNull: boolean;
   /** Whether a line of `alarm list` ends with a space. */
   readonly alarmEndsWithSpace: boolean;
 
   /**
-   * How long `del KEY END` without `--range` waits, so that the user can interrupt it. With 0 it
-   * only announces that 3.6 will.
+   * How long `del KEY END` without `--range` waits, so that the user can interrupt it. If this is
+   * 0, the command only announces that 3.6 will wait.
    */
   readonly rangeDeleteDelayMs: number;
   /**
@@ -58,8 +61,8 @@ export interface CommandBehaviour {
   /** Whether `member add --learner` prints `added as learner`. */
   readonly memberAddNamesLearner: boolean;
   /**
-   * Whether `role get root` shows that the role has all keys, and a range from the empty key on is
-   * not called a prefix.
+   * Whether `role get root` shows that the role has all keys. In these versions, a range from the
+   * empty key on is also not called a prefix.
    */
   readonly roleShowsAllKeys: boolean;
   /** The highest `--rev` with which `make-mirror` copies all keys first. */
@@ -75,13 +78,16 @@ export interface CommandBehaviour {
    */
   readonly snapshotCounts: "rows" | "keys";
   /**
-   * Default of `--timeout` for `defrag --data-dir`: how long it waits for a member to close the
-   * file; 0 for no limit.
+   * The default of `--timeout` for `defrag --data-dir`, which waits that long for a member to close
+   * the file. 0 means no limit.
    */
   readonly defragLockTimeoutMs: number;
   /** The newest storage version that `migrate` converts from and to without `--force`. */
   readonly newestStorageVersion: string;
-  /** Whether `elect --listen` shows `more` and `count` of the candidates with a changed proposal. */
+  /**
+   * Whether `elect --listen` prints `more` and `count` as the server has sent them. After a changed
+   * proposal, they describe the candidates.
+   */
   readonly observerCountsCandidates: boolean;
 }
 
@@ -147,6 +153,7 @@ const V3_7: CommandBehaviour = {
   newestStorageVersion: "3.7.0",
 };
 
+/** The behaviour of the commands of each version. */
 export const COMMANDS: Readonly<Record<EtcdVersion, CommandBehaviour>> = {
   "3.5": V3_5,
   "3.6": V3_6,

@@ -1,6 +1,6 @@
 /**
- * What the server version changes about flags. Every flag and value of any version is always
- * accepted, so only defaults and warnings differ.
+ * How flags depend on the server version. Walnut always accepts the flags and values of all
+ * versions, so only defaults and warnings differ.
  */
 import type { EtcdVersion } from "./server.ts";
 
@@ -11,7 +11,7 @@ export interface FlagBehaviour {
   readonly discoveryFallback: string;
   /** Whether a flag that begins with `experimental-` causes a warning that names its successor. */
   readonly warnsOfFormerNames: boolean;
-  /** etcd's warnings for other flags, by their names. */
+  /** etcd's warnings for other deprecated flags, by the name of the flag. */
   readonly deprecations: Readonly<Record<string, string>>;
 }
 

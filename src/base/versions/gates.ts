@@ -1,11 +1,12 @@
 /**
- * The feature gates of etcd 3.6 and 3.7. Each is accepted and has its effect in every version; only
- * the metrics show those of the server version.
+ * The feature gates of etcd 3.6 and 3.7. Walnut accepts and obeys each gate in every server
+ * version. Only the metrics depend on the version: they list the gates that this version of etcd
+ * has.
  */
 import { isOlderVersion } from "./compare.ts";
 import type { EtcdVersion } from "./server.ts";
 
-export interface FeatureGate {
+interface FeatureGate {
   /** An alpha gate is off by default, a beta gate is on. */
   readonly stage: "alpha" | "beta";
   readonly since: EtcdVersion;
@@ -28,14 +29,17 @@ export type GateName = keyof typeof FEATURE_GATES;
 
 export const GATE_NAMES = Object.keys(FEATURE_GATES) as readonly GateName[];
 
-/** Each sets all gates of its stage that are not set by name. */
+/**
+ * The special gate of each stage. It sets all gates of its stage that are not set by their own
+ * name.
+ */
 export const ALL_OF_STAGE = { alpha: "AllAlpha", beta: "AllBeta" } as const;
 
 export function isOnByDefault(name: GateName): boolean {
   return FEATURE_GATES[name].stage === "beta";
 }
 
-/** The gates that this version of etcd has. */
+/** Returns the gates that a version of etcd has. */
 export function gatesOf(version: EtcdVersion): GateName[] {
   return GATE_NAMES.filter((name) => !isOlderVersion(version, FEATURE_GATES[name].since));
 }

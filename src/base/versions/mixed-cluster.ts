@@ -1,6 +1,9 @@
 /**
- * Judges the releases of etcd beside which Walnut is to run. `doctor` and `check switch` report the
- * result, and a member's first start obeys it.
+ * Judges whether Walnut can safely share a cluster with given releases of etcd. If two members
+ * apply an entry differently, their data diverges, and no error shows it.
+ *
+ * `walnut doctor` and `walnut check switch` report the differences. A member also checks them at
+ * its first start.
  */
 import { isOlderVersion } from "./compare.ts";
 import {
@@ -10,25 +13,31 @@ import {
   updatesLearnersDifferently,
 } from "./patches.ts";
 
-/** What decides whether a difference between releases matters. */
+/** The state of the cluster, which decides how much a difference between releases matters. */
 export interface MixedCluster {
   readonly hasAuth: boolean;
+  /** Whether the alarm NOSPACE is raised. */
   readonly hasNoSpace: boolean;
   readonly hasCorruptAlarm: boolean;
   readonly hasLearner: boolean;
-  /** Undefined if it is not known. */
+  /** The cluster version, or undefined if it is not known. */
   readonly clusterVersion: string | undefined;
 }
 
+/** A way in which a release of etcd differs from Walnut, as it is reported to the operator. */
 export interface Difference {
   readonly code: string;
-  /** A member refuses its first start beside a `critical` one. */
+  /** A `critical` difference prevents the first start of a member. */
   readonly severity: "critical" | "warning" | "note";
   readonly summary: string;
   readonly advice: string;
 }
 
-/** @param releases of all members that are known */
+/**
+ * Returns a difference if a member runs a release that is too old for Walnut.
+ *
+ * @param releases The releases of all members whose release is known.
+ */
 export function maybeTooOld(
   releases: readonly string[],
   memberCount: number,
@@ -45,9 +54,10 @@ export function maybeTooOld(
 }
 
 /**
- * Entries that these members of etcd would apply differently from Walnut.
+ * Returns the ways in which these etcd members would apply entries differently from Walnut. Each
+ * difference lists the members that it concerns.
  *
- * @param describe names some of them with their releases, as in `etcd 3.5.16 on m1`
+ * @param describe Names some of the members with their releases, as in `etcd 3.5.16 on m1`.
  */
 export function applyDifferences<Member extends { readonly release: string }>(
   members: readonly Member[],
@@ -55,49 +65,57 @@ export function applyDifferences<Member extends { readonly release: string }>(
   describe: (some: readonly Member[]) => string,
 ): (Difference & { readonly members: readonly Member[] })[] {
   const differences: (Difference & { readonly members: readonly Member[] })[] = [];
-  const lax = members.filter(({ release }) => maybeUpgradeForAuth(release) !== undefined);
-  if (lax.length > 0) {
-    const upgrade = `Upgrade etcd to ${maybeUpgradeForAuth(lax[0]!.release)} or a later patch`;
+
+  const withLaxTxnChecks = members.filter(
+    ({ release }) => maybeUpgradeForAuth(release) !== undefined,
+  );
+  if (withLaxTxnChecks.length > 0) {
+    const upgrade = `Upgrade etcd to ${maybeUpgradeForAuth(withLaxTxnChecks[0]!.release)} or a later patch`;
     differences.push({
       code: "etcd-applies-differently",
       severity: hasAuth ? "critical" : "note",
-      members: lax,
-      summary: `With authentication, ${describe(lax)} accepts transactions that Walnut rejects, such as a put on another user's lease. The members then have different data, and no error shows it.`,
+      members: withLaxTxnChecks,
+      summary: `With authentication, ${describe(withLaxTxnChecks)} accepts transactions that Walnut rejects, such as a put on another user's lease. The members then have different data, and no error shows it.`,
       advice: hasAuth
         ? `${upgrade}. If you cannot, stop all clients that lack the role root until every member runs Walnut`
         : "Leave authentication disabled until every member runs Walnut",
     });
   }
-  const unchecking = members.filter(({ release }) => skipsPermissionsDuringAlarms(release));
-  if (hasAuth && unchecking.length > 0) {
+
+  const skippingPermissions = members.filter(({ release }) =>
+    skipsPermissionsDuringAlarms(release),
+  );
+  if (hasAuth && skippingPermissions.length > 0) {
     differences.push({
       code: "alarm-skips-permissions",
       severity: hasNoSpace || hasCorruptAlarm ? "critical" : "warning",
-      members: unchecking,
-      summary: `During an alarm, ${describe(unchecking)} checks no permissions. If etcd then receives a deletion or a change of users that Walnut denies, the members have different data, and no error shows it.`,
+      members: skippingPermissions,
+      summary: `During an alarm, ${describe(skippingPermissions)} checks no permissions. If etcd then receives a deletion or a change of users that Walnut denies, the members have different data, and no error shows it.`,
       advice:
         "Upgrade etcd to 3.5.36 or a later patch. If you cannot, disarm all alarms, and keep the database below its quota until every member runs Walnut",
     });
   }
-  const updating = members.filter(({ release }) => updatesLearnersDifferently(release));
-  if (hasLearner && updating.length > 0) {
+
+  const updatingDifferently = members.filter(({ release }) => updatesLearnersDifferently(release));
+  if (hasLearner && updatingDifferently.length > 0) {
     differences.push({
       code: "learner-update-differs",
       severity: "note",
-      members: updating,
-      summary: `Walnut and ${describe(updating)} disagree on whether a learner is still a learner after \`member update\`.`,
+      members: updatingDifferently,
+      summary: `Walnut and ${describe(updatingDifferently)} disagree on whether a learner is still a learner after \`member update\`.`,
       advice: "Do not change the peer URLs of a learner until every member runs Walnut",
     });
   }
-  const charging = members.filter(({ release }) =>
+
+  const chargingDifferently = members.filter(({ release }) =>
     chargesNestedPutsDifferently(release, clusterVersion),
   );
-  if (charging.length > 0) {
+  if (chargingDifferently.length > 0) {
     differences.push({
       code: "nested-puts-differ",
       severity: hasNoSpace ? "critical" : "warning",
-      members: charging,
-      summary: `Walnut and ${describe(charging)} disagree on whether a put in a nested transaction counts for the quota. If etcd receives one during the alarm NOSPACE, the members then have different data, and no error shows it.`,
+      members: chargingDifferently,
+      summary: `Walnut and ${describe(chargingDifferently)} disagree on whether a put in a nested transaction counts for the quota. If etcd receives one during the alarm NOSPACE, the members then have different data, and no error shows it.`,
       advice:
         "Keep the database below its quota until every member runs Walnut, or stop the clients that nest transactions",
     });

@@ -1,13 +1,13 @@
 /**
- * What differs between the patch releases of etcd, as far as it matters beside Walnut
- * (docs/start/migrating.md#which-versions).
+ * The differences between etcd's patch releases that matter in a cluster with Walnut
+ * (docs/start/migrating.md#which-versions). A release is a full version, such as `3.5.16`.
  */
 import { clusterBehaviour } from "./cluster.ts";
 import { isOlderVersion, minorVersion } from "./compare.ts";
 
 /**
- * The first patch of each minor version that has a change. Later minor versions have it from their
- * beginning.
+ * For each minor version, the first patch that has a change. A minor version that is not listed
+ * counts as having the change in all its patches.
  */
 type FirstPatches = Readonly<Record<string, number>>;
 
@@ -19,11 +19,11 @@ const CHARGES_NESTED_TXNS: FirstPatches = { "3.5": 33, "3.6": 14, "3.7": 1 };
 const CHECKS_PERMISSIONS_DURING_ALARMS: FirstPatches = { "3.5": 36 };
 
 /**
- * If a release applies transactions that Walnut rejects for a missing permission, the release to
- * upgrade it to.
+ * Checks whether a release applies transactions that Walnut rejects for a missing permission. If
+ * so, returns the first release of the same minor version that rejects them, too.
  */
 export function maybeUpgradeForAuth(release: string): string | undefined {
-  return maybeFirstWith(CHECKS_ALL_OF_A_TRANSACTION, release);
+  return maybeUpgradeFor(CHECKS_ALL_OF_A_TRANSACTION, release);
 }
 
 /**
@@ -36,12 +36,12 @@ export function skipsReadsOfTxns(release: string): boolean {
 
 /** Whether a release applies entries without checking any permission once an alarm is raised. */
 export function skipsPermissionsDuringAlarms(release: string): boolean {
-  return maybeFirstWith(CHECKS_PERMISSIONS_DURING_ALARMS, release) !== undefined;
+  return maybeUpgradeFor(CHECKS_PERMISSIONS_DURING_ALARMS, release) !== undefined;
 }
 
 /** Whether a release grants a permission for a range without keys, which Walnut rejects. */
 export function grantsEmptyRanges(release: string): boolean {
-  return maybeFirstWith(REJECTS_EMPTY_PERMISSIONS, release) !== undefined;
+  return maybeUpgradeFor(REJECTS_EMPTY_PERMISSIONS, release) !== undefined;
 }
 
 /**
@@ -49,12 +49,12 @@ export function grantsEmptyRanges(release: string): boolean {
  * enabled.
  */
 export function listsMembersForAnybody(release: string): boolean {
-  return maybeFirstWith(MEMBER_LIST_NEEDS_LOGIN, release) !== undefined;
+  return maybeUpgradeFor(MEMBER_LIST_NEEDS_LOGIN, release) !== undefined;
 }
 
 /** Whether a release and Walnut disagree on whether `member update` makes a learner a voter. */
 export function updatesLearnersDifferently(release: string): boolean {
-  const keepsLearner = maybeFirstWith(UPDATE_KEEPS_LEARNER, release) === undefined;
+  const keepsLearner = maybeUpgradeFor(UPDATE_KEEPS_LEARNER, release) === undefined;
   return keepsLearner !== clusterBehaviour(`${minorVersion(release)}.0`).updateKeepsLearner;
 }
 
@@ -62,22 +62,25 @@ export function updatesLearnersDifferently(release: string): boolean {
  * Whether a release and Walnut disagree on whether a put in a nested transaction is applied during
  * the alarm NOSPACE.
  *
- * @param clusterVersion by which Walnut decides; by default that of the release
+ * @param clusterVersion The version by which Walnut decides. The default is the minor version of
+ *   the release.
  */
 export function chargesNestedPutsDifferently(
   release: string,
   clusterVersion = `${minorVersion(release)}.0`,
 ): boolean {
   if (CHARGES_NESTED_TXNS[minorVersion(release)] === undefined) return false;
-  const charges = maybeFirstWith(CHARGES_NESTED_TXNS, release) === undefined;
+  const charges = maybeUpgradeFor(CHARGES_NESTED_TXNS, release) === undefined;
   return charges !== clusterBehaviour(clusterVersion).chargesNestedTxns;
 }
 
-/** Undefined if the release has the change. */
-function maybeFirstWith(change: FirstPatches, release: string): string | undefined {
+/**
+ * Returns the release to which a release must be upgraded to get a change, or undefined if it
+ * already has the change.
+ */
+function maybeUpgradeFor(change: FirstPatches, release: string): string | undefined {
   const minor = minorVersion(release);
-  const first = change[minor] ?? 0;
-  return Number.parseInt(release.slice(minor.length + 1), 10) < first
-    ? `${minor}.${first}`
-    : undefined;
+  const patch = Number.parseInt(release.slice(minor.length + 1), 10);
+  const firstPatch = change[minor] ?? 0;
+  return patch < firstPatch ? `${minor}.${firstPatch}` : undefined;
 }

@@ -1,7 +1,7 @@
 /**
  * The version that a member acts as, and the defaults that follow from it.
  *
- * This folder has the tables of what etcd 3.5, 3.6 and 3.7 do differently
+ * This directory has the tables of what etcd 3.5, 3.6 and 3.7 do differently
  * (docs/reference/versions.md). Other modules read these tables, and never compare versions to
  * choose a behaviour.
  *
@@ -20,12 +20,14 @@ export type EtcdVersion = (typeof ETCD_VERSIONS)[number];
 
 export const OLDEST_VERSION: EtcdVersion = "3.5";
 export const NEWEST_VERSION: EtcdVersion = "3.7";
+/** The version of a new cluster without `--emulate`. */
 export const NEW_CLUSTER_VERSION: EtcdVersion = "3.6";
 /** The cluster version while some member has never reported its version (etcd's value). */
 export const UNDECIDED_CLUSTER_VERSION = "3.0.0";
 
+/** The behaviour that depends on the server version, which is the version that a member acts as. */
 export interface ServerBehaviour {
-  /** The release of etcd that is reported, and that the tests compare with. */
+  /** The release of etcd that the member reports, and with which the tests compare Walnut. */
   readonly release: string;
   /** Default of `--snapshot-count`. */
   readonly snapshotCount: number;
@@ -33,20 +35,20 @@ export interface ServerBehaviour {
   readonly snapshotSavedMessage: string;
   /** Whether `/version` has the field `storage`. */
   readonly reportsStorageVersion: boolean;
-  /** Whether the answer to Downgrade has the cluster version as `3.6`, not as `3.6.0`. */
+  /** Whether the response to Downgrade has the cluster version as `3.6`, and not as `3.6.0`. */
   readonly shortensDowngradeVersion: boolean;
   /** Whether it is an error to cancel a downgrade while none is in progress. */
   readonly rejectsNeedlessCancel: boolean;
   /**
-   * Whether a restored member takes the cluster version from `db`. Otherwise it has none until the
-   * leader writes one to the log.
+   * Whether a restored member takes the cluster version from `db`. Otherwise it has no cluster
+   * version until the leader proposes one.
    */
   readonly keepsRestoredVersion: boolean;
-  /** Whether the first entries of a new log leave out their request ID, which is 0. */
+  /** Whether the bootstrap entries of a new cluster leave out their request ID, which is 0. */
   readonly omitsFoundingId: boolean;
-  /** Whether a member refuses to start in a cluster with more learners than `--max-learners`. */
+  /** Whether a member fails to start in a cluster with more learners than `--max-learners`. */
   readonly checksLearnersAtStart: boolean;
-  /** Whether the answer to another member's request for a hash has the field `hash_revision`. */
+  /** Whether the response to a peer's request for a hash has the field `hash_revision`. */
   readonly reportsHashRevisionToPeers: boolean;
   /**
    * Whether the alarm CORRUPT that a leader raises has the ID of the member that differs. Otherwise
@@ -85,6 +87,7 @@ const V3_6: ServerBehaviour = {
 
 const V3_7: ServerBehaviour = { ...V3_6, release: "3.7.1", omitsFoundingId: true };
 
+/** The behaviour of each server version. */
 export const SERVERS: Readonly<Record<EtcdVersion, ServerBehaviour>> = {
   "3.5": V3_5,
   "3.6": V3_6,
@@ -100,17 +103,18 @@ export function isDecidedVersion(clusterVersion: string | undefined): boolean {
   return clusterVersion !== undefined && clusterVersion !== UNDECIDED_CLUSTER_VERSION;
 }
 
-/** The version of a cluster whose members all have this one: `3.6.0` for `3.6`. */
+/** Returns the version of a cluster whose members all have this server version: `3.6.0` for `3.6`. */
 export function clusterVersionFor(version: EtcdVersion): string {
   return `${version}.0`;
 }
 
 /**
- * The version that a member acts as. Without a setting it is that of the cluster: a newer one would
- * upgrade the cluster, and the etcd that wrote the directory could no longer start on it.
+ * Returns the version that a member acts as. Without a setting, this is the cluster's version. A
+ * newer version would upgrade the cluster, and the etcd that wrote the data directory could then no
+ * longer start on it.
  *
- * @param setting `--emulate`
- * @param clusterVersion as `3.5.0`; undefined in a new cluster
+ * @param setting The value of `--emulate`.
+ * @param clusterVersion A version such as `3.5.0`, or undefined in a new cluster.
  */
 export function serverVersionOf(
   setting: EtcdVersion | undefined,

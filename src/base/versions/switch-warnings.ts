@@ -1,9 +1,12 @@
 /**
- * What a member warns of because it worked with etcd, and does not with Walnut. The log, `doctor`
- * and `check switch` use the same codes.
+ * Warnings about things that worked with etcd, but do not work after the switch to Walnut. A
+ * member's log, `walnut doctor` and `walnut check switch` use the same codes.
  */
 
-/** By the label `code` of the metric `walnut_switch_warning`. */
+/**
+ * The warnings by their codes, which are the values of the label `code` of the metric
+ * `walnut_switch_warning`.
+ */
 export const SWITCH_WARNINGS = {
   "member-list-needs-login": {
     message:

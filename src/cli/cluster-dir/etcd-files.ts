@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { wallNow } from "../../base/platform/node/real-time.ts";
-import { hostOfUrl } from "../../base/reports/security-page.ts";
+import { hostOfUrl } from "../../base/addresses/addresses.ts";
 import { shellWord } from "../../base/display/shell-word.ts";
 import {
   type CertificateRequest,

@@ -11,7 +11,7 @@ import {
   PEER_PORT,
 } from "../../base/addresses/member-list.ts";
 import { wallNow } from "../../base/platform/node/real-time.ts";
-import { hostOfUrl, isLoopback } from "../../base/reports/security-page.ts";
+import { hostOfUrl, isLoopback } from "../../base/addresses/addresses.ts";
 import { shellPath } from "../../base/display/shell-word.ts";
 import { createAuthority } from "../../net/tls/authority.ts";
 import { emulatedVersion } from "../emulated-version.ts";

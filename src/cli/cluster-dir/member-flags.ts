@@ -6,7 +6,7 @@ import {
   initialClusterOf,
   type ListedMember,
 } from "../../base/addresses/member-list.ts";
-import { hostOfUrl, isLoopback } from "../../base/reports/security-page.ts";
+import { hostOfUrl, isLoopback } from "../../base/addresses/addresses.ts";
 import type { GivenFlags } from "../server/arguments.ts";
 import type { FlagName } from "../server/flags.ts";
 import { ClusterDirError, FILES } from "./layout.ts";

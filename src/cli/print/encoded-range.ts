@@ -2,7 +2,7 @@
  * Reads an encoded `RangeResponse`, whose pairs may be too many to be decoded at once, or even to
  * be held.
  */
-import { WireError, WireReader } from "../../base/binary/bytes.ts";
+import { WireError, WireReader } from "../../base/binary/wire.ts";
 import { RangeResponse } from "../../base/proto/generated/etcdserverpb/kv.ts";
 import { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 import { kibibytes } from "../../base/units.ts";

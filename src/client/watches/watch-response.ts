@@ -3,7 +3,7 @@
  * hundreds of thousands of events. Such a response is decoded in slices, so that it does not block
  * the event loop.
  */
-import { WireReader } from "../../base/binary/bytes.ts";
+import { WireReader } from "../../base/binary/wire.ts";
 import { WatchResponse } from "../../base/proto/generated/etcdserverpb/watch.ts";
 import { Event } from "../../base/proto/generated/mvccpb/kv.ts";
 import { realClock } from "../../net/channel/real-time.ts";

@@ -6,12 +6,12 @@
 import type { Log } from "../../base/platform/log.ts";
 import {
   type DescribeFolder,
-  isOnNetwork,
   type PortCertificates,
   SECURITY_PATH,
   type SecurityPage,
   type UsedCertificate,
 } from "../../base/reports/security-page.ts";
+import { isOnNetwork } from "../../base/addresses/addresses.ts";
 import type { Tls } from "../../net/tls/load-tls.ts";
 import { onlyGet } from "../../server/api/http.ts";
 import { rejectionUnlessRoot } from "../../server/api/root-only.ts";

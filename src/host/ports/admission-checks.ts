@@ -4,7 +4,7 @@
  * An example is `--client-cert-auth` with an http URL. etcd accepts such options, and then serves
  * everybody, while its operator believes that the port is protected. These checks do no I/O.
  */
-import { isOnNetwork } from "../../base/reports/security-page.ts";
+import { isOnNetwork } from "../../base/addresses/addresses.ts";
 import { throwInvalidOptions } from "../invalid-options.ts";
 import {
   type PortTlsOptions,

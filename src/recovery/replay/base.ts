@@ -6,7 +6,7 @@
  */
 import { copyDatabaseFile, type OnCopyProgress } from "../../storage/data-directory/copy.ts";
 import type { Disk } from "../../base/platform/disk.ts";
-import { WireError } from "../../base/binary/bytes.ts";
+import { WireError } from "../../base/binary/wire.ts";
 import { BoltError } from "../../storage/bolt/errors.ts";
 import { MvccError } from "../../storage/mvcc/errors.ts";
 import { ReplayError } from "./errors.ts";

@@ -7,7 +7,7 @@
  * version or the new version.
  */
 import type { BucketTable } from "../../base/collections/bucket-table.ts";
-import { WireReader } from "../../base/binary/bytes.ts";
+import { WireReader } from "../../base/binary/wire.ts";
 import { textFromUtf8 } from "../../base/binary/text.ts";
 import { openBolt } from "../../storage/bolt/open.ts";
 import { writableTableOf } from "../../storage/data-directory/database-file.ts";

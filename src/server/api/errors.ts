@@ -9,7 +9,7 @@
  * As in etcd, an error without an entry is reported as UNKNOWN, with its own message. Stack traces
  * are never sent.
  */
-import type { WireError } from "../../base/binary/bytes.ts";
+import type { WireError } from "../../base/binary/wire.ts";
 import { CodedError, InvariantError } from "../../base/errors.ts";
 import { GrpcError, GrpcStatus } from "../../net/grpc/status.ts";
 import type { AnswerBehaviour } from "../../base/versions/answers.ts";

@@ -13,7 +13,7 @@
  * `unary` builds such a handler for a method with one request and one response.
  */
 import { isUtf8 } from "node:buffer";
-import { WireError } from "../../base/binary/bytes.ts";
+import { WireError } from "../../base/binary/wire.ts";
 import type { Call, Handler } from "../../net/grpc/handler.ts";
 import { GrpcError } from "../../net/grpc/status.ts";
 import type { Clock } from "../../base/platform/clock.ts";

@@ -6,7 +6,8 @@
  * envelope again, and requires the same bytes. That way it rejects every flipped bit and every
  * truncation with an error code.
  */
-import { checkBytes, concatBytes, equalBytes, WireError } from "../../base/binary/bytes.ts";
+import { checkBytes, concatBytes, equalBytes } from "../../base/binary/bytes.ts";
+import { WireError } from "../../base/binary/wire.ts";
 import { crc32c } from "../../base/binary/crc32c.ts";
 import { hexText } from "../../base/binary/text.ts";
 import { describeError, invariant } from "../../base/errors.ts";

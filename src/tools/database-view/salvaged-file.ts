@@ -1,5 +1,5 @@
 /** A temporary copy of what is left of a damaged database, for commands that only read. */
-import { WireError } from "../../base/binary/bytes.ts";
+import { WireError } from "../../base/binary/wire.ts";
 import type { OnProgress } from "../../storage/bolt/check/check.ts";
 import { BoltError } from "../../storage/bolt/errors.ts";
 import { MvccError } from "../../storage/mvcc/errors.ts";

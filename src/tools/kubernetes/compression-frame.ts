@@ -10,7 +10,7 @@
  *                    DEFLATE: the object's length as a varint, and a raw DEFLATE stream
  */
 import { inflateRawSync } from "node:zlib";
-import { WireReader } from "../../base/binary/bytes.ts";
+import { WireReader } from "../../base/binary/wire.ts";
 import { crc32c } from "../../base/binary/crc32c.ts";
 import { describeError } from "../../base/errors.ts";
 import { damaged } from "./errors.ts";

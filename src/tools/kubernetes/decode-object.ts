@@ -5,7 +5,7 @@
  * and 4: its encoding, empty in etcd). An object is decoded completely or not at all: a field with
  * another wire type, out of range or stored twice is an error.
  */
-import { WireError, WireReader, WireType } from "../../base/binary/bytes.ts";
+import { WireError, WireReader, WireType } from "../../base/binary/wire.ts";
 import { damaged, KubernetesError } from "./errors.ts";
 import { DEPTH_MAX, setField, type Json, type JsonObject } from "./json.ts";
 import {

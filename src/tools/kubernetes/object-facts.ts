@@ -2,7 +2,7 @@
  * The name of an object and the times in it. Protobuf is read only as far as needed, since a log
  * has millions of objects.
  */
-import { WireError, WireReader, WireType } from "../../base/binary/bytes.ts";
+import { WireError, WireReader, WireType } from "../../base/binary/wire.ts";
 import { isProtobufObject, readEnvelope } from "./decode-object.ts";
 import { KubernetesError } from "./errors.ts";
 import { isJsonObject, type Json, type JsonObject } from "./json.ts";

@@ -2,7 +2,7 @@
  * Values whose JSON differs from their protobuf: times, durations, quantities, numbers that may be
  * names, and JSON stored as bytes.
  */
-import { WireError, WireReader, WireType } from "../../base/binary/bytes.ts";
+import { WireError, WireReader, WireType } from "../../base/binary/wire.ts";
 import { formatDuration } from "../../base/go/go-values.ts";
 import { latin1FromBytes, NATIVE_BYTES_MIN, textFromUtf8 } from "../../base/binary/text.ts";
 import { utcText } from "../../base/display/utc-time.ts";

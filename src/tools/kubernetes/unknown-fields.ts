@@ -3,7 +3,7 @@
  * its own groups. They are shown by their numbers. Protobuf does not say whether bytes are text, a
  * message or data, so the likely form is chosen; each shows all bytes.
  */
-import { WireError, WireReader, WireType } from "../../base/binary/bytes.ts";
+import { WireError, WireReader, WireType } from "../../base/binary/wire.ts";
 import { base64FromBytes } from "../../base/proto/base64.ts";
 import { type Json, type JsonObject } from "./json.ts";
 import { decodeText, signedInteger } from "./simple-values.ts";

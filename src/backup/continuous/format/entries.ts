@@ -18,10 +18,10 @@
 import {
   readUint32BE,
   readUint64BE,
-  WireError,
   writeUint32BE,
   writeUint64BE,
 } from "../../../base/binary/bytes.ts";
+import { WireError } from "../../../base/binary/wire.ts";
 import { bytesFromLatin1, hexText, latin1FromBytes } from "../../../base/binary/text.ts";
 import { decodeRaftRequest } from "../../../base/proto/raft-request.ts";
 import { decodeConfChange, EntryType, type Entry } from "../../../base/proto/raft.ts";

@@ -1,7 +1,10 @@
 /**
- * The header at the end of a log entry with a request: `InternalRaftRequest.header` (100) with the
- * request's `ID` (1) and, when authentication is enabled, the user who sent the request: `username`
- * (2) and `auth_revision` (3).
+ * Encodes and decodes the header of a request in a log entry, for the fast codecs of puts and
+ * transactions.
+ *
+ * The header is field 100 of `InternalRaftRequest`, so it comes last in the entry. It has the
+ * request's `ID` (field 1). With authentication, it also has the `username` (2) and the
+ * `auth_revision` (3) of the caller.
  */
 import type { RequestId } from "../request-id.ts";
 import {
@@ -13,13 +16,20 @@ import {
   writeVarint,
 } from "./varint.ts";
 
-const TAG_LOW = 0xa2;
-const TAG_HIGH = 0x06;
+/** The tag of field 100 has two bytes. */
+const TAG_HEADER_LOW = 0xa2;
+const TAG_HEADER_HIGH = 0x06;
 const TAG_ID = 0x08;
 const TAG_USERNAME = 0x12;
 const TAG_REVISION = 0x18;
 
-/** The header's length is one byte: with a name of this size there is space for both numbers. */
+/** The size of the header's tag and length. */
+const PREFIX_BYTES = 3;
+
+/**
+ * The header's length must fit into one byte. A name of this size leaves enough space for the ID
+ * and the revision.
+ */
 const USERNAME_BYTES_MAX = 64;
 
 /** The user who sent a request. */
@@ -29,23 +39,25 @@ export interface EntryCaller {
   readonly revision: number;
 }
 
-/** Whether this codec supports the name: short, and ASCII. Others need the generated codec. */
+/** Whether this codec supports a user name. Any other name needs the generated codec. */
 export function isShortAsciiName(username: string): boolean {
   if (username.length === 0 || username.length > USERNAME_BYTES_MAX) return false;
-  for (let i = 0; i < username.length; i++) if (username.charCodeAt(i) > 0x7f) return false;
+  for (let i = 0; i < username.length; i++) {
+    if (username.charCodeAt(i) > 0x7f) return false;
+  }
   return true;
 }
 
-/** Size of the header with its tag and length. @param caller with a plain name */
+/**
+ * Returns the size of the header, including its tag and length. The caller's name must pass
+ * `isShortAsciiName`.
+ */
 export function entryHeaderSize(id: RequestId, caller?: EntryCaller): number {
-  const size = 3 + (isNone(id) ? 0 : 1 + requestIdSize(id));
-  if (caller === undefined) return size;
-  return (
-    size +
-    2 +
-    caller.username.length +
-    (caller.revision === 0 ? 0 : 1 + varintSize(caller.revision))
-  );
+  const idBytes = isZero(id) ? 0 : 1 + requestIdSize(id);
+  if (caller === undefined) return PREFIX_BYTES + idBytes;
+  const usernameBytes = 2 + caller.username.length;
+  const revisionBytes = caller.revision === 0 ? 0 : 1 + varintSize(caller.revision);
+  return PREFIX_BYTES + idBytes + usernameBytes + revisionBytes;
 }
 
 /** Writes the header at `start`, as the last field of the entry. */
@@ -55,78 +67,84 @@ export function writeEntryHeader(
   id: RequestId,
   caller?: EntryCaller,
 ): void {
-  data[start] = TAG_LOW;
-  data[start + 1] = TAG_HIGH;
-  data[start + 2] = entryHeaderSize(id, caller) - 3;
-  let at = start + 3;
-  if (!isNone(id)) {
-    data[at] = TAG_ID;
-    at = writeRequestId(data, at + 1, id);
+  data[start] = TAG_HEADER_LOW;
+  data[start + 1] = TAG_HEADER_HIGH;
+  data[start + 2] = entryHeaderSize(id, caller) - PREFIX_BYTES;
+  let offset = start + PREFIX_BYTES;
+  if (!isZero(id)) {
+    data[offset] = TAG_ID;
+    offset = writeRequestId(data, offset + 1, id);
   }
-  if (caller !== undefined) writeCaller(data, at, caller);
+  if (caller !== undefined) writeCaller(data, offset, caller);
 }
 
 function writeCaller(data: Uint8Array, start: number, { username, revision }: EntryCaller): void {
   data[start] = TAG_USERNAME;
   data[start + 1] = username.length;
-  let at = start + 2;
-  for (let i = 0; i < username.length; i++) data[at++] = username.charCodeAt(i);
+  let offset = start + 2;
+  for (let i = 0; i < username.length; i++) data[offset++] = username.charCodeAt(i);
   if (revision === 0) return;
-  data[at] = TAG_REVISION;
-  writeVarint(data, at + 1, revision);
+  data[offset] = TAG_REVISION;
+  writeVarint(data, offset + 1, revision);
 }
 
 /**
- * Reads the ID from a header that begins at `start` and ends with the entry; undefined for anything
- * else.
+ * Reads a header that has only an ID, begins at `start`, and ends with the entry. Returns undefined
+ * for any other bytes.
  */
 export function readEntryHeader(data: Uint8Array, start: number): RequestId | undefined {
-  if (data[start] !== TAG_LOW || data[start + 1] !== TAG_HIGH) return undefined;
-  const size = data[start + 2]!;
-  if (start + 3 + size !== data.length || size < 2 || data[start + 3] !== TAG_ID) return undefined;
-  return readWholeRequestId(data, start + 4, data.length);
+  if (!isHeaderWithId(data, start)) return undefined;
+  return readWholeRequestId(data, start + PREFIX_BYTES + 1, data.length);
 }
 
-/** Like `readEntryHeader`, for a header with a user. */
+/** Like `readEntryHeader`, for a header that also has a user. */
 export function readCallerHeader(
   data: Uint8Array,
   start: number,
 ): { readonly id: RequestId; readonly caller: EntryCaller } | undefined {
-  if (data[start] !== TAG_LOW || data[start + 1] !== TAG_HIGH) return undefined;
-  const size = data[start + 2]!;
-  if (start + 3 + size !== data.length || size > 0x7f || data[start + 3] !== TAG_ID) {
-    return undefined;
-  }
-  const idEnd = varintEnd(data, start + 4, data.length);
-  const id = readWholeRequestId(data, start + 4, idEnd);
+  const hasOneByteLength = data[start + 2]! < 0x80;
+  if (!hasOneByteLength || !isHeaderWithId(data, start)) return undefined;
+
+  const idStart = start + PREFIX_BYTES + 1;
+  const idEnd = varintEnd(data, idStart, data.length);
+  const id = readWholeRequestId(data, idStart, idEnd);
   if (id === undefined || data[idEnd] !== TAG_USERNAME) return undefined;
+
   const nameEnd = idEnd + 2 + data[idEnd + 1]!;
   const username = readName(data, idEnd + 2, nameEnd);
   if (username === undefined) return undefined;
   if (nameEnd === data.length) return { id, caller: { username, revision: 0 } };
-  const revision =
-    data[nameEnd] === TAG_REVISION ? readWholeRequestId(data, nameEnd + 1, data.length) : undefined;
-  // A revision of 0 is not written, and one over 2^53 is not supported here.
-  if (revision === undefined || isNone(revision) || revision.high >>> 0 >= 0x20_0000) {
-    return undefined;
-  }
-  return {
-    id,
-    caller: { username, revision: (revision.high >>> 0) * 2 ** 32 + (revision.low >>> 0) },
-  };
+
+  if (data[nameEnd] !== TAG_REVISION) return undefined;
+  const halves = readWholeRequestId(data, nameEnd + 1, data.length);
+  // Encoders do not write a revision of 0, and this codec supports no revision from 2^53 on.
+  if (halves === undefined || isZero(halves) || halves.high >>> 0 >= 0x20_0000) return undefined;
+  const revision = (halves.high >>> 0) * 2 ** 32 + (halves.low >>> 0);
+  return { id, caller: { username, revision } };
 }
 
+/** Whether the rest of an entry, from `start` on, is a header whose first field is the ID. */
+function isHeaderWithId(data: Uint8Array, start: number): boolean {
+  if (data[start] !== TAG_HEADER_LOW || data[start + 1] !== TAG_HEADER_HIGH) return false;
+  const end = start + PREFIX_BYTES + data[start + 2]!;
+  return end === data.length && data[start + PREFIX_BYTES] === TAG_ID;
+}
+
+/**
+ * Reads a user name. Returns undefined if the name is cut off, or would not pass
+ * `isShortAsciiName`.
+ */
 function readName(data: Uint8Array, start: number, end: number): string | undefined {
   if (end === start || end - start > USERNAME_BYTES_MAX || end > data.length) return undefined;
   let name = "";
-  for (let at = start; at < end; at++) {
-    const byte = data[at]!;
+  for (let offset = start; offset < end; offset++) {
+    const byte = data[offset]!;
     if (byte > 0x7f) return undefined;
     name += String.fromCharCode(byte);
   }
   return name;
 }
 
-function isNone({ high, low }: RequestId): boolean {
+function isZero({ high, low }: RequestId): boolean {
   return high === 0 && low === 0;
 }

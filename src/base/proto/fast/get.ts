@@ -1,7 +1,6 @@
 /**
- * Decodes range requests of clients in the form that encoders produce; see `put.ts` for the
- * relation to the generated codec. Supported are a get of one key, and a range of the newest pairs
- * between two keys, in key order.
+ * Decodes the most frequent kinds of `RangeRequest`: a get of one key, and a range of the newest
+ * key-values in key order. `put.ts` explains how these fast codecs relate to the generated codecs.
  */
 import { latin1FromBytes } from "../../binary/text.ts";
 import { shortVarint, shortVarintSize } from "./varint.ts";
@@ -11,6 +10,7 @@ const TAG_RANGE_END = 0x12;
 const TAG_LIMIT = 0x18;
 const TAG_SERIALIZABLE = 0x38;
 
+/** A request for the newest key-value of one key. */
 export interface GetRequest {
   /** The key is `bytes[keyStart, keyEnd)`. */
   readonly bytes: Uint8Array;
@@ -19,58 +19,77 @@ export interface GetRequest {
   readonly serializable: boolean;
 }
 
+/** A request for the newest key-values of a range, in key order. */
 export interface SimpleRangeRequest {
-  /** One character per byte. */
+  /** The first key of the range, as a latin1 string. */
   readonly key: string;
-  /** As in the request: one zero byte means "from the key on". Not empty. */
+  /**
+   * The end of the range as a latin1 string, which is never empty. One zero byte means that the
+   * range has no upper bound.
+   */
   readonly rangeEnd: string;
-  /** 0 means all. */
+  /** The maximum number of key-values, or 0 for no limit. */
   readonly limit: number;
   readonly serializable: boolean;
 }
 
 /**
- * Undefined for any request other than the newest pair of one key, in any other form, or for a key
- * of more than 16,383 bytes.
+ * Decodes a get. Returns undefined for any other request, for a form that is not canonical, and for
+ * a key of more than 16,383 bytes.
  */
 export function decodeGet(bytes: Uint8Array): GetRequest | undefined {
-  const size = bytes.length;
   const keyStart = 1 + shortVarintSize(bytes, 1);
   if (bytes[0] !== TAG_KEY || keyStart === 1) return undefined;
   const keyEnd = keyStart + shortVarint(bytes, 1);
+  if (keyEnd === keyStart) return undefined;
+
   // Kubernetes sends a limit of 1 with each get.
-  const end = bytes[keyEnd] === TAG_LIMIT && bytes[keyEnd + 1] === 1 ? keyEnd + 2 : keyEnd;
-  const serializable = end + 2 === size && bytes[end] === TAG_SERIALIZABLE && bytes[end + 1] === 1;
-  if (keyEnd === keyStart || (!serializable && end !== size)) return undefined;
+  const hasLimitOfOne = bytes[keyEnd] === TAG_LIMIT && bytes[keyEnd + 1] === 1;
+  const offset = hasLimitOfOne ? keyEnd + 2 : keyEnd;
+
+  const serializable = endsWithSerializable(bytes, offset);
+  if (!serializable && offset !== bytes.length) return undefined;
   return { bytes, keyStart, keyEnd, serializable };
 }
 
-/** Undefined for any request other than the newest pairs of a range, or for a limit over 16,383. */
+/**
+ * Decodes a simple range. Returns undefined for any other request, for a form that is not
+ * canonical, and for a key length or a limit above 16,383.
+ */
 export function decodeSimpleRange(bytes: Uint8Array): SimpleRangeRequest | undefined {
-  const size = bytes.length;
-  const keyFrom = 1 + shortVarintSize(bytes, 1);
-  if (bytes[0] !== TAG_KEY || keyFrom === 1) return undefined;
-  const keyTo = keyFrom + shortVarint(bytes, 1);
-  const endFrom = keyTo + 1 + shortVarintSize(bytes, keyTo + 1);
-  if (keyTo === keyFrom || bytes[keyTo] !== TAG_RANGE_END || endFrom === keyTo + 1) {
-    return undefined;
-  }
-  const endTo = endFrom + shortVarint(bytes, keyTo + 1);
-  if (endTo === endFrom || endTo > size) return undefined;
-  let at = endTo;
+  const keyStart = 1 + shortVarintSize(bytes, 1);
+  if (bytes[0] !== TAG_KEY || keyStart === 1) return undefined;
+  const keyEnd = keyStart + shortVarint(bytes, 1);
+  if (keyEnd === keyStart) return undefined;
+
+  // The field `range_end` is `bytes[boundStart, boundEnd)`.
+  const boundStart = keyEnd + 1 + shortVarintSize(bytes, keyEnd + 1);
+  if (bytes[keyEnd] !== TAG_RANGE_END || boundStart === keyEnd + 1) return undefined;
+  const boundEnd = boundStart + shortVarint(bytes, keyEnd + 1);
+  if (boundEnd === boundStart || boundEnd > bytes.length) return undefined;
+
+  let offset = boundEnd;
   let limit = 0;
-  if (bytes[at] === TAG_LIMIT) {
-    limit = shortVarint(bytes, at + 1);
-    const limitBytes = shortVarintSize(bytes, at + 1);
+  if (bytes[offset] === TAG_LIMIT) {
+    limit = shortVarint(bytes, offset + 1);
+    const limitBytes = shortVarintSize(bytes, offset + 1);
     if (limitBytes === 0 || limit === 0) return undefined;
-    at += 1 + limitBytes;
+    offset += 1 + limitBytes;
   }
-  const serializable = at + 2 === size && bytes[at] === TAG_SERIALIZABLE && bytes[at + 1] === 1;
-  if (!serializable && at !== size) return undefined;
+
+  const serializable = endsWithSerializable(bytes, offset);
+  if (!serializable && offset !== bytes.length) return undefined;
   return {
-    key: latin1FromBytes(bytes, keyFrom, keyTo),
-    rangeEnd: latin1FromBytes(bytes, endFrom, endTo),
+    key: latin1FromBytes(bytes, keyStart, keyEnd),
+    rangeEnd: latin1FromBytes(bytes, boundStart, boundEnd),
     limit,
     serializable,
   };
+}
+
+/** Whether the rest of a request, from `offset` on, is exactly the flag `serializable`. */
+function endsWithSerializable(bytes: Uint8Array, offset: number): boolean {
+  return (
+    offset + 2 === bytes.length && bytes[offset] === TAG_SERIALIZABLE && bytes[offset + 1] === 1
+  );
 }

@@ -1,14 +1,15 @@
 /**
- * Encodes and decodes `mvccpb.KeyValue`; used for every revision that is written or read.
+ * Encodes and decodes `mvccpb.KeyValue`, for every revision that is written or read.
  *
- * A property test compares it with the generated codec. There are two differences: the size is
- * calculated first, so that one exact allocation is enough; and a stored revision or version over
- * 2^53-1 is an error instead of being changed.
+ * A property test compares this codec with the generated codec. They differ in two ways. This codec
+ * calculates the size first, so that one exact allocation is enough. And it throws for a stored
+ * revision or version above 2^53-1, which the generated codec would clamp.
  *
- * Invariants: zero fields are not written; fields are ordered by their numbers; decoded bytes are
+ * Fields are written in the order of their numbers, and zero fields are left out. Decoded bytes are
  * views of the input.
  */
-import { EMPTY_BYTES, WireError, WireReader } from "../../binary/bytes.ts";
+import { EMPTY_BYTES } from "../../binary/bytes.ts";
+import { WireError, WireReader } from "../../binary/wire.ts";
 import type { KeyValue } from "../generated/mvccpb/kv.ts";
 import {
   bytesFieldSize,
@@ -25,14 +26,16 @@ const TAG_MOD_REVISION = 0x18;
 const TAG_VERSION = 0x20;
 const TAG_VALUE = 0x2a;
 const TAG_LEASE = 0x30;
+/** The lowest tag of field 7, which is the first field that `KeyValue` does not have. */
+const UNKNOWN_TAG_MIN = 0x38;
 
-/** Number of bytes that `encodeKeyValueInto` writes. */
+/** Returns the number of bytes that `encodeKeyValueInto` writes. */
 export function keyValueSize(kv: KeyValue): number {
   return (
     bytesFieldSize(kv.key.length) +
-    integerSize(kv.createRevision) +
-    integerSize(kv.modRevision) +
-    integerSize(kv.version) +
+    integerFieldSize(kv.createRevision) +
+    integerFieldSize(kv.modRevision) +
+    integerFieldSize(kv.version) +
     bytesFieldSize(kv.value.length) +
     (kv.lease === 0n ? 0 : 1 + varint64Size(kv.lease))
   );
@@ -45,28 +48,30 @@ export function encodeKeyValue(kv: KeyValue): Uint8Array {
 }
 
 /**
- * Writes into `bytes` from `start`, where `keyValueSize` bytes must be free; returns the offset
- * after the last one.
+ * Writes a key-value at the offset `start`, where `keyValueSize` bytes must be free. Returns the
+ * offset after it.
  */
 export function encodeKeyValueInto(bytes: Uint8Array, start: number, kv: KeyValue): number {
-  let at = writeBytesField(bytes, start, TAG_KEY, kv.key);
-  at = putInteger(bytes, at, TAG_CREATE_REVISION, kv.createRevision);
-  at = putInteger(bytes, at, TAG_MOD_REVISION, kv.modRevision);
-  at = putInteger(bytes, at, TAG_VERSION, kv.version);
-  at = writeBytesField(bytes, at, TAG_VALUE, kv.value);
+  let offset = writeBytesField(bytes, start, TAG_KEY, kv.key);
+  offset = writeIntegerField(bytes, offset, TAG_CREATE_REVISION, kv.createRevision);
+  offset = writeIntegerField(bytes, offset, TAG_MOD_REVISION, kv.modRevision);
+  offset = writeIntegerField(bytes, offset, TAG_VERSION, kv.version);
+  offset = writeBytesField(bytes, offset, TAG_VALUE, kv.value);
   if (kv.lease !== 0n) {
-    bytes[at++] = TAG_LEASE;
-    at = writeVarint64(bytes, at, kv.lease);
+    bytes[offset++] = TAG_LEASE;
+    offset = writeVarint64(bytes, offset, kv.lease);
   }
-  return at;
+  return offset;
 }
 
-/** Both steps of encoding, for callers that allocate the buffer. */
+/** The two steps of encoding, for callers that allocate the buffer themselves. */
 export const KEY_VALUE_CODEC = { size: keyValueSize, write: encodeKeyValueInto } as const;
 
 /**
- * @throws WireError for an invalid `KeyValue`, and `WIRE_OUT_OF_RANGE` for a revision or version
- *   over 2^53-1
+ * Decodes a key-value.
+ *
+ * @throws WireError for invalid bytes. Its code is `WIRE_OUT_OF_RANGE` for a revision or a version
+ *   above 2^53-1.
  */
 export function decodeKeyValue(bytes: Uint8Array): KeyValue {
   const reader = new WireReader(bytes);
@@ -98,7 +103,7 @@ export function decodeKeyValue(bytes: Uint8Array): KeyValue {
         lease = BigInt.asIntN(64, reader.varint64());
         break;
       default:
-        if (tag < 56) {
+        if (tag < UNKNOWN_TAG_MIN) {
           throw new WireError(
             "WIRE_MALFORMED",
             `wire type ${tag & 7} for field ${tag >>> 3} of a key-value pair`,
@@ -110,13 +115,15 @@ export function decodeKeyValue(bytes: Uint8Array): KeyValue {
   return { key, createRevision, modRevision, version, value, lease };
 }
 
-function integerSize(value: number): number {
+function integerFieldSize(value: number): number {
   return value === 0 ? 0 : 1 + varintSize(value);
 }
 
-function putInteger(bytes: Uint8Array, start: number, tag: number, value: number): number {
+/** Writes a revision or a version, unless it is zero. Returns the offset after it. */
+function writeIntegerField(bytes: Uint8Array, start: number, tag: number, value: number): number {
   if (value === 0) return start;
-  if (!(value > 0 && value <= Number.MAX_SAFE_INTEGER)) {
+  const isInRange = value > 0 && value <= Number.MAX_SAFE_INTEGER;
+  if (!isInRange) {
     throw new WireError(
       "WIRE_OUT_OF_RANGE",
       `${value} as a revision or version of a key-value pair`,

@@ -1,10 +1,11 @@
 /**
- * Encodes large Range and Txn responses in parts: nothing is concatenated, and each part is created
- * after the previous one was sent.
+ * Encodes large Range, DeleteRange and Txn responses in parts. The parts are never joined in
+ * memory, and each part is created only after the previous part has been sent.
  *
- * This is possible because concatenated protobuf messages are merged: the header, the pairs and the
- * rest are together the bytes of the whole response. Its size is known before the first byte,
- * without encoding it.
+ * This works because a protobuf message is just a sequence of fields. The header, the key-values
+ * and the remaining fields can be encoded separately, and together they are the whole response.
+ * gRPC needs the size of a message before its first byte, and that size is calculated without
+ * encoding the key-values.
  */
 import type { Steps } from "../../steps.ts";
 import type { ResponseHeader } from "../generated/etcdserverpb/header.ts";
@@ -30,29 +31,39 @@ const TAG_KVS = 0x12;
 const TAG_PREV_KVS = 0x1a;
 
 /**
- * Minimum number of pairs, or size of their values, for which a response with objects is encoded in
- * parts.
+ * A response with decoded key-values is large if it has this many key-values, or this many bytes of
+ * keys and values.
  */
-const PAIRS_MIN = 1_000;
-const VALUE_BYTES_MIN = 1024 * 1024;
-/** Number of pairs whose sizes are added in one step. */
-const PAIRS_PER_STEP = 1_000;
-/** Pairs are encoded into parts of this size; a larger pair gets a part of its own. */
+const LARGE_KEY_VALUES_MIN = 1_000;
+const LARGE_BYTES_MIN = 1024 * 1024;
+/** The sizes of this many key-values are added up between two pauses. */
+const KEY_VALUES_PER_STEP = 1_000;
+/**
+ * Key-values are encoded into parts of at most this size. A larger key-value gets a part of its
+ * own.
+ */
 const PART_BYTES = 64 * 1024;
 
 /**
- * A message whose bytes are the concatenated parts. It can be read once; a part is valid until the
- * next one is requested.
+ * An encoded message that is produced part by part. It can be read only once, and a part is valid
+ * only until the next part is requested.
  */
 export interface MessageInParts {
+  /** The total size of all parts. */
   readonly size: number;
   parts(): Iterable<Uint8Array>;
-  /** Releases the history that its unread pairs need. */
+  /**
+   * Releases the revisions that the unread key-values have pinned. Call it if the message will not
+   * be read to its end.
+   */
   discard?(): void;
 }
 
-/** The fields `kvs` of a `RangeResponse`. */
-interface Pairs {
+/**
+ * The encoded elements of a repeated field of key-values, such as `RangeResponse.kvs`. It is like a
+ * `MessageInParts` whose size is `bytes`.
+ */
+interface KeyValueFields {
   readonly bytes: number;
   parts(): Iterable<Uint8Array>;
   discard?(): void;
@@ -60,7 +71,7 @@ interface Pairs {
 
 interface RangeFields {
   readonly header: ResponseHeader | undefined;
-  readonly keyValues: Pairs;
+  readonly keyValues: KeyValueFields;
   readonly more: boolean;
   readonly count: number;
 }
@@ -71,24 +82,24 @@ interface TxnFields {
   readonly ranges: readonly RangeFields[];
 }
 
-/** @returns a `RangeResponse` */
+/** Encodes a `RangeResponse` whose key-values are already encoded. */
 export function rangeMessage({ header, keyValues, more, count }: RangeFields): MessageInParts {
   const beginning = RangeResponse.encode({ header, kvs: [], more: false, count: 0 }).finish();
   const end = RangeResponse.encode({ header: undefined, kvs: [], more, count }).finish();
   return {
     size: beginning.length + keyValues.bytes + end.length,
-    parts: () => enclosed(beginning, keyValues, end),
+    parts: () => enclosedParts(beginning, keyValues, end),
     discard: () => keyValues.discard?.(),
   };
 }
 
 /**
- * Shared by all messages, because V8 makes a prototype for every generator function that is
- * created.
+ * Yields `beginning`, the parts of the key-values, and `end`. All messages share this function,
+ * because V8 creates a prototype for every generator function that is created.
  */
-function* enclosed(
+function* enclosedParts(
   beginning: Uint8Array,
-  keyValues: Pick<Pairs, "parts">,
+  keyValues: Pick<KeyValueFields, "parts">,
   end?: Uint8Array,
 ): Generator<Uint8Array> {
   yield beginning;
@@ -96,10 +107,10 @@ function* enclosed(
   if (end !== undefined) yield end;
 }
 
-/** @returns a `RangeStreamResponse` */
+/** Encodes one `RangeStreamResponse` of a streamed range. */
 export function rangeStreamMessage(piece: RangeFields): MessageInParts {
-  const hasOnlyPairs = piece.header === undefined && !piece.more && piece.count === 0;
-  const range = hasOnlyPairs
+  const hasOnlyKeyValues = piece.header === undefined && !piece.more && piece.count === 0;
+  const range = hasOnlyKeyValues
     ? { size: piece.keyValues.bytes, parts: () => piece.keyValues.parts() }
     : rangeMessage(piece);
   const prefix = new Uint8Array(1 + varintSize(range.size));
@@ -107,43 +118,46 @@ export function rangeStreamMessage(piece: RangeFields): MessageInParts {
   writeVarint(prefix, 1, range.size);
   return {
     size: prefix.length + range.size,
-    parts: () => enclosed(prefix, range),
+    parts: () => enclosedParts(prefix, range),
     discard: () => piece.keyValues.discard?.(),
   };
 }
 
-/** @returns a `TxnResponse` */
+/** Encodes the `TxnResponse` of a transaction that only has ranges. */
 export function readTxnMessage({ header, succeeded, ranges }: TxnFields): MessageInParts {
-  const operations = ranges.map((range) => operationOf(TAG_RESPONSE_RANGE, rangeMessage(range)));
-  return joinedTxn(header, succeeded, operations);
+  const operations = ranges.map((range) => wrapOperation(TAG_RESPONSE_RANGE, rangeMessage(range)));
+  return txnMessage(header, succeeded, operations);
 }
 
-/** An element of `TxnResponse.responses`: the response, and the bytes before it. */
-interface Operation {
+/**
+ * An element of `TxnResponse.responses`. `prefix` has the tags and lengths that precede the
+ * operation's response.
+ */
+interface EncodedOperation {
   readonly prefix: Uint8Array;
   readonly message: MessageInParts;
 }
 
-/** @param tag of the response's field in `ResponseOp` */
-function operationOf(tag: number, message: MessageInParts): Operation {
+/** Wraps a response in a `ResponseOp`. `tag` is the tag of the response's field in that message. */
+function wrapOperation(tag: number, message: MessageInParts): EncodedOperation {
   const operationSize = 1 + varintSize(message.size) + message.size;
   const prefix = new Uint8Array(2 + varintSize(operationSize) + varintSize(message.size));
   prefix[0] = TAG_TXN_RESPONSES;
-  const at = writeVarint(prefix, 1, operationSize);
-  prefix[at] = tag;
-  writeVarint(prefix, at + 1, message.size);
+  const offset = writeVarint(prefix, 1, operationSize);
+  prefix[offset] = tag;
+  writeVarint(prefix, offset + 1, message.size);
   return { prefix, message };
 }
 
-function joinedTxn(
+function txnMessage(
   header: ResponseHeader | undefined,
   succeeded: boolean,
-  operations: readonly Operation[],
+  operations: readonly EncodedOperation[],
 ): MessageInParts {
   const beginning = TxnResponse.encode({ header, succeeded, responses: [] }).finish();
   return {
     size: operations.reduce(
-      (sum, { prefix, message }) => sum + prefix.length + message.size,
+      (total, { prefix, message }) => total + prefix.length + message.size,
       beginning.length,
     ),
     parts: () => partsOfTxn(beginning, operations),
@@ -153,7 +167,7 @@ function joinedTxn(
 
 function* partsOfTxn(
   beginning: Uint8Array,
-  operations: readonly Operation[],
+  operations: readonly EncodedOperation[],
 ): Generator<Uint8Array> {
   yield beginning;
   for (const { prefix, message } of operations) {
@@ -162,148 +176,179 @@ function* partsOfTxn(
   }
 }
 
-/** Size of an encoded `RangeResponse`. */
+/** Returns the size that a `RangeResponse` has when it is encoded. */
 export function rangeResponseSize({ header, kvs, more, count }: RangeResponse): number {
   const rest = RangeResponse.encode({ header, kvs: [], more, count }).finish().length;
-  return kvs.reduce((sum, kv) => sum + fieldSize(kv), rest);
+  return kvs.reduce((total, kv) => total + keyValueFieldSize(kv), rest);
 }
 
-// ---- Responses of writes, whose pairs are objects -----------------------------------------------------------------------
+// ---- Responses of writes, whose key-values may be decoded objects ----
 
-/** Whether a Txn response is large enough for `writeTxnMessage`. */
+/** Whether a Txn response is so large that it should be encoded with `writeTxnMessage`. */
 export function isLargeTxn(response: TxnResponse): boolean {
   return weightOf(response) >= 1;
 }
 
 /**
- * Sums over all operations, because many small results also make a large response. A weight of 1 or
- * more is large.
+ * Measures a response so that a weight of 1 or more is large. The weights of all operations are
+ * added, because many small results also make a large response.
  */
 function weightOf({ responses }: TxnResponse): number {
   let weight = 0;
   for (const { response } of responses) {
     if (response === undefined) continue;
+    // Only large results keep their key-values packed.
     if (weight >= 1 || packedPairsOf(response.value) !== undefined) return 1;
-    if (response.$case === "responseTxn") weight += weightOf(response.value);
-    else if (response.$case === "responseRange") {
-      weight = response.value.kvs.reduce(addWeight, weight);
-    } else if (response.$case === "responseDeleteRange") {
-      weight = response.value.prevKvs.reduce(addWeight, weight);
-    } else if (response.value.prevKv !== undefined) {
-      weight = addWeight(weight, response.value.prevKv);
+
+    switch (response.$case) {
+      case "responseTxn":
+        weight += weightOf(response.value);
+        break;
+      case "responseRange":
+        weight = response.value.kvs.reduce(addWeight, weight);
+        break;
+      case "responseDeleteRange":
+        weight = response.value.prevKvs.reduce(addWeight, weight);
+        break;
+      case "responsePut":
+        if (response.value.prevKv !== undefined) weight = addWeight(weight, response.value.prevKv);
+        break;
     }
   }
   return weight;
 }
 
 function addWeight(weight: number, { key, value }: KeyValue): number {
-  return weight + 1 / PAIRS_MIN + (key.length + value.length) / VALUE_BYTES_MIN;
+  return weight + 1 / LARGE_KEY_VALUES_MIN + (key.length + value.length) / LARGE_BYTES_MIN;
 }
 
-/** @returns a `DeleteRangeResponse` */
+/** Encodes a `DeleteRangeResponse`. The task only calculates the size. */
 export function* deleteRangeMessage(response: DeleteRangeResponse): Steps<MessageInParts> {
   const { header, deleted } = response;
   const beginning = DeleteRangeResponse.encode({ header, deleted, prevKvs: [] }).finish();
-  const keyValues = yield* pairsOf(TAG_PREV_KVS, response, () => response.prevKvs);
+  const keyValues = yield* keyValueFieldsOf(TAG_PREV_KVS, response, () => response.prevKvs);
   return {
     size: beginning.length + keyValues.bytes,
-    parts: () => enclosed(beginning, keyValues),
+    parts: () => enclosedParts(beginning, keyValues),
     discard: () => keyValues.discard?.(),
   };
 }
 
-/** @returns a `TxnResponse` */
+/**
+ * Encodes the `TxnResponse` of any transaction. The task calculates the size, and the key-values
+ * are encoded when their parts are read.
+ */
 export function* writeTxnMessage({
   header,
   succeeded,
   responses,
 }: TxnResponse): Steps<MessageInParts> {
-  const operations: Operation[] = [];
+  const operations: EncodedOperation[] = [];
   for (const { response } of responses) {
     if (response === undefined) {
-      operations.push({ prefix: Uint8Array.of(TAG_TXN_RESPONSES, 0), message: NOTHING });
-    } else operations.push(yield* changeOf(response));
+      operations.push({ prefix: Uint8Array.of(TAG_TXN_RESPONSES, 0), message: EMPTY_MESSAGE });
+    } else {
+      operations.push(yield* encodeOperation(response));
+    }
     yield;
   }
-  return joinedTxn(header, succeeded, operations);
+  return txnMessage(header, succeeded, operations);
 }
 
-const NOTHING: MessageInParts = { size: 0, parts: () => [] };
+const EMPTY_MESSAGE: MessageInParts = { size: 0, parts: () => [] };
 
-function* changeOf(response: NonNullable<ResponseOp["response"]>): Steps<Operation> {
+function* encodeOperation(response: NonNullable<ResponseOp["response"]>): Steps<EncodedOperation> {
   switch (response.$case) {
     case "responseRange": {
       const { value } = response;
       const { header, more, count } = value;
-      const keyValues = yield* pairsOf(TAG_KVS, value, () => value.kvs);
-      return operationOf(TAG_RESPONSE_RANGE, rangeMessage({ header, keyValues, more, count }));
+      const keyValues = yield* keyValueFieldsOf(TAG_KVS, value, () => value.kvs);
+      return wrapOperation(TAG_RESPONSE_RANGE, rangeMessage({ header, keyValues, more, count }));
     }
     case "responsePut": {
       const bytes = PutResponse.encode(response.value).finish();
-      return operationOf(TAG_RESPONSE_PUT, { size: bytes.length, parts: () => [bytes] });
+      return wrapOperation(TAG_RESPONSE_PUT, { size: bytes.length, parts: () => [bytes] });
     }
     case "responseDeleteRange":
-      return operationOf(TAG_RESPONSE_DELETE_RANGE, yield* deleteRangeMessage(response.value));
+      return wrapOperation(TAG_RESPONSE_DELETE_RANGE, yield* deleteRangeMessage(response.value));
     case "responseTxn":
-      return operationOf(TAG_RESPONSE_TXN, yield* writeTxnMessage(response.value));
+      return wrapOperation(TAG_RESPONSE_TXN, yield* writeTxnMessage(response.value));
   }
 }
 
 /**
- * @param tag of the repeated field with the pairs @param decoded returns the pairs of a response in
- *   which they are not encoded
+ * Prepares the key-values of a response as the repeated field with the given tag.
+ *
+ * @param getDecoded Returns the key-values of a response that has no packed key-values. It is a
+ *   function, because reading the field would decode packed key-values.
  */
-function* pairsOf(tag: number, response: object, decoded: () => readonly KeyValue[]): Steps<Pairs> {
+function* keyValueFieldsOf(
+  tag: number,
+  response: object,
+  getDecoded: () => readonly KeyValue[],
+): Steps<KeyValueFields> {
   const packed = packedPairsOf(response);
   if (packed !== undefined) {
-    return tag === TAG_KVS
-      ? packed
-      : {
-          bytes: packed.bytes,
-          parts: () => retagged(tag, packed),
-          discard: () => packed.discard?.(),
-        };
+    if (tag === TAG_KVS) return packed;
+    return {
+      bytes: packed.bytes,
+      parts: () => retaggedParts(tag, packed),
+      discard: () => packed.discard?.(),
+    };
   }
-  const kvs = decoded();
+
+  const kvs = getDecoded();
   let bytes = 0;
   for (let i = 0; i < kvs.length; i++) {
-    bytes += fieldSize(kvs[i]!);
-    if (i % PAIRS_PER_STEP === PAIRS_PER_STEP - 1) yield;
+    bytes += keyValueFieldSize(kvs[i]!);
+    if (i % KEY_VALUES_PER_STEP === KEY_VALUES_PER_STEP - 1) yield;
   }
-  return { bytes, parts: () => encodedPairs(tag, kvs) };
+  return { bytes, parts: () => encodeInParts(tag, kvs) };
 }
 
-/** Encoded pairs as elements of another repeated field, whose tag has one byte, too. */
-function* retagged(tag: number, packed: PackedPairs): Iterable<Uint8Array> {
+/**
+ * Turns packed key-values into the elements of another repeated field, by overwriting their tags.
+ * The new tag must have one byte, too.
+ */
+function* retaggedParts(tag: number, packed: PackedPairs): Iterable<Uint8Array> {
   for (const part of packed.parts()) {
-    for (let at = 0; at < part.length;) {
-      part[at++] = tag;
-      const size = varintAt(part, at);
-      at += varintSize(size) + size;
+    for (let offset = 0; offset < part.length;) {
+      part[offset++] = tag;
+      const size = varintAt(part, offset);
+      offset += varintSize(size) + size;
     }
     yield part;
   }
 }
 
-function* encodedPairs(tag: number, kvs: readonly KeyValue[]): Iterable<Uint8Array> {
-  for (let first = 0; first < kvs.length;) {
-    let size = 0;
-    let end = first;
-    do size += fieldSize(kvs[end++]!);
-    while (end < kvs.length && size + fieldSize(kvs[end]!) <= PART_BYTES);
+/** Encodes key-values as the elements of a repeated field, in parts of about `PART_BYTES`. */
+function* encodeInParts(tag: number, kvs: readonly KeyValue[]): Iterable<Uint8Array> {
+  let first = 0;
+  while (first < kvs.length) {
+    // Choose the key-values `[first, end)` of this part. It has at least one.
+    let size = keyValueFieldSize(kvs[first]!);
+    let end = first + 1;
+    for (; end < kvs.length; end++) {
+      const nextSize = size + keyValueFieldSize(kvs[end]!);
+      if (nextSize > PART_BYTES) break;
+      size = nextSize;
+    }
+
     const part = new Uint8Array(size);
-    let at = 0;
-    for (; first < end; first++) {
-      const kv = kvs[first]!;
-      part[at] = tag;
-      at = encodeKeyValueInto(part, writeVarint(part, at + 1, keyValueSize(kv)), kv);
+    let offset = 0;
+    for (let i = first; i < end; i++) {
+      const kv = kvs[i]!;
+      part[offset] = tag;
+      offset = writeVarint(part, offset + 1, keyValueSize(kv));
+      offset = encodeKeyValueInto(part, offset, kv);
     }
     yield part;
+    first = end;
   }
 }
 
-/** Size of a pair as an element of a repeated field. */
-function fieldSize(kv: KeyValue): number {
+/** Returns the size of a key-value as an element of a repeated field, including its tag and length. */
+function keyValueFieldSize(kv: KeyValue): number {
   const size = keyValueSize(kv);
   return 1 + varintSize(size) + size;
 }

@@ -1,16 +1,20 @@
 /**
- * The keys of a `LeaseTimeToLiveResponse`, which stay encoded: a lease may have a million, and an
- * object for each would cost more than all other work.
+ * Lets a `LeaseTimeToLiveResponse` carry its keys in encoded form. A lease may have a million keys,
+ * and creating an object for each key would cost more than all other work.
  */
 import { concatBytes } from "../../binary/bytes.ts";
 import { LeaseTimeToLiveResponse } from "../generated/etcdserverpb/lease.ts";
 
-/** Tag of the field `keys`, which is the last one. */
+/** The tag of the repeated field `keys`, which is the last field of the response. */
 export const TAG_LEASE_KEYS = 0x2a;
 
 const encodedKeys = new WeakMap<LeaseTimeToLiveResponse, Uint8Array>();
 
-/** Gives a response whole fields `keys`, which are decoded when they are read for the first time. */
+/**
+ * Attaches encoded keys to a response. They are decoded only if `response.keys` is read.
+ *
+ * @param fields The elements of the field `keys`, each with its tag and length.
+ */
 export function withEncodedKeys(
   response: LeaseTimeToLiveResponse,
   fields: Uint8Array,
@@ -27,7 +31,10 @@ export function withEncodedKeys(
   return response;
 }
 
-/** The same bytes as those of the generated codec. */
+/**
+ * Encodes a response without decoding its attached keys. The result equals that of the generated
+ * codec.
+ */
 export function encodeTimeToLive(response: LeaseTimeToLiveResponse): Uint8Array {
   const fields = encodedKeys.get(response);
   if (fields === undefined) return LeaseTimeToLiveResponse.encode(response).finish();

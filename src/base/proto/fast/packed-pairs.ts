@@ -1,41 +1,48 @@
 /**
- * Pairs of a response that stay encoded. Decoded, hundreds of thousands of pairs would occupy the
- * garbage collector, and with it the event loop, for longer than other clients should wait.
+ * Lets a response carry its key-values _packed_, which means in encoded form. Hundreds of thousands
+ * of decoded key-values would occupy the garbage collector, and with it the event loop, for longer
+ * than other clients should wait.
  */
 import { runToCompletion, type Steps } from "../../steps.ts";
 import type { KeyValue } from "../generated/mvccpb/kv.ts";
 
-/** Encoded pairs. They can be read only once, with either of the two methods. */
+/** Encoded key-values. They can be read only once, with either `parts` or `decode`. */
 export interface PackedPairs {
-  /** Number of bytes of all parts. */
+  /** The total size of all parts. */
   readonly bytes: number;
-  /** Whole fields `kvs` of a `RangeResponse`. A part is valid until the next one is requested. */
+  /**
+   * Yields whole elements of the field `RangeResponse.kvs`, each with its tag and length. A part is
+   * valid until the next part is requested.
+   */
   parts(): Iterable<Uint8Array>;
   decode(): Steps<KeyValue[]>;
-  /** Releases the history that the pairs still need, when nobody is going to read them. */
+  /**
+   * Releases the revisions that the key-values have pinned. Call it if nobody is going to read
+   * them.
+   */
   discard?(): void;
 }
 
-const packedPairs = new WeakMap<object, PackedPairs>();
+const packedByResponse = new WeakMap<object, PackedPairs>();
 
-/** Gives a response encoded pairs, which are decoded when the field is read for the first time. */
+/** Attaches packed key-values to a response. They are decoded only if `field` is read. */
 export function withPackedPairs<
   Field extends "kvs" | "prevKvs",
   Response extends Record<Field, KeyValue[]>,
->(response: Response, field: Field, pairs: PackedPairs): Response {
+>(response: Response, field: Field, packed: PackedPairs): Response {
   let decoded: KeyValue[] | undefined;
   Object.defineProperty(response, field, {
     enumerable: true,
     get: () => {
-      decoded ??= runToCompletion(pairs.decode());
+      decoded ??= runToCompletion(packed.decode());
       return decoded;
     },
   });
-  packedPairs.set(response, pairs);
+  packedByResponse.set(response, packed);
   return response;
 }
 
-/** The encoded pairs of a response; undefined when it has ordinary ones. */
+/** Returns the packed key-values of a response, or undefined if its key-values are ordinary objects. */
 export function packedPairsOf(response: object): PackedPairs | undefined {
-  return packedPairs.get(response);
+  return packedByResponse.get(response);
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { WireError } from "../../binary/bytes.ts";
+import { WireError } from "../../binary/wire.ts";
 import { PutRequest } from "../generated/etcdserverpb/kv.ts";
 import { InternalRaftRequest } from "../generated/etcdserverpb/raft_internal.ts";
 import { bigintOf, requestIdOf } from "../request-id.ts";

@@ -1,11 +1,14 @@
 /**
- * Encodes and decodes puts: the request of a client, and its log entry. Every put is decoded and
- * encoded once or twice.
+ * Encodes and decodes puts, both as a client's request and as a log entry.
  *
- * A property test compares the results with those of the generated codecs. Encoding calculates the
- * size first and then writes into one buffer. Decoding supports only the form that encoders produce
- * (fields in the order of their numbers, none repeated, none unknown) and returns undefined for any
- * other: the caller then uses the generated codec, which supports all forms and reports errors.
+ * The files in this directory are hand-written codecs for the messages on the hottest paths. Every
+ * put, for example, is decoded and encoded once or twice. Property tests compare the results with
+ * those of the generated codecs.
+ *
+ * An encoder here calculates the size first, and then writes into one buffer. A decoder of requests
+ * supports only the _canonical form_, which encoders produce: the fields are in the order of their
+ * numbers, and no field is repeated or unknown. For any other form it returns undefined. The caller
+ * then uses the generated codec, which supports all forms and reports errors.
  */
 import { Arena } from "../../collections/arena.ts";
 import { EMPTY_BYTES, plainView } from "../../binary/bytes.ts";
@@ -38,23 +41,22 @@ const TAG_PREV_KV = 0x20;
 const TAG_IGNORE_VALUE = 0x28;
 const TAG_IGNORE_LEASE = 0x30;
 
-/** `InternalRaftRequest.put` (4). */
+/** The tag of `InternalRaftRequest.put`, which is field 4. */
 const TAG_ENTRY_PUT = 0x22;
 
-/** Entries are adjacent in memory, and are released in order. */
-const entries = new Arena();
+/** Log entries share an arena, because they are released in about the order of their creation. */
+const entryMemory = new Arena();
 
-export interface PutEntry {
+interface PutEntry {
   readonly id: RequestId;
   readonly put: PutRequest;
-  /** Omitted when the header has no user. */
+  /** The user who sent the request. This is left out if the header has no user. */
   readonly caller?: EntryCaller;
 }
 
 /**
- * Encodes a put as a log entry: an `InternalRaftRequest` whose header contains the ID and the user.
- *
- * @param caller with a plain name
+ * Encodes a put as a log entry, which is an `InternalRaftRequest` whose header has the ID and the
+ * user. The user's name must pass `isShortAsciiName`.
  */
 export function encodePutEntry(id: RequestId, put: PutRequest, caller?: EntryCaller): Uint8Array {
   const putBytes =
@@ -64,86 +66,102 @@ export function encodePutEntry(id: RequestId, put: PutRequest, caller?: EntryCal
     (put.prevKv ? 2 : 0) +
     (put.ignoreValue ? 2 : 0) +
     (put.ignoreLease ? 2 : 0);
-  const data = entries.take(1 + varintSize(putBytes) + putBytes + entryHeaderSize(id, caller));
+  const data = entryMemory.take(1 + varintSize(putBytes) + putBytes + entryHeaderSize(id, caller));
+
   data[0] = TAG_ENTRY_PUT;
-  let at = writeVarint(data, 1, putBytes);
-  at = writeBytesField(data, at, TAG_KEY, put.key);
-  at = writeBytesField(data, at, TAG_VALUE, put.value);
+  let offset = writeVarint(data, 1, putBytes);
+  offset = writeBytesField(data, offset, TAG_KEY, put.key);
+  offset = writeBytesField(data, offset, TAG_VALUE, put.value);
   if (put.lease !== 0n) {
-    data[at++] = TAG_LEASE;
-    at = writeVarint64(data, at, put.lease);
+    data[offset++] = TAG_LEASE;
+    offset = writeVarint64(data, offset, put.lease);
   }
-  at = writeFlag(data, at, TAG_PREV_KV, put.prevKv);
-  at = writeFlag(data, at, TAG_IGNORE_VALUE, put.ignoreValue);
-  at = writeFlag(data, at, TAG_IGNORE_LEASE, put.ignoreLease);
-  writeEntryHeader(data, at, id, caller);
+  offset = writeFlag(data, offset, TAG_PREV_KV, put.prevKv);
+  offset = writeFlag(data, offset, TAG_IGNORE_VALUE, put.ignoreValue);
+  offset = writeFlag(data, offset, TAG_IGNORE_LEASE, put.ignoreLease);
+  writeEntryHeader(data, offset, id, caller);
   return data;
 }
 
-/** Undefined for any other kind or form of entry. Key and value are views of the data. */
+/**
+ * Decodes the log entry of a put. Returns undefined for any other kind or form of entry. The key
+ * and the value are views of `data`.
+ */
 export function decodePutEntry(data: Uint8Array): PutEntry | undefined {
   if (data[0] !== TAG_ENTRY_PUT) return undefined;
-  const start = 1 + shortVarintSize(data, 1);
+  const lengthBytes = shortVarintSize(data, 1);
+  if (lengthBytes === 0) return undefined;
+  const start = 1 + lengthBytes;
   const end = start + shortVarint(data, 1);
-  if (start === 1) return undefined;
+
   const id = readEntryHeader(data, end);
-  const signed = id === undefined ? readCallerHeader(data, end) : undefined;
-  if (id === undefined && signed === undefined) return undefined;
+  if (id !== undefined) {
+    const put = decodePut(data, start, end);
+    return put === undefined ? undefined : { id, put };
+  }
+
+  const header = readCallerHeader(data, end);
+  if (header === undefined) return undefined;
   const put = decodePut(data, start, end);
-  if (put === undefined) return undefined;
-  return id === undefined ? { ...signed!, put } : { id, put };
+  return put === undefined ? undefined : { id: header.id, caller: header.caller, put };
 }
 
 /**
- * Decodes the put in `bytes[start, end)`; undefined for any form that encoders do not produce. Key
- * and value are views.
+ * Decodes the `PutRequest` in `bytes[start, end)`. Returns undefined if its form is not canonical,
+ * or if the key or the value has more than 16,383 bytes. The key and the value are views of
+ * `bytes`.
  */
 export function decodePut(
   bytes: Uint8Array,
   start = 0,
   end = bytes.length,
 ): PutRequest | undefined {
-  let at = start;
+  let offset = start;
   let key = EMPTY_BYTES;
   let value = EMPTY_BYTES;
   let lease = 0n;
-  if (at < end && bytes[at] === TAG_KEY) {
-    const from = at + 1 + shortVarintSize(bytes, at + 1);
-    const to = from + shortVarint(bytes, at + 1);
-    if (from === at + 1 || to > end) return undefined;
-    key = plainView(bytes, from, to);
-    at = to;
+
+  // If a length is not supported, its size is 0, and so `fieldStart` is `offset + 1`.
+  if (offset < end && bytes[offset] === TAG_KEY) {
+    const fieldStart = offset + 1 + shortVarintSize(bytes, offset + 1);
+    const fieldEnd = fieldStart + shortVarint(bytes, offset + 1);
+    if (fieldStart === offset + 1 || fieldEnd > end) return undefined;
+    key = plainView(bytes, fieldStart, fieldEnd);
+    offset = fieldEnd;
   }
-  if (at < end && bytes[at] === TAG_VALUE) {
-    const from = at + 1 + shortVarintSize(bytes, at + 1);
-    const to = from + shortVarint(bytes, at + 1);
-    if (from === at + 1 || to > end) return undefined;
-    value = plainView(bytes, from, to);
-    at = to;
+  if (offset < end && bytes[offset] === TAG_VALUE) {
+    const fieldStart = offset + 1 + shortVarintSize(bytes, offset + 1);
+    const fieldEnd = fieldStart + shortVarint(bytes, offset + 1);
+    if (fieldStart === offset + 1 || fieldEnd > end) return undefined;
+    value = plainView(bytes, fieldStart, fieldEnd);
+    offset = fieldEnd;
   }
-  if (at < end && bytes[at] === TAG_LEASE) {
-    const to = varintEnd(bytes, at + 1, end);
-    const id = readWholeVarint64(bytes, at + 1, to);
-    if (id === undefined || id === 0n || to > end) return undefined;
+  if (offset < end && bytes[offset] === TAG_LEASE) {
+    const fieldEnd = varintEnd(bytes, offset + 1, end);
+    const id = readWholeVarint64(bytes, offset + 1, fieldEnd);
+    if (id === undefined || id === 0n || fieldEnd > end) return undefined;
     lease = BigInt.asIntN(64, id);
-    at = to;
+    offset = fieldEnd;
   }
-  const prevKv = isFlag(bytes, at, end, TAG_PREV_KV);
-  if (prevKv) at += 2;
-  const ignoreValue = isFlag(bytes, at, end, TAG_IGNORE_VALUE);
-  if (ignoreValue) at += 2;
-  const ignoreLease = isFlag(bytes, at, end, TAG_IGNORE_LEASE);
-  if (ignoreLease) at += 2;
-  return at === end ? { key, value, lease, prevKv, ignoreValue, ignoreLease } : undefined;
+
+  const prevKv = isFlagSet(bytes, offset, end, TAG_PREV_KV);
+  if (prevKv) offset += 2;
+  const ignoreValue = isFlagSet(bytes, offset, end, TAG_IGNORE_VALUE);
+  if (ignoreValue) offset += 2;
+  const ignoreLease = isFlagSet(bytes, offset, end, TAG_IGNORE_LEASE);
+  if (ignoreLease) offset += 2;
+  return offset === end ? { key, value, lease, prevKv, ignoreValue, ignoreLease } : undefined;
 }
 
-function isFlag(bytes: Uint8Array, at: number, end: number, tag: number): boolean {
-  return at + 2 <= end && bytes[at] === tag && bytes[at + 1] === 1;
+/** Whether the field at `offset` is a boolean with this tag and the value true. */
+function isFlagSet(bytes: Uint8Array, offset: number, end: number, tag: number): boolean {
+  return offset + 2 <= end && bytes[offset] === tag && bytes[offset + 1] === 1;
 }
 
-function writeFlag(data: Uint8Array, at: number, tag: number, value: boolean): number {
-  if (!value) return at;
-  data[at] = tag;
-  data[at + 1] = 1;
-  return at + 2;
+/** Writes a boolean field if it is true, and returns the offset after it. */
+function writeFlag(data: Uint8Array, offset: number, tag: number, value: boolean): number {
+  if (!value) return offset;
+  data[offset] = tag;
+  data[offset + 1] = 1;
+  return offset + 2;
 }

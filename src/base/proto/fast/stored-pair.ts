@@ -1,9 +1,10 @@
 /**
- * Reads the fields of a stored `mvccpb.KeyValue` that an index needs, in place: a starting store
- * reads millions of them, and an object with views for each would create too much garbage.
+ * Reads all fields of a stored `mvccpb.KeyValue` except its value, without allocating anything. At
+ * its start, a member reads millions of key-values to build its key index. An object with views for
+ * each would create too much garbage.
  *
- * Invariant: the result is that of `decodeKeyValue` for the same bytes; it is used for bytes in
- * another form than encoders produce, and for pairs with a lease.
+ * Invariant: the result equals that of `decodeKeyValue` for the same bytes. That function is also
+ * the fallback for a key-value with a lease, and for a form that is not canonical.
  */
 import { EMPTY_BYTES } from "../../binary/bytes.ts";
 import { decodeKeyValue } from "./key-value.ts";
@@ -15,7 +16,15 @@ const TAG_MOD_REVISION = 0x18;
 const TAG_VERSION = 0x20;
 const TAG_VALUE = 0x2a;
 
-/** One object for a whole traversal: `read` overwrites the previous result. */
+/** From this value on, a `number` cannot tell neighbouring integers apart. */
+const UNSAFE_INTEGER = 2 ** 53;
+/** A varint of this length has 56 bits, which is enough for every safe integer. */
+const VARINT_BYTES_MAX = 8;
+
+/**
+ * The fields of the key-value that was read last. One object serves a whole scan, because `read`
+ * overwrites the previous result.
+ */
 export class StoredPair {
   /** The key is `bytes[keyStart, keyEnd)`. */
   bytes = EMPTY_BYTES;
@@ -27,12 +36,13 @@ export class StoredPair {
   lease = 0n;
 
   /**
-   * Reads the pair `bytes[start, end)`.
+   * Reads the key-value `bytes[start, end)`.
    *
-   * @throws the errors of `decodeKeyValue`
+   * @throws WireError as `decodeKeyValue` does.
    */
   read(bytes: Uint8Array, start = 0, end = bytes.length): void {
-    if (this.#readPlain(bytes, start, end)) return;
+    if (this.#readCanonical(bytes, start, end)) return;
+
     const { key, createRevision, modRevision, version, lease } = decodeKeyValue(
       bytes.subarray(start, end),
     );
@@ -46,53 +56,58 @@ export class StoredPair {
   }
 
   /**
-   * Reads a pair with all fields except the lease, in order, and an optional value; returns false
-   * for any other.
+   * Reads a key-value that has a key, both revisions, a version and perhaps a value, in this order.
+   * Returns false for any other key-value.
    */
-  #readPlain(bytes: Uint8Array, start: number, end: number): boolean {
-    const keyPrefix =
-      start < end && bytes[start] === TAG_KEY ? shortVarintSize(bytes, start + 1) : 0;
-    if (keyPrefix === 0) return false;
-    const keyStart = start + 1 + keyPrefix;
-    // This may read bytes after `end`; the result is then beyond it, too.
-    const createAt = keyStart + shortVarint(bytes, start + 1);
-    if (createAt >= end || bytes[createAt] !== TAG_CREATE_REVISION) return false;
-    const modAt = varintEnd(bytes, createAt + 1, end);
-    if (modAt >= end || bytes[modAt] !== TAG_MOD_REVISION) return false;
-    const versionAt = varintEnd(bytes, modAt + 1, end);
-    if (versionAt >= end || bytes[versionAt] !== TAG_VERSION) return false;
-    const valueAt = varintEnd(bytes, versionAt + 1, end);
-    if (valueAt !== end && !endsWithValue(bytes, valueAt, end)) return false;
-    this.createRevision = integerIn(bytes, createAt + 1, modAt);
-    this.modRevision = integerIn(bytes, modAt + 1, versionAt);
-    this.version = integerIn(bytes, versionAt + 1, valueAt);
-    if (!(this.createRevision < UNSAFE && this.modRevision < UNSAFE && this.version < UNSAFE)) {
-      return false;
-    }
+  #readCanonical(bytes: Uint8Array, start: number, end: number): boolean {
+    if (start >= end || bytes[start] !== TAG_KEY) return false;
+    const keyLengthBytes = shortVarintSize(bytes, start + 1);
+    if (keyLengthBytes === 0) return false;
+    const keyStart = start + 1 + keyLengthBytes;
+
+    // Find the offset of each field's tag. The key's length may have been read from beyond `end`,
+    // but then the first offset is beyond `end`, too.
+    const createOffset = keyStart + shortVarint(bytes, start + 1);
+    if (createOffset >= end || bytes[createOffset] !== TAG_CREATE_REVISION) return false;
+    const modOffset = varintEnd(bytes, createOffset + 1, end);
+    if (modOffset >= end || bytes[modOffset] !== TAG_MOD_REVISION) return false;
+    const versionOffset = varintEnd(bytes, modOffset + 1, end);
+    if (versionOffset >= end || bytes[versionOffset] !== TAG_VERSION) return false;
+    const valueOffset = varintEnd(bytes, versionOffset + 1, end);
+    if (valueOffset !== end && !endsWithValue(bytes, valueOffset, end)) return false;
+
+    this.createRevision = decodeInteger(bytes, createOffset + 1, modOffset);
+    this.modRevision = decodeInteger(bytes, modOffset + 1, versionOffset);
+    this.version = decodeInteger(bytes, versionOffset + 1, valueOffset);
+    const areIntegersSafe =
+      this.createRevision < UNSAFE_INTEGER &&
+      this.modRevision < UNSAFE_INTEGER &&
+      this.version < UNSAFE_INTEGER;
+    if (!areIntegersSafe) return false;
+
     this.bytes = bytes;
     this.keyStart = keyStart;
-    this.keyEnd = createAt;
+    this.keyEnd = createOffset;
     this.lease = 0n;
     return true;
   }
 }
 
-/** Whether `bytes[at, end)` is exactly one value field. */
-function endsWithValue(bytes: Uint8Array, at: number, end: number): boolean {
-  if (at >= end || bytes[at] !== TAG_VALUE) return false;
-  const prefix = shortVarintSize(bytes, at + 1);
-  return prefix > 0 && at + 1 + prefix + shortVarint(bytes, at + 1) === end;
+/** Whether `bytes[offset, end)` is exactly one field `value`. */
+function endsWithValue(bytes: Uint8Array, offset: number, end: number): boolean {
+  if (offset >= end || bytes[offset] !== TAG_VALUE) return false;
+  const lengthBytes = shortVarintSize(bytes, offset + 1);
+  return lengthBytes > 0 && offset + 1 + lengthBytes + shortVarint(bytes, offset + 1) === end;
 }
 
-/** From here on, neighbouring integers cannot be distinguished. */
-const UNSAFE = 2 ** 53;
-/** Maximum length of a varint with at most 56 bits: longer ones would be rounded. */
-const VARINT_BYTES_MAX = 8;
-
-/** Decodes the varint `bytes[start, end)`; returns `UNSAFE` when a number may not represent it. */
-function integerIn(bytes: Uint8Array, start: number, end: number): number {
-  if (end - start > VARINT_BYTES_MAX) return UNSAFE;
+/**
+ * Decodes the varint `bytes[start, end)`. The result is at least `UNSAFE_INTEGER` if it may not be
+ * exact.
+ */
+function decodeInteger(bytes: Uint8Array, start: number, end: number): number {
+  if (end - start > VARINT_BYTES_MAX) return UNSAFE_INTEGER;
   let value = 0;
-  for (let at = end - 1; at >= start; at--) value = value * 128 + (bytes[at]! & 0x7f);
+  for (let offset = end - 1; offset >= start; offset--)
+    value = value * 128 + (bytes[offset]! & 0x7f);
   return value;
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { WireError } from "../../binary/bytes.ts";
+import { WireError } from "../../binary/wire.ts";
 import {
   type Compare,
   type DeleteRangeRequest,

@@ -1,11 +1,13 @@
 /**
- * Encodes and decodes transactions like `put.ts` does puts: the request of a client, and its log
- * entry.
+ * Encodes and decodes transactions, both as a client's request and as a log entry. `put.ts`
+ * explains how these fast codecs relate to the generated codecs.
  *
- * Supported are flat transactions with compares (except of leases), puts, ranges in key order and
- * deletions, in the form that encoders produce: encoding a decoded transaction gives the same
- * bytes, which a property test checks. Therefore the entry contains the bytes of the request
- * unchanged. For everything else the result is undefined, and the caller uses the generated codec.
+ * This codec supports transactions in canonical form that are not nested. They may have compares of
+ * anything but a lease, puts, deletions, and ranges without a sort order or revision filters. For
+ * any other transaction, the decoders return undefined.
+ *
+ * Encoding such a transaction again would give the same bytes, which a property test checks. So the
+ * log entry simply contains the bytes of the client's request.
  */
 import { Arena } from "../../collections/arena.ts";
 import { EMPTY_BYTES } from "../../binary/bytes.ts";
@@ -27,7 +29,7 @@ import {
 import { decodePut } from "./put.ts";
 import { varintSize, writeVarint } from "./varint.ts";
 
-/** `InternalRaftRequest.txn` (6). */
+/** The tag of `InternalRaftRequest.txn`, which is field 6. */
 const TAG_ENTRY_TXN = 0x32;
 
 const TAG_COMPARE = 0x0a;
@@ -45,7 +47,7 @@ const TAG_COMPARE_VERSION = 0x20;
 const TAG_COMPARE_CREATE = 0x28;
 const TAG_COMPARE_MOD = 0x30;
 const TAG_COMPARE_VALUE = 0x3a;
-/** `range_end` (64), whose tag has two bytes. */
+/** `range_end` is field 64, so its tag has two bytes. */
 const TAG_COMPARE_END_LOW = 0x82;
 const TAG_COMPARE_END_HIGH = 0x04;
 
@@ -58,23 +60,31 @@ const TAG_RANGE_KEYS_ONLY = 0x40;
 const TAG_RANGE_COUNT_ONLY = 0x48;
 const TAG_DELETE_PREV_KV = 0x18;
 
-/** Maximum length of a supported varint: 49 bits. */
+/**
+ * The highest supported values of the enums `CompareResult` (`NOT_EQUAL`) and `CompareTarget`
+ * (`VALUE`).
+ */
+const COMPARE_RESULT_MAX = 3;
+const COMPARE_TARGET_MAX = 3;
+
+/** The longest supported varint, which has 49 bits. */
 const VARINT_BYTES_MAX = 7;
 
-const entries = new Arena();
+/** Log entries share an arena, because they are released in about the order of their creation. */
+const entryMemory = new Arena();
 
-export interface TxnEntry {
+interface TxnEntry {
   readonly id: RequestId;
   readonly txn: TxnRequest;
-  /** Omitted when the header has no user. */
+  /** The user who sent the request. This is left out if the header has no user. */
   readonly caller?: EntryCaller;
 }
 
 /**
  * Encodes a transaction as a log entry.
  *
- * @param encoded bytes that `decodeTxn` supports
- * @param caller with a plain name
+ * @param encoded The client's request, which `decodeTxn` must have accepted.
+ * @param caller The user, whose name must pass `isShortAsciiName`.
  */
 export function encodeTxnEntry(
   id: RequestId,
@@ -82,115 +92,139 @@ export function encodeTxnEntry(
   caller?: EntryCaller,
 ): Uint8Array {
   const { length } = encoded;
-  const data = entries.take(1 + varintSize(length) + length + entryHeaderSize(id, caller));
+  const data = entryMemory.take(1 + varintSize(length) + length + entryHeaderSize(id, caller));
   data[0] = TAG_ENTRY_TXN;
-  const at = writeVarint(data, 1, length);
-  data.set(encoded, at);
-  writeEntryHeader(data, at + length, id, caller);
+  const offset = writeVarint(data, 1, length);
+  data.set(encoded, offset);
+  writeEntryHeader(data, offset + length, id, caller);
   return data;
 }
 
-/** Undefined for any other kind or form of entry. Keys and values are views of the data. */
+/**
+ * Decodes the log entry of a transaction. Returns undefined for any other kind or form of entry.
+ * Keys and values are views of `data`.
+ */
 export function decodeTxnEntry(data: Uint8Array): TxnEntry | undefined {
   if (data[0] !== TAG_ENTRY_TXN) return undefined;
-  const fields = new Fields(data, 1, data.length);
-  const size = fields.number();
-  const end = fields.at + size;
-  if (fields.isBroken || end > data.length) return undefined;
+  const reader = new FieldReader(data, 1, data.length);
+  const size = reader.number();
+  const start = reader.offset;
+  const end = start + size;
+  if (reader.isUnsupported || end > data.length) return undefined;
+
   const id = readEntryHeader(data, end);
-  const signed = id === undefined ? readCallerHeader(data, end) : undefined;
-  if (id === undefined && signed === undefined) return undefined;
-  const txn = decodeTxn(data, fields.at, end);
-  if (txn === undefined) return undefined;
-  return id === undefined ? { ...signed!, txn } : { id, txn };
+  if (id !== undefined) {
+    const txn = decodeTxn(data, start, end);
+    return txn === undefined ? undefined : { id, txn };
+  }
+
+  const header = readCallerHeader(data, end);
+  if (header === undefined) return undefined;
+  const txn = decodeTxn(data, start, end);
+  return txn === undefined ? undefined : { id: header.id, caller: header.caller, txn };
 }
 
-/** Decodes the transaction in `bytes[start, end)`; undefined for one that is not supported here. */
+/**
+ * Decodes the `TxnRequest` in `bytes[start, end)`. Returns undefined if this codec does not support
+ * the transaction.
+ */
 export function decodeTxn(
   bytes: Uint8Array,
   start = 0,
   end = bytes.length,
 ): TxnRequest | undefined {
-  const fields = new Fields(bytes, start, end);
+  const reader = new FieldReader(bytes, start, end);
   const compare: Compare[] = [];
-  while (fields.has(TAG_COMPARE)) compare.push(readCompare(fields));
-  const success = readOperations(fields, TAG_SUCCESS);
-  const failure = readOperations(fields, TAG_FAILURE);
-  return fields.isRead ? { compare, success, failure } : undefined;
+  while (reader.takeTag(TAG_COMPARE)) compare.push(readCompare(reader));
+  const success = readOperations(reader, TAG_SUCCESS);
+  const failure = readOperations(reader, TAG_FAILURE);
+  return reader.isComplete ? { compare, success, failure } : undefined;
 }
 
-function readCompare(fields: Fields): Compare {
-  const outer = fields.enter();
-  const result = fields.has(TAG_COMPARE_RESULT) ? fields.positive() : 0;
-  const target = fields.has(TAG_COMPARE_TARGET) ? fields.positive() : 0;
-  // Values that are unknown to etcd need the generated codec.
-  if (result > 3 || target > 3) fields.isBroken = true;
-  const key = fields.has(TAG_COMPARE_KEY) ? fields.bytes() : EMPTY_BYTES;
-  const targetUnion = readTargetUnion(fields);
-  const rangeEnd = fields.hasTwo(TAG_COMPARE_END_LOW, TAG_COMPARE_END_HIGH)
-    ? fields.bytes()
+function readCompare(reader: FieldReader): Compare {
+  const outerEnd = reader.enter();
+  const result = reader.takeTag(TAG_COMPARE_RESULT) ? reader.nonZeroNumber() : 0;
+  const target = reader.takeTag(TAG_COMPARE_TARGET) ? reader.nonZeroNumber() : 0;
+  // The compare of a lease, and values that etcd does not know, need the generated codec.
+  if (result > COMPARE_RESULT_MAX || target > COMPARE_TARGET_MAX) reader.isUnsupported = true;
+  const key = reader.takeTag(TAG_COMPARE_KEY) ? reader.bytes() : EMPTY_BYTES;
+  const targetUnion = readTargetUnion(reader);
+  const rangeEnd = reader.takeTwoByteTag(TAG_COMPARE_END_LOW, TAG_COMPARE_END_HIGH)
+    ? reader.bytes()
     : EMPTY_BYTES;
-  fields.leave(outer);
+  reader.leave(outerEnd);
   return { result, target, key, targetUnion, rangeEnd } as Compare;
 }
 
 /**
- * The operand of a compare. It is written even when it is zero or empty, because its presence
- * matters.
+ * Reads the operand of a compare. It belongs to a oneof, so it is written even if it is zero or
+ * empty.
  */
-function readTargetUnion(fields: Fields): Compare["targetUnion"] {
-  if (fields.has(TAG_COMPARE_VERSION)) return { $case: "version", value: fields.number() };
-  if (fields.has(TAG_COMPARE_CREATE)) return { $case: "createRevision", value: fields.number() };
-  if (fields.has(TAG_COMPARE_MOD)) return { $case: "modRevision", value: fields.number() };
-  if (fields.has(TAG_COMPARE_VALUE)) return { $case: "value", value: fields.view(fields.number()) };
+function readTargetUnion(reader: FieldReader): Compare["targetUnion"] {
+  if (reader.takeTag(TAG_COMPARE_VERSION)) return { $case: "version", value: reader.number() };
+  if (reader.takeTag(TAG_COMPARE_CREATE))
+    return { $case: "createRevision", value: reader.number() };
+  if (reader.takeTag(TAG_COMPARE_MOD)) return { $case: "modRevision", value: reader.number() };
+  if (reader.takeTag(TAG_COMPARE_VALUE))
+    return { $case: "value", value: reader.view(reader.number()) };
   return undefined;
 }
 
-function readOperations(fields: Fields, tag: number): RequestOp[] {
+function readOperations(reader: FieldReader, tag: number): RequestOp[] {
   const operations: RequestOp[] = [];
-  while (fields.has(tag)) {
-    const outer = fields.enter();
-    operations.push({ request: readOperation(fields) });
-    fields.leave(outer);
+  while (reader.takeTag(tag)) {
+    const outerEnd = reader.enter();
+    operations.push({ request: readOperation(reader) });
+    reader.leave(outerEnd);
   }
   return operations;
 }
 
-function readOperation(fields: Fields): RequestOp["request"] {
-  if (fields.has(TAG_OPERATION_PUT)) {
-    const outer = fields.enter();
-    const value = fields.isBroken ? undefined : decodePut(fields.source, fields.at, fields.end);
-    if (value !== undefined) {
-      fields.at = fields.end;
-      fields.leave(outer);
-      return { $case: "requestPut", value };
-    }
-  } else if (fields.has(TAG_OPERATION_RANGE)) {
-    const outer = fields.enter();
-    const value = readRange(fields);
-    fields.leave(outer);
+function readOperation(reader: FieldReader): RequestOp["request"] {
+  if (reader.takeTag(TAG_OPERATION_PUT)) return readPutOperation(reader);
+
+  if (reader.takeTag(TAG_OPERATION_RANGE)) {
+    const outerEnd = reader.enter();
+    const value = readRange(reader);
+    reader.leave(outerEnd);
     return { $case: "requestRange", value };
-  } else if (fields.has(TAG_OPERATION_DELETE)) {
-    const outer = fields.enter();
-    const value = readDeletion(fields);
-    fields.leave(outer);
+  }
+
+  if (reader.takeTag(TAG_OPERATION_DELETE)) {
+    const outerEnd = reader.enter();
+    const value = readDeletion(reader);
+    reader.leave(outerEnd);
     return { $case: "requestDeleteRange", value };
   }
-  fields.isBroken = true;
+
+  reader.isUnsupported = true;
   return undefined;
 }
 
-function readRange(fields: Fields): RangeRequest {
+function readPutOperation(reader: FieldReader): RequestOp["request"] {
+  const outerEnd = reader.enter();
+  if (reader.isUnsupported) return undefined;
+  const value = decodePut(reader.source, reader.offset, reader.end);
+  if (value === undefined) {
+    reader.isUnsupported = true;
+    return undefined;
+  }
+  reader.offset = reader.end;
+  reader.leave(outerEnd);
+  return { $case: "requestPut", value };
+}
+
+function readRange(reader: FieldReader): RangeRequest {
   return {
-    key: fields.has(TAG_KEY) ? fields.bytes() : EMPTY_BYTES,
-    rangeEnd: fields.has(TAG_RANGE_END) ? fields.bytes() : EMPTY_BYTES,
-    limit: fields.has(TAG_RANGE_LIMIT) ? fields.positive() : 0,
-    revision: fields.has(TAG_RANGE_REVISION) ? fields.positive() : 0,
+    key: reader.takeTag(TAG_KEY) ? reader.bytes() : EMPTY_BYTES,
+    rangeEnd: reader.takeTag(TAG_RANGE_END) ? reader.bytes() : EMPTY_BYTES,
+    limit: reader.takeTag(TAG_RANGE_LIMIT) ? reader.nonZeroNumber() : 0,
+    revision: reader.takeTag(TAG_RANGE_REVISION) ? reader.nonZeroNumber() : 0,
     sortOrder: 0,
     sortTarget: 0,
-    serializable: fields.flag(TAG_RANGE_SERIALIZABLE),
-    keysOnly: fields.flag(TAG_RANGE_KEYS_ONLY),
-    countOnly: fields.flag(TAG_RANGE_COUNT_ONLY),
+    serializable: reader.flag(TAG_RANGE_SERIALIZABLE),
+    keysOnly: reader.flag(TAG_RANGE_KEYS_ONLY),
+    countOnly: reader.flag(TAG_RANGE_COUNT_ONLY),
     minModRevision: 0,
     maxModRevision: 0,
     minCreateRevision: 0,
@@ -198,110 +232,121 @@ function readRange(fields: Fields): RangeRequest {
   };
 }
 
-function readDeletion(fields: Fields): DeleteRangeRequest {
+function readDeletion(reader: FieldReader): DeleteRangeRequest {
   return {
-    key: fields.has(TAG_KEY) ? fields.bytes() : EMPTY_BYTES,
-    rangeEnd: fields.has(TAG_RANGE_END) ? fields.bytes() : EMPTY_BYTES,
-    prevKv: fields.flag(TAG_DELETE_PREV_KV),
+    key: reader.takeTag(TAG_KEY) ? reader.bytes() : EMPTY_BYTES,
+    rangeEnd: reader.takeTag(TAG_RANGE_END) ? reader.bytes() : EMPTY_BYTES,
+    prevKv: reader.flag(TAG_DELETE_PREV_KV),
   };
 }
 
 /**
- * Reads fields in the requested order. Any form that encoders do not produce sets `isBroken`, after
- * which all results are invalid.
+ * Reads the fields of a message in the order in which the caller asks for them. It never throws.
+ * Instead, any form that is not canonical sets `isUnsupported`, and all results are invalid from
+ * then on.
  */
-class Fields {
+class FieldReader {
   readonly source: Uint8Array;
-  at: number;
-  /** End of the current message; never after that of the enclosing message. */
+  offset: number;
+  /** The end of the current message. It is never after the end of the enclosing message. */
   end: number;
-  isBroken = false;
+  isUnsupported = false;
 
-  constructor(source: Uint8Array, at: number, end: number) {
+  constructor(source: Uint8Array, offset: number, end: number) {
     this.source = source;
-    this.at = at;
+    this.offset = offset;
     this.end = end;
   }
 
-  /** Whether everything was read and supported. */
-  get isRead(): boolean {
-    return !this.isBroken && this.at === this.end;
+  /** Whether the whole message has been read, and was supported. */
+  get isComplete(): boolean {
+    return !this.isUnsupported && this.offset === this.end;
   }
 
-  /** Skips this tag and returns true if it is the next one. */
-  has(tag: number): boolean {
-    if (this.isBroken || this.at >= this.end || this.source[this.at] !== tag) return false;
-    this.at++;
+  /** If the next field has this tag, skips the tag and returns true. */
+  takeTag(tag: number): boolean {
+    if (this.isUnsupported || this.offset >= this.end || this.source[this.offset] !== tag)
+      return false;
+    this.offset++;
     return true;
   }
 
-  hasTwo(low: number, high: number): boolean {
-    if (this.isBroken || this.at + 1 >= this.end) return false;
-    if (this.source[this.at] !== low || this.source[this.at + 1] !== high) return false;
-    this.at += 2;
+  /** Like `takeTag`, for a tag of two bytes. */
+  takeTwoByteTag(low: number, high: number): boolean {
+    if (this.isUnsupported || this.offset + 1 >= this.end) return false;
+    if (this.source[this.offset] !== low || this.source[this.offset + 1] !== high) return false;
+    this.offset += 2;
     return true;
   }
 
-  /** Reads a flag that is set; one that is not set is not written. */
+  /** Reads an optional boolean field. In canonical form, the field is present only if it is true. */
   flag(tag: number): boolean {
-    if (!this.has(tag)) return false;
-    if (this.number() !== 1) this.isBroken = true;
+    if (!this.takeTag(tag)) return false;
+    if (this.number() !== 1) this.isUnsupported = true;
     return true;
   }
 
+  /** Reads a varint. */
   number(): number {
     let value = 0;
     let scale = 1;
-    for (let count = 1; count <= VARINT_BYTES_MAX && this.at < this.end; count++) {
-      const byte = this.source[this.at++]!;
+    for (let count = 1; count <= VARINT_BYTES_MAX && this.offset < this.end; count++) {
+      const byte = this.source[this.offset++]!;
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) {
-        if (byte === 0 && count > 1) break; // not the shortest form
+        const isShortestForm = byte !== 0 || count === 1;
+        if (!isShortestForm) break;
         return value;
       }
       scale *= 128;
     }
-    this.isBroken = true;
+    this.isUnsupported = true;
     return 0;
   }
 
-  /** Reads a number that is not written when it is zero. */
-  positive(): number {
+  /** Reads a varint that the canonical form leaves out if it is zero. */
+  nonZeroNumber(): number {
     const value = this.number();
-    if (value === 0) this.isBroken = true;
+    if (value === 0) this.isUnsupported = true;
     return value;
   }
 
-  /** Reads bytes that are not written when they are empty. */
+  /** Reads a length-delimited value that the canonical form leaves out if it is empty. */
   bytes(): Uint8Array {
-    return this.view(this.positive());
+    return this.view(this.nonZeroNumber());
   }
 
   /**
-   * Not subarray: if the input is an instance of a subclass (Node's Buffer), the result must not
-   * be.
+   * Returns a view of the next `size` bytes. It does not use `subarray`, because the result must be
+   * a plain `Uint8Array` even if the input is a `Buffer`.
    */
   view(size: number): Uint8Array {
-    const { source, at } = this;
-    if (this.isBroken || size > this.end - at) {
-      this.isBroken = true;
+    const { source, offset } = this;
+    if (this.isUnsupported || size > this.end - offset) {
+      this.isUnsupported = true;
       return EMPTY_BYTES;
     }
-    this.at = at + size;
-    return size === 0 ? EMPTY_BYTES : new Uint8Array(source.buffer, source.byteOffset + at, size);
+    this.offset = offset + size;
+    return size === 0
+      ? EMPTY_BYTES
+      : new Uint8Array(source.buffer, source.byteOffset + offset, size);
   }
 
-  /** Enters a nested message; returns the end of the enclosing one, for `leave`. */
+  /**
+   * Reads the length of a nested message, and enters that message. Returns the end of the enclosing
+   * message, for `leave`.
+   */
   enter(): number {
-    const outer = this.end;
+    const outerEnd = this.end;
     const size = this.number();
-    if (size > outer - this.at) this.isBroken = true;
-    else this.end = this.at + size;
-    return outer;
+    if (size > outerEnd - this.offset) this.isUnsupported = true;
+    else this.end = this.offset + size;
+    return outerEnd;
   }
 
-  leave(outer: number): void {
-    if (this.at !== this.end) this.isBroken = true;
-    this.end = outer;
+  /** Leaves a nested message, which must have been read completely. */
+  leave(outerEnd: number): void {
+    if (this.offset !== this.end) this.isUnsupported = true;
+    this.end = outerEnd;
   }
 }

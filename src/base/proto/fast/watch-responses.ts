@@ -1,104 +1,112 @@
 /**
- * Encodes the messages for watchers directly: `mvccpb.Event` with a stored pair, and the
+ * Encodes the messages for watchers directly: an `mvccpb.Event` from stored key-values, and a
  * `WatchResponse` with events. A property test compares the results with those of the generated
  * codecs.
  *
- * An event for a thousand watchers has the same bytes for all of them, after a head of about forty
- * bytes, and so have the events that slow watchers receive together: the common part is encoded
- * once.
+ * A thousand watchers of one key get the same event, and their responses differ only in the first
+ * forty bytes or so. A response is therefore returned in two pieces. The _head_ has the response
+ * header and the watch ID. The _body_ has the events, and is encoded once for all watchers. The
+ * same holds for the events that slow watchers receive together.
  */
 import type { WatchId } from "../watch-id.ts";
-import { WireReader } from "../../binary/bytes.ts";
+import { WireReader } from "../../binary/wire.ts";
 import { invariant } from "../../errors.ts";
 import { BinaryWriter } from "../binary.ts";
 import { varintSize, writeVarint } from "./varint.ts";
 
 const TAG_EVENT_TYPE = 0x08;
 const TYPE_DELETE = 1;
-const TAG_EVENT_PAIR = 0x12;
-const TAG_EVENT_PREVIOUS = 0x1a;
+const TAG_EVENT_KV = 0x12;
+const TAG_EVENT_PREV_KV = 0x1a;
 
 const TAG_HEADER = 0x0a;
+const TAG_HEADER_CLUSTER_ID = 0x08;
+const TAG_HEADER_MEMBER_ID = 0x10;
 const TAG_HEADER_REVISION = 0x18;
 const TAG_HEADER_TERM = 0x20;
 const TAG_WATCH_ID = 0x10;
 const TAG_FRAGMENT = 0x38;
 const TAG_EVENTS = 0x5a;
 
-/** Maximum size of the tags and values of the two IDs, the revision and the term. */
+/** The maximum size of a header's fields: the two IDs, the revision and the term, each with its tag. */
 const HEADER_BYTES_MAX = 2 * 11 + 2 * 9;
-/** Maximum size of the tag and number of a watcher: a negative number has ten bytes. */
+/** The maximum size of the watch ID with its tag. A negative ID takes ten bytes. */
 const WATCH_ID_BYTES_MAX = 1 + 10;
-/** Size of the fragment flag, and of the tag and length of an event. */
-const BEFORE_BODY_BYTES_MAX = 2 + 1 + 5;
+/** The size of the flag `fragment` with its tag. */
+const FRAGMENT_FLAG_BYTES = 2;
+/** The head may end with the flag `fragment`, and with the tag and the length of a single event. */
+const BEFORE_BODY_BYTES_MAX = FRAGMENT_FLAG_BYTES + 1 + 5;
 
 const NO_BYTES = new Uint8Array(0);
 
 /**
  * Encodes an `mvccpb.Event`.
  *
- * @param pair an encoded `KeyValue`
- * @param previous the previous pair, or undefined when there is none or it was not requested
+ * @param keyValue An encoded `KeyValue`.
+ * @param previous The encoded previous `KeyValue`, or undefined if it does not exist or was not
+ *   requested.
  */
 export function encodeEvent(
-  deleted: boolean,
-  pair: Uint8Array,
+  isDeletion: boolean,
+  keyValue: Uint8Array,
   previous: Uint8Array | undefined,
 ): Uint8Array {
-  const event = new Uint8Array(eventSize(deleted, pair, previous));
-  writeEvent(event, 0, deleted, pair, previous);
+  const event = new Uint8Array(eventSize(isDeletion, keyValue, previous));
+  writeEvent(event, 0, isDeletion, keyValue, previous);
   return event;
 }
 
-/** Size of the result of `encodeEvent`. */
+/** Returns the size of the result of `encodeEvent`. */
 export function eventSize(
-  deleted: boolean,
-  pair: Uint8Array,
+  isDeletion: boolean,
+  keyValue: Uint8Array,
   previous: Uint8Array | undefined,
 ): number {
   return (
-    (deleted ? 2 : 0) + messageSize(pair) + (previous === undefined ? 0 : messageSize(previous))
+    (isDeletion ? 2 : 0) +
+    messageSize(keyValue) +
+    (previous === undefined ? 0 : messageSize(previous))
   );
 }
 
 function writeEvent(
   bytes: Uint8Array,
   start: number,
-  deleted: boolean,
-  pair: Uint8Array,
+  isDeletion: boolean,
+  keyValue: Uint8Array,
   previous: Uint8Array | undefined,
 ): number {
-  let at = start;
-  if (deleted) {
-    bytes[at++] = TAG_EVENT_TYPE;
-    bytes[at++] = TYPE_DELETE;
+  let offset = start;
+  if (isDeletion) {
+    bytes[offset++] = TAG_EVENT_TYPE;
+    bytes[offset++] = TYPE_DELETE;
   }
-  at = writeMessage(bytes, at, TAG_EVENT_PAIR, pair);
-  return previous === undefined ? at : writeMessage(bytes, at, TAG_EVENT_PREVIOUS, previous);
+  offset = writeMessage(bytes, offset, TAG_EVENT_KV, keyValue);
+  return previous === undefined ? offset : writeMessage(bytes, offset, TAG_EVENT_PREV_KV, previous);
 }
 
-/** Size of an event as a field `events` of a `WatchResponse`. */
+/** Returns the size of an element of `WatchResponse.events`, given the size of its event. */
 export function eventFieldSize(size: number): number {
   return 1 + varintSize(size) + size;
 }
 
-/** Writes an event as that field at `start`, and returns its end. */
+/** Writes an event as an element of `WatchResponse.events`, and returns the offset after it. */
 export function writeEventField(
   bytes: Uint8Array,
   start: number,
-  deleted: boolean,
-  pair: Uint8Array,
+  isDeletion: boolean,
+  keyValue: Uint8Array,
   previous: Uint8Array | undefined,
 ): number {
   bytes[start] = TAG_EVENTS;
-  const at = writeVarint(bytes, start + 1, eventSize(deleted, pair, previous));
-  return writeEvent(bytes, at, deleted, pair, previous);
+  const offset = writeVarint(bytes, start + 1, eventSize(isDeletion, keyValue, previous));
+  return writeEvent(bytes, offset, isDeletion, keyValue, previous);
 }
 
 /**
- * A `WatchResponse` in two pieces, which together are the message: the head belongs to one watcher,
- * and is valid until the encoder encodes the next one; the body is shared by all watchers that
- * receive the same events, and must not be changed.
+ * A `WatchResponse` in two pieces, which together are the message. The head belongs to one watcher,
+ * and is valid until the encoder is called again. The body is shared by all watchers that receive
+ * the same events, and must not be changed.
  */
 export interface EncodedWatchResponse {
   readonly head: Uint8Array;
@@ -106,8 +114,8 @@ export interface EncodedWatchResponse {
 }
 
 /**
- * Like `EncodedWatchResponse`, for many events: the pieces after the head are complete fields
- * `events`, shared like a body.
+ * Like `EncodedWatchResponse`, for many events. Each piece consists of whole elements of
+ * `WatchResponse.events`, and is shared like a body.
  */
 export interface LargeWatchResponse {
   readonly head: Uint8Array;
@@ -116,9 +124,13 @@ export interface LargeWatchResponse {
 
 /** Encodes the `WatchResponse`s of one member that contain events. */
 export class WatchResponseEncoder {
-  /** The header's IDs, which never change. */
-  readonly #ids: Uint8Array;
-  /** The last written header and watcher number, and the bytes before the body. */
+  /** The encoded cluster ID and member ID. */
+  readonly #encodedIds: Uint8Array;
+
+  /**
+   * The buffer of all heads. Its first `#headBytes` bytes are the header and the watch ID for the
+   * following three values.
+   */
   readonly #head = new Uint8Array(
     2 + HEADER_BYTES_MAX + WATCH_ID_BYTES_MAX + BEFORE_BODY_BYTES_MAX,
   );
@@ -126,26 +138,31 @@ export class WatchResponseEncoder {
   #revision = -1;
   #term = -1;
   #watchId: WatchId = -1;
-  /** The last body with several events, and those events. */
+
+  /** The last body with several events, which are `#lastEvents[#lastFrom, #lastTo)`. */
   #lastBody = NO_BYTES;
   #lastEvents: readonly Uint8Array[] | undefined;
   #lastFrom = 0;
   #lastTo = 0;
-  /** The last single event for the current head, and the whole response if it was requested again. */
+
+  /** The last event that `one` has encoded with the current head. */
   #lastEvent: Uint8Array | undefined;
-  #lastWhole: EncodedWatchResponse | undefined;
+  /** The response for that event in a single piece, once it has been requested a second time. */
+  #lastJoined: EncodedWatchResponse | undefined;
 
   constructor(clusterId: bigint, memberId: bigint) {
     const writer = new BinaryWriter();
-    if (clusterId !== 0n) writer.uint32(0x08).uint64(clusterId);
-    if (memberId !== 0n) writer.uint32(0x10).uint64(memberId);
-    this.#ids = writer.finish().slice();
+    if (clusterId !== 0n) writer.uint32(TAG_HEADER_CLUSTER_ID).uint64(clusterId);
+    if (memberId !== 0n) writer.uint32(TAG_HEADER_MEMBER_ID).uint64(memberId);
+    this.#encodedIds = writer.finish().slice();
   }
 
   /**
-   * Encodes a response with one event, which is the usual case. Watchers of different streams
-   * mostly have the same number, and a thousand of them get the same response: from the second one
-   * on it is a single piece with an empty head, because copying forty bytes costs more.
+   * Encodes a response with one event, which is the usual case.
+   *
+   * Watchers on different streams mostly have the same ID, so a thousand of them may get the very
+   * same response. From the second watcher on, that response is a single body with an empty head,
+   * because copying the head for each watcher would cost more.
    */
   one(
     revision: number,
@@ -155,22 +172,27 @@ export class WatchResponseEncoder {
   ): EncodedWatchResponse {
     const isSameHead = this.#setHead(revision, raftTerm, watchId);
     if (isSameHead && event === this.#lastEvent) {
-      this.#lastWhole ??= this.#wholeOf(event);
-      return this.#lastWhole;
+      this.#lastJoined ??= this.#joinedResponse(event);
+      return this.#lastJoined;
     }
     this.#lastEvent = event;
-    this.#lastWhole = undefined;
+    this.#lastJoined = undefined;
     return this.#singleEvent(this.#headBytes, event);
   }
 
-  #wholeOf(event: Uint8Array): EncodedWatchResponse {
+  /** Returns the response for an event as one body, which includes the current head. */
+  #joinedResponse(event: Uint8Array): EncodedWatchResponse {
     const { head, body } = this.#singleEvent(this.#headBytes, event);
-    const whole = new Uint8Array(head.length + body.length);
-    whole.set(head);
-    whole.set(body, head.length);
-    return { head: NO_BYTES, body: whole };
+    const joined = new Uint8Array(head.length + body.length);
+    joined.set(head);
+    joined.set(body, head.length);
+    return { head: NO_BYTES, body: joined };
   }
 
+  /**
+   * Appends the tag and the length of an event to the head, at the offset `start`. The event itself
+   * is then the body, and needs no copy.
+   */
   #singleEvent(start: number, event: Uint8Array): EncodedWatchResponse {
     const head = this.#head;
     head[start] = TAG_EVENTS;
@@ -178,8 +200,10 @@ export class WatchResponseEncoder {
   }
 
   /**
-   * Encodes a response with the events `[from, to)`; `more` means that the rest of them follows in
-   * another one. The same array means the same events: it must not be changed.
+   * Encodes a response with the events `[from, to)`. `isFragment` means that further events follow
+   * in another response.
+   *
+   * The body is cached by the identity of `events`, so that array must not be changed.
    */
   many(
     revision: number,
@@ -188,11 +212,11 @@ export class WatchResponseEncoder {
     events: readonly Uint8Array[],
     from = 0,
     to = events.length,
-    more = false,
+    isFragment = false,
   ): EncodedWatchResponse {
     this.#setHead(revision, raftTerm, watchId);
     let headBytes = this.#headBytes;
-    if (more) {
+    if (isFragment) {
       this.#head[headBytes++] = TAG_FRAGMENT;
       this.#head[headBytes++] = 1;
     }
@@ -207,8 +231,8 @@ export class WatchResponseEncoder {
     let size = 0;
     for (let i = from; i < to; i++) size += messageSize(events[i]!);
     const body = new Uint8Array(size);
-    let at = 0;
-    for (let i = from; i < to; i++) at = writeMessage(body, at, TAG_EVENTS, events[i]!);
+    let offset = 0;
+    for (let i = from; i < to; i++) offset = writeMessage(body, offset, TAG_EVENTS, events[i]!);
     this.#lastEvents = events;
     this.#lastFrom = from;
     this.#lastTo = to;
@@ -217,8 +241,9 @@ export class WatchResponseEncoder {
   }
 
   /**
-   * Encodes responses for a watcher that accepts fragments, split like in etcd: a response with
-   * more than one event is smaller than `bytesMax`. Use each one before requesting the next.
+   * Encodes the responses for a watcher that accepts fragments. As in etcd, the events are split so
+   * that each response with more than one event is smaller than `bytesMax`. Use each response
+   * before requesting the next.
    */
   *fragments(
     revision: number,
@@ -229,15 +254,16 @@ export class WatchResponseEncoder {
   ): Generator<EncodedWatchResponse, void, undefined> {
     this.#setHead(revision, raftTerm, watchId);
     const headBytes = this.#headBytes;
-    let whole = headBytes;
-    for (const event of events) whole += messageSize(event);
-    if (whole < bytesMax || events.length < 2) {
+    let totalBytes = headBytes;
+    for (const event of events) totalBytes += messageSize(event);
+    if (totalBytes < bytesMax || events.length < 2) {
       yield this.many(revision, raftTerm, watchId, events);
       return;
     }
+
     let from = 0;
     while (from < events.length) {
-      let size = headBytes + 2 + messageSize(events[from]!);
+      let size = headBytes + FRAGMENT_FLAG_BYTES + messageSize(events[from]!);
       let to = from + 1;
       for (; to < events.length; to++) {
         size += messageSize(events[to]!);
@@ -248,7 +274,10 @@ export class WatchResponseEncoder {
     }
   }
 
-  /** Encodes a response with all events of several blocks. */
+  /**
+   * Encodes one response with all events of several blocks. A block consists of whole elements of
+   * `WatchResponse.events`.
+   */
   large(
     revision: number,
     raftTerm: number,
@@ -258,7 +287,10 @@ export class WatchResponseEncoder {
     return { head: this.#largeHead(revision, raftTerm, watchId, false), pieces: blocks };
   }
 
-  /** Like `large`, split like `fragments`. Most blocks are not parsed. */
+  /**
+   * Like `large`, but it splits the events as `fragments` does. Only a block in which a fragment
+   * ends is parsed.
+   */
   *largeFragments(
     revision: number,
     raftTerm: number,
@@ -268,22 +300,26 @@ export class WatchResponseEncoder {
   ): Generator<LargeWatchResponse, void, undefined> {
     this.#setHead(revision, raftTerm, watchId);
     const headBytes = this.#headBytes;
-    const whole = blocks.reduce((sum, { length }) => sum + length, headBytes);
-    if (whole < bytesMax) {
+    const totalBytes = blocks.reduce((total, { length }) => total + length, headBytes);
+    if (totalBytes < bytesMax) {
       yield this.large(revision, raftTerm, watchId, blocks);
       return;
     }
+
+    // `pieces` and `size` describe the fragment that is being collected.
     let pieces: Uint8Array[] = [];
-    let size = headBytes + 2;
+    let size = headBytes + FRAGMENT_FLAG_BYTES;
     for (const block of blocks) {
       let rest = block;
       while (size + rest.length >= bytesMax) {
         const end = endOfEvents(rest, bytesMax - size, pieces.length === 0);
+        // An oversized event at the end of a block may be the last event, so its fragment stays
+        // open.
         if (end === rest.length) break;
         if (end > 0) pieces.push(rest.subarray(0, end));
         yield { head: this.#largeHead(revision, raftTerm, watchId, true), pieces };
         pieces = [];
-        size = headBytes + 2;
+        size = headBytes + FRAGMENT_FLAG_BYTES;
         rest = rest.subarray(end);
       }
       pieces.push(rest);
@@ -292,15 +328,23 @@ export class WatchResponseEncoder {
     yield { head: this.#largeHead(revision, raftTerm, watchId, false), pieces };
   }
 
-  #largeHead(revision: number, raftTerm: number, watchId: WatchId, more: boolean): Uint8Array {
+  #largeHead(
+    revision: number,
+    raftTerm: number,
+    watchId: WatchId,
+    isFragment: boolean,
+  ): Uint8Array {
     this.#setHead(revision, raftTerm, watchId);
     const head = this.#head;
     head[this.#headBytes] = TAG_FRAGMENT;
     head[this.#headBytes + 1] = 1;
-    return head.subarray(0, this.#headBytes + (more ? 2 : 0));
+    return head.subarray(0, this.#headBytes + (isFragment ? FRAGMENT_FLAG_BYTES : 0));
   }
 
-  /** Returns whether the head was already the same. */
+  /**
+   * Encodes the header and the watch ID into `#head`, unless they are there already. Returns
+   * whether they were.
+   */
   #setHead(revision: number, raftTerm: number, watchId: WatchId): boolean {
     if (revision === this.#revision && raftTerm === this.#term && watchId === this.#watchId) {
       return true;
@@ -308,55 +352,65 @@ export class WatchResponseEncoder {
     this.#revision = revision;
     this.#term = raftTerm;
     this.#watchId = watchId;
+
+    // The first two bytes are left for the header's tag and length.
     const head = this.#head;
-    head.set(this.#ids, 2);
-    let at = 2 + this.#ids.length;
+    head.set(this.#encodedIds, 2);
+    let offset = 2 + this.#encodedIds.length;
     if (revision !== 0) {
-      head[at] = TAG_HEADER_REVISION;
-      at = writeVarint(head, at + 1, revision);
+      head[offset] = TAG_HEADER_REVISION;
+      offset = writeVarint(head, offset + 1, revision);
     }
     if (raftTerm !== 0) {
-      head[at] = TAG_HEADER_TERM;
-      at = writeVarint(head, at + 1, raftTerm);
+      head[offset] = TAG_HEADER_TERM;
+      offset = writeVarint(head, offset + 1, raftTerm);
     }
-    invariant(at - 2 < 0x80, "a header's length is one byte");
+    invariant(offset - 2 < 0x80, "a header's length is one byte");
     head[0] = TAG_HEADER;
-    head[1] = at - 2;
-    if (watchId !== 0) at = writeWatchId(head, at, watchId);
-    this.#headBytes = at;
+    head[1] = offset - 2;
+    if (watchId !== 0) offset = writeWatchId(head, offset, watchId);
+    this.#headBytes = offset;
     this.#lastEvent = undefined;
     return false;
   }
 }
 
 /**
- * End of the last event with which the beginning of a block is below `bytesMax`. @param isFirst
- * include the first event, regardless of its size
+ * Returns the length of the longest run of whole events at the start of a block that is smaller
+ * than `bytesMax`.
+ *
+ * @param needsFirstEvent Whether the first event is included, however large it is.
  */
-function endOfEvents(block: Uint8Array, bytesMax: number, isFirst: boolean): number {
+function endOfEvents(block: Uint8Array, bytesMax: number, needsFirstEvent: boolean): number {
+  const reader = new WireReader(block);
   let end = 0;
-  for (const reader = new WireReader(block); !reader.done;) {
+  while (!reader.done) {
+    // Skip one event.
     reader.tag();
     reader.bytes();
-    if (reader.offset >= bytesMax && !(isFirst && end === 0)) break;
+    const isNeeded = needsFirstEvent && end === 0;
+    if (reader.offset >= bytesMax && !isNeeded) break;
     end = reader.offset;
   }
   return end;
 }
 
-/** Size of a nested message with a tag of one byte. */
+/** Returns the size of a nested message, including its length and a tag of one byte. */
 function messageSize({ length }: Uint8Array): number {
   return 1 + varintSize(length) + length;
 }
 
 function writeMessage(bytes: Uint8Array, start: number, tag: number, message: Uint8Array): number {
   bytes[start] = tag;
-  const at = writeVarint(bytes, start + 1, message.length);
-  bytes.set(message, at);
-  return at + message.length;
+  const offset = writeVarint(bytes, start + 1, message.length);
+  bytes.set(message, offset);
+  return offset + message.length;
 }
 
-/** A client may choose a negative or a very large number. */
+/**
+ * Writes the field `watch_id`, and returns the offset after it. A client may choose a negative or a
+ * very large ID, for which the general writer is used.
+ */
 function writeWatchId(bytes: Uint8Array, start: number, watchId: WatchId): number {
   if (typeof watchId === "number" && watchId > 0) {
     bytes[start] = TAG_WATCH_ID;

@@ -14,7 +14,7 @@
  *
  * The member calls this code in the middle of its own work, so nothing here may throw into it.
  */
-import { WireError } from "../../../base/binary/bytes.ts";
+import { WireError } from "../../../base/binary/wire.ts";
 import {
   REQUEST_OVERHEAD_BYTES,
   WATCH_QUEUE_BYTES_MAX,

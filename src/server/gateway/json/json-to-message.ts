@@ -17,7 +17,7 @@
  *
  * The handler's codec can always decode the result. Any other input causes a `JsonError`.
  */
-import { WireType } from "../../../base/binary/bytes.ts";
+import { WireType } from "../../../base/binary/wire.ts";
 import { BinaryWriter, DEPTH_MAX } from "../../../base/proto/binary.ts";
 import type { EnumType, Field, MessageType, ScalarKind } from "../../../base/proto/descriptors.ts";
 import {

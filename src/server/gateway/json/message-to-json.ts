@@ -15,7 +15,7 @@
  * | `jsonInSlices` | for one slice         | the message and its JSON |
  * | `jsonInPieces` | for one piece         | one piece of each        |
  */
-import { WireReader, WireType } from "../../../base/binary/bytes.ts";
+import { WireReader, WireType } from "../../../base/binary/wire.ts";
 import { invariant } from "../../../base/errors.ts";
 import type { Clock } from "../../../base/platform/clock.ts";
 import type { Field, MessageType } from "../../../base/proto/descriptors.ts";

@@ -3,7 +3,8 @@
  * field may begin in one part and end in a later part. The message comes from the member's own
  * handlers, so invalid input is a bug.
  */
-import { EMPTY_BYTES, WireType } from "../../../base/binary/bytes.ts";
+import { EMPTY_BYTES } from "../../../base/binary/bytes.ts";
+import { WireType } from "../../../base/binary/wire.ts";
 import { invariant } from "../../../base/errors.ts";
 
 export class PartReader {

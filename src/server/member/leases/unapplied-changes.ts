@@ -6,7 +6,7 @@
  * suffer from the slow disk. But only a grant or revocation of the same lease matters to a renewal.
  * For any other lease, the leader's memory is current.
  */
-import { WireError, WireReader } from "../../../base/binary/bytes.ts";
+import { WireError, WireReader } from "../../../base/binary/wire.ts";
 import {
   LeaseGrantRequest,
   LeaseRevokeRequest,

@@ -5,7 +5,7 @@
  * members, and would stop them again at every restart. So the leader rejects such an entry before
  * it is appended to the log.
  */
-import { WireError } from "../../../base/binary/bytes.ts";
+import { WireError } from "../../../base/binary/wire.ts";
 import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { decodeRaftRequest } from "../../../base/proto/raft-request.ts";
 import {

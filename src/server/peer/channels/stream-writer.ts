@@ -13,7 +13,7 @@
  * the clients of a follower. No other message is paced, so a member that is behind catches up
  * quickly even on a busy leader.
  */
-import { WireWriter } from "../../../base/binary/bytes.ts";
+import { WireWriter } from "../../../base/binary/wire.ts";
 import { describeError } from "../../../base/errors.ts";
 import { kibibytes } from "../../../base/units.ts";
 import {

@@ -14,7 +14,8 @@
  * | 1    | continuing append | number of entries; length and bytes of each; the commit index |
  * | 2    | any append        | length and bytes of the whole message                         |
  */
-import { readUint64BE, type WireWriter, writeUint64BE } from "../../../base/binary/bytes.ts";
+import { readUint64BE, writeUint64BE } from "../../../base/binary/bytes.ts";
+import type { WireWriter } from "../../../base/binary/wire.ts";
 import { PEER_MESSAGE_ENTRIES_MAX } from "../../../base/limits.ts";
 import {
   decodeEntry,

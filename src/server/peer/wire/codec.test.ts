@@ -5,13 +5,8 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import * as fc from "fast-check";
-import {
-  concatBytes,
-  equalBytes,
-  WireError,
-  WireWriter,
-  writeUint64BE,
-} from "../../../base/binary/bytes.ts";
+import { concatBytes, equalBytes, writeUint64BE } from "../../../base/binary/bytes.ts";
+import { WireError, WireWriter } from "../../../base/binary/wire.ts";
 import { type Entry, makeMessage, type Message, MessageType } from "../../../base/proto/raft.ts";
 import { AppendDecoder, AppendEncoder } from "./append-stream.ts";
 import { PeerError } from "../errors.ts";

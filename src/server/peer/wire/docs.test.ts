@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
-import { WireWriter } from "../../../base/binary/bytes.ts";
+import { WireWriter } from "../../../base/binary/wire.ts";
 import { type Message, MessageType } from "../../../base/proto/raft.ts";
 import { AppendDecoder, AppendEncoder } from "./append-stream.ts";
 import {

@@ -4,7 +4,7 @@
  * etcd trusts its peer port, and raft trusts its input: it would take an impossible message for a
  * bug of its own. So the transport rejects such a message before raft sees it.
  */
-import { WireReader } from "../../../base/binary/bytes.ts";
+import { WireReader } from "../../../base/binary/wire.ts";
 import { kibibytes } from "../../../base/units.ts";
 import { PEER_MESSAGE_ENTRIES_MAX, RAFT_TERM_MAX } from "../../../base/limits.ts";
 import { memberIdText } from "../../../storage/membership/member.ts";

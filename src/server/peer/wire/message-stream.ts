@@ -5,7 +5,8 @@
  *
  * The append stream and the head of a snapshot reuse this framing.
  */
-import { readUint64BE, type WireWriter, writeUint64BE } from "../../../base/binary/bytes.ts";
+import { readUint64BE, writeUint64BE } from "../../../base/binary/bytes.ts";
+import type { WireWriter } from "../../../base/binary/wire.ts";
 import {
   decodeMessage,
   makeMessage,

@@ -2,7 +2,7 @@
  * The head of a snapshot request's body, which comes before the bytes of the database. It is raft's
  * snapshot message, preceded by its length as in the message stream.
  */
-import { WireWriter } from "../../../base/binary/bytes.ts";
+import { WireWriter } from "../../../base/binary/wire.ts";
 import { decodeMessage, type Message } from "../../../base/proto/raft.ts";
 import { takeLength, writeLengthAndMessage } from "./message-stream.ts";
 import { ChunkBuffer } from "./chunk-buffer.ts";

@@ -3,7 +3,7 @@
  * could return the value of another key unnoticed. These functions check at least that a stored
  * key-value has the key that the index expects.
  */
-import { WireReader } from "../../../base/binary/bytes.ts";
+import { WireReader } from "../../../base/binary/wire.ts";
 import { varintSize } from "../../../base/proto/fast/varint.ts";
 import { corruptRowError } from "../errors.ts";
 import type { KeyIndex } from "../key-index/key-index.ts";

@@ -6,7 +6,7 @@
  * again, part by part, while the response is sent. A stored revision never changes, so both reads
  * find the same bytes. A revision pin asks compactions to wait in the meantime.
  */
-import { WireReader } from "../../../base/binary/bytes.ts";
+import { WireReader } from "../../../base/binary/wire.ts";
 import { invariant } from "../../../base/errors.ts";
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.ts";
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";

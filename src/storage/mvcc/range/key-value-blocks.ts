@@ -9,7 +9,8 @@
  * garbage-collected heap, and a key-value has no object. It is identified by its address, which
  * combines the number of its block with its offset in that block.
  */
-import { compareBytes, EMPTY_BYTES, WireType } from "../../../base/binary/bytes.ts";
+import { compareBytes, EMPTY_BYTES } from "../../../base/binary/bytes.ts";
+import { WireType } from "../../../base/binary/wire.ts";
 import { NATIVE_BYTES_MIN } from "../../../base/binary/text.ts";
 import { RecycledBuffers } from "../../../base/collections/recycled-buffers.ts";
 import { encodeKeyValueInto, keyValueSize } from "../../../base/proto/fast/key-value.ts";

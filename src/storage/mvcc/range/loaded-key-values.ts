@@ -2,7 +2,7 @@
  * The two forms of a range's result that is in memory: key-values in blocks, and a single buffer
  * for a small result. `DeferredKeyValues` is the third form, for a result that stays in `db`.
  */
-import { WireReader } from "../../../base/binary/bytes.ts";
+import { WireReader } from "../../../base/binary/wire.ts";
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.ts";
 import { bytesFieldSize, writeBytesField } from "../../../base/proto/fast/varint.ts";
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";

@@ -6,7 +6,8 @@
  * followed by the blocks. A block holds only whole events, and does not change once the next block
  * has begun.
  */
-import { EMPTY_BYTES, WireReader } from "../../../base/binary/bytes.ts";
+import { EMPTY_BYTES } from "../../../base/binary/bytes.ts";
+import { WireReader } from "../../../base/binary/wire.ts";
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 import { StoredPair } from "../../../base/proto/fast/stored-pair.ts";
 import { eventFieldSize, writeEventField } from "../../../base/proto/fast/watch-responses.ts";

@@ -24,7 +24,8 @@
  * - etcd may write the same entries twice, if a change of leader has interrupted their first write.
  * - A field that is zero may be absent. For example, etcd 3.7 omits the type of a normal entry.
  */
-import { equalBytes, WireError, WireWriter } from "../../../base/binary/bytes.ts";
+import { equalBytes } from "../../../base/binary/bytes.ts";
+import { WireError, WireWriter } from "../../../base/binary/wire.ts";
 import { decodeHardState, EntryType, type HardState } from "../../../base/proto/raft.ts";
 import { decodeWalSnapshot, type WalSnapshot } from "../../../base/proto/wal.ts";
 import { RecordType } from "./encoder.ts";

@@ -5,7 +5,8 @@
  * corruption is a failure.
  */
 import assert from "node:assert/strict";
-import { concatBytes, equalBytes, WireReader } from "../../../base/binary/bytes.ts";
+import { concatBytes, equalBytes } from "../../../base/binary/bytes.ts";
+import { WireReader } from "../../../base/binary/wire.ts";
 import { crc32cPortable } from "../../../base/binary/crc32c.ts";
 import { SECTOR_BYTES } from "../../../base/limits.ts";
 import { silentLog } from "../../../base/platform/log.ts";

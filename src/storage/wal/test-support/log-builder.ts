@@ -3,7 +3,8 @@
  * encoder: protobuf written field by field with 64-bit integers, without any of the optimizations
  * of `RecordEncoder`.
  */
-import { concatBytes, WireWriter } from "../../../base/binary/bytes.ts";
+import { concatBytes } from "../../../base/binary/bytes.ts";
+import { WireWriter } from "../../../base/binary/wire.ts";
 import { crc32cPortable } from "../../../base/binary/crc32c.ts";
 import {
   encodeEntry,

@@ -2,7 +2,7 @@
  * Reads the stamps of a segment ahead of its entries, because the upper bound of an entry comes
  * from later ones.
  */
-import { WireError, WireReader, WireType } from "../../../base/binary/bytes.ts";
+import { WireError, WireReader, WireType } from "../../../base/binary/wire.ts";
 import type { Clock } from "../../../base/platform/clock.ts";
 import type { Disk } from "../../../base/platform/disk.ts";
 import { EntryParts, RequestField } from "../../../base/proto/entry-parts.ts";

@@ -1,6 +1,6 @@
 /** Encodes objects in the form in which Kubernetes stores them, for tests without its samples. */
 import { deflateRawSync } from "node:zlib";
-import { WireWriter } from "../../../base/binary/bytes.ts";
+import { WireWriter } from "../../../base/binary/wire.ts";
 import { crc32c } from "../../../base/binary/crc32c.ts";
 
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);

@@ -1,5 +1,5 @@
 /** Finds and reads a stretch of a log: consecutive entries without damage or a gap. */
-import { WireError } from "../../../base/binary/bytes.ts";
+import { WireError } from "../../../base/binary/wire.ts";
 import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { decodeRaftRequest } from "../../../base/proto/raft-request.ts";
 import { EntryType, type Entry } from "../../../base/proto/raft.ts";

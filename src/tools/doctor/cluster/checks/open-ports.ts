@@ -2,7 +2,7 @@
  * Ports that other machines can use without a certificate or a password. They are notes, because a
  * firewall may protect them.
  */
-import { isOnNetwork } from "../../../../base/reports/security-page.ts";
+import { isOnNetwork } from "../../../../base/addresses/addresses.ts";
 import { type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
 import { isKnown, type MemberFacts, securityOf } from "../facts.ts";
 import { type Problem, step } from "../finding.ts";

@@ -3,7 +3,7 @@
  * stores `http://localhost:2380`, and a new address changes nothing in the list. The only member of
  * a cluster serves all the same, so the fault shows only when a second one is to join.
  */
-import { hostOfUrl, isLoopback } from "../../../../base/reports/security-page.ts";
+import { hostOfUrl, isLoopback } from "../../../../base/addresses/addresses.ts";
 import { type Answering, type ClusterView, nameOf } from "../cluster-view.ts";
 import { hostOf } from "../facts.ts";
 import { type Outcome, type Problem, step } from "../finding.ts";

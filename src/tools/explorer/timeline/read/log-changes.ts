@@ -1,5 +1,6 @@
 /** Reads the requests of a log into a table of changes, with their times and estimated results. */
-import { EMPTY_BYTES, WireError } from "../../../../base/binary/bytes.ts";
+import { EMPTY_BYTES } from "../../../../base/binary/bytes.ts";
+import { WireError } from "../../../../base/binary/wire.ts";
 import { fileTimes } from "../../../../base/platform/node/file-times.ts";
 import { EntryParts, RequestField } from "../../../../base/proto/entry-parts.ts";
 import { decodePut } from "../../../../base/proto/fast/put.ts";

@@ -7,7 +7,8 @@ import { maskEndpoint } from "../display/mask.ts";
 const SCHEME = /^([a-z][a-z\d+.-]*):\/\//i;
 
 /** The default advice for a URL that was given as a path. */
-const COPY_FILES = "give a local path, and copy the files to or from that place with its own tools";
+const COPY_FILES =
+  "give a local path, and copy the files to or from that storage with its own tools";
 
 /** The advice for a backup URL that was given as the path of a snapshot. */
 export const SNAPSHOT_OF_BACKUP =
@@ -30,5 +31,5 @@ export function urlAsPathFault(text: string, remoteAdvice = COPY_FILES): string 
   const advice = scheme.toLowerCase() === "file" ? `leave out ${scheme}://` : remoteAdvice;
   // The message may end up in a log, so it must not show a password.
   const maskedUrl = maskEndpoint(text);
-  return `${maskedUrl} is a URL, not a path: ${advice}. If a local folder is named "${scheme}:", begin the path with ./`;
+  return `${maskedUrl} is a URL, not a path: ${advice}. If a local directory is named "${scheme}:", begin the path with ./`;
 }

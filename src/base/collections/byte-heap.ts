@@ -57,7 +57,7 @@ const NO_BLOCK = -1;
 // caused the move must fit into the other half.
 invariant(
   itemWords(SHARED_BYTES_MAX) < BLOCK_WORDS / 2,
-  "the largest span in a shared block takes less than half of it",
+  "the largest item in a shared block takes less than half of it",
 );
 
 /** A set of keys that never changes, and that can be searched without copying a key. */
@@ -135,7 +135,7 @@ export class ByteHeap {
     const blockNumber = address >>> 16;
     const block = this.#blocks[blockNumber]!;
     const word = address & 0xffff;
-    invariant(block.words[word] !== REMOVED, "a span is removed once");
+    invariant(block.words[word] !== REMOVED, "an item is removed once");
     block.words[word] = REMOVED;
     block.liveWords -= itemWords(block.words[word + 1]!);
     this.#size--;
@@ -248,12 +248,12 @@ export class ByteHeap {
         liveWords += itemWords(block.words[word + 1]!);
         itemCount++;
       }
-      invariant(liveWords === block.liveWords, "`live` is the size of the spans of a block");
+      invariant(liveWords === block.liveWords, "`liveWords` is the size of the items of a block");
       const isClosedAndShared =
         block.words.length === BLOCK_WORDS && blockNumber !== this.#openBlockNumber;
       invariant(
         !isClosedAndShared || liveWords >= BLOCK_WORDS / 2,
-        "a full block is at least half in use",
+        "a closed block is at least half in use",
       );
     }
     invariant(itemCount === this.#size, "the size is right");

@@ -271,7 +271,7 @@ export class RowOrder {
       invariant(length <= CHUNK_MAX, "a chunk is never too long");
       invariant(
         this.#firstRows[chunk] === this.#rowAt(chunk, 0),
-        "`firsts` has the first row of each chunk",
+        "`firstRows` has the first row of each chunk",
       );
       for (let position = 0; position < length; position++) {
         const row = this.#rowAt(chunk, position);
@@ -284,14 +284,14 @@ export class RowOrder {
       }
       invariant(
         this.#scanMarked(chunk, 0, length) === this.#markedCounts[chunk],
-        "`marks` has the number of marked rows of each chunk",
+        "`markedCounts` has the number of marked rows of each chunk",
       );
-      invariant(!slots.has(this.#slots[chunk]!), "a place belongs to one chunk");
+      invariant(!slots.has(this.#slots[chunk]!), "a slot belongs to one chunk");
       slots.add(this.#slots[chunk]!);
       size += length;
       marked += this.#markedCounts[chunk]!;
     }
-    invariant(slots.size === this.#slotCount, "a place belongs to a chunk or is free");
+    invariant(slots.size === this.#slotCount, "a slot belongs to a chunk or is free");
     invariant(size === this.#size, "the size is right");
     invariant(marked === this.#markedCount, "the number of marked rows is right");
   }

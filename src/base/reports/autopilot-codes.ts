@@ -70,7 +70,7 @@ export const AUTOPILOT_WAITS = {
   "list-invalid": "has an invalid list of members",
   "list-unconfirmed": "waits for all voters to have the same list of members",
   "lists-differ": "disagrees with another member on the list of members",
-  "no-answer": "waits for another member to answer",
+  "no-answer": "waits for another member to respond",
   "no-autopilot": "finds no running member with autopilot",
   "no-credentials": "reports that a new member needs the password of root",
   "no-election": "reports that the voters elect no leader",

@@ -21,9 +21,9 @@ test("a row is a sentence about its member, also without a reason and with an un
       "m3 bootstrapped a new cluster: all listed members are empty.",
       'm3 took the action "constructor".',
       "m3 cannot reach m1.example, m2. Start them.",
-      "m3 waits for another member to answer: no answer from m1.",
+      "m3 waits for another member to respond: no answer from m1.",
       'm3 waits because of "of-a-later-release": it rains.',
-      "m3 waits for another member to answer.",
+      "m3 waits for another member to respond.",
     ],
   );
 });

@@ -9,7 +9,7 @@
  * A segment counts only when its name is durable, too; a file with another name (the next segment)
  * does not.
  */
-import { crc32c, crc32cSpan } from "../../src/base/binary/crc32c.ts";
+import { crc32c, crc32cOfRange } from "../../src/base/binary/crc32c.ts";
 import { parentPath } from "../../src/base/platform/paths.ts";
 import {
   decodeEntry,
@@ -257,7 +257,7 @@ export class DurableLog {
       const { type, dataStart, dataEnd, crc } = parser;
       if (type === RECORD_CRC) segment.crc = crc;
       else {
-        const expected = crc32cSpan(segment.crc, bytes, dataStart, dataEnd) >>> 0;
+        const expected = crc32cOfRange(segment.crc, bytes, dataStart, dataEnd) >>> 0;
         if (expected !== crc) break;
         segment.crc = expected;
         const record = recordOf(type, bytes.subarray(dataStart, dataEnd));

@@ -12,8 +12,8 @@ export interface KeyRange {
 }
 
 /**
- * One zero byte. As `rangeEnd`, it means that the range has no upper bound. As `key`, it is the
- * smallest key.
+ * As `rangeEnd`, this zero byte means that a range has no upper bound. As `key`, it is the smallest
+ * key.
  */
 export const EVERYTHING_FROM: Uint8Array<ArrayBuffer> = Uint8Array.of(0);
 

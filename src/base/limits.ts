@@ -333,7 +333,7 @@ export const RAFT_TERM_MAX = 2 ** 52;
  * event counts once for each watcher. The remaining watchers become unsynced. In later iterations
  * they get several events at once, which costs less for each event.
  */
-export const WATCH_DELIVERIES_PER_TURN_MAX = 10_000;
+export const WATCH_DELIVERIES_PER_ITERATION_MAX = 10_000;
 
 /**
  * An unsynced watcher gets at most this many revisions at once (etcd's `watchBatchMaxRevs`). A
@@ -369,7 +369,7 @@ export const WATCH_PROGRESS_MS_MIN = 100;
  * An entry that changes more keys is applied over several event loop iterations. Deleting one key
  * takes about 5 µs.
  */
-export const APPLIED_KEYS_PER_TURN_MAX = 500;
+export const APPLIED_KEYS_PER_ITERATION_MAX = 500;
 
 /**
  * The longest time that work is planned to run without a pause, because the event loop must also

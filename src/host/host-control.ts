@@ -1,5 +1,5 @@
 import type { Log } from "../base/platform/log.ts";
-import type { DescribeFolder } from "../base/reports/security-page.ts";
+import type { DescribeClusterDir } from "../base/reports/security-page.ts";
 import type { Member } from "../server/member/member.ts";
 import type { StartControl } from "../server/member/start-hooks.ts";
 
@@ -14,7 +14,7 @@ export interface HostControl extends StartControl {
    */
   readonly checkMember?: ((member: Member) => void) | undefined;
   /** Lists the current files of the cluster directory, for the page `/walnut/security`. */
-  readonly describeFolder?: DescribeFolder | undefined;
+  readonly describeFolder?: DescribeClusterDir | undefined;
   /**
    * Called directly before a member begins to serve. With autopilot, it is also called with
    * undefined when that member stops.

@@ -24,7 +24,7 @@
 import { EMPTY_BYTES } from "../base/binary/bytes.ts";
 import { invariant } from "../base/errors.ts";
 import { requireFields } from "../base/input/required-fields.ts";
-import { foundingEntries } from "../base/proto/founding-entries.ts";
+import { bootstrapEntries } from "../base/proto/bootstrap-entries.ts";
 import {
   ConfChangeType,
   EMPTY_HARD_STATE,
@@ -137,7 +137,7 @@ export class RawNode {
     // The next `Ready` must have the new hard state, whatever the storage has reported.
     this.#reportedHardState = EMPTY_HARD_STATE;
     core.becomeFollower(1, NONE);
-    core.log.append(foundingEntries(peers, omitsId));
+    core.log.append(bootstrapEntries(peers, omitsId));
     core.log.commitTo(peers.length);
 
     // The changes take effect at once, so that the member is a voter. The application still gets

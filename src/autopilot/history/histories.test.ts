@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { foundingEntries } from "../../base/proto/founding-entries.ts";
+import { bootstrapEntries } from "../../base/proto/bootstrap-entries.ts";
 import { EntryType, type Entry } from "../../base/proto/raft.ts";
 import { BackupError } from "../../backup/service/errors.ts";
 import { type History, relate, type Relation } from "../../backup/service/histories.ts";
@@ -99,7 +99,7 @@ for (const [title, backup, outcome] of CATCH_UPS) {
 
 test("the first entries of a founder of 3.7 and of an older one are the same history", () => {
   const logOf = (id: bigint, omitsId: boolean): Entry[] =>
-    foundingEntries([{ id, context: Uint8Array.of(1) }], omitsId);
+    bootstrapEntries([{ id, context: Uint8Array.of(1) }], omitsId);
   const log = { maybeEntry: () => logOf(1n, false)[0] };
   assert.equal(decideCatchUp(log, 1, logOf(1n, true)).kind, "append");
   assert.equal(decideCatchUp(log, 1, logOf(2n, true)).kind, "forked");

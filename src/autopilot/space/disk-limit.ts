@@ -6,7 +6,7 @@
  * history: that size is tolerated, and only writes beyond it lead to a compaction. The shortage may
  * well end before they come.
  */
-import { dbGrowthBytes } from "../../base/disk-room.ts";
+import { dbGrowthBytes } from "../../base/disk-space.ts";
 import { levelsOf } from "./levels.ts";
 
 export interface DbSizes {

@@ -14,7 +14,7 @@
  * the space that remains. If the disk has less space than the quota, they are shares of that
  * space.
  */
-import { dbGrowthBytes, logGrowthBytes, spareBytes, type DbOnDisk } from "../../base/disk-room.ts";
+import { dbGrowthBytes, logGrowthBytes, spareBytes, type DbOnDisk } from "../../base/disk-space.ts";
 import { majorityOf } from "../../base/majority.ts";
 
 /** Share of the quota down to which a compaction frees space. */

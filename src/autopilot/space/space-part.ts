@@ -22,7 +22,7 @@
  * space during a CORRUPT alarm. Its actions are ordinary etcd requests, so etcd members can follow
  * them.
  */
-import { spareBytes } from "../../base/disk-room.ts";
+import { spareBytes } from "../../base/disk-space.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { Member } from "../../server/member/member.ts";
 import type { RunningPart } from "../part.ts";

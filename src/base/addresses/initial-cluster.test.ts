@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseInitialCluster } from "./initial-cluster.ts";
 
-test("URLs are grouped by name, and a pair is split at its first equals sign", () => {
+test("URLs are grouped by name, and an item is split at its first equals sign", () => {
   assert.deepEqual(
     Object.fromEntries(parseInitialCluster("a=unix://x=y,,b=http://b:1,a=http://a:2,c,")),
     {
@@ -13,7 +13,7 @@ test("URLs are grouped by name, and a pair is split at its first equals sign", (
   );
 });
 
-test("the caller can change a pair or leave it out before it is grouped", () => {
+test("the caller can change an item or leave it out before it is grouped", () => {
   const cluster = parseInitialCluster("a=1, , a=2", ({ name, url }, text) =>
     text === " " ? undefined : { name: name.trim(), url },
   );

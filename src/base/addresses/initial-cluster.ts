@@ -7,7 +7,7 @@
  * One `name=URL` as it was written. If the text has no `=`, all of it is the name, and the URL is
  * empty.
  */
-export interface ClusterPair {
+export interface InitialClusterItem {
   readonly name: string;
   readonly url: string;
 }
@@ -23,7 +23,8 @@ export interface ClusterPair {
  */
 export function parseInitialCluster(
   text: string,
-  accept: (item: ClusterPair, text: string) => ClusterPair | undefined = (item) => item,
+  accept: (item: InitialClusterItem, text: string) => InitialClusterItem | undefined = (item) =>
+    item,
 ): Map<string, string[]> {
   const urlsByName = new Map<string, string[]>();
   for (const itemText of text.split(",")) {

@@ -27,8 +27,8 @@ test("a list is rejected if members would share a port, or could not reach each 
     "[1:2]",
     "[::1.2]",
   ];
-  for (const place of [...hosts, "https://0.0.0.0:2380"]) {
-    assert.throws(() => parse(`m1=10.0.0.1\nm2=${place}`), /is not an address at which/, place);
+  for (const address of [...hosts, "https://0.0.0.0:2380"]) {
+    assert.throws(() => parse(`m1=10.0.0.1\nm2=${address}`), /is not an address at which/, address);
   }
 });
 
@@ -66,9 +66,9 @@ test("a list mark, a comment of another syntax or a quote is no part of a name, 
     ["m2 :", "after the name"],
   ];
   for (const [name, fault] of faults) {
-    for (const place of ["b", "https://b:2380"]) {
+    for (const address of ["b", "https://b:2380"]) {
       assert.throws(
-        () => parse(`# members\r\nm1=a\r\n${name}=${place}`),
+        () => parse(`# members\r\nm1=a\r\n${name}=${address}`),
         new RegExp(`line 3: .*${fault}`),
         name,
       );

@@ -74,8 +74,9 @@ export function parseMemberList(content: string, reject: Reject): ListedMember[]
   const urls = [...urlsByName.values()].flat();
   if (urls.length === 0) reject("it names no member; write one name=URL for each");
   const repeatedUrl = firstRepeated(urls);
-  if (repeatedUrl !== undefined)
+  if (repeatedUrl !== undefined) {
     reject(`it has ${repeatedUrl} twice; each member needs its own URL`);
+  }
 
   const members = [...urlsByName].map(([name, peerUrls]) => ({
     name,

@@ -1,4 +1,4 @@
-/** The window must give the checksums of the plain function, wherever a span lies. */
+/** The window must give the checksums of the plain function, wherever a range lies. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
@@ -7,7 +7,7 @@ import { crc32cPortable } from "./crc32c.ts";
 
 const noise = Uint8Array.from({ length: 300_000 }, (_, i) => (i * 2_654_435_761) >>> 13);
 
-test("consecutive spans of any length have the checksums of the tables, up to the end of the source", () => {
+test("consecutive ranges of any length have the checksums of the tables, up to the end of the source", () => {
   const window = new Crc32cWindow();
   for (const length of [1, 47, 48, 49, 300, 1_000, 1_001, 65_536, 65_537]) {
     window.setSource(noise);
@@ -15,12 +15,12 @@ test("consecutive spans of any length have the checksums of the tables, up to th
     for (let start = 0; start < noise.length; start += length) {
       crc = window.crc32c(crc, start, Math.min(start + length, noise.length));
     }
-    assert.equal(crc >>> 0, crc32cPortable(0, noise), `spans of ${length} bytes`);
+    assert.equal(crc >>> 0, crc32cPortable(0, noise), `ranges of ${length} bytes`);
   }
   window.release();
 });
 
-test("spans may come in any order", async () => {
+test("ranges may come in any order", async () => {
   const window = new Crc32cWindow();
   window.setSource(noise);
   await fc.assert(

@@ -6,7 +6,7 @@
  * that copy.
  */
 import { EMPTY_BYTES } from "./bytes.ts";
-import { Crc32cBuffer, crc32cSpan, IN_PLACE_BYTES_MAX, WASM_BYTES_MIN } from "./crc32c.ts";
+import { Crc32cBuffer, crc32cOfRange, IN_PLACE_BYTES_MAX, WASM_BYTES_MIN } from "./crc32c.ts";
 
 /** A window of this size stays in the processor's cache. */
 const WINDOW_BYTES = 64 * 1024;
@@ -49,7 +49,7 @@ export class Crc32cWindow {
     // The window stays for two kinds of ranges. A long range is copied separately anyway. A very
     // short range needs no copy, and may lie between long ranges.
     if (length > IN_PLACE_BYTES_MAX || length < WASM_BYTES_MIN) {
-      return crc32cSpan(crc, this.#source, start, end);
+      return crc32cOfRange(crc, this.#source, start, end);
     }
 
     this.#start = start;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { Crc32cBuffer, crc32c, crc32cPortable, crc32cSigned, crc32cSpan } from "./crc32c.ts";
+import { Crc32cBuffer, crc32c, crc32cPortable, crc32cSigned, crc32cOfRange } from "./crc32c.ts";
 import { makeWasmCrc32c, SCRATCH_BYTES } from "./crc32c-wasm.ts";
 
 /** The reference implementation, bit by bit. */
@@ -81,15 +81,15 @@ test("tables, WebAssembly and the implementation chosen by size equal the refere
     assert.equal(wasm(crc, bytes) >>> 0, expected, `WebAssembly, ${length} bytes`);
     assert.equal(crc32c(crc, bytes), expected, `chosen by size, ${length} bytes`);
     assert.equal(
-      crc32cSpan(crc, noise, start, start + length),
+      crc32cOfRange(crc, noise, start, start + length),
       expected | 0,
-      `span, ${length} bytes`,
+      `range, ${length} bytes`,
     );
     crc = expected;
   }
 });
 
-test("a span longer than the scratch area of the WebAssembly memory is processed in parts", () => {
+test("a range longer than the scratch area of the WebAssembly memory is processed in parts", () => {
   for (const length of [1, 2, 3].flatMap((pieces) =>
     [-1, 0, 1].map((more) => pieces * SCRATCH_BYTES + more),
   )) {

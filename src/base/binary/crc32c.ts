@@ -60,7 +60,7 @@ export function crc32cSigned(crc: number, bytes: Uint8Array): number {
 }
 
 /** Like `crc32cSigned`, for `bytes[start, end)`. It creates no view for a short range. */
-export function crc32cSpan(crc: number, bytes: Uint8Array, start: number, end: number): number {
+export function crc32cOfRange(crc: number, bytes: Uint8Array, start: number, end: number): number {
   if (end - start < WASM_BYTES_MIN) return crc32cWithTables(crc, bytes, start, end);
   return crc32cSigned(crc, bytes.subarray(start, end));
 }
@@ -116,7 +116,7 @@ export class Crc32cBuffer {
   crc32c(crc: number, start: number, end: number): number {
     const memory = this.#memory;
     if (memory === undefined || end - start > IN_PLACE_BYTES_MAX) {
-      return crc32cSpan(crc, this.bytes, start, end);
+      return crc32cOfRange(crc, this.bytes, start, end);
     }
     return memory.crc32c(crc, start, end);
   }

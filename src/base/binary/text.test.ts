@@ -12,7 +12,7 @@ test("latin1 keeps every byte and its order", async () => {
   );
 });
 
-test("a span of any length becomes the latin1 text of its bytes", () => {
+test("a range of any length becomes the latin1 text of its bytes", () => {
   const bytes = Uint8Array.from({ length: 200 }, (_, at) => 255 - at);
   for (let end = bytes.length; end >= 3; end--) {
     assert.equal(latin1FromBytes(bytes, 3, end), Buffer.from(bytes).toString("latin1", 3, end));

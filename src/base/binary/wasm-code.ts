@@ -56,7 +56,7 @@ const UNALIGNED = 0;
 // ---- Modules ----
 
 /** A module whose functions all take three 32-bit integers and return one. */
-export interface ModuleSource {
+interface ModuleSource {
   /** The module imports its memory as the field `memory` of the import object with this name. */
   readonly importName: string;
   /** The number of 32-bit locals of each function. Their indexes follow those of the parameters. */

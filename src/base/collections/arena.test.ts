@@ -3,19 +3,19 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { Arena } from "./arena.ts";
 
-test("spans of an arena do not overlap", async () => {
+test("arrays of an arena do not overlap", async () => {
   const size = fc.oneof(fc.nat(300), fc.constantFrom(0, 8192, 8193, 65_536, 100_000));
   await fc.assert(
     fc.property(fc.array(size, { maxLength: 400 }), (sizes) => {
       const arena = new Arena();
-      const spans = sizes.map((bytes, at) => {
-        const span = arena.take(bytes);
-        assert.equal(span.length, bytes);
-        assert.ok(span.every((byte) => byte === 0));
-        return span.fill((at % 255) + 1);
+      const arrays = sizes.map((bytes, at) => {
+        const array = arena.take(bytes);
+        assert.equal(array.length, bytes);
+        assert.ok(array.every((byte) => byte === 0));
+        return array.fill((at % 255) + 1);
       });
-      for (const [at, span] of spans.entries()) {
-        assert.ok(span.every((byte) => byte === (at % 255) + 1));
+      for (const [at, array] of arrays.entries()) {
+        assert.ok(array.every((byte) => byte === (at % 255) + 1));
       }
     }),
     { numRuns: 50 },

@@ -86,7 +86,7 @@ test("compare gives the same results as comparing the bytes", async () => {
   );
 });
 
-test("after many additions and removals a heap uses at most twice the size of its spans, plus two blocks", () => {
+test("after many additions and removals a heap uses at most twice the size of its items, plus two blocks", () => {
   const owners = new Owners();
   const block = 262_144;
   for (let i = 0; i < 200_000; i++) {
@@ -106,7 +106,7 @@ test("after many additions and removals a heap uses at most twice the size of it
   assert.ok(owners.heap.blockBytes <= block);
 });
 
-test("a span is removed once", () => {
+test("an item is removed once", () => {
   const heap = new ByteHeap(() => undefined);
   const address = heap.add(1, bytesFromLatin1("a"), 0, 1);
   heap.remove(address);

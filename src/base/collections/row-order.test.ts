@@ -28,7 +28,7 @@ class Items {
     return this.order.delete(row, bytesFromLatin1(key), 0, key.length);
   }
 
-  turn(key: string): void {
+  toggleMark(key: string): void {
     const row = this.rows.get(key)!;
     this.marks[row] = !this.marks[row];
     this.order.markChanged(bytesFromLatin1(key), 0, key.length, this.marks[row]);
@@ -100,7 +100,7 @@ function apply(items: Items, kind: "add" | "delete" | "mark", key: string): void
   const isThere = items.rows.has(key);
   if (kind === "add" && !isThere) items.add(key, key.length % 2 === 0);
   else if (kind === "delete") assert.equal(items.delete(key), isThere);
-  else if (kind === "mark" && isThere) items.turn(key);
+  else if (kind === "mark" && isThere) items.toggleMark(key);
 }
 
 test("adding and removing 20,000 keys in any order keeps the chunks sorted and merged", () => {

@@ -235,13 +235,15 @@ export class RowOrder {
         ? this.#lengths[lastChunk]!
         : this.#lowerBound(lastChunk, high, 0, high.length);
     if (lastChunk < firstChunk) return 0;
-    if (firstChunk === lastChunk)
+    if (firstChunk === lastChunk) {
       return this.#countMarkedIn(firstChunk, startInFirstChunk, endInLastChunk);
+    }
     let count =
       this.#countMarkedIn(firstChunk, startInFirstChunk, this.#lengths[firstChunk]!) +
       this.#countMarkedIn(lastChunk, 0, endInLastChunk);
-    for (let chunk = firstChunk + 1; chunk < lastChunk; chunk++)
+    for (let chunk = firstChunk + 1; chunk < lastChunk; chunk++) {
       count += this.#markedCounts[chunk]!;
+    }
     return count;
   }
 
@@ -254,8 +256,9 @@ export class RowOrder {
     const lastChunk =
       high === undefined ? this.#chunkCount - 1 : this.#chunkFor(high, 0, high.length);
     let count = 0;
-    for (let chunk = this.#chunkFor(low, 0, low.length); chunk <= lastChunk; chunk++)
+    for (let chunk = this.#chunkFor(low, 0, low.length); chunk <= lastChunk; chunk++) {
       count += this.#lengths[chunk]!;
+    }
     return count;
   }
 
@@ -385,8 +388,9 @@ export class RowOrder {
     const block = this.#blockOf(chunk);
     const offset = this.#offsetOf(chunk);
     const length = this.#lengths[chunk]!;
-    if (position < length)
+    if (position < length) {
       block.copyWithin(offset + position + 1, offset + position, offset + length);
+    }
     block[offset + position] = row;
     if (position === 0) this.#firstRows[chunk] = row;
     const markedCount = this.#rows.isMarked(row) ? 1 : 0;

@@ -22,7 +22,7 @@
  * - There is no free slot between the home slot of a key and the slot that holds the key.
  * - No key is in the table twice.
  */
-import { crc32cSpan } from "../binary/crc32c.ts";
+import { crc32cOfRange } from "../binary/crc32c.ts";
 import { allocateInMemory, type Allocate } from "./allocate.ts";
 import { invariant } from "../errors.ts";
 
@@ -134,7 +134,7 @@ export function hashOf(bytes: Uint8Array, start: number, end: number): number {
   let hash = (end - start) ^ 0x811c_9dc5;
   let offset = start;
   if (end - start >= CHECKSUMMED_BYTES_MIN) {
-    hash = crc32cSpan(hash, bytes, start, end);
+    hash = crc32cOfRange(hash, bytes, start, end);
     offset = end;
   }
   for (; offset + 4 <= end; offset += 4) {
@@ -145,8 +145,9 @@ export function hashOf(bytes: Uint8Array, start: number, end: number): number {
       (bytes[offset + 3]! << 24);
     hash = Math.imul(((hash << 13) | (hash >>> 19)) ^ word, 0x9e37_79b1);
   }
-  for (; offset < end; offset++)
+  for (; offset < end; offset++) {
     hash = Math.imul(((hash << 13) | (hash >>> 19)) ^ bytes[offset]!, 0x9e37_79b1);
+  }
 
   hash = Math.imul(hash ^ (hash >>> 16), 0x85eb_ca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2_ae35);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { compareBytes } from "../binary/bytes.ts";
 import { keyWord, sortRows } from "./sort-rows.ts";
-import { runToCompletion } from "../steps.ts";
+import { runToCompletion } from "../cooperative-task.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../binary/text.ts";
 
 function sorted(keys: readonly Uint8Array[]): string[] {

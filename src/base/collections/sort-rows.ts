@@ -14,7 +14,7 @@
  * A group that is too large to be sorted without a pause is first distributed into buckets by the
  * values of its words. That takes linear time, whatever the order of the rows.
  */
-import type { Steps } from "../steps.ts";
+import type { CooperativeTask } from "../cooperative-task.ts";
 
 /** The number of rows that are processed between two pauses. Sorting them takes a few milliseconds. */
 const STEP_ROWS = 1 << 13;
@@ -67,7 +67,7 @@ export function keyWord(bytes: Uint8Array, offset: number, end: number): number 
 }
 
 /** Sorts `rows` in place. Their keys must not change until the task has finished. */
-export function sortRows(rows: Int32Array, wordOf: WordOf): Steps<void> {
+export function sortRows(rows: Int32Array, wordOf: WordOf): CooperativeTask<void> {
   return new RowSorter(rows, wordOf).run();
 }
 
@@ -140,7 +140,7 @@ class RowSorter {
     this.#pendingGroups = [{ from: 0, to: rows.length, keyOffset: 0, hasWords: false }];
   }
 
-  *run(): Steps<void> {
+  *run(): CooperativeTask<void> {
     let rowsSincePause = 0;
     while (this.#pendingGroups.length > 0) {
       const group = this.#pendingGroups.pop()!;
@@ -172,7 +172,7 @@ class RowSorter {
   }
 
   /** Distributes a large group into buckets, each of which becomes a new group. */
-  *#distribute({ from, to, keyOffset }: Group): Steps<void> {
+  *#distribute({ from, to, keyOffset }: Group): CooperativeTask<void> {
     // 1. Find the lowest and the highest word. If all words are equal, the next bytes decide.
     const buckets = new Buckets();
     for (let next = from; next < to; next += STEP_ROWS) {
@@ -251,8 +251,9 @@ class RowSorter {
       const word = Math.floor(taggedWords[i]! / STEP_ROWS);
       rows[from + i] = this.#unsortedRows[taggedWords[i]! - word * STEP_ROWS]!;
       if (word === previousWord) continue;
-      if (mayContinue(previousWord))
+      if (mayContinue(previousWord)) {
         this.#pushGroup(runStart, from + i, keyOffset + WORD_BYTES, false);
+      }
       runStart = from + i;
       previousWord = word;
     }

@@ -6,7 +6,7 @@ import { goSort, goSortInSteps } from "./go-sort.ts";
 
 interface Item {
   readonly key: number;
-  readonly place: number;
+  readonly position: number;
 }
 
 /**
@@ -40,11 +40,14 @@ test("equal elements are in the same order as after Go's sort", () => {
     for (const distinct of [1, 2, 3, 10, 100, 1_000_000]) {
       for (const keyOf of shapes(count, distinct, next)) {
         for (const descending of [false, true]) {
-          const items = Array.from({ length: count }, (_, place) => ({ key: keyOf(place), place }));
+          const items = Array.from({ length: count }, (_, position) => ({
+            key: keyOf(position),
+            position,
+          }));
           goSort(items, descending ? (a, b) => b.key < a.key : (a, b) => a.key < b.key);
           crc = crc32cPortable(
             crc,
-            new Uint8Array(Uint32Array.from(items, ({ place }) => place).buffer),
+            new Uint8Array(Uint32Array.from(items, ({ position }) => position).buffer),
           );
         }
       }
@@ -58,14 +61,14 @@ function shapes(
   count: number,
   distinct: number,
   next: () => number,
-): ((place: number) => number)[] {
+): ((position: number) => number)[] {
   const half = Math.floor(count / 2);
   return [
     () => next() % distinct,
-    (place) => place % distinct,
-    (place) => Math.floor((count - place) / (1 + Math.floor(count / distinct))),
-    (place) => (next() % 20 === 0 ? next() % count : place),
-    (place) => (place < half ? place : count - place) % distinct,
+    (position) => position % distinct,
+    (position) => Math.floor((count - position) / (1 + Math.floor(count / distinct))),
+    (position) => (next() % 20 === 0 ? next() % count : position),
+    (position) => (position < half ? position : count - position) % distinct,
   ];
 }
 
@@ -73,14 +76,14 @@ test("the result is a sorted permutation of any input", async () => {
   await fc.assert(
     fc.property(fc.array(fc.nat(20), { maxLength: 300 }), (keys) => {
       const items: Item[] = goSort(
-        keys.map((key, place) => ({ key, place })),
+        keys.map((key, position) => ({ key, position })),
         (a, b) => a.key < b.key,
       );
       assert.deepEqual(
         items.map(({ key }) => key),
         keys.toSorted((a, b) => a - b),
       );
-      assert.equal(new Set(items.map(({ place }) => place)).size, keys.length);
+      assert.equal(new Set(items.map(({ position }) => position)).size, keys.length);
     }),
     { numRuns: 300 },
   );

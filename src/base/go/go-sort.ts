@@ -20,7 +20,7 @@
  *
  * The same input always gives the same result.
  */
-import { runToCompletion, type Steps } from "../steps.ts";
+import { runToCompletion, type CooperativeTask } from "../cooperative-task.ts";
 
 /** A range of at most this length is sorted by insertion. */
 const INSERTION_MAX = 12;
@@ -64,7 +64,7 @@ export function* goSortInSteps<Item>(
   items: Sortable<Item>,
   less: (a: Item, b: Item) => boolean,
   isPauseDue?: () => boolean,
-): Steps<void> {
+): CooperativeTask<void> {
   if (items.length > 1) {
     yield* new Sorter(items, less, isPauseDue).sort(0, items.length, bitLength(items.length));
   }
@@ -105,7 +105,7 @@ class Sorter<Item> {
    *
    * @param unbalancedMax The number of unbalanced partitions after which heap sort takes over.
    */
-  *sort(from: number, to: number, unbalancedMax: number): Steps<void> {
+  *sort(from: number, to: number, unbalancedMax: number): CooperativeTask<void> {
     let low = from;
     let high = to;
     let unbalancedLeft = unbalancedMax;
@@ -182,7 +182,7 @@ class Sorter<Item> {
     for (let i = low + 1; i < high; i++) this.#moveDown(i, low);
   }
 
-  *#heapSort(low: number, high: number): Steps<void> {
+  *#heapSort(low: number, high: number): CooperativeTask<void> {
     const size = high - low;
     for (let root = Math.floor((size - 1) / 2); root >= 0; root--) {
       this.#siftDown(low, root, size);
@@ -211,7 +211,7 @@ class Sorter<Item> {
   }
 
   /** Chooses a pivot. If the range seems to be descending, it is reversed. */
-  *#choosePivot(low: number, high: number): Steps<Pivot> {
+  *#choosePivot(low: number, high: number): CooperativeTask<Pivot> {
     const quarter = Math.floor((high - low) / 4);
     const swaps = { count: 0 };
     let candidates = [low + quarter, low + 2 * quarter, low + 3 * quarter];
@@ -248,7 +248,7 @@ class Sorter<Item> {
     return b;
   }
 
-  *#reverse(low: number, high: number): Steps<void> {
+  *#reverse(low: number, high: number): CooperativeTask<void> {
     for (let [i, j] = [low, high - 1]; i < j; i++, j--) {
       this.#swap(i, j);
       if (this.#isPauseDue()) yield;
@@ -259,7 +259,7 @@ class Sorter<Item> {
    * Moves a few misplaced elements of a long range, and returns whether the range is sorted
    * afterwards. A short range is only checked.
    */
-  *#repair(low: number, high: number): Steps<boolean> {
+  *#repair(low: number, high: number): CooperativeTask<boolean> {
     let position = low + 1;
     for (let repairs = 0; repairs < REPAIRS_MAX; repairs++) {
       while (position < high && !this.#isLess(position, position - 1)) {
@@ -280,7 +280,7 @@ class Sorter<Item> {
    * Moves an element down while it is less than the element before it. It stops at the beginning of
    * the current range at the latest, because no earlier element is greater.
    */
-  *#moveDownInSteps(position: number): Steps<void> {
+  *#moveDownInSteps(position: number): CooperativeTask<void> {
     for (let i = position; i > 0 && this.#isLess(i, i - 1); i--) {
       this.#swap(i, i - 1);
       if (this.#isPauseDue()) yield;
@@ -288,7 +288,7 @@ class Sorter<Item> {
   }
 
   /** Moves the element before `position` up while the element after it is less. */
-  *#moveUpInSteps(position: number, high: number): Steps<void> {
+  *#moveUpInSteps(position: number, high: number): CooperativeTask<void> {
     for (let i = position; i < high && this.#isLess(i, i - 1); i++) {
       this.#swap(i, i - 1);
       if (this.#isPauseDue()) yield;
@@ -296,7 +296,7 @@ class Sorter<Item> {
   }
 
   /** Moves the elements that are less than the pivot before it, and all other elements after it. */
-  *#partition(low: number, high: number, pivot: number): Steps<Partition> {
+  *#partition(low: number, high: number, pivot: number): CooperativeTask<Partition> {
     // The pivot waits at `low` until its position is known.
     this.#swap(low, pivot);
     let left = low + 1;
@@ -325,7 +325,7 @@ class Sorter<Item> {
    * Partitions a range in which no element is less than the pivot. The elements that equal the
    * pivot move to the front. Returns the position of the first greater element.
    */
-  *#partitionEqual(low: number, high: number, pivot: number): Steps<number> {
+  *#partitionEqual(low: number, high: number, pivot: number): CooperativeTask<number> {
     this.#swap(low, pivot);
     let left = low + 1;
     let right = high - 1;

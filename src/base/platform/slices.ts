@@ -1,6 +1,6 @@
 /** Runs cooperative tasks in time slices, so that long work does not block the event loop. */
 import { REQUEST_SLICE_MS } from "../limits.ts";
-import type { Steps } from "../steps.ts";
+import type { CooperativeTask } from "../cooperative-task.ts";
 import type { Clock } from "./clock.ts";
 
 /**
@@ -10,7 +10,7 @@ import type { Clock } from "./clock.ts";
  * @param stepsMax the number of steps after which a slice ends even if it has time left
  */
 export async function runInSlices<Result>(
-  steps: Steps<Result>,
+  steps: CooperativeTask<Result>,
   clock: Pick<Clock, "now" | "yield">,
   stepsMax = Infinity,
 ): Promise<Result> {
@@ -38,13 +38,13 @@ export async function runInSlices<Result>(
  * task's first step runs at once.
  */
 export interface StepRunner {
-  runSteps<Result>(steps: Steps<Result>): Promise<Result>;
+  runSteps<Result>(steps: CooperativeTask<Result>): Promise<Result>;
 }
 
 /** What schedules the steps of a read: a scheduler, or only a clock for plain time slices. */
 export type Pace = StepRunner | Pick<Clock, "now" | "yield">;
 
 /** Runs a cooperative task with the scheduler if `pace` is one, and otherwise with `runInSlices`. */
-export function runAtPace<Result>(steps: Steps<Result>, pace: Pace): Promise<Result> {
+export function runAtPace<Result>(steps: CooperativeTask<Result>, pace: Pace): Promise<Result> {
   return "runSteps" in pace ? pace.runSteps(steps) : runInSlices(steps, pace);
 }

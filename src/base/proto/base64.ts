@@ -19,7 +19,8 @@ export function bytesFromBase64(text: string): Uint8Array {
     throw new WireError("WIRE_MALFORMED", `base64 of ${digits.length} characters`);
   }
   const invalidPosition = digits.search(/[^\w+/-]/);
-  if (invalidPosition >= 0)
+  if (invalidPosition >= 0) {
     throw new WireError("WIRE_MALFORMED", `not base64 at character ${invalidPosition}`);
+  }
   return new Uint8Array(Buffer.from(digits, "base64"));
 }

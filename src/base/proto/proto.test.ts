@@ -141,7 +141,7 @@ test("v2 requests are encoded and decoded without a change", async () => {
   );
 });
 
-test("the fast codec of key-value pairs and the generated one agree, both ways", async () => {
+test("the fast codec of key-values and the generated one agree, both ways", async () => {
   await fc.assert(
     fc.property(keyValue, (kv) => {
       const encoded = encodeKeyValue(kv);
@@ -152,13 +152,13 @@ test("the fast codec of key-value pairs and the generated one agree, both ways",
   );
 });
 
-test("for any bytes, both codecs of key-value pairs return an error or the same result", async () => {
+test("for any bytes, both codecs of key-values return an error or the same result", async () => {
   const valid = keyValue.map((kv) => encodeKeyValue(kv));
   const damaged = fc
     .tuple(valid, fc.nat(), fc.integer({ min: 1, max: 255 }), fc.nat(6))
-    .map(([encoded, place, change, cut]) => {
+    .map(([encoded, position, change, cut]) => {
       const copy = encoded.slice(0, Math.max(0, encoded.length - cut));
-      if (copy.length > 0) copy[place % copy.length]! ^= change;
+      if (copy.length > 0) copy[position % copy.length]! ^= change;
       return copy;
     });
   await fc.assert(
@@ -200,7 +200,7 @@ test("both codecs read a tag or a size over 32 bits as etcd does", () => {
   assert.throws(
     () => RangeResponse.decode(bytesOf("128080808010")),
     { code: "WIRE_TRUNCATED" },
-    "a pair of 2^32 bytes",
+    "a key-value of 2^32 bytes",
   );
 });
 
@@ -314,8 +314,8 @@ test("the generated code matches the definitions", () => {
   try {
     execFileSync(process.execPath, [join(root, "scripts", "generate-proto.ts"), scratch]);
     const committed = join(root, "src", "base", "proto", "generated");
-    const list = (folder: string): string[] =>
-      readdirSync(folder, { recursive: true })
+    const list = (directory: string): string[] =>
+      readdirSync(directory, { recursive: true })
         .map(String)
         .filter((name) => name.endsWith(".ts"))
         .sort();

@@ -7,8 +7,8 @@ import { WireReader, WireType, WireWriter } from "../binary/wire.ts";
 import { decodeConfState, encodeConfState, type ConfState } from "./raft.ts";
 
 /**
- * A snapshot record in a WAL. It has the snapshot's index and term and, since etcd 3.5, the
- * configuration at that index.
+ * A snapshot record in a WAL, with the index, the term and (since etcd 3.5) the configuration of
+ * the snapshot.
  */
 export interface WalSnapshot {
   readonly index: number;

@@ -32,7 +32,7 @@ export interface SecurityPage {
    * The files of the member's cluster directory. This is missing without `--cluster-dir`, and for a
    * member of an earlier release.
    */
-  readonly folder?: readonly FolderFile[] | undefined;
+  readonly folder?: readonly ClusterDirFile[] | undefined;
   /** The calls that the member has denied in the last hour. Earlier releases do not report them. */
   readonly denied?: readonly DeniedCall[] | undefined;
 }
@@ -41,7 +41,7 @@ export interface SecurityPage {
  * The current state of a file in a cluster directory. A file that the member does not need is left
  * out.
  */
-export interface FolderFile {
+export interface ClusterDirFile {
   readonly name: string;
   /** A fingerprint of the file's relevant content, or null if the file is missing or invalid. */
   readonly fingerprint: string | null;
@@ -62,9 +62,9 @@ export interface FolderFile {
  * @param rootHasOtherPassword Tells whether root has a password that differs from the given
  *   password.
  */
-export type DescribeFolder = (
+export type DescribeClusterDir = (
   rootHasOtherPassword: (password: string) => Promise<boolean>,
-) => Promise<readonly FolderFile[]>;
+) => Promise<readonly ClusterDirFile[]>;
 
 /** How the client port or the peer port is protected. */
 export interface PortSecurity extends PortCertificates {

@@ -8,7 +8,7 @@
  * - The cluster version decides everything that reaches the log, `db` and other members:
  *   `cluster.ts`.
  * - The server version decides defaults and responses: this file, `flags.ts`, `gates.ts` and
- *   `answers.ts`.
+ *   `responses.ts`.
  * - The commands of `etcdctl` and `etcdutl` have a version of their own: `commands.ts`.
  */
 import { isOlderVersion } from "./compare.ts";
@@ -45,7 +45,7 @@ export interface ServerBehaviour {
    */
   readonly keepsRestoredVersion: boolean;
   /** Whether the bootstrap entries of a new cluster leave out their request ID, which is 0. */
-  readonly omitsFoundingId: boolean;
+  readonly omitsBootstrapRequestId: boolean;
   /** Whether a member fails to start in a cluster with more learners than `--max-learners`. */
   readonly checksLearnersAtStart: boolean;
   /** Whether the response to a peer's request for a hash has the field `hash_revision`. */
@@ -65,7 +65,7 @@ const V3_5: ServerBehaviour = {
   shortensDowngradeVersion: false,
   rejectsNeedlessCancel: true,
   keepsRestoredVersion: false,
-  omitsFoundingId: false,
+  omitsBootstrapRequestId: false,
   checksLearnersAtStart: false,
   reportsHashRevisionToPeers: false,
   namesCorruptMembers: false,
@@ -79,13 +79,13 @@ const V3_6: ServerBehaviour = {
   shortensDowngradeVersion: true,
   rejectsNeedlessCancel: false,
   keepsRestoredVersion: true,
-  omitsFoundingId: false,
+  omitsBootstrapRequestId: false,
   checksLearnersAtStart: true,
   reportsHashRevisionToPeers: true,
   namesCorruptMembers: true,
 };
 
-const V3_7: ServerBehaviour = { ...V3_6, release: "3.7.1", omitsFoundingId: true };
+const V3_7: ServerBehaviour = { ...V3_6, release: "3.7.1", omitsBootstrapRequestId: true };
 
 /** The behaviour of each server version. */
 export const SERVERS: Readonly<Record<EtcdVersion, ServerBehaviour>> = {

@@ -9,19 +9,19 @@ import { createHash, createHmac } from "node:crypto";
 import { existsSync } from "node:fs";
 import { CodedError } from "../../base/errors.ts";
 import { passwordOfFile } from "../../base/input/password-file.ts";
-import type { FolderFile } from "../../base/reports/security-page.ts";
+import type { ClusterDirFile } from "../../base/reports/security-page.ts";
 import type { ClusterDir } from "./cluster-dir.ts";
 import { parseConfiguration } from "./configuration.ts";
 import { FILES } from "./layout.ts";
 
-export function fingerprintsOf(folder: ClusterDir): FolderFile[] {
+export function fingerprintsOf(folder: ClusterDir): ClusterDirFile[] {
   const lines = (name: string): string =>
     folder
       .text(name)
       .split("\n")
       .flatMap((line) => line.replace(/#.*/, "").trim() || [])
       .join();
-  const file = (name: string, content = (): string => lines(name)): FolderFile => ({
+  const file = (name: string, content = (): string => lines(name)): ClusterDirFile => ({
     name,
     fingerprint: maybeFingerprint(content),
   });

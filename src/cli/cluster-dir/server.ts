@@ -1,7 +1,7 @@
 /** `--cluster-dir` for a server: its settings lie below those of the variables and the command line. */
 import { statSync } from "node:fs";
 import { passwordOfFile } from "../../base/input/password-file.ts";
-import type { DescribeFolder, FolderFile } from "../../base/reports/security-page.ts";
+import type { DescribeClusterDir, ClusterDirFile } from "../../base/reports/security-page.ts";
 import type { Member } from "../../server/member/member.ts";
 import type { GivenFlags } from "../server/arguments.ts";
 import type { FlagName } from "../server/flags.ts";
@@ -47,7 +47,7 @@ export function withClusterDir(overrides: GivenFlags): Settings & { readonly isD
  * Call it at a member's start. The result tells how its cluster directory is now, and which changes
  * the member has not taken.
  */
-export function followFolder(given: GivenFlags): DescribeFolder {
+export function followFolder(given: GivenFlags): DescribeClusterDir {
   const folder = new ClusterDir(given.get("cluster-dir")!);
   const ownLine = (): string | null =>
     maybeFingerprint(() =>
@@ -58,7 +58,7 @@ export function followFolder(given: GivenFlags): DescribeFolder {
   );
   const lineAtStart = ownLine();
   // The other files apply at once, or never.
-  const awaitsRestart = ({ name, fingerprint }: FolderFile): boolean =>
+  const awaitsRestart = ({ name, fingerprint }: ClusterDirFile): boolean =>
     name === FILES.members
       ? ownLine() !== lineAtStart
       : name === FILES.configuration && fingerprint !== atStart.get(name);

@@ -5,7 +5,7 @@
  * A measurement may hang with its disk. It must then neither use up Node's thread pool, nor keep a
  * scrape from returning the other metrics.
  */
-import { dbGrowthBytes, isDiskBelowQuota, SMALL_DISK_ADVICE } from "../../base/disk-room.ts";
+import { dbGrowthBytes, isDiskBelowQuota, SMALL_DISK_ADVICE } from "../../base/disk-space.ts";
 import { humanBytes } from "../../base/display/human-bytes.ts";
 import type { Platform } from "../../base/platform/platform.ts";
 import type { PartSpace } from "../../base/reports/host-page.ts";

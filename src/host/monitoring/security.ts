@@ -5,7 +5,7 @@
  */
 import type { Log } from "../../base/platform/log.ts";
 import {
-  type DescribeFolder,
+  type DescribeClusterDir,
   type PortCertificates,
   SECURITY_PATH,
   type SecurityPage,
@@ -60,7 +60,7 @@ export function warnIfUnprotected(kind: PortKind, port: ListeningPort, log: Log)
 export function securityEndpoint(
   member: MemberServices,
   listeningPorts: () => ListeningPorts,
-  describeFolder: DescribeFolder | undefined,
+  describeFolder: DescribeClusterDir | undefined,
 ): [path: string, PageHandler] {
   const handler = onlyGet(async (request, isStranger: boolean) => {
     const rejection = await rejectionUnlessRoot(member.access, request, isStranger);
@@ -74,7 +74,7 @@ export function securityEndpoint(
 async function pageContent(
   { access, auth }: MemberServices,
   { client, peer }: ListeningPorts,
-  describeFolder: DescribeFolder | undefined,
+  describeFolder: DescribeClusterDir | undefined,
 ): Promise<SecurityPage> {
   const rootHasOtherPassword = async (password: string): Promise<boolean> =>
     (await auth.hasOtherPassword?.("root", password)) === true;

@@ -7,7 +7,7 @@
  */
 import { SLICE_MS_MAX } from "../../base/limits.ts";
 import type { Clock } from "../../base/platform/clock.ts";
-import { StoredPair } from "../../base/proto/fast/stored-pair.ts";
+import { StoredKeyValue } from "../../base/proto/fast/stored-key-value.ts";
 import { utf8FromText } from "../../base/binary/text.ts";
 import type { ReadTransaction } from "../../storage/bolt/transaction.ts";
 import { databasePoint } from "../../storage/data-directory/database-facts.ts";
@@ -43,7 +43,7 @@ export async function readGaps(clock: Clock, read: ReadTransaction): Promise<Rev
   const { compactRevision } = databasePoint(read);
   const lastGapByKind = new Map<RevisionGap["mayBeMigrated"], number>();
   const sequence = new RevisionSequence(compactRevision);
-  const keyValue = new StoredPair();
+  const keyValue = new StoredKeyValue();
 
   await visitRows(clock, read, compactRevision + 1, (main, sub, value, start, end) => {
     const followsGap = !sequence.advance(main, sub, end - start);

@@ -12,7 +12,7 @@
 import type { WireError } from "../../base/binary/wire.ts";
 import { CodedError, InvariantError } from "../../base/errors.ts";
 import { GrpcError, GrpcStatus } from "../../net/grpc/status.ts";
-import type { AnswerBehaviour } from "../../base/versions/answers.ts";
+import type { ResponseBehaviour } from "../../base/versions/responses.ts";
 
 /** An error in the form in which it is sent to a client. */
 export interface ClientError {
@@ -223,7 +223,7 @@ export class MalformedRequest extends Error {
 
 /** Like `toClientError`, for the version of etcd that has this behaviour. */
 export function toClientErrorOfVersion(
-  { failedPreconditions, malformedReason }: AnswerBehaviour,
+  { failedPreconditions, malformedReason }: ResponseBehaviour,
   thrown: unknown,
 ): ClientError {
   const { status, text } = toClientError(thrown);

@@ -23,7 +23,7 @@ import {
   type Observations,
   type Tally,
 } from "../member/metrics.ts";
-import { ANSWERS } from "../../base/versions/answers.ts";
+import { RESPONSE_BEHAVIOURS } from "../../base/versions/responses.ts";
 import type { EtcdVersion } from "../../base/versions/server.ts";
 import type { MetricsPage } from "./http.ts";
 import { CallMetrics } from "./metrics/call-metrics.ts";
@@ -197,7 +197,7 @@ export class PrometheusMetrics implements Metrics, CallObserver {
   }
 
   async #renderPage(version: EtcdVersion): Promise<MetricsPage> {
-    const behaviour = ANSWERS[version];
+    const behaviour = RESPONSE_BEHAVIOURS[version];
 
     // 1. Bring all values up to date.
     const processRegistry = await this.#process?.read();

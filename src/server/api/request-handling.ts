@@ -21,7 +21,7 @@ import type { BinaryWriter } from "../../base/proto/binary.ts";
 import type { CallContext, ClientShare } from "../member/contract.ts";
 import type { MemberServices } from "../member/services.ts";
 import type { Metrics, Tally } from "../member/metrics.ts";
-import { type AnswerBehaviour, ANSWERS } from "../../base/versions/answers.ts";
+import { type ResponseBehaviour, RESPONSE_BEHAVIOURS } from "../../base/versions/responses.ts";
 import { ApiError, CLIENT_ERRORS, MalformedRequest } from "./errors.ts";
 import type { ServingState } from "./serving-state.ts";
 import { CallAccount } from "./usage/call-account.ts";
@@ -70,8 +70,8 @@ const requestTallies = new WeakMap<Metrics, Record<CallType, Map<string, Tally>>
  * Returns the details in which responses depend on the etcd version that the member acts as. Call
  * it anew for each request, because that version can change while the member runs.
  */
-export function behaviourOf(member: Pick<MemberServices, "ownVersion">): AnswerBehaviour {
-  return ANSWERS[member.ownVersion.version];
+export function behaviourOf(member: Pick<MemberServices, "ownVersion">): ResponseBehaviour {
+  return RESPONSE_BEHAVIOURS[member.ownVersion.version];
 }
 
 /**

@@ -29,7 +29,7 @@ import type { HttpHandler, HttpTable } from "../../net/http/server.ts";
 import { movedTo } from "../../net/http/target.ts";
 import { GrpcError, GrpcStatus } from "../../net/grpc/status.ts";
 import type { Clock } from "../../base/platform/clock.ts";
-import { type AnswerBehaviour, ANSWERS } from "../../base/versions/answers.ts";
+import { type ResponseBehaviour, RESPONSE_BEHAVIOURS } from "../../base/versions/responses.ts";
 import { OLDEST_VERSION } from "../../base/versions/server.ts";
 import { InputPace, LARGE_PIECE_BYTES } from "../../net/http/input-pace.ts";
 import type { Log } from "../../base/platform/log.ts";
@@ -65,7 +65,7 @@ export interface GatewayOptions {
    * Returns the behaviour of the etcd version that the member acts as. It is called for each
    * response, because that version can change. The default is 3.5.
    */
-  readonly answers?: () => AnswerBehaviour;
+  readonly answers?: () => ResponseBehaviour;
 }
 
 // A request's JSON may be this much larger than its message. Base64 adds a third, and the rest is
@@ -84,14 +84,14 @@ export class Gateway implements HttpTable {
 
   readonly #dependencies: GatewayDependencies;
   readonly #context: GatewayContext;
-  readonly #versionBehaviour: () => AnswerBehaviour;
+  readonly #versionBehaviour: () => ResponseBehaviour;
   readonly #httpHandler: HttpHandler = (request) => this.#respond(request);
 
   constructor(options: GatewayOptions, dependencies: GatewayDependencies) {
     const { clock, mapError, log } = dependencies;
     const { messageBytesMax } = options;
     this.#dependencies = dependencies;
-    this.#versionBehaviour = options.answers ?? (() => ANSWERS[OLDEST_VERSION]);
+    this.#versionBehaviour = options.answers ?? (() => RESPONSE_BEHAVIOURS[OLDEST_VERSION]);
     this.pace = new InputPace(clock);
     this.#context = {
       clock,

@@ -9,7 +9,7 @@
  * | a stream fails before its first message | by the gRPC code | a line `{"error":{"code":…, …}}` |
  * | a stream fails later                    | 200 was sent     | the same as its last line        |
  */
-import type { AnswerBehaviour } from "../../base/versions/answers.ts";
+import type { ResponseBehaviour } from "../../base/versions/responses.ts";
 import { type ErrorMapper, joinParts, type MessageInParts } from "../../net/grpc/handler.ts";
 import { GrpcStatus } from "../../net/grpc/status.ts";
 import type { HttpAnswer } from "../../net/http/messages.ts";
@@ -63,9 +63,9 @@ export function resultLine(json: string): string {
 /** Converts errors to responses. A member that acts as etcd 3.5 adds that version's older fields. */
 export class ErrorResponses {
   readonly #mapError: ErrorMapper;
-  readonly #versionBehaviour: () => AnswerBehaviour;
+  readonly #versionBehaviour: () => ResponseBehaviour;
 
-  constructor(mapError: ErrorMapper, versionBehaviour: () => AnswerBehaviour) {
+  constructor(mapError: ErrorMapper, versionBehaviour: () => ResponseBehaviour) {
     this.#mapError = mapError;
     this.#versionBehaviour = versionBehaviour;
   }

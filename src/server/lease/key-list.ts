@@ -3,7 +3,7 @@
  * a lease may have a million keys, and a buffer for each would cost more than all other work.
  */
 import { keyWord, sortRows } from "../../base/collections/sort-rows.ts";
-import type { Steps } from "../../base/steps.ts";
+import type { CooperativeTask } from "../../base/cooperative-task.ts";
 
 export class KeyList {
   readonly #bytes: Uint8Array;
@@ -21,7 +21,7 @@ export class KeyList {
   }
 
   /** Returns the positions of all keys, in ascending order of the keys. The sort can pause. */
-  *sortedPositions(): Steps<Int32Array> {
+  *sortedPositions(): CooperativeTask<Int32Array> {
     const bytes = this.#bytes;
     const bounds = this.#bounds;
     const positions = new Int32Array(bounds.length - 1).map((_, i) => i);

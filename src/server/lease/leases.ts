@@ -15,7 +15,7 @@ import type { BucketTable } from "../../base/collections/bucket-table.ts";
 import type { KeySet } from "../../base/collections/byte-heap.ts";
 import { CodedError } from "../../base/errors.ts";
 import { NONE } from "./number-rows.ts";
-import { runToCompletion, type Steps } from "../../base/steps.ts";
+import { runToCompletion, type CooperativeTask } from "../../base/cooperative-task.ts";
 import { EMPTY_BYTES } from "../../base/binary/bytes.ts";
 import type { LeaseAttacher } from "../../storage/mvcc/lease-attacher.ts";
 import type { Store } from "../../storage/mvcc/store.ts";
@@ -167,7 +167,7 @@ export class Leases implements LeaseAttacher {
    * Like `revoke`, as a cooperative task that can pause. Nothing else may be written until it has
    * ended.
    */
-  *revokeInSteps(id: bigint, store: Store): Steps<void> {
+  *revokeInSteps(id: bigint, store: Store): CooperativeTask<void> {
     const row = this.#rows.find(id);
     if (row === NONE) throw notFoundError(id);
 

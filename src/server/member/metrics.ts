@@ -1,7 +1,7 @@
 /**
  * The metrics of a member, under etcd's names, so that etcd's dashboards work. The member only
  * counts; the program that runs it decides how the metrics are exported. Each version of etcd shows
- * only some of these metrics (`absentMetrics` in `base/versions/answers.ts`).
+ * only some of these metrics (`absentMetrics` in `base/versions/responses.ts`).
  */
 
 /** What an exporter must know about a metric. */

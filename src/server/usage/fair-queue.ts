@@ -20,7 +20,7 @@
 import { Fifo } from "../../base/collections/fifo.ts";
 import { REQUEST_SLICE_MS } from "../../base/limits.ts";
 import type { Clock } from "../../base/platform/clock.ts";
-import type { Steps } from "../../base/steps.ts";
+import type { CooperativeTask } from "../../base/cooperative-task.ts";
 
 /**
  * A new read may run this long without queuing, which is enough for most reads. This is also the
@@ -159,7 +159,7 @@ export class FairQueue {
    * Runs a read, which is a cooperative task. It begins at once, and goes on in its client's slices
    * if it is long. Rejects with the error of the task, or with `call.abandonedError`.
    */
-  read<Result>(call: ScheduledCall, task: Steps<Result>): Promise<Result> {
+  read<Result>(call: ScheduledCall, task: CooperativeTask<Result>): Promise<Result> {
     return new Promise((resolve, reject) => {
       const job = this.#readJob(call, task, resolve, reject);
       const client = this.#clientOf(call);
@@ -210,7 +210,7 @@ export class FairQueue {
   /** Creates the job that runs a read's task, and passes its outcome to `resolve` or `reject`. */
   #readJob<Result>(
     call: ScheduledCall,
-    task: Steps<Result>,
+    task: CooperativeTask<Result>,
     resolve: (result: Result) => void,
     reject: (error: unknown) => void,
   ): Job {
@@ -244,9 +244,9 @@ export class FairQueue {
    */
   #runSteps<Result>(
     call: ScheduledCall,
-    task: Steps<Result>,
+    task: CooperativeTask<Result>,
     deadline: number,
-  ): ReturnType<Steps<Result>["next"]> {
+  ): ReturnType<CooperativeTask<Result>["next"]> {
     const { abandonedError } = call;
     if (abandonedError !== undefined) return task.throw(abandonedError);
 

@@ -18,7 +18,7 @@
  * - No timer runs while nothing is counted.
  */
 import type { Clock } from "../../base/platform/clock.ts";
-import type { Steps } from "../../base/steps.ts";
+import type { CooperativeTask } from "../../base/cooperative-task.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.ts";
 import { keyText, PREFIX_BYTES_MAX, prefixEnd } from "./key-prefix.ts";
 import {
@@ -208,7 +208,7 @@ export class RecentUsage {
    *   may cover up to a second more.
    * @param streams the open watch streams, whose watchers the report counts
    */
-  *report(seconds: number, streams: Iterable<WatchingStream>): Steps<UsageReport> {
+  *report(seconds: number, streams: Iterable<WatchingStream>): CooperativeTask<UsageReport> {
     // 1. Choose the periods.
     const now = this.#clock.now();
     const requestedStart = Math.max(this.#startedAt, now - seconds * 1000);
@@ -237,7 +237,7 @@ export class RecentUsage {
   }
 
   /** Adds each watcher to the rows of its prefix, connection, user and address, and to the total. */
-  *#countWatchers(sums: Tables, streams: Iterable<WatchingStream>): Steps<void> {
+  *#countWatchers(sums: Tables, streams: Iterable<WatchingStream>): CooperativeTask<void> {
     let visitedCount = 0;
     for (const { peer, user, keys } of streams) {
       const connection = new Usage(peer, user);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { runToCompletion, type Steps } from "../../base/steps.ts";
+import { runToCompletion, type CooperativeTask } from "../../base/cooperative-task.ts";
 import { type ScheduledCall, FairQueue } from "./fair-queue.ts";
 import { RecentUsage } from "./recent-usage.ts";
 import { Sampler } from "./sampler.ts";
@@ -24,7 +24,7 @@ function manualClock() {
   return clock;
 }
 
-function* work(clock: { time: number }, ms: number, onStep?: () => void): Steps<void> {
+function* work(clock: { time: number }, ms: number, onStep?: () => void): CooperativeTask<void> {
   for (let done = 0; done < ms; done += 0.25) {
     clock.time += 0.25;
     onStep?.();

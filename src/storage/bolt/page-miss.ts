@@ -10,7 +10,7 @@
  *
  * Outside of `tryNonBlocking`, a read blocks the event loop until it has its page.
  */
-import type { Steps } from "../../base/steps.ts";
+import type { CooperativeTask } from "../../base/cooperative-task.ts";
 
 /**
  * After this many misses in a row, work blocks instead. Otherwise pages that are evicted or moved
@@ -100,7 +100,7 @@ export function urgently<Result>(work: () => Result): Result {
 }
 
 /** Repeats non-blocking work until it has all its pages. After each miss, it yields the fetch. */
-export function* untilRead<Result>(work: () => Result): Steps<Result> {
+export function* untilRead<Result>(work: () => Result): CooperativeTask<Result> {
   for (let missCount = 0; ; missCount++) {
     const result = tryNonBlocking(work, missCount);
     if (!(result instanceof PageMiss)) return result;

@@ -4,7 +4,7 @@
  */
 import type { RangeRequest } from "../../base/proto/generated/etcdserverpb/kv.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
-import type { Steps } from "../../base/steps.ts";
+import type { CooperativeTask } from "../../base/cooperative-task.ts";
 import type { TextKeyRange } from "./key-index/key-index.ts";
 import type { EncodedRange, ReadOptions } from "./range/range-query.ts";
 
@@ -44,7 +44,11 @@ export interface ReadView {
    *
    * @throws MvccError as `range` does
    */
-  read(range: TextKeyRange, request: RangeRequest, options?: ReadOptions): Steps<EncodedRange>;
+  read(
+    range: TextKeyRange,
+    request: RangeRequest,
+    options?: ReadOptions,
+  ): CooperativeTask<EncodedRange>;
 }
 
 /** A view that offers only the cooperative read. */

@@ -53,7 +53,7 @@ import type { Log } from "../../base/platform/log.ts";
 import { runInSlices } from "../../base/platform/slices.ts";
 import type { RangeRequest } from "../../base/proto/generated/etcdserverpb/kv.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
-import type { Steps } from "../../base/steps.ts";
+import type { CooperativeTask } from "../../base/cooperative-task.ts";
 import { BUCKETS, type Backend } from "./backend/backend.ts";
 import type { KeyValueVisitor } from "./backend/bolt-interface.ts";
 import { readCompactionMarks } from "./compaction/compaction-marks.ts";
@@ -444,7 +444,11 @@ export class Store implements ReadView {
 
   // ---- cooperative reads ----
 
-  read(range: TextKeyRange, request: RangeRequest, options?: ReadOptions): Steps<EncodedRange> {
+  read(
+    range: TextKeyRange,
+    request: RangeRequest,
+    options?: ReadOptions,
+  ): CooperativeTask<EncodedRange> {
     return this.#readAt(range, request, this.#revision, options);
   }
 
@@ -493,7 +497,7 @@ export class Store implements ReadView {
       reservation = this.#newReservation(),
       belongsToWrite = false,
     }: ReadOptions = {},
-  ): Steps<EncodedRange> {
+  ): CooperativeTask<EncodedRange> {
     const at = this.#resolveRevision(request.revision, current);
     const isNewest = at === current;
     return this.#startRead({
@@ -508,7 +512,7 @@ export class Store implements ReadView {
     });
   }
 
-  #startRead(query: RangeQuery): Steps<EncodedRange> {
+  #startRead(query: RangeQuery): CooperativeTask<EncodedRange> {
     this.counts.ranges++;
     // If the leases know the lease of every key, a read of keys alone can do without `db`.
     const leases = this.keysWithoutLease === 0 ? this.#leases : undefined;
@@ -595,7 +599,7 @@ export class Store implements ReadView {
    *
    * @throws DiskError if the page cannot be read
    */
-  fetchKeyValue(key: Uint8Array): Steps<void> {
+  fetchKeyValue(key: Uint8Array): CooperativeTask<void> {
     return this.#reader.fetchNewest(key);
   }
 
@@ -619,7 +623,7 @@ export class Store implements ReadView {
     range: TextKeyRange,
     request: RangeRequest,
     current: number,
-  ): Steps<EncodedRange> {
+  ): CooperativeTask<EncodedRange> {
     this.#transactionReservation ??= this.#newReservation();
     const options: ReadOptions = {
       belongsToWrite: true,
@@ -750,7 +754,7 @@ export class Store implements ReadView {
     this.#writer.liveSizes = undefined;
   }
 
-  *#countSizes(sizes: LiveSizes | undefined): Steps<void> {
+  *#countSizes(sizes: LiveSizes | undefined): CooperativeTask<void> {
     if (sizes === undefined) return;
     // A long transaction may already have written a part of the next revision.
     for (const pageRead of sizes.count(this.#backend, this.#revision + 1)) {
@@ -760,7 +764,7 @@ export class Store implements ReadView {
   }
 
   /** Runs a scan of the whole history in time slices, and makes all compactions wait for it. */
-  async #measure<Result>(scan: (store: MeasuredStore) => Steps<Result>): Promise<Result> {
+  async #measure<Result>(scan: (store: MeasuredStore) => CooperativeTask<Result>): Promise<Result> {
     const release = this.#compactor.waits.hold(0);
     try {
       const steps = scan({ backend: this.#backend, index: this.#index, revision: this.#revision });
@@ -771,7 +775,7 @@ export class Store implements ReadView {
   }
 
   /** Wraps a cooperative task so that it fails before its next step once the store is closed. */
-  *#failWhenClosed<Result>(steps: Steps<Result>): Steps<Result> {
+  *#failWhenClosed<Result>(steps: CooperativeTask<Result>): CooperativeTask<Result> {
     while (!this.#compactor.isClosed) {
       const step = steps.next();
       if (step.done === true) return step.value;

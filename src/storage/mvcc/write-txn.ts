@@ -8,7 +8,7 @@
  */
 import { invariant } from "../../base/errors.ts";
 import type { RangeRequest } from "../../base/proto/generated/etcdserverpb/kv.ts";
-import { runToCompletion, type Steps } from "../../base/steps.ts";
+import { runToCompletion, type CooperativeTask } from "../../base/cooperative-task.ts";
 import { type KeyIndex, type TextKeyRange, NO_ROW } from "./key-index/key-index.ts";
 import { type KeyValueWriter, tombstoneOf } from "./key-value-writer.ts";
 import type { OperationCounts } from "./operation-counts.ts";
@@ -25,11 +25,15 @@ export interface WriteTxnOwner {
   /** Like `ReadView.range`, with `currentRevision` in place of the store's revision. */
   range(range: TextKeyRange, options: RangeOptions, currentRevision: number): RangeResult;
   /** Like `ReadView.read`, with `currentRevision` in place of the store's revision. */
-  read(range: TextKeyRange, request: RangeRequest, currentRevision: number): Steps<EncodedRange>;
+  read(
+    range: TextKeyRange,
+    request: RangeRequest,
+    currentRevision: number,
+  ): CooperativeTask<EncodedRange>;
   /** See `Store.deletionReadsPreviousKeyValue`. */
   deletionReadsPrevious(key: Uint8Array): boolean;
   /** See `Store.fetchKeyValue`. */
-  fetchNewest(key: Uint8Array): Steps<void>;
+  fetchNewest(key: Uint8Array): CooperativeTask<void>;
   /** See `Observer.onLargeChange`. */
   onLargeChange(key: Uint8Array): void;
   /**
@@ -93,7 +97,7 @@ export class WriteTxn implements ReadView {
     return result;
   }
 
-  read(range: TextKeyRange, request: RangeRequest): Steps<EncodedRange> {
+  read(range: TextKeyRange, request: RangeRequest): CooperativeTask<EncodedRange> {
     return this.#owner.read(range, request, this.currentRevision);
   }
 
@@ -118,7 +122,7 @@ export class WriteTxn implements ReadView {
   }
 
   /** Deletes all keys of a range, as a cooperative task. */
-  *deleteRangeInSteps(range: TextKeyRange): Steps<DeleteRangeResult> {
+  *deleteRangeInSteps(range: TextKeyRange): CooperativeTask<DeleteRangeResult> {
     this.#assertOpen();
     const owner = this.#owner;
     const { index } = owner;

@@ -29,7 +29,7 @@ import {
 import type { Clock } from "../../base/platform/clock.ts";
 import type { Disk, DiskFile } from "../../base/platform/disk.ts";
 import type { Log } from "../../base/platform/log.ts";
-import { StoredPair } from "../../base/proto/fast/stored-pair.ts";
+import { StoredKeyValue } from "../../base/proto/fast/stored-key-value.ts";
 import { bytesFieldSize, varint64Size, varintSize } from "../../base/proto/fast/varint.ts";
 import { decodeKeyValue } from "../../base/proto/fast/key-value.ts";
 import { AlarmMember, AlarmType } from "../../base/proto/generated/etcdserverpb/maintenance.ts";
@@ -445,7 +445,7 @@ export class DatabaseFile implements PairSource {
     from: Uint8Array,
     { prefix, revision }: PairOptions,
   ): Uint8Array | undefined {
-    const pair = new StoredPair();
+    const pair = new StoredKeyValue();
     const { pageSize } = this.#opened.at(-1)!.database;
     let [rows, scanned] = [0, 0];
     let next: Uint8Array | undefined;
@@ -506,7 +506,7 @@ export class DatabaseFile implements PairSource {
 }
 
 /** Size of the value in an encoded pair of `size` bytes. */
-function valueBytesOf(pair: StoredPair, size: number): number {
+function valueBytesOf(pair: StoredKeyValue, size: number): number {
   const integer = (value: number): number => (value === 0 ? 0 : 1 + varintSize(value));
   const others =
     bytesFieldSize(pair.keyEnd - pair.keyStart) +

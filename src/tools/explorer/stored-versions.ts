@@ -1,7 +1,7 @@
 /** The versions of a key in a database, for sources without a log. */
 import type { DatabaseFile } from "../database-view/database-file.ts";
 import type { KeyVersion } from "../history/key-history.ts";
-import { StoredPair } from "../../base/proto/fast/stored-pair.ts";
+import { StoredKeyValue } from "../../base/proto/fast/stored-key-value.ts";
 import type { OnProgress } from "./dependencies.ts";
 
 /** Total size of the values that are kept. */
@@ -14,7 +14,7 @@ export async function readStoredVersions(
   onProgress: OnProgress,
 ): Promise<{ readonly versions: readonly KeyVersion[]; readonly isCut: boolean }> {
   const versions: KeyVersion[] = [];
-  const pair = new StoredPair();
+  const pair = new StoredKeyValue();
   let bytes = 0;
   let isCut = false;
   for await (const rows of database.rows()) {
@@ -38,6 +38,6 @@ export async function readStoredVersions(
   return { versions, isCut };
 }
 
-function isKey({ bytes, keyStart, keyEnd }: StoredPair, key: Uint8Array): boolean {
+function isKey({ bytes, keyStart, keyEnd }: StoredKeyValue, key: Uint8Array): boolean {
   return keyEnd - keyStart === key.length && key.every((byte, i) => byte === bytes[keyStart + i]);
 }

@@ -9,7 +9,7 @@ import type { Clock } from "../../base/platform/clock.ts";
 import type { Disk } from "../../base/platform/disk.ts";
 import type { Log } from "../../base/platform/log.ts";
 import { decodeKeyValue } from "../../base/proto/fast/key-value.ts";
-import { StoredPair } from "../../base/proto/fast/stored-pair.ts";
+import { StoredKeyValue } from "../../base/proto/fast/stored-key-value.ts";
 import type { KeyRow } from "./match-versions.ts";
 import type { DbSource } from "./log-source.ts";
 
@@ -50,7 +50,7 @@ export async function readDbVersions(
     return await withRead(d, source, async (read): Promise<DbVersions> => {
       const rows = new NewestRows();
       const bucket = read.bucket(utf8FromText("key"));
-      const pair = new StoredPair();
+      const pair = new StoredKeyValue();
       let from: Uint8Array | undefined = bucket === undefined ? undefined : new Uint8Array(0);
       while (from !== undefined) {
         let next: Uint8Array | undefined;
@@ -120,7 +120,7 @@ async function withRead<Value>(
   }
 }
 
-function isKey({ bytes, keyStart, keyEnd }: StoredPair, key: Uint8Array): boolean {
+function isKey({ bytes, keyStart, keyEnd }: StoredKeyValue, key: Uint8Array): boolean {
   if (keyEnd - keyStart !== key.length) return false;
   for (let i = key.length - 1; i >= 0; i--) if (bytes[keyStart + i] !== key[i]) return false;
   return true;

@@ -1,6 +1,6 @@
 /** Counts the writes to an etcd by prefix, from one watch of all keys. */
 import { NodeClock } from "../../base/platform/node/clock.ts";
-import { runToCompletion } from "../../base/steps.ts";
+import { runToCompletion } from "../../base/cooperative-task.ts";
 import { WatchCreateRequest } from "../../base/proto/generated/etcdserverpb/watch.ts";
 import { Client, type ClientOptions } from "../../client/client.ts";
 import { RecentUsage } from "../../server/usage/recent-usage.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { runToCompletion } from "../../steps.ts";
+import { runToCompletion } from "../../cooperative-task.ts";
 import {
   DeleteRangeResponse,
   RangeResponse,
@@ -9,7 +9,7 @@ import {
   TxnResponse,
 } from "../generated/etcdserverpb/kv.ts";
 import type { KeyValue } from "../generated/mvccpb/kv.ts";
-import { withPackedPairs } from "./packed-pairs.ts";
+import { withPackedKeyValues } from "./packed-key-values.ts";
 import {
   writeTxnMessage,
   deleteRangeMessage,
@@ -26,7 +26,7 @@ const header = fc.option(
   }),
   { nil: undefined },
 );
-const pair: fc.Arbitrary<KeyValue> = fc.record({
+const keyValue: fc.Arbitrary<KeyValue> = fc.record({
   key: fc.uint8Array({ maxLength: 3 }),
   createRevision: fc.nat(),
   modRevision: fc.nat(),
@@ -37,11 +37,11 @@ const pair: fc.Arbitrary<KeyValue> = fc.record({
   ),
   lease: fc.constantFrom(0n, 7n, -1n),
 });
-const pairs = fc.array(pair, { maxLength: 5 });
+const keyValues = fc.array(keyValue, { maxLength: 5 });
 const deletions: fc.Arbitrary<DeleteRangeResponse> = fc.record({
   header,
   deleted: fc.nat(3),
-  prevKvs: pairs,
+  prevKvs: keyValues,
 });
 
 function transactions(depth: number): fc.Arbitrary<TxnResponse> {
@@ -49,11 +49,11 @@ function transactions(depth: number): fc.Arbitrary<TxnResponse> {
     fc.constant(undefined),
     fc.record({
       $case: fc.constant("responseRange" as const),
-      value: fc.record({ header, kvs: pairs, more: fc.boolean(), count: fc.nat(9) }),
+      value: fc.record({ header, kvs: keyValues, more: fc.boolean(), count: fc.nat(9) }),
     }),
     fc.record({
       $case: fc.constant("responsePut" as const),
-      value: fc.record({ header, prevKv: fc.option(pair, { nil: undefined }) }),
+      value: fc.record({ header, prevKv: fc.option(keyValue, { nil: undefined }) }),
     }),
     fc.record({ $case: fc.constant("responseDeleteRange" as const), value: deletions }),
     ...(depth === 0
@@ -74,23 +74,23 @@ function joined(message: MessageInParts): Buffer {
 
 test("write responses in parts are the same bytes as those of the generated codec", async () => {
   await fc.assert(
-    fc.property(transactions(1), (answer) => {
-      const expected = TxnResponse.encode(answer).finish();
-      assert.ok(joined(runToCompletion(writeTxnMessage(answer))).equals(expected));
+    fc.property(transactions(1), (response) => {
+      const expected = TxnResponse.encode(response).finish();
+      assert.ok(joined(runToCompletion(writeTxnMessage(response))).equals(expected));
     }),
   );
   await fc.assert(
-    fc.property(deletions, (answer) => {
-      const expected = DeleteRangeResponse.encode(answer).finish();
-      assert.ok(joined(runToCompletion(deleteRangeMessage(answer))).equals(expected));
+    fc.property(deletions, (response) => {
+      const expected = DeleteRangeResponse.encode(response).finish();
+      assert.ok(joined(runToCompletion(deleteRangeMessage(response))).equals(expected));
     }),
   );
 });
 
-test("encoded pairs of a response are sent as they are, and decoded when the field is read", async () => {
+test("encoded key-values of a response are sent as they are, and decoded when the field is read", async () => {
   await fc.assert(
-    fc.property(deletions, pairs, (deletion, kvs) => {
-      const pack = (some: readonly KeyValue[]): Parameters<typeof withPackedPairs>[2] => {
+    fc.property(deletions, keyValues, (deletion, kvs) => {
+      const pack = (some: readonly KeyValue[]): Parameters<typeof withPackedKeyValues>[2] => {
         const bytes = RangeResponse.encode({
           header: undefined,
           kvs: [...some],
@@ -116,8 +116,8 @@ test("encoded pairs of a response are sent as they are, and decoded when the fie
         ],
       });
       const packed = response(
-        withPackedPairs(range, "kvs", pack(kvs)),
-        withPackedPairs({ ...deletion, prevKvs: [] }, "prevKvs", pack(deletion.prevKvs)),
+        withPackedKeyValues(range, "kvs", pack(kvs)),
+        withPackedKeyValues({ ...deletion, prevKvs: [] }, "prevKvs", pack(deletion.prevKvs)),
       );
       const expected = TxnResponse.encode(response({ ...range, kvs }, deletion)).finish();
       assert.ok(isLargeTxn(packed));
@@ -127,7 +127,7 @@ test("encoded pairs of a response are sent as they are, and decoded when the fie
   );
 });
 
-test("a response is large because of its number of pairs or their size, including nested ones", () => {
+test("a response is large because of its number of key-values or their size, including nested ones", () => {
   const kv = {
     key: Buffer.from("a"),
     createRevision: 2,

@@ -7,7 +7,7 @@
  * gRPC needs the size of a message before its first byte, and that size is calculated without
  * encoding the key-values.
  */
-import type { Steps } from "../../steps.ts";
+import type { CooperativeTask } from "../../cooperative-task.ts";
 import type { ResponseHeader } from "../generated/etcdserverpb/header.ts";
 import {
   DeleteRangeResponse,
@@ -18,7 +18,7 @@ import {
 } from "../generated/etcdserverpb/kv.ts";
 import type { KeyValue } from "../generated/mvccpb/kv.ts";
 import { encodeKeyValueInto, keyValueSize } from "./key-value.ts";
-import { type PackedPairs, packedPairsOf } from "./packed-pairs.ts";
+import { type PackedKeyValues, packedKeyValuesOf } from "./packed-key-values.ts";
 import { varintAt, varintSize, writeVarint } from "./varint.ts";
 
 const TAG_TXN_RESPONSES = 0x1a;
@@ -198,7 +198,7 @@ function weightOf({ responses }: TxnResponse): number {
   for (const { response } of responses) {
     if (response === undefined) continue;
     // Only large results keep their key-values packed.
-    if (weight >= 1 || packedPairsOf(response.value) !== undefined) return 1;
+    if (weight >= 1 || packedKeyValuesOf(response.value) !== undefined) return 1;
 
     switch (response.$case) {
       case "responseTxn":
@@ -223,7 +223,9 @@ function addWeight(weight: number, { key, value }: KeyValue): number {
 }
 
 /** Encodes a `DeleteRangeResponse`. The task only calculates the size. */
-export function* deleteRangeMessage(response: DeleteRangeResponse): Steps<MessageInParts> {
+export function* deleteRangeMessage(
+  response: DeleteRangeResponse,
+): CooperativeTask<MessageInParts> {
   const { header, deleted } = response;
   const beginning = DeleteRangeResponse.encode({ header, deleted, prevKvs: [] }).finish();
   const keyValues = yield* keyValueFieldsOf(TAG_PREV_KVS, response, () => response.prevKvs);
@@ -242,7 +244,7 @@ export function* writeTxnMessage({
   header,
   succeeded,
   responses,
-}: TxnResponse): Steps<MessageInParts> {
+}: TxnResponse): CooperativeTask<MessageInParts> {
   const operations: EncodedOperation[] = [];
   for (const { response } of responses) {
     if (response === undefined) {
@@ -257,7 +259,9 @@ export function* writeTxnMessage({
 
 const EMPTY_MESSAGE: MessageInParts = { size: 0, parts: () => [] };
 
-function* encodeOperation(response: NonNullable<ResponseOp["response"]>): Steps<EncodedOperation> {
+function* encodeOperation(
+  response: NonNullable<ResponseOp["response"]>,
+): CooperativeTask<EncodedOperation> {
   switch (response.$case) {
     case "responseRange": {
       const { value } = response;
@@ -286,8 +290,8 @@ function* keyValueFieldsOf(
   tag: number,
   response: object,
   getDecoded: () => readonly KeyValue[],
-): Steps<KeyValueFields> {
-  const packed = packedPairsOf(response);
+): CooperativeTask<KeyValueFields> {
+  const packed = packedKeyValuesOf(response);
   if (packed !== undefined) {
     if (tag === TAG_KVS) return packed;
     return {
@@ -310,7 +314,7 @@ function* keyValueFieldsOf(
  * Turns packed key-values into the elements of another repeated field, by overwriting their tags.
  * The new tag must have one byte, too.
  */
-function* retaggedParts(tag: number, packed: PackedPairs): Iterable<Uint8Array> {
+function* retaggedParts(tag: number, packed: PackedKeyValues): Iterable<Uint8Array> {
   for (const part of packed.parts()) {
     for (let offset = 0; offset < part.length;) {
       part[offset++] = tag;

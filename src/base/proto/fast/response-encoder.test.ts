@@ -16,7 +16,7 @@ const bytes = fc.oneof(
   fc.uint8Array({ minLength: 1, maxLength: 200 }),
   fc.constant(new Uint8Array(20_000).fill(3)),
 );
-const pair = fc.record(
+const keyValue = fc.record(
   {
     key: bytes,
     createRevision: number,
@@ -33,10 +33,10 @@ test("responses are the same bytes as those of the generated codecs, regardless 
     fc.property(
       id,
       id,
-      fc.array(fc.tuple(number, number, fc.option(pair, { nil: undefined })), { minLength: 1 }),
-      (clusterId, memberId, answers) => {
+      fc.array(fc.tuple(number, number, fc.option(keyValue, { nil: undefined })), { minLength: 1 }),
+      (clusterId, memberId, responses) => {
         const encoder = new ResponseEncoder(clusterId, memberId);
-        for (const [revision, raftTerm, kv] of answers) {
+        for (const [revision, raftTerm, kv] of responses) {
           const header = { clusterId, memberId, revision, raftTerm };
           const put = PutResponse.encode({ header, prevKv: undefined }).finish();
           assert.deepEqual(encoder.put(header), put);
@@ -59,7 +59,7 @@ test("a range response is the same bytes as that of the generated codec", async 
     fc.property(
       id,
       number,
-      fc.array(pair, { maxLength: 6 }),
+      fc.array(keyValue, { maxLength: 6 }),
       fc.constantFrom(0, 1, 5_000),
       (memberId, revision, kvs, left) => {
         const header = { clusterId: 1n, memberId, revision, raftTerm: 2 };
@@ -117,7 +117,7 @@ test("decodeGet decodes a get of one key, and nothing else", async () => {
   assert.equal(decodeGet(Uint8Array.of(0x0a, 1, 1, 0x38, 0)), undefined);
 });
 
-test("decodeSimpleRange decodes a range of the newest pairs, and nothing else", async () => {
+test("decodeSimpleRange decodes a range of the newest key-values, and nothing else", async () => {
   const plain = RangeRequest.fromPartial({});
   const rarely = <Value>(value: fc.Arbitrary<Value>, none: Value): fc.Arbitrary<Value> =>
     fc.oneof({ weight: 12, arbitrary: fc.constant(none) }, { weight: 1, arbitrary: value });

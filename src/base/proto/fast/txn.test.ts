@@ -230,9 +230,10 @@ test("the response to a transaction of puts is the same bytes as that of the gen
           });
         }
         const response = { header, succeeded, responses };
-        const answer = new ResponseEncoder(3n, 2n ** 63n).txn(header, response);
-        if (hasOther || headers.some((of) => of.revision === 0)) assert.equal(answer, undefined);
-        else assert.deepEqual(answer, TxnResponse.encode(response).finish());
+        const encodedResponse = new ResponseEncoder(3n, 2n ** 63n).txn(header, response);
+        if (hasOther || headers.some((of) => of.revision === 0)) {
+          assert.equal(encodedResponse, undefined);
+        } else assert.deepEqual(encodedResponse, TxnResponse.encode(response).finish());
       },
     ),
   );

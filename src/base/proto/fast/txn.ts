@@ -162,11 +162,13 @@ function readCompare(reader: FieldReader): Compare {
  */
 function readTargetUnion(reader: FieldReader): Compare["targetUnion"] {
   if (reader.takeTag(TAG_COMPARE_VERSION)) return { $case: "version", value: reader.number() };
-  if (reader.takeTag(TAG_COMPARE_CREATE))
+  if (reader.takeTag(TAG_COMPARE_CREATE)) {
     return { $case: "createRevision", value: reader.number() };
+  }
   if (reader.takeTag(TAG_COMPARE_MOD)) return { $case: "modRevision", value: reader.number() };
-  if (reader.takeTag(TAG_COMPARE_VALUE))
+  if (reader.takeTag(TAG_COMPARE_VALUE)) {
     return { $case: "value", value: reader.view(reader.number()) };
+  }
   return undefined;
 }
 
@@ -265,8 +267,9 @@ class FieldReader {
 
   /** If the next field has this tag, skips the tag and returns true. */
   takeTag(tag: number): boolean {
-    if (this.isUnsupported || this.offset >= this.end || this.source[this.offset] !== tag)
+    if (this.isUnsupported || this.offset >= this.end || this.source[this.offset] !== tag) {
       return false;
+    }
     this.offset++;
     return true;
   }

@@ -29,7 +29,7 @@ const bytes = fc.oneof(
   fc.uint8Array({ maxLength: 200 }),
   fc.constant(new Uint8Array(20_000).fill(3)),
 );
-const pair = fc.record(
+const keyValue = fc.record(
   {
     key: bytes,
     createRevision: number,
@@ -41,10 +41,10 @@ const pair = fc.record(
   { noNullPrototype: true },
 );
 const event = fc.record(
-  { type: fc.constantFrom(0, 1), kv: pair, prevKv: fc.option(pair, { nil: undefined }) },
+  { type: fc.constantFrom(0, 1), kv: keyValue, prevKv: fc.option(keyValue, { nil: undefined }) },
   { noNullPrototype: true },
 );
-const answer = fc.record({
+const response = fc.record({
   revision: number,
   raftTerm: number,
   watchId,
@@ -63,9 +63,9 @@ const encodedOf = ({
 test("events and watch responses are the same bytes as those of the generated codecs, regardless of earlier ones", async () => {
   const id = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
   await fc.assert(
-    fc.property(id, id, fc.array(answer, { minLength: 1 }), (clusterId, memberId, answers) => {
+    fc.property(id, id, fc.array(response, { minLength: 1 }), (clusterId, memberId, responses) => {
       const encoder = new WatchResponseEncoder(clusterId, memberId);
-      for (const { revision, raftTerm, watchId, events } of answers) {
+      for (const { revision, raftTerm, watchId, events } of responses) {
         for (const each of events) assert.deepEqual(encodedOf(each), Event.encode(each).finish());
         const header = { clusterId, memberId, revision, raftTerm };
         const expected = WatchResponse.encode(
@@ -163,8 +163,8 @@ test("fragments are below the limit unless one event is larger, and together con
       const events = lengths.map((length, i) =>
         encodeEvent(i % 2 === 1, pairOf(length), undefined),
       );
-      const answers = Array.from(encoder.fragments(9, 2, 3, events, bytesMax), whole);
-      const parts = answers.map((bytes) => WatchResponse.decode(bytes));
+      const responses = Array.from(encoder.fragments(9, 2, 3, events, bytesMax), whole);
+      const parts = responses.map((bytes) => WatchResponse.decode(bytes));
       assert.deepEqual(
         parts.flatMap(({ events }) => events.map((event) => Event.encode(event).finish())),
         WatchResponse.decode(whole(encoder.many(9, 2, 3, events))).events.map((event) =>
@@ -174,8 +174,8 @@ test("fragments are below the limit unless one event is larger, and together con
       for (const [i, part] of parts.entries()) {
         assert.equal(part.fragment, i < parts.length - 1);
         assert.ok(
-          part.events.length === 1 || answers[i]!.length < bytesMax,
-          `${answers[i]!.length} of ${bytesMax}`,
+          part.events.length === 1 || responses[i]!.length < bytesMax,
+          `${responses[i]!.length} of ${bytesMax}`,
         );
       }
     }),

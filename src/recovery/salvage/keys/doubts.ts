@@ -9,7 +9,7 @@
  */
 import { crc32c } from "../../../base/binary/crc32c.ts";
 import { hasKey } from "../../../base/key-ranges.ts";
-import { StoredPair } from "../../../base/proto/fast/stored-pair.ts";
+import { StoredKeyValue } from "../../../base/proto/fast/stored-key-value.ts";
 import type { PutRequest, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import { effectsOn } from "../../inference/writes.ts";
 import type { RequestEntry } from "../log/requests.ts";
@@ -68,7 +68,7 @@ export class DoubtResolver {
   /** The findings from the entries so far, by slot. */
   readonly #findings = new Map<number, Finding>();
   /** A reused decoder for `considerRow`. */
-  readonly #keyValue = new StoredPair();
+  readonly #keyValue = new StoredKeyValue();
   /** The keys in doubt, sorted by the entry that has made their row. An unknown entry counts as 0. */
   readonly #slotsByEntry: readonly { readonly slot: number; readonly entryIndex: number }[];
 

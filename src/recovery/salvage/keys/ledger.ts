@@ -13,7 +13,7 @@ import { crc32c } from "../../../base/binary/crc32c.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.ts";
 import type { Allocate } from "../../../base/collections/allocate.ts";
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.ts";
-import { StoredPair } from "../../../base/proto/fast/stored-pair.ts";
+import { StoredKeyValue } from "../../../base/proto/fast/stored-key-value.ts";
 import { KeyIndex, NO_ROW } from "../../../storage/mvcc/key-index/key-index.ts";
 import { RevisionSet } from "../../../storage/mvcc/revisions/revision-set.ts";
 import type { Revision } from "../../../storage/mvcc/revisions/revision.ts";
@@ -60,7 +60,7 @@ export class Ledger {
   readonly #scheduledCompaction: number;
   readonly #finishedCompaction: number;
   /** A reused decoder for the row that is being added. */
-  readonly #keyValue = new StoredPair();
+  readonly #keyValue = new StoredKeyValue();
 
   /** The fates that `assignFate` has given. */
   readonly #fates = new Map<string, Fate>();
@@ -185,7 +185,7 @@ export class Ledger {
   }
 
   /** Learns from a new row whether the key's previous row is right, and whether rows lie between. */
-  #checkPreviousRow(slot: number, row: Row, keyValue: StoredPair): void {
+  #checkPreviousRow(slot: number, row: Row, keyValue: StoredKeyValue): void {
     const { keyIndex } = this;
     const wasLive = slot !== NO_ROW && keyIndex.isLive(slot);
     const isNextVersion =

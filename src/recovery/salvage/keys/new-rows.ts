@@ -3,7 +3,7 @@
  * rows that were found for the holes, and leaves out what the ledger has decided against.
  */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
-import { StoredPair } from "../../../base/proto/fast/stored-pair.ts";
+import { StoredKeyValue } from "../../../base/proto/fast/stored-key-value.ts";
 import { revisionBytes, tombstoneBytes } from "../../../storage/mvcc/revisions/revision.ts";
 import type { KnownRows } from "../file/known-rows.ts";
 import type { StoredProgress } from "../file/root.ts";
@@ -43,7 +43,7 @@ class RowFilter {
   readonly #progress: StoredProgress;
   readonly #newCompaction: number | undefined;
   /** A reused decoder. */
-  readonly #keyValue = new StoredPair();
+  readonly #keyValue = new StoredKeyValue();
 
   constructor(ledger: Ledger, progress: StoredProgress, newCompaction: number | undefined) {
     this.#ledger = ledger;

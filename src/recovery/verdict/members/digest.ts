@@ -3,11 +3,11 @@
  * that have applied the same entries, so they leave out whatever may differ between sound members.
  */
 import { readUint64BE } from "../../../base/binary/bytes.ts";
-import { crc32c, crc32cSpan } from "../../../base/binary/crc32c.ts";
+import { crc32c, crc32cOfRange } from "../../../base/binary/crc32c.ts";
 import type { Clock } from "../../../base/platform/clock.ts";
 import type { Platform } from "../../../base/platform/platform.ts";
 import { runInSlices } from "../../../base/platform/slices.ts";
-import { StoredPair } from "../../../base/proto/fast/stored-pair.ts";
+import { StoredKeyValue } from "../../../base/proto/fast/stored-key-value.ts";
 import { Role, User } from "../../../base/proto/generated/authpb/auth.ts";
 import { latin1FromBytes, utf8FromText } from "../../../base/binary/text.ts";
 import type { ReadTransaction } from "../../../storage/bolt/transaction.ts";
@@ -75,7 +75,7 @@ async function keysChecksum(
   const rows = read.bucket(utf8FromText(BUCKETS.key));
   if (rows === undefined) return 0;
 
-  const keyValue = new StoredPair();
+  const keyValue = new StoredKeyValue();
   // For each key, the CRC of its last version so far that is not above the compact revision.
   const oldCrcByKey = new Map<string, number>();
   let total = 0;
@@ -86,7 +86,7 @@ async function keysChecksum(
     const isIgnored = isOld && (isTombstoneKey(key, keyStart, keyEnd) || valueStart === valueEnd);
     const crc = isIgnored
       ? 0
-      : crc32cSpan(crc32cSpan(0, key, keyStart, keyEnd), value, valueStart, valueEnd);
+      : crc32cOfRange(crc32cOfRange(0, key, keyStart, keyEnd), value, valueStart, valueEnd);
 
     if (isOld && !isCompacted) {
       keyValue.read(value, valueStart, valueEnd);

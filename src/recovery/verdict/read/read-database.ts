@@ -29,7 +29,7 @@ import { mainOf, revisionBytes, subOf } from "../../../storage/mvcc/revisions/re
 import { readStoredRevision } from "../../../storage/mvcc/revisions/stored-revision.ts";
 import { DiskError } from "../../../base/platform/disk-error.ts";
 import type { Platform } from "../../../base/platform/platform.ts";
-import { StoredPair } from "../../../base/proto/fast/stored-pair.ts";
+import { StoredKeyValue } from "../../../base/proto/fast/stored-key-value.ts";
 import { Lease } from "../../../base/proto/generated/leasepb/lease.ts";
 import type { AlarmMember } from "../../../base/proto/generated/etcdserverpb/maintenance.ts";
 import type { ConfState } from "../../../base/proto/raft.ts";
@@ -215,7 +215,7 @@ async function scanTables(
   const marks = readCompactionMarks({ get: (bucket, key) => table.get(bucket, key), path });
   const compactRevision = Math.max(marks.finished ?? 0, marks.scheduled ?? 0);
   const sequence = new RevisionSequence(compactRevision);
-  const keyValue = new StoredPair();
+  const keyValue = new StoredKeyValue();
   const rows = read.bucket(utf8FromText(BUCKETS.key));
   let revision = 1;
   let rowCount = 0;

@@ -3,7 +3,7 @@
  * and the names that are in use. A member with intact files still cannot serve if its disk is full,
  * or if a command that was run as root has left files that the server may not write.
  */
-import { dbGrowthBytes } from "../../../base/disk-room.ts";
+import { dbGrowthBytes } from "../../../base/disk-space.ts";
 import { SEGMENT_BYTES } from "../../../base/limits.ts";
 import { DiskError } from "../../../base/platform/disk-error.ts";
 import type { Disk, DiskSpace } from "../../../base/platform/disk.ts";

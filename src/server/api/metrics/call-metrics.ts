@@ -10,7 +10,7 @@ import type {
   MessageCounters,
 } from "../../../net/grpc/handler.ts";
 import { GRPC_STATUS_NAMES, GrpcStatus } from "../../../net/grpc/status.ts";
-import type { AnswerBehaviour } from "../../../base/versions/answers.ts";
+import type { ResponseBehaviour } from "../../../base/versions/responses.ts";
 import type { Distribution, Family, Labels, Registry, Sample } from "./registry.ts";
 
 /** The values of the label `grpc_type`. */
@@ -92,7 +92,7 @@ export class CallMetrics implements CallObserver {
    * Applies the differences between the versions of etcd. That happens at a scrape, so that a call
    * does not have to ask for the version.
    */
-  beforeScrape({ listsRangeStream, countsErrorsAsSent }: AnswerBehaviour): void {
+  beforeScrape({ listsRangeStream, countsErrorsAsSent }: ResponseBehaviour): void {
     if (listsRangeStream) this.#listMethod(RANGE_STREAM_PATH, "serverStreaming");
     for (const method of this.#methods.values()) {
       if (countsErrorsAsSent && method.errorsSinceScrape > 0) {

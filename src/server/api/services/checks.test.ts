@@ -11,12 +11,12 @@ import {
   TxnRequest,
 } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.ts";
-import { ANSWERS } from "../../../base/versions/answers.ts";
+import { RESPONSE_BEHAVIOURS } from "../../../base/versions/responses.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./checks.ts";
 import { ApiError } from "../errors.ts";
 import { decodeRequest } from "../request-handling.ts";
 
-const RULES = ANSWERS["3.5"];
+const RULES = RESPONSE_BEHAVIOURS["3.5"];
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, "latin1");
 const put = (key: string): RequestOp => ({

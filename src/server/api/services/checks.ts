@@ -23,11 +23,11 @@ import {
   AlarmRequest_AlarmAction as AlarmAction,
   AlarmType,
 } from "../../../base/proto/generated/etcdserverpb/maintenance.ts";
-import type { AnswerBehaviour } from "../../../base/versions/answers.ts";
+import type { ResponseBehaviour } from "../../../base/versions/responses.ts";
 import { ApiError } from "../errors.ts";
 
 /** The checks that depend on the etcd version. */
-export type CheckRules = Pick<AnswerBehaviour, "rejectsUnknownSortOrder">;
+export type CheckRules = Pick<ResponseBehaviour, "rejectsUnknownSortOrder">;
 
 /** The counterpart of etcd's `checkRangeRequest`. */
 export function checkRange(request: RangeRequest, rules: CheckRules): void {

@@ -11,7 +11,7 @@
  * calls (see `connection-accounts.ts`).
  */
 import type { Clock } from "../../../base/platform/clock.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import type { Call, CallMeter, HandlerKind } from "../../../net/grpc/handler.ts";
 import { GRPC_STATUS_NAMES, GrpcStatus } from "../../../net/grpc/status.ts";
 import { textFromUtf8 } from "../../../base/binary/text.ts";
@@ -344,7 +344,7 @@ export class CallAccount implements CallMeter, ClientShare, ScheduledCall {
   }
 
   /** Runs a read of the member in the client's slices. */
-  runSteps<Result>(task: Steps<Result>): Promise<Result> {
+  runSteps<Result>(task: CooperativeTask<Result>): Promise<Result> {
     return this.#usage.queue.read(this, task);
   }
 

@@ -7,7 +7,7 @@
  */
 import type { Clock } from "../../../base/platform/clock.ts";
 import { runInSlices } from "../../../base/platform/slices.ts";
-import { runToCompletion } from "../../../base/steps.ts";
+import { runToCompletion } from "../../../base/cooperative-task.ts";
 import type { Call, ConnectionMeters, MeterFactory } from "../../../net/grpc/handler.ts";
 import { type HttpAnswer, type HttpRequest, plainAnswer } from "../../../net/http/messages.ts";
 import type { MemberServices } from "../../member/services.ts";

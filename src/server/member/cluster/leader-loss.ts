@@ -6,7 +6,7 @@
  * costs the client more than repeating a call.
  */
 import { Callbacks } from "../waits/callbacks.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import type { Clock, Timer } from "../../../base/platform/clock.ts";
 import { runInSlices } from "../../../base/platform/slices.ts";
 import { RequestError } from "../errors.ts";
@@ -80,7 +80,7 @@ export class LeaderLoss {
 
 /** Ends streams in time slices, because an election must not wait for thousands of them. */
 export function endStreams(streams: readonly EndStream[], error: RequestError, clock: Clock): void {
-  function* endEach(): Steps<void> {
+  function* endEach(): CooperativeTask<void> {
     for (const end of streams) {
       end(error);
       yield;

@@ -19,7 +19,7 @@ import {
   readClusterVersion,
   storageVersionIn,
 } from "../../../storage/membership/storage-version.ts";
-import { type AnswerBehaviour, ANSWERS } from "../../../base/versions/answers.ts";
+import { type ResponseBehaviour, RESPONSE_BEHAVIOURS } from "../../../base/versions/responses.ts";
 import { nextVersion } from "../../../base/versions/compare.ts";
 import {
   clusterVersionFor,
@@ -74,8 +74,8 @@ export class OwnVersion {
   }
 
   /** How this version responds to clients, where the versions differ. */
-  get answers(): AnswerBehaviour {
-    return ANSWERS[this.version];
+  get answers(): ResponseBehaviour {
+    return RESPONSE_BEHAVIOURS[this.version];
   }
 
   /** Call it when a cluster version is written to `db`. It also updates the storage version. */

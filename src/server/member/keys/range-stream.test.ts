@@ -17,7 +17,7 @@ import {
   timePassesUntil,
   machineOf,
 } from "../test-support/fixture.ts";
-import { runToCompletion, type Steps } from "../../../base/steps.ts";
+import { runToCompletion, type CooperativeTask } from "../../../base/cooperative-task.ts";
 
 const REVISION = 9;
 
@@ -58,7 +58,7 @@ async function* streamOf(
   const pieces = rangePieces(request, async (piece) => {
     const { header, kvs, more, count } = await read(piece);
     const bytes = kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-    const decode = function* (): Steps<KeyValue[]> {
+    const decode = function* (): CooperativeTask<KeyValue[]> {
       yield;
       return kvs;
     };

@@ -11,7 +11,7 @@
  */
 import { REQUEST_SLICE_MS } from "../../../base/limits.ts";
 import type { Clock } from "../../../base/platform/clock.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import { urgently } from "../../../storage/bolt/page-miss.ts";
 import type { ReadGate } from "./read-gate.ts";
 import type { Tables } from "./tables.ts";
@@ -36,10 +36,10 @@ export interface EntryRunDependencies {
 type Pause = Promise<unknown> | undefined;
 
 export class EntryRun {
-  readonly #task: Steps<void>;
+  readonly #task: CooperativeTask<void>;
   readonly #dependencies: EntryRunDependencies;
 
-  constructor(task: Steps<void>, dependencies: EntryRunDependencies) {
+  constructor(task: CooperativeTask<void>, dependencies: EntryRunDependencies) {
     this.#task = task;
     this.#dependencies = dependencies;
   }

@@ -14,7 +14,7 @@ import type {
   TxnRequest,
 } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import type { RequestId } from "../../../base/proto/request-id.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import {
   applyCompaction,
   applyDeleteRangeInSteps,
@@ -48,7 +48,7 @@ export class KeyApplier {
   }
 
   /** Applies any put. If the put needs the previous key-value, the task first waits for its page. */
-  *put(put: PutRequest, caller: Caller): Steps<Outcome> {
+  *put(put: PutRequest, caller: Caller): CooperativeTask<Outcome> {
     const { store } = this.#dependencies;
     const fitsQuota = this.#checkPut(put, caller);
     if (readsPreviousKeyValue(store, put)) yield* store.fetchKeyValue(put.key);
@@ -57,14 +57,18 @@ export class KeyApplier {
   }
 
   /** Applies a range request that is in the log. The reads of clients use `KeyReads` instead. */
-  *range(range: RangeRequest, caller: Caller): Steps<Outcome> {
+  *range(range: RangeRequest, caller: Caller): CooperativeTask<Outcome> {
     const { store, auth } = this.#dependencies;
     auth.checks?.range(caller, range);
     const response = yield* applyRangeInSteps(store, range);
     return { kind: "response", response };
   }
 
-  *deleteRange(request: DeleteRangeRequest, caller: Caller, id: RequestId): Steps<Outcome> {
+  *deleteRange(
+    request: DeleteRangeRequest,
+    caller: Caller,
+    id: RequestId,
+  ): CooperativeTask<Outcome> {
     const { store, auth } = this.#dependencies;
     auth.checks?.deleteRange(caller, request);
     const prevKv = request.prevKv && this.#isAwaited(id);
@@ -72,7 +76,7 @@ export class KeyApplier {
     return { kind: "response", response };
   }
 
-  *txn(txn: TxnRequest, caller: Caller, id: RequestId): Steps<Outcome> {
+  *txn(txn: TxnRequest, caller: Caller, id: RequestId): CooperativeTask<Outcome> {
     const { store, auth, membership, ownVersion } = this.#dependencies;
     const fitsQuota = this.#quota.admit(costOfTxn(txn, membership));
     auth.checks?.txn(caller, txn);

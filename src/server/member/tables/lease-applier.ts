@@ -5,7 +5,7 @@
  * lease, it waits for the pages of the lease's row, so that the change does not block on the disk.
  */
 import type { LeaseCheckpoint } from "../../../base/proto/generated/etcdserverpb/lease.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import { untilRead } from "../../../storage/bolt/page-miss.ts";
 import type { Caller } from "../../auth/caller.ts";
 import { leaseKey } from "../../lease/lease-rows.ts";
@@ -28,7 +28,7 @@ export class LeaseApplier {
   }
 
   /** Creates a lease. The granted TTL is longer than the requested TTL if that is too short. */
-  *grant(id: bigint, requestedSeconds: number): Steps<Outcome> {
+  *grant(id: bigint, requestedSeconds: number): CooperativeTask<Outcome> {
     const { store, leases } = this.#dependencies;
     const fitsQuota = this.#quota.admit(COST_OF_LEASE);
     yield* this.#fetchRow(id);
@@ -39,7 +39,7 @@ export class LeaseApplier {
   }
 
   /** Deletes a lease and the keys that are attached to it. */
-  *revoke(id: bigint, caller: Caller): Steps<Outcome> {
+  *revoke(id: bigint, caller: Caller): CooperativeTask<Outcome> {
     const { store, leases, auth } = this.#dependencies;
     auth.checks?.leaseWrite(caller, id);
     yield* this.#fetchRow(id);
@@ -49,7 +49,7 @@ export class LeaseApplier {
   }
 
   /** Records the remaining TTL of leases. All pauses come before the first change. */
-  *checkpoint(checkpoints: readonly LeaseCheckpoint[]): Steps<Outcome> {
+  *checkpoint(checkpoints: readonly LeaseCheckpoint[]): CooperativeTask<Outcome> {
     for (const { ID } of checkpoints) yield* this.#fetchRow(ID);
     for (const { ID, remainingTTL } of checkpoints) {
       this.#dependencies.leases.checkpoint(ID, remainingTTL);
@@ -57,7 +57,7 @@ export class LeaseApplier {
     return { kind: "response", response: { header: revisionHeader(0) } };
   }
 
-  #fetchRow(id: bigint): Steps<void> {
+  #fetchRow(id: bigint): CooperativeTask<void> {
     return untilRead(() => this.#dependencies.table.prepare(LEASE_BUCKET, leaseKey(id)));
   }
 }

@@ -10,7 +10,7 @@
  */
 import type { Clock } from "../../../base/platform/clock.ts";
 import { runInSlices } from "../../../base/platform/slices.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import type { FailureHandler } from "../lifecycle.ts";
 
 export interface ReviewedStream {
@@ -18,7 +18,7 @@ export interface ReviewedStream {
    * Returns a task that checks one watcher in each step, and cancels it if it has lost its
    * permission.
    */
-  review(): Steps<void>;
+  review(): CooperativeTask<void>;
 }
 
 export class PermissionReview {
@@ -75,7 +75,7 @@ export class PermissionReview {
     this.#isRunning = false;
   }
 
-  *#reviewAllStreams(): Steps<void> {
+  *#reviewAllStreams(): CooperativeTask<void> {
     for (const stream of this.#streams) {
       const task = stream.review();
       for (;;) {

@@ -16,7 +16,7 @@
 import { CodedError } from "../../../base/errors.ts";
 import type { Log } from "../../../base/platform/log.ts";
 import type { WatchId } from "../../../base/proto/watch-id.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import { MvccError } from "../../../storage/mvcc/errors.ts";
 import {
   type RevisionRange,
@@ -194,7 +194,7 @@ export class ServerWatchStream
    * Cancels the watchers that have lost their permission. The stream stays open even if its user
    * was deleted, because `etcd grpc-proxy` does not tell its clients that a stream has ended.
    */
-  *review(): Steps<void> {
+  *review(): CooperativeTask<void> {
     for (const watcher of this.watchersById.values()) {
       // The client of a compacted watcher already knows that the watcher has ended.
       if (watcher.state !== "compacted") this.#cancelIfDenied(watcher);

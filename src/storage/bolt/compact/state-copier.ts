@@ -6,7 +6,7 @@
  * is checked without a second pass.
  */
 import { compareBytes } from "../../../base/binary/bytes.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import type { Bucket } from "../bucket.ts";
 import { BoltError, LEAVES_OUT_OF_ORDER } from "../errors.ts";
 import { sequenceFromNumber } from "../format/format.ts";
@@ -52,7 +52,7 @@ export class StateCopier {
   }
 
   /** Copies all buckets, and yields after each leaf. Returns the id of the copy's root page. */
-  *run(source: ReadTransaction, appended: AppendedKeys | undefined): Steps<number> {
+  *run(source: ReadTransaction, appended: AppendedKeys | undefined): CooperativeTask<number> {
     // The root bucket is copied by the names in it, so its pages are read here only for the sum.
     for (const item of this.#borrowLeaves(source.root, source.root.rootPage(), 0)) {
       if (item instanceof Promise) yield item;
@@ -71,7 +71,7 @@ export class StateCopier {
   }
 
   /** Copies a bucket with its nested buckets. Returns the value of its key in the parent. */
-  *#copyBucket(bucket: Bucket, appended?: AppendedKeys): Steps<Uint8Array> {
+  *#copyBucket(bucket: Bucket, appended?: AppendedKeys): CooperativeTask<Uint8Array> {
     const tree = new TreeBuilder(this.#target);
     let lastKey: Uint8Array | undefined;
     for (const item of this.#borrowLeaves(bucket, bucket.rootPage(), 0)) {
@@ -106,7 +106,7 @@ export class StateCopier {
    * Copies the keys and nested buckets of a leaf one by one. The leaf must not be borrowed, because
    * other pages are read meanwhile.
    */
-  *#copyElements(bucket: Bucket, leaf: TreePage, tree: TreeBuilder): Steps<void> {
+  *#copyElements(bucket: Bucket, leaf: TreePage, tree: TreeBuilder): CooperativeTask<void> {
     for (let index = 0; index < leaf.count; index++) {
       const key = leaf.keyAt(index);
       if (leaf.isBucketAt(index)) {
@@ -118,7 +118,7 @@ export class StateCopier {
     }
   }
 
-  *#copyAppended(bucket: Bucket, appended: AppendedKeys, tree: TreeBuilder): Steps<void> {
+  *#copyAppended(bucket: Bucket, appended: AppendedKeys, tree: TreeBuilder): CooperativeTask<void> {
     const add = (key: Uint8Array, value: Uint8Array): void => this.#addKey(tree, key, value);
     for (;;) {
       const hasMore = yield* untilRead(() => appended.next(add));

@@ -6,7 +6,7 @@
  * promise of that page's read.
  */
 import { EMPTY_BYTES } from "../../../base/binary/bytes.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import { kibibytes } from "../../../base/units.ts";
 import { PageMiss, untilRead } from "../../bolt/page-miss.ts";
 import type { BoltBucket, KeyValueVisitor } from "./bolt-interface.ts";
@@ -30,7 +30,7 @@ export function* scanBucket(
   visit: KeyValueVisitor,
   firstKey: Uint8Array = EMPTY_BYTES,
   onLeafEnd?: () => void,
-): Steps<void> {
+): CooperativeTask<void> {
   let from = firstKey;
   for (;;) {
     const nextKey = yield* untilRead(() => scanStep(bucket, from, visit, onLeafEnd));

@@ -17,7 +17,7 @@
  */
 import { compareBytes } from "../../../base/binary/bytes.ts";
 import { bytesFromLatin1 } from "../../../base/binary/text.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import { kibibytes } from "../../../base/units.ts";
 import { untilRead } from "../../bolt/page-miss.ts";
 import type { BoltBucket, BoltWrite, LiveSource } from "./bolt-interface.ts";
@@ -130,7 +130,7 @@ export class MissedChanges {
    * Fetches the pages that applying the next `changesMax` changes needs: pages of the copy for the
    * recorded changes, and pages of `db` for the appended keys.
    */
-  *prefetch(copy: BoltWrite, current: CurrentBuckets, changesMax: number): Steps<void> {
+  *prefetch(copy: BoltWrite, current: CurrentBuckets, changesMax: number): CooperativeTask<void> {
     const nextChanges = this.#changes.slice(this.#appliedCount, this.#appliedCount + changesMax);
     for (const { bucket, key } of nextChanges) {
       if (key === undefined) continue;

@@ -9,7 +9,7 @@ import { bytesFromLatin1 } from "../../../base/binary/text.ts";
 import type { Allocate } from "../../../base/collections/allocate.ts";
 import type { Clock } from "../../../base/platform/clock.ts";
 import { runInSlices } from "../../../base/platform/slices.ts";
-import { StoredPair } from "../../../base/proto/fast/stored-pair.ts";
+import { StoredKeyValue } from "../../../base/proto/fast/stored-key-value.ts";
 import { BUCKETS } from "../backend/backend.ts";
 import type { BoltRead, KeyValueVisitor } from "../backend/bolt-interface.ts";
 import { scanBucket } from "../backend/bucket-scan.ts";
@@ -98,7 +98,7 @@ export class ClosedStore {
   }
 
   async #restore(path: string): Promise<void> {
-    const keyValue = new StoredPair();
+    const keyValue = new StoredKeyValue();
     await this.#scanKeyBucket((rowKey, start, end, value, valueStart, valueEnd) => {
       readStoredRevision(path, rowKey, start, end, value, valueStart, valueEnd, keyValue);
       const { bytes, keyStart, keyEnd, createRevision, version } = keyValue;

@@ -5,7 +5,7 @@
  * pending range of bytes, and `flush` checksums the whole range in one call.
  */
 import { EMPTY_BYTES } from "../../../base/binary/bytes.ts";
-import { crc32cSigned, crc32cSpan } from "../../../base/binary/crc32c.ts";
+import { crc32cSigned, crc32cOfRange } from "../../../base/binary/crc32c.ts";
 import type { KeyValueVisitor } from "../backend/bolt-interface.ts";
 
 export class KeyValueChecksum {
@@ -36,7 +36,7 @@ export class KeyValueChecksum {
 
   /** Checksums the pending range. A scan calls this before it reuses the buffer of a leaf. */
   readonly flush = (): void => {
-    this.#crc = crc32cSpan(this.#crc, this.#pendingBytes, this.#pendingStart, this.#pendingEnd);
+    this.#crc = crc32cOfRange(this.#crc, this.#pendingBytes, this.#pendingStart, this.#pendingEnd);
     this.#pendingBytes = EMPTY_BYTES;
     this.#pendingStart = 0;
     this.#pendingEnd = 0;

@@ -7,8 +7,8 @@
  */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 import type { Log } from "../../../base/platform/log.ts";
-import { StoredPair } from "../../../base/proto/fast/stored-pair.ts";
-import type { Steps } from "../../../base/steps.ts";
+import { StoredKeyValue } from "../../../base/proto/fast/stored-key-value.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import { BUCKETS, type Backend } from "../backend/backend.ts";
 import type { KeyValueVisitor } from "../backend/bolt-interface.ts";
 import { scanBucket } from "../backend/bucket-scan.ts";
@@ -38,7 +38,7 @@ export class IndexRestorer {
   readonly #leases: LeaseAttacher;
   readonly #sequence: RevisionSequence;
   /** The key-value of the current row. It is reused, so that a row allocates nothing. */
-  readonly #keyValue = new StoredPair();
+  readonly #keyValue = new StoredKeyValue();
   /** The keys whose newest revision so far names a lease that does not exist, with that lease. */
   readonly #missingLeaseByKey = new Map<string, bigint>();
 
@@ -80,7 +80,7 @@ export class IndexRestorer {
    *
    * @throws MvccError `MVCC_CORRUPT`, from a step
    */
-  scan(): Steps<void> {
+  scan(): CooperativeTask<void> {
     const firstKey = revisionBytes(FIRST_REVISION, 0);
     return scanBucket(this.#backend.reader(BUCKETS.key), this.#restoreRow, firstKey);
   }

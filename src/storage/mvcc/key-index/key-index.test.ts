@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { runToCompletion } from "../../../base/steps.ts";
+import { runToCompletion } from "../../../base/cooperative-task.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.ts";
 import { KeyIndex, NO_ROW, type TextKeyRange, type ScanPosition } from "./key-index.ts";
 import { KeyOrder } from "./key-order.ts";

@@ -44,7 +44,7 @@ import { allocateInMemory, type Allocate } from "../../../base/collections/alloc
 import type { RowOrder } from "../../../base/collections/row-order.ts";
 import { hashOf, NO_ROW, RowTable } from "../../../base/collections/row-table.ts";
 import { invariant } from "../../../base/errors.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import { KeyOrder } from "./key-order.ts";
 import { KeyRows } from "./key-rows.ts";
 import { NO_LIST, NO_REVISION, RevisionLists } from "./revision-lists.ts";
@@ -252,7 +252,7 @@ export class KeyIndex {
    * Sorts all keys. The index must not change between the steps. Without this call, the keys are
    * sorted when a range first needs their order, and that blocks the event loop.
    */
-  buildOrder(): Steps<RowOrder> {
+  buildOrder(): CooperativeTask<RowOrder> {
     return this.#order.build();
   }
 

@@ -15,7 +15,7 @@ import { bytesFromLatin1 } from "../../../base/binary/text.ts";
 import { allocateInMemory, type Allocate } from "../../../base/collections/allocate.ts";
 import { RowOrder } from "../../../base/collections/row-order.ts";
 import { sortRows } from "../../../base/collections/sort-rows.ts";
-import { runToCompletion, type Steps } from "../../../base/steps.ts";
+import { runToCompletion, type CooperativeTask } from "../../../base/cooperative-task.ts";
 import type { KeyRows } from "./key-rows.ts";
 import { type TextKeyRange, upperBoundOf } from "./text-key-range.ts";
 import { UnsortedRows } from "./unsorted-rows.ts";
@@ -59,7 +59,7 @@ export class KeyOrder {
   }
 
   /** Sorts all rows. No row may be added or removed between the steps. */
-  *build(): Steps<RowOrder> {
+  *build(): CooperativeTask<RowOrder> {
     this.#order = yield* buildRowOrder(this.#rows, () => true, this.#allocate);
     this.#lastSortedRange = undefined;
     return this.#order;
@@ -145,7 +145,7 @@ function* buildRowOrder(
   rows: KeyRows,
   isWanted: (row: number) => boolean,
   allocate: Allocate,
-): Steps<RowOrder> {
+): CooperativeTask<RowOrder> {
   const wantedRows = new Int32Array(rows.size);
   let count = 0;
   for (let row = 0; row < rows.end; row++) {

@@ -5,7 +5,7 @@
  * first, each search finds most of what it reads in the processor's cache.
  */
 import { sortRows, type WordOf } from "../../../base/collections/sort-rows.ts";
-import { runToCompletion } from "../../../base/steps.ts";
+import { runToCompletion } from "../../../base/cooperative-task.ts";
 
 /** A smaller batch is not sorted, because that would cost more than it saves. */
 const SORTED_ROWS_MIN = 1_024;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import test, { type TestContext } from "node:test";
 import { deleteRangeMessage } from "../../../base/proto/fast/large-responses.ts";
 import { Compare, DeleteRangeResponse } from "../../../base/proto/generated/etcdserverpb/kv.ts";
-import { runToCompletion } from "../../../base/steps.ts";
+import { runToCompletion } from "../../../base/cooperative-task.ts";
 import { makeBoltEngine } from "../backend/bolt-engine.ts";
 import { DeferredKeyValues } from "./deferred-key-values.ts";
 import { applyDeleteRange, evaluateCompare } from "../test-support/at-once.ts";

@@ -10,7 +10,7 @@ import { WireReader } from "../../../base/binary/wire.ts";
 import { invariant } from "../../../base/errors.ts";
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.ts";
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import type { RevisionPin } from "../compaction/revision-pins.ts";
 import { SPARE_BLOCK_BYTES } from "./key-value-blocks.ts";
 import type { EncodedKeyValues } from "./range-query.ts";
@@ -60,7 +60,7 @@ export class DeferredKeyValues implements EncodedKeyValues {
     }
   }
 
-  *decode(): Steps<KeyValue[]> {
+  *decode(): CooperativeTask<KeyValue[]> {
     const keyValues: KeyValue[] = [];
     for (const part of this.parts()) {
       // The next part may overwrite this part, so the decoded key-values need a copy.

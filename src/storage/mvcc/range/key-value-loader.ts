@@ -15,7 +15,7 @@
  */
 import { EMPTY_BYTES } from "../../../base/binary/bytes.ts";
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.ts";
-import { runToCompletion, type Steps } from "../../../base/steps.ts";
+import { runToCompletion, type CooperativeTask } from "../../../base/cooperative-task.ts";
 import { untilRead } from "../../bolt/page-miss.ts";
 import { BUCKETS } from "../backend/backend.ts";
 import { checkedKeyValue } from "./checked-key-value.ts";
@@ -94,7 +94,7 @@ export class KeyValueLoader {
    * Loads the key-value of a range that has found a single key, without an order or blocks. Returns
    * undefined if the key-value does not fit into the reservation.
    */
-  *maybeLoadSingle(): Steps<EncodedKeyValues | undefined> {
+  *maybeLoadSingle(): CooperativeTask<EncodedKeyValues | undefined> {
     const { rows, mains, subs } = this.#found;
     writeRevision(this.#revisionKey, mains[0]!, subs[0]!);
     const stored = yield* untilRead(() =>
@@ -111,7 +111,7 @@ export class KeyValueLoader {
   }
 
   /** Loads the key-values of a response, or defers them if they do not fit into the reservation. */
-  *load(order: Uint32Array): Steps<EncodedKeyValues> {
+  *load(order: Uint32Array): CooperativeTask<EncodedKeyValues> {
     const { request, reservation, isPiece = false } = this.#query;
     const canBeDeferred = reservation !== undefined && !this.#isSecondRead;
     const blocks = new KeyValueBlocks(order.length, this.#isSecondRead || isPiece);
@@ -135,7 +135,7 @@ export class KeyValueLoader {
    * Loads key-values for a sort by value, so the values are included even for `keysOnly`. The
    * blocks come back discarded if they do not fit into the reservation.
    */
-  *loadUnsorted(order: Uint32Array): Steps<LoadedBlocks> {
+  *loadUnsorted(order: Uint32Array): CooperativeTask<LoadedBlocks> {
     const blocks = new KeyValueBlocks(order.length);
     const addresses = new Float64Array(order.length);
     yield* this.#fillBlocks({ order, keysOnly: false, blocks, addresses, sizes: undefined });
@@ -177,7 +177,7 @@ export class KeyValueLoader {
   }
 
   /** Fills every slot of a load: from the index where that is enough, and otherwise from `db`. */
-  *#fillBlocks(load: Load): Steps<void> {
+  *#fillBlocks(load: Load): CooperativeTask<void> {
     const { backend } = this.#source;
     const unreadSlots = load.keysOnly
       ? yield* this.#fillFromIndex(load)
@@ -280,7 +280,7 @@ export class KeyValueLoader {
    * Fetches the pages of the cursor's next keys, up to `stepEnd`, in the background. Each round
    * fetches one level of the tree, or fetches again what a commit has moved in the meantime.
    */
-  *#prefetch(order: Uint32Array, cursor: ReadCursor, stepEnd: number): Steps<void> {
+  *#prefetch(order: Uint32Array, cursor: ReadCursor, stepEnd: number): CooperativeTask<void> {
     const { mains, subs } = this.#found;
     const revisionKeys: Uint8Array[] = [];
     for (let rank = cursor.readCount; rank < stepEnd; rank++) {
@@ -301,7 +301,7 @@ export class KeyValueLoader {
    *
    * @returns the slots that must still be read from `db`
    */
-  *#fillFromIndex({ order, blocks, addresses, sizes }: Load): Steps<Uint32Array> {
+  *#fillFromIndex({ order, blocks, addresses, sizes }: Load): CooperativeTask<Uint32Array> {
     const { index, leases } = this.#source;
     if (leases?.leaseOf === undefined) return yield* identityOrder(order.length);
     const { withoutLeases = false } = this.#query.request;
@@ -366,7 +366,7 @@ function* revisionNumbersOf(
   { mains, subs }: FoundKeys,
   order: Uint32Array,
   slots: Uint32Array,
-): Steps<Float64Array> {
+): CooperativeTask<Float64Array> {
   const revisions = new Float64Array(slots.length);
 
   // Find the smallest power of two that is greater than every sub revision.

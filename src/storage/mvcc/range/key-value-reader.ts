@@ -12,7 +12,7 @@ import type { Clock } from "../../../base/platform/clock.ts";
 import { DiskError } from "../../../base/platform/disk-error.ts";
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.ts";
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import { KeyPositionCache } from "../../bolt/key-position-cache.ts";
 import { tryNonBlocking, PageMiss, untilRead } from "../../bolt/page-miss.ts";
 import { BUCKETS, type Backend } from "../backend/backend.ts";
@@ -168,7 +168,7 @@ export class KeyValueReader {
    * Waits until the newest key-value of a key can be read without the disk. See
    * `Store.fetchKeyValue`.
    */
-  *fetchNewest(key: Uint8Array): Steps<void> {
+  *fetchNewest(key: Uint8Array): CooperativeTask<void> {
     const index = this.#index;
     const row = index.find(key);
     if (row === NO_ROW || !index.isLive(row)) return;

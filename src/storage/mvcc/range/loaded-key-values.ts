@@ -6,7 +6,7 @@ import { WireReader } from "../../../base/binary/wire.ts";
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.ts";
 import { bytesFieldSize, writeBytesField } from "../../../base/proto/fast/varint.ts";
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import { KeyValueBlocks, TAG_KVS } from "./key-value-blocks.ts";
 import { KEYS_PER_STEP, type EncodedKeyValues } from "./range-query.ts";
 
@@ -37,7 +37,7 @@ export class KeyValuesInBlocks implements EncodedKeyValues {
     return this.#blocks.partsInOrder(this.#order, this.#addresses);
   }
 
-  *decode(): Steps<KeyValue[]> {
+  *decode(): CooperativeTask<KeyValue[]> {
     const keyValues: KeyValue[] = [];
     for (let slot = 0; slot < this.length; slot++) {
       const position = this.#order === undefined ? slot : this.#order[slot]!;
@@ -77,7 +77,7 @@ export class FewKeyValues implements EncodedKeyValues {
     return [this.#fields];
   }
 
-  *decode(): Steps<KeyValue[]> {
+  *decode(): CooperativeTask<KeyValue[]> {
     yield;
     const keyValues: KeyValue[] = [];
     const reader = new WireReader(this.#fields);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { orderInSteps } from "./number-order.ts";
-import { runToCompletion } from "../../../base/steps.ts";
+import { runToCompletion } from "../../../base/cooperative-task.ts";
 
 test("positions are sorted by their numbers, equal numbers by position", async () => {
   const number = fc.oneof(

@@ -2,7 +2,7 @@
  * Finds the ascending order of many integers, with a radix sort. It takes linear time, and can
  * pause at any point. A range uses it to read its keys in the order of their revisions.
  */
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 
 /** One pass of the radix sort handles a digit of this many bits. */
 const DIGIT_BITS = 11;
@@ -26,7 +26,7 @@ const FEW_NUMBERS_MAX = 1_024;
 export function* orderInSteps(
   numbers: Float64Array,
   count: number,
-): Steps<Uint32Array | undefined> {
+): CooperativeTask<Uint32Array | undefined> {
   let least = Infinity;
   let greatest = 0;
   let previous = -1;
@@ -52,7 +52,7 @@ function* radixOrder(
   count: number,
   least: number,
   greatest: number,
-): Steps<Uint32Array> {
+): CooperativeTask<Uint32Array> {
   let order = new Uint32Array(count);
   let nextOrder = new Uint32Array(count);
   for (let position = 0; position < count; position++) {

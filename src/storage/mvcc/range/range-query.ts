@@ -10,7 +10,7 @@ import {
   type RangeRequest,
 } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import type { Backend } from "../backend/backend.ts";
 import type { RevisionPin } from "../compaction/revision-pins.ts";
 import type { KeyIndex, TextKeyRange } from "../key-index/key-index.ts";
@@ -81,7 +81,7 @@ export interface EncodedKeyValues {
    * and is valid until the next part is requested.
    */
   parts(): Iterable<Uint8Array>;
-  decode(): Steps<KeyValue[]>;
+  decode(): CooperativeTask<KeyValue[]>;
   /** Releases the history that the key-values still need. Call it if nobody will read them. */
   discard?(): void;
 }

@@ -16,7 +16,7 @@ import {
   rangeResponseSize,
   readTxnMessage,
 } from "../../../base/proto/fast/large-responses.ts";
-import { runToCompletion, type Steps } from "../../../base/steps.ts";
+import { runToCompletion, type CooperativeTask } from "../../../base/cooperative-task.ts";
 import type { BoltDatabase } from "../../bolt/database.ts";
 import { openBolt } from "../../bolt/open.ts";
 import type { BoltEngine } from "../backend/bolt-interface.ts";
@@ -212,7 +212,7 @@ test("a range reads each page of db once, however the keys are scattered", async
 });
 
 /** Runs steps to the end and counts them. */
-function count(steps: Steps<unknown>): number {
+function count(steps: CooperativeTask<unknown>): number {
   let yields = 0;
   while (steps.next().done !== true) yields++;
   return yields;

@@ -27,7 +27,7 @@ import {
   RangeRequest_SortOrder as Order,
   RangeRequest_SortTarget as Target,
 } from "../../../base/proto/generated/etcdserverpb/kv.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import { KeyValueLoader } from "./key-value-loader.ts";
 import { KeyValuesInBlocks, NO_KEY_VALUES } from "./loaded-key-values.ts";
 import {
@@ -51,13 +51,13 @@ import { maybeReadSmallRange } from "./small-range.ts";
  *
  * @throws MvccError `MVCC_CORRUPT`
  */
-export function* readRange(source: RangeSource, query: RangeQuery): Steps<EncodedRange> {
+export function* readRange(source: RangeSource, query: RangeQuery): CooperativeTask<EncodedRange> {
   const smallRange = maybeReadSmallRange(source, query);
   if (smallRange !== undefined) return smallRange;
   return yield* readInPhases(source, query);
 }
 
-function* readInPhases(source: RangeSource, query: RangeQuery): Steps<EncodedRange> {
+function* readInPhases(source: RangeSource, query: RangeQuery): CooperativeTask<EncodedRange> {
   const { request, currentRevision } = query;
 
   // 1. Find the keys.
@@ -106,7 +106,7 @@ function* readSortedByValue(
   found: FoundKeys,
   loader: KeyValueLoader,
   returnedCount: number,
-): Steps<EncodedKeyValues> {
+): CooperativeTask<EncodedKeyValues> {
   const isDescending = request.sortOrder === Order.DESCEND;
   const order = yield* identityOrder(found.length);
   const { blocks, addresses } = yield* loader.loadUnsorted(order);

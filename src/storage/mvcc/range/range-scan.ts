@@ -2,9 +2,9 @@
  * The first phase of a range: it scans the key index for the keys of the range and their revisions,
  * and applies the request's filters. See `range-reader.ts` for all phases.
  */
-import { StoredPair } from "../../../base/proto/fast/stored-pair.ts";
+import { StoredKeyValue } from "../../../base/proto/fast/stored-key-value.ts";
 import { RangeRequest_SortTarget as Target } from "../../../base/proto/generated/etcdserverpb/kv.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import { untilRead } from "../../bolt/page-miss.ts";
 import { BUCKETS } from "../backend/backend.ts";
 import { checkedKeyValue } from "./checked-key-value.ts";
@@ -40,7 +40,7 @@ export interface ScanResult {
  * Collects the keys of the range that pass the filters on the mod revision, but no more than
  * `scannedKeysMax`. It reads only the index.
  */
-export function* scanIndex(index: KeyIndex, query: RangeQuery): Steps<ScanResult> {
+export function* scanIndex(index: KeyIndex, query: RangeQuery): CooperativeTask<ScanResult> {
   const { range, revision, isNewest, request, isPiece = false } = query;
   const keysMax = scannedKeysMax(request);
 
@@ -93,13 +93,13 @@ export function* filterAndFillSortFields(
   source: RangeSource,
   { request }: RangeQuery,
   found: FoundKeys,
-): Steps<void> {
+): CooperativeTask<void> {
   const { index, backend } = source;
   const { minCreateRevision, maxCreateRevision, sortTarget } = request;
   const { length: scannedCount, rows, mains, subs, sortFields } = found;
   const revisionKey = new Uint8Array(REVISION_BYTES);
   const readStored = (): Uint8Array | undefined => backend.getNear(BUCKETS.key, revisionKey);
-  const storedFields = new StoredPair();
+  const storedFields = new StoredKeyValue();
 
   // The keys that pass are added again, so they move to the front of the same arrays.
   found.length = 0;

@@ -15,7 +15,7 @@ import {
   RangeRequest_SortTarget as Target,
   type RangeRequest,
 } from "../../../base/proto/generated/etcdserverpb/kv.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import { BUCKETS } from "../backend/backend.ts";
 import { checkedKeyValue } from "./checked-key-value.ts";
 import type { KeyValueBlocks } from "./key-value-blocks.ts";
@@ -33,7 +33,7 @@ const COMPARED_BYTES_PER_STEP = 256 * 1024;
 const COMPARISON_OVERHEAD_BYTES = 128;
 
 /** Returns the order 0, 1, 2 and so on, which leaves `count` elements as they are. */
-export function* identityOrder(count: number): Steps<Uint32Array> {
+export function* identityOrder(count: number): CooperativeTask<Uint32Array> {
   const order = new Uint32Array(count);
   for (let slot = 0; slot < count; slot++) {
     order[slot] = slot;
@@ -43,7 +43,10 @@ export function* identityOrder(count: number): Steps<Uint32Array> {
 }
 
 /** Returns the order of the response, for any request that does not sort by value. */
-export function* sortWithoutValues(found: FoundKeys, request: RangeRequest): Steps<Uint32Array> {
+export function* sortWithoutValues(
+  found: FoundKeys,
+  request: RangeRequest,
+): CooperativeTask<Uint32Array> {
   const order = yield* identityOrder(found.length);
   if (!isSorted(request)) return order;
   const isDescending = request.sortOrder === Order.DESCEND;
@@ -70,7 +73,7 @@ export function* sortByLoadedValues(
   blocks: KeyValueBlocks,
   addresses: Float64Array,
   isDescending: boolean,
-): Steps<void> {
+): CooperativeTask<void> {
   const valueAddresses = new Float64Array(addresses.length);
   for (let position = 0; position < addresses.length; position++) {
     valueAddresses[position] = blocks.valueAddressOf(addresses[position]!);
@@ -109,7 +112,7 @@ export function* sortByStoredValues(
   source: RangeSource,
   { rows, mains, subs }: FoundKeys,
   isDescending: boolean,
-): Steps<void> {
+): CooperativeTask<void> {
   const readValue = (position: number): Uint8Array => {
     const main = mains[position]!;
     const sub = subs[position]!;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { runToCompletion } from "../../../base/steps.ts";
+import { runToCompletion } from "../../../base/cooperative-task.ts";
 import { headsOf } from "./value-heads.ts";
 
 const headsFor = (values: readonly Uint8Array[]): Float64Array =>

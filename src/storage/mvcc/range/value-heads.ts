@@ -5,7 +5,7 @@
  *
  * Invariant: a value with a smaller head is smaller.
  */
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 
 /** A JavaScript number can hold this many bytes exactly. */
 const HEAD_BYTES = 6;
@@ -17,7 +17,7 @@ const VALUES_PER_STEP = 512;
 export function* headsOf(
   count: number,
   valueAt: (position: number) => Uint8Array,
-): Steps<Float64Array> {
+): CooperativeTask<Float64Array> {
   const firstValue = valueAt(0);
   let prefixBytes = Math.min(firstValue.length, PREFIX_BYTES_MAX);
   for (let position = 1; position < count && prefixBytes > 0; position++) {

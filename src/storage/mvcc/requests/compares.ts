@@ -17,7 +17,7 @@ import {
   Compare_CompareTarget,
 } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import { untilRead } from "../../bolt/page-miss.ts";
 import { keyValuesIn } from "../range/deferred-key-values.ts";
 import type { CooperativeView } from "../read-view.ts";
@@ -44,7 +44,7 @@ export function* evaluateCompares(
   store: Store,
   compares: readonly Compare[],
   view: CooperativeView = store,
-): Steps<boolean> {
+): CooperativeTask<boolean> {
   const { revision } = store;
   for (const compare of compares) {
     const isSingleKey = compare.rangeEnd.length === 0;
@@ -89,7 +89,11 @@ function maybeEvaluateInIndex(store: Store, compare: Compare): boolean | undefin
 }
 
 /** Evaluates a compare of a single key by reading its key-value at `revision` from `db`. */
-function* evaluateKeyCompare(store: Store, revision: number, compare: Compare): Steps<boolean> {
+function* evaluateKeyCompare(
+  store: Store,
+  revision: number,
+  compare: Compare,
+): CooperativeTask<boolean> {
   store.counts.ranges++;
   // No compaction has removed `revision`, so it also serves as the compact revision.
   const stored = yield* untilRead(() =>
@@ -100,7 +104,10 @@ function* evaluateKeyCompare(store: Store, revision: number, compare: Compare): 
 }
 
 /** Evaluates any compare by reading all key-values of its range. */
-export function* evaluateCompareInSteps(view: CooperativeView, compare: Compare): Steps<boolean> {
+export function* evaluateCompareInSteps(
+  view: CooperativeView,
+  compare: Compare,
+): CooperativeTask<boolean> {
   const keysOnly = compare.target !== Compare_CompareTarget.VALUE;
   const range = keyRangeOf(compare.key, compare.rangeEnd);
   const { keyValues } = yield* view.read(range, wholeRangeRequest(compare, keysOnly));

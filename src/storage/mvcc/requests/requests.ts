@@ -6,7 +6,7 @@
  *
  * The name of a function says how it runs:
  *
- * - `…InSteps` returns a cooperative task, which its caller drives (`base/steps.ts`).
+ * - `…InSteps` returns a cooperative task, which its caller drives (`base/cooperative-task.ts`).
  * - `…InSlices` drives such a task itself, lets the event loop run in between, and makes
  *   compactions wait meanwhile.
  * - `…InTxn` applies one operation inside a write transaction that its caller has begun.
@@ -22,7 +22,7 @@ import { latin1FromBytes } from "../../../base/binary/text.ts";
 import { InvariantError } from "../../../base/errors.ts";
 import { isOpenEnd } from "../../../base/key-ranges.ts";
 import { type Pace, runAtPace } from "../../../base/platform/slices.ts";
-import { withPackedPairs } from "../../../base/proto/fast/packed-pairs.ts";
+import { withPackedKeyValues } from "../../../base/proto/fast/packed-key-values.ts";
 import type { ResponseHeader } from "../../../base/proto/generated/etcdserverpb/header.ts";
 import {
   type CompactionRequest,
@@ -35,7 +35,7 @@ import {
   type RangeResponse,
 } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
-import { runToCompletion, type Steps } from "../../../base/steps.ts";
+import { runToCompletion, type CooperativeTask } from "../../../base/cooperative-task.ts";
 import { untilRead } from "../../bolt/page-miss.ts";
 import { keyNotFoundError, leaseNotFoundError, MvccError } from "../errors.ts";
 import type { TextKeyRange } from "../key-index/key-index.ts";
@@ -86,14 +86,17 @@ export function applyRange(view: ReadView, request: RangeRead): RangeResponse {
  * Like `applyRange`, as a cooperative task. A large result stays encoded, and is decoded only if
  * somebody reads the response's `kvs`.
  */
-export function* applyRangeInSteps(view: ReadView, request: RangeRead): Steps<RangeResponse> {
+export function* applyRangeInSteps(
+  view: ReadView,
+  request: RangeRead,
+): CooperativeTask<RangeResponse> {
   if (isOneKey(request)) return yield* untilRead(() => applyRange(view, request));
 
   const range = keyRangeOf(request.key, request.rangeEnd);
   const { keyValues, more, count, revision } = yield* view.read(range, request);
   const header = headerOf(revision);
   if (keyValues.bytes > DECODED_BYTES_MAX) {
-    return withPackedPairs({ header, kvs: [], more, count }, "kvs", keyValues);
+    return withPackedKeyValues({ header, kvs: [], more, count }, "kvs", keyValues);
   }
   const kvs = yield* keyValues.decode();
   return { header, kvs, more, count };
@@ -128,7 +131,10 @@ export async function readRangeInSlices(
   );
 }
 
-function* decodeRangeInSteps(view: CooperativeView, request: RangeRequest): Steps<RangeResponse> {
+function* decodeRangeInSteps(
+  view: CooperativeView,
+  request: RangeRequest,
+): CooperativeTask<RangeResponse> {
   const range = keyRangeOf(request.key, request.rangeEnd);
   const { keyValues, more, count, revision } = yield* view.read(range, request);
   const kvs = yield* keyValues.decode();
@@ -251,7 +257,7 @@ function checkPut(store: Store, request: PutRequest): void {
 export function applyDeleteRangeInSteps(
   store: Store,
   request: DeleteRangeRequest,
-): Steps<DeleteRangeResponse> {
+): CooperativeTask<DeleteRangeResponse> {
   return withWriteTxn(store, (txn) => deleteRangeInTxn(txn, request));
 }
 
@@ -259,7 +265,7 @@ export function applyDeleteRangeInSteps(
 export function* deleteRangeInTxn(
   txn: WriteTxn,
   request: DeleteRangeRequest,
-): Steps<DeleteRangeResponse> {
+): CooperativeTask<DeleteRangeResponse> {
   const range = keyRangeOf(request.key, request.rangeEnd);
   let previous: EncodedRange | undefined;
   if (request.prevKv) previous = yield* txn.read(range, wholeRangeRequest(request));
@@ -269,7 +275,9 @@ export function* deleteRangeInTxn(
   if (previous === undefined) return response;
 
   const { keyValues } = previous;
-  if (keyValues.bytes > DECODED_BYTES_MAX) return withPackedPairs(response, "prevKvs", keyValues);
+  if (keyValues.bytes > DECODED_BYTES_MAX) {
+    return withPackedKeyValues(response, "prevKvs", keyValues);
+  }
   return { ...response, prevKvs: runToCompletion(keyValues.decode()) };
 }
 
@@ -301,8 +309,8 @@ export function applyCompaction(
  */
 export function* withWriteTxn<Result>(
   store: Store,
-  work: (txn: WriteTxn) => Steps<Result>,
-): Steps<Result> {
+  work: (txn: WriteTxn) => CooperativeTask<Result>,
+): CooperativeTask<Result> {
   const txn = store.write();
   let result: Result;
   try {

@@ -9,7 +9,7 @@
  */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 import type { PutRequest, RequestOp } from "../../../base/proto/generated/etcdserverpb/kv.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import { DeletedKeys } from "./deleted-keys.ts";
 import { compactedError, futureRevisionError, keyNotFoundError } from "../errors.ts";
 import type { ReadView } from "../read-view.ts";
@@ -29,7 +29,7 @@ export function* checkOperations(
   store: Store,
   operations: readonly RequestOp[],
   { checksPutsFirst, checksLeaseFirst }: RequestRules,
-): Steps<void> {
+): CooperativeTask<void> {
   // Few transactions have a put that needs its key, so the others do not track their deletions.
   const deletedKeys = operations.some(isPutThatNeedsKey) ? new DeletedKeys() : undefined;
 

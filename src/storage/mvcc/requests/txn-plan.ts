@@ -6,7 +6,7 @@
  * the same, and returns the outcomes as a list.
  */
 import type { RequestOp, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import { evaluateCompares } from "./compares.ts";
 import type { CooperativeView } from "../read-view.ts";
 import type { Store } from "../store.ts";
@@ -33,7 +33,7 @@ export function* planTxn(
   request: TxnRequest,
   succeeded: boolean,
   view?: CooperativeView,
-): Steps<TxnPlan> {
+): CooperativeTask<TxnPlan> {
   const operations: PlannedOperation[] = [];
   for (const operation of succeeded ? request.success : request.failure) {
     if (operation.request?.$case !== "requestTxn") {

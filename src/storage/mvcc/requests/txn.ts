@@ -23,7 +23,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from "../../../base/proto/generated/etcdserverpb/kv.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import { evaluateCompares } from "./compares.ts";
 import type { EncodedRange, KeyValueReservation } from "../range/range-query.ts";
 import { DEFAULT_RULES, rangeReadOf, type RequestRules } from "./request-rules.ts";
@@ -70,7 +70,7 @@ export function* applyTxnInSteps(
   request: TxnRequest,
   rules = DEFAULT_RULES,
   isAwaited = true,
-): Steps<TxnResponse> {
+): CooperativeTask<TxnResponse> {
   const operationsBefore = store.counts.operations;
   const succeeded = yield* evaluateCompares(store, request.compare);
 
@@ -114,7 +114,7 @@ function* runOutermostPlan(
   plan: TxnPlan,
   txn: WriteTxn,
   rules: RequestRules,
-): Steps<TxnResponse> {
+): CooperativeTask<TxnResponse> {
   const response = yield* runPlan(store, plan, txn, rules);
   response.header = headerOf(txn.currentRevision);
   return response;
@@ -126,7 +126,7 @@ function* runPlan(
   plan: TxnPlan,
   txn: WriteTxn,
   rules: RequestRules,
-): Steps<TxnResponse> {
+): CooperativeTask<TxnResponse> {
   const responses: ResponseOp[] = [];
   for (const planned of plan.operations) {
     if (responses.length > 0) yield;
@@ -141,7 +141,7 @@ function* runOperation(
   { operation: { request }, nestedPlan }: PlannedOperation,
   txn: WriteTxn,
   rules: RequestRules,
-): Steps<ResponseOp["response"]> {
+): CooperativeTask<ResponseOp["response"]> {
   switch (request?.$case) {
     case undefined:
       return undefined;
@@ -178,7 +178,7 @@ export function checkTxnInSlices(
   );
 }
 
-function* checkTxn(store: Store, request: TxnRequest, rules: RequestRules): Steps<void> {
+function* checkTxn(store: Store, request: TxnRequest, rules: RequestRules): CooperativeTask<void> {
   const view = store.frozenView();
   const succeeded = yield* evaluateCompares(store, request.compare, view);
   const plan = yield* planTxn(store, request, succeeded, view);
@@ -255,7 +255,7 @@ function* readTxn(
   request: TxnRequest,
   rules: RequestRules,
   reservation?: KeyValueReservation,
-): Steps<EncodedTxn> {
+): CooperativeTask<EncodedTxn> {
   const { revision, compactRevision } = store;
   const view = store.frozenView();
 

@@ -7,7 +7,7 @@
  * mod revision.
  */
 import { CodedError } from "../../../base/errors.ts";
-import { StoredPair } from "../../../base/proto/fast/stored-pair.ts";
+import { StoredKeyValue } from "../../../base/proto/fast/stored-key-value.ts";
 import type { Page } from "../../bolt/format/page.ts";
 import { corruptRowError, corruptDatabaseError } from "../errors.ts";
 import { isRevisionKey, isTombstoneKey, mainOf, subOf } from "./revision.ts";
@@ -28,7 +28,7 @@ export function readStoredRevision(
   value: Uint8Array,
   valueStart: number,
   valueEnd: number,
-  keyValue: StoredPair,
+  keyValue: StoredKeyValue,
 ): void {
   if (!isRevisionKey(key, start, end)) {
     throw corruptDatabaseError(path, `a key of ${end - start} bytes in the bucket key`);
@@ -52,7 +52,7 @@ export function readStoredRevision(
 }
 
 /** Receives the key-values that are decoded only to be checked. */
-const scratchKeyValue = new StoredPair();
+const scratchKeyValue = new StoredKeyValue();
 
 /** Whether a server would accept this key and value as a row of the bucket `key`. */
 export function isValidRow(key: Uint8Array, value: Uint8Array): boolean {

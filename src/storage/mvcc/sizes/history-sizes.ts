@@ -3,8 +3,8 @@
  * and how large the existing keys are. All sizes are those that the rows would have in well-filled
  * pages.
  */
-import { StoredPair } from "../../../base/proto/fast/stored-pair.ts";
-import type { Steps } from "../../../base/steps.ts";
+import { StoredKeyValue } from "../../../base/proto/fast/stored-key-value.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import { packedBytesOf } from "../../bolt/compact/tree-builder.ts";
 import { BUCKETS, type Backend } from "../backend/backend.ts";
 import type { KeyValueVisitor } from "../backend/bolt-interface.ts";
@@ -66,7 +66,7 @@ type ChangeVisitor = (
 export function* measureHistory(
   store: MeasuredStore,
   { enoughBytes, stepBytes }: HistoryQuery,
-): Steps<HistorySizes> {
+): CooperativeTask<HistorySizes> {
   const savings: Saving[] = [];
   const lastSavedBytes = (): number => savings.at(-1)?.bytes ?? 0;
   // The size of each key's newest put so far. The key's next change makes that put removable.
@@ -116,7 +116,7 @@ export function* measureHistory(
  * Visits the existing keys in the order of their last changes. A key that is changed during the
  * scan may be left out.
  */
-export function* visitLiveKeys(store: MeasuredStore, visit: LiveKeyVisitor): Steps<void> {
+export function* visitLiveKeys(store: MeasuredStore, visit: LiveKeyVisitor): CooperativeTask<void> {
   const { index } = store;
   yield* scanChanges(store, (row, main, sub, isTombstone, bytes) => {
     const isNewestPut = !isTombstone && index.mainOf(row) === main && index.subOf(row) === sub;
@@ -129,8 +129,8 @@ export function* visitLiveKeys(store: MeasuredStore, visit: LiveKeyVisitor): Ste
 function* scanChanges(
   { backend, index, revision }: MeasuredStore,
   visit: ChangeVisitor,
-): Steps<boolean> {
-  const keyValue = new StoredPair();
+): CooperativeTask<boolean> {
+  const keyValue = new StoredKeyValue();
   let isComplete = true;
 
   const visitRow: KeyValueVisitor = (rowKey, start, end, value, valueStart, valueEnd) => {

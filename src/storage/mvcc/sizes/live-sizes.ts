@@ -10,7 +10,7 @@
  * deleted, or if neither a write nor `count` has reached it yet.
  */
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { CooperativeTask } from "../../../base/cooperative-task.ts";
 import { BUCKETS, type Backend } from "../backend/backend.ts";
 import type { KeyValueVisitor } from "../backend/bolt-interface.ts";
 import { scanBucket } from "../backend/bucket-scan.ts";
@@ -69,7 +69,7 @@ export class LiveSizes {
    * Reads the sizes of the key-values up to `revision` from `db`. It visits the rows in the order
    * in which they are stored, so that each page is read only once. Only the store calls this.
    */
-  *count(backend: Backend, revision: number): Steps<void> {
+  *count(backend: Backend, revision: number): CooperativeTask<void> {
     const index = this.#index;
     const countRow: KeyValueVisitor = (rowKey, start, end, stored, storedStart, storedEnd) => {
       const main = mainOf(rowKey, start);

@@ -1,11 +1,11 @@
 /** Applies requests without pauses. */
-import { runToCompletion, type Steps } from "../../../base/steps.ts";
+import { runToCompletion, type CooperativeTask } from "../../../base/cooperative-task.ts";
 import { evaluateCompareInSteps } from "../requests/compares.ts";
 import { applyDeleteRangeInSteps } from "../requests/requests.ts";
 import { applyTxnInSteps } from "../requests/txn.ts";
 
 function atOnce<Args extends unknown[], Result>(
-  work: (...args: Args) => Steps<Result>,
+  work: (...args: Args) => CooperativeTask<Result>,
 ): (...args: Args) => Result {
   return (...args) => runToCompletion(work(...args));
 }

@@ -9,7 +9,7 @@
 import { EMPTY_BYTES } from "../../../base/binary/bytes.ts";
 import { WireReader } from "../../../base/binary/wire.ts";
 import { latin1FromBytes } from "../../../base/binary/text.ts";
-import { StoredPair } from "../../../base/proto/fast/stored-pair.ts";
+import { StoredKeyValue } from "../../../base/proto/fast/stored-key-value.ts";
 import { eventFieldSize, writeEventField } from "../../../base/proto/fast/watch-responses.ts";
 import { WatchEvent } from "./watch-event.ts";
 
@@ -127,7 +127,7 @@ function decodeEvent(reader: WireReader): WatchEvent {
     else if (fieldNumber === FIELD_PREV_KV) previous = reader.bytes();
   }
 
-  const fields = new StoredPair();
+  const fields = new StoredKeyValue();
   fields.read(keyValue!);
   const key = latin1FromBytes(fields.bytes, fields.keyStart, fields.keyEnd);
   const isCreation = !isDeletion && fields.createRevision === fields.modRevision;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import * as fc from "fast-check";
-import { WATCH_DELIVERIES_PER_TURN_MAX, WATCH_SCAN_ROWS_MAX } from "../../../base/limits.ts";
-import { runToCompletion } from "../../../base/steps.ts";
+import { WATCH_DELIVERIES_PER_ITERATION_MAX, WATCH_SCAN_ROWS_MAX } from "../../../base/limits.ts";
+import { runToCompletion } from "../../../base/cooperative-task.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.ts";
 import { Event } from "../../../base/proto/generated/mvccpb/kv.ts";
 import type { TextKeyRange } from "../key-index/key-index.ts";
@@ -451,7 +451,7 @@ test("a watcher that is little behind is not delayed by one that is far behind",
 test("an iteration sends a bounded number of events; the other watchers get several at once in the next iteration", async (t) => {
   const s = await storeFixture(t);
   const watchers = watchersOf(s.store);
-  const everybody = Array.from({ length: WATCH_DELIVERIES_PER_TURN_MAX / 2 }, () => {
+  const everybody = Array.from({ length: WATCH_DELIVERIES_PER_ITERATION_MAX / 2 }, () => {
     const seen = new Recorder();
     watch(watchers, one("a"), seen);
     return seen;

@@ -52,7 +52,7 @@
  * long as `hasWork` is true.
  */
 import { invariant } from "../../../base/errors.ts";
-import { WATCH_DELIVERIES_PER_TURN_MAX, WATCH_SCAN_ROWS_MAX } from "../../../base/limits.ts";
+import { WATCH_DELIVERIES_PER_ITERATION_MAX, WATCH_SCAN_ROWS_MAX } from "../../../base/limits.ts";
 import { CatchUp, type RereadCallback } from "./catch-up/catch-up.ts";
 import { LiveDelivery } from "./live-delivery.ts";
 import type { RevisionRange } from "./packed-events.ts";
@@ -62,7 +62,7 @@ import { WatcherStates } from "./watcher-states.ts";
 import type { Watcher, WatchReceiver } from "./watcher.ts";
 
 const DEFAULT_LIMITS: WatchLimits = {
-  deliveriesPerIterationMax: WATCH_DELIVERIES_PER_TURN_MAX,
+  deliveriesPerIterationMax: WATCH_DELIVERIES_PER_ITERATION_MAX,
   changesPerStepMax: WATCH_SCAN_ROWS_MAX,
 };
 

@@ -14,7 +14,7 @@
  * including its own. So a missing or misplaced record breaks the chain, too. Each segment begins
  * with a CRC record, which has no data and carries the checksum over from the previous segment.
  */
-import { Crc32cBuffer, crc32cSigned, crc32cSpan } from "../../../base/binary/crc32c.ts";
+import { Crc32cBuffer, crc32cSigned, crc32cOfRange } from "../../../base/binary/crc32c.ts";
 import { InvariantError } from "../../../base/errors.ts";
 import { encodeHardState, type Entry, type HardState } from "../../../base/proto/raft.ts";
 import { encodeWalSnapshot, type WalSnapshot } from "../../../base/proto/wal.ts";
@@ -43,7 +43,7 @@ export const checksumText = (crc: number): string => `0x${crc.toString(16).padSt
 
 /** Continues the running checksum `crc` over `bytes[start, end)`. The result is unsigned. */
 export function chainCrc(crc: number, bytes: Uint8Array, start: number, end: number): number {
-  return crc32cSpan(crc, bytes, start, end) >>> 0;
+  return crc32cOfRange(crc, bytes, start, end) >>> 0;
 }
 
 /** Returns the number of zeros that follow a record of `size` bytes. */

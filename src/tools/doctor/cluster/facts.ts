@@ -9,7 +9,7 @@ import type { Rejection } from "../../../base/reports/backup-rejection.ts";
 import type { HostPage } from "../../../base/reports/host-page.ts";
 import type { EventRecord } from "../../../base/incidents/events.ts";
 import type { QuotaPage } from "../../../base/reports/quota-page.ts";
-import type { FolderFile, SecurityPage } from "../../../base/reports/security-page.ts";
+import type { ClusterDirFile, SecurityPage } from "../../../base/reports/security-page.ts";
 import type { WaitBrief } from "../../../base/wait-brief.ts";
 
 /** Takes the place of a fact that could not be read. */
@@ -98,7 +98,7 @@ export interface ClusterFacts {
 export interface OwnFolder {
   /** Absolute. */
   readonly path: string;
-  readonly files: readonly FolderFile[];
+  readonly files: readonly ClusterDirFile[];
   /** The serial numbers in its revocation list. */
   readonly revoked?: readonly string[] | undefined;
   /** The lines of its file `members`; empty if that file is invalid. */

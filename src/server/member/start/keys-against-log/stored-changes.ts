@@ -2,12 +2,12 @@
  * Reads the newest changes in a `db`, for the comparison with the log in `match-log.ts`. On the way
  * it checks every row of the bucket `key`.
  */
-import { crc32c, crc32cSpan } from "../../../../base/binary/crc32c.ts";
+import { crc32c, crc32cOfRange } from "../../../../base/binary/crc32c.ts";
 import { bytesFromLatin1, latin1FromBytes, utf8FromText } from "../../../../base/binary/text.ts";
 import type { Clock } from "../../../../base/platform/clock.ts";
 import { runInSlices } from "../../../../base/platform/slices.ts";
 import { decodeKeyValue } from "../../../../base/proto/fast/key-value.ts";
-import { StoredPair } from "../../../../base/proto/fast/stored-pair.ts";
+import { StoredKeyValue } from "../../../../base/proto/fast/stored-key-value.ts";
 import { Lease } from "../../../../base/proto/generated/leasepb/lease.ts";
 import { Page } from "../../../../storage/bolt/format/page.ts";
 import type { ReadTransaction } from "../../../../storage/bolt/transaction.ts";
@@ -153,7 +153,7 @@ async function checkRows(
   if (rows === undefined) return undefined;
 
   const modRevisions = new Map<string, number>();
-  const keyValue = new StoredPair();
+  const keyValue = new StoredKeyValue();
   const sequence = new RevisionSequence(compactRevision);
   const result = { hasGap: false };
   // Making a string of every key would be slow, so the keys are first compared by checksum.
@@ -167,7 +167,7 @@ async function checkRows(
     if (!isInSequence) result.hasGap = true;
     if (wantedKeys.size === 0) return true;
 
-    const checksum = crc32cSpan(0, keyValue.bytes, keyValue.keyStart, keyValue.keyEnd) >>> 0;
+    const checksum = crc32cOfRange(0, keyValue.bytes, keyValue.keyStart, keyValue.keyEnd) >>> 0;
     if (!wantedChecksums.has(checksum)) return true;
 
     const keyText = latin1FromBytes(keyValue.bytes.subarray(keyValue.keyStart, keyValue.keyEnd));

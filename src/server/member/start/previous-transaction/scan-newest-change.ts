@@ -4,7 +4,7 @@
  */
 import type { Platform } from "../../../../base/platform/platform.ts";
 import { runInSlices } from "../../../../base/platform/slices.ts";
-import type { Steps } from "../../../../base/steps.ts";
+import type { CooperativeTask } from "../../../../base/cooperative-task.ts";
 import { PageSet } from "../../../../storage/bolt/format/page-set.ts";
 import type { Page } from "../../../../storage/bolt/format/page.ts";
 import { DamagedFile } from "../../../../storage/bolt/salvage/damaged-file.ts";
@@ -38,7 +38,10 @@ export async function readNewestChange(
 }
 
 /** A cooperative task that looks at every page, and may pause after each page. */
-function* scanPages(file: DamagedFile, afterRevision: number): Steps<NewestChange | undefined> {
+function* scanPages(
+  file: DamagedFile,
+  afterRevision: number,
+): CooperativeTask<NewestChange | undefined> {
   let newest: NewestChange | undefined;
   for (const { page } of file.scan(new PageSet(0))) {
     if (page !== undefined && isLeafOfRevisions(page)) {

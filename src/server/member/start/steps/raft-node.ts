@@ -57,7 +57,7 @@ export function appendInitialMembers(
   version: EtcdVersion,
 ): void {
   const peers = members.map((member) => ({ id: member.id, context: encodeMember(member) }));
-  node.bootstrap(peers, { omitsId: SERVERS[version].omitsFoundingId });
+  node.bootstrap(peers, { omitsId: SERVERS[version].omitsBootstrapRequestId });
 }
 
 /**

@@ -13,7 +13,7 @@
  * task needs a page from the disk, all tasks wait until the page has arrived.
  */
 import { Fifo } from "../../../../base/collections/fifo.ts";
-import type { Steps } from "../../../../base/steps.ts";
+import type { CooperativeTask } from "../../../../base/cooperative-task.ts";
 import { HistoryDelivery } from "./history-delivery.ts";
 import type { RevisionRange, WatchEvents } from "../packed-events.ts";
 import type { WatchLimits } from "../watch-limits.ts";
@@ -41,11 +41,11 @@ export class CatchUp {
   readonly #rereads = new Fifo<Reread>();
 
   /** The task for the first of `#rereads`. */
-  #rereadTask: Steps<WatchEvents | undefined> | undefined;
+  #rereadTask: CooperativeTask<WatchEvents | undefined> | undefined;
   /** The task for the oldest large transaction. */
-  #transactionTask: Steps<void> | undefined;
+  #transactionTask: CooperativeTask<void> | undefined;
   /** The task of the current scan for the queue. */
-  #scanTask: Steps<void> | undefined;
+  #scanTask: CooperativeTask<void> | undefined;
   /** Alternates with each step, so that neither large transactions nor the queue starve. */
   #prefersTransaction = false;
   /** The fetch of pages from the disk for which the tasks wait, if there is one. */
@@ -159,7 +159,7 @@ export class CatchUp {
   }
 
   /** Runs one step of a task. If the step yields a fetch, all tasks wait for that fetch. */
-  #stepTask<Result>(task: Steps<Result>): IteratorResult<void | Promise<void>, Result> {
+  #stepTask<Result>(task: CooperativeTask<Result>): IteratorResult<void | Promise<void>, Result> {
     const step = task.next();
     if (step.done === true || step.value === undefined) return step;
 

@@ -6,7 +6,7 @@
  * call of a receiver. So the state of a watcher is checked again just before it is served.
  */
 import { WATCH_SCAN_BYTES_MAX } from "../../../../base/limits.ts";
-import type { Steps } from "../../../../base/steps.ts";
+import type { CooperativeTask } from "../../../../base/cooperative-task.ts";
 import { HistoryScan } from "./history-scan.ts";
 import type { RevisionRange, WatchEvents } from "../packed-events.ts";
 import { ScanPlanner } from "./scan-planner.ts";
@@ -46,7 +46,7 @@ export class HistoryDelivery {
    * Chooses some watchers of the queue, scans one part of the history for them, and sends what it
    * has found. This is the counterpart of etcd's `syncWatchers`.
    */
-  *serveQueue(store: WatchedStore): Steps<void> {
+  *serveQueue(store: WatchedStore): CooperativeTask<void> {
     const { watchers, compactedWatchers, changesMax } = this.#planner.planScan(store);
     const leader = watchers[0];
     this.scanLeader = leader;
@@ -73,7 +73,7 @@ export class HistoryDelivery {
   }
 
   /** Sends the events of a large transaction to the watchers that it has delayed. */
-  *sendLargeTransaction(store: WatchedStore, transaction: LargeTransaction): Steps<void> {
+  *sendLargeTransaction(store: WatchedStore, transaction: LargeTransaction): CooperativeTask<void> {
     const { revision, compactRevision } = transaction;
     const watchers: Watcher[] = [];
     let examinedCount = 0;
@@ -106,7 +106,7 @@ export class HistoryDelivery {
     store: WatchedStore,
     watcher: Watcher,
     revisions: RevisionRange,
-  ): Steps<WatchEvents | undefined> {
+  ): CooperativeTask<WatchEvents | undefined> {
     const { to } = revisions;
     let { from } = revisions;
     const batch = new WatcherBatch(watcher, from);
@@ -162,7 +162,7 @@ export class HistoryDelivery {
     batches: readonly WatcherBatch[],
     endRevision: number,
     reportedRevision?: number,
-  ): Steps<void> {
+  ): CooperativeTask<void> {
     let deliveriesLeft = this.#limits.deliveriesPerIterationMax;
     let bytesLeft = WATCH_SCAN_BYTES_MAX;
 

@@ -22,8 +22,8 @@ import {
   encodeKeyValueInto,
   keyValueSize,
 } from "../../../../base/proto/fast/key-value.ts";
-import { StoredPair } from "../../../../base/proto/fast/stored-pair.ts";
-import type { Steps } from "../../../../base/steps.ts";
+import { StoredKeyValue } from "../../../../base/proto/fast/stored-key-value.ts";
+import type { CooperativeTask } from "../../../../base/cooperative-task.ts";
 import { tryNonBlocking, PageMiss } from "../../../bolt/page-miss.ts";
 import type { HistoryVisitor } from "../../store.ts";
 import { WatchEvent, type FindPrevious } from "../watch-event.ts";
@@ -82,7 +82,7 @@ export class HistoryScan {
   #needsPrevious = false;
 
   /** The fields of the change that `#parseChange` has seen last. */
-  readonly #currentChange = new StoredPair();
+  readonly #currentChange = new StoredKeyValue();
   /** Holds the key-values of deletions. A buffer for each would cost more than finding the event. */
   readonly #deletionArena = new Arena();
 
@@ -130,7 +130,7 @@ export class HistoryScan {
   }
 
   /** Runs the scan, which fills the batches. Returns the first revision that it has not read. */
-  *read(): Steps<number> {
+  *read(): CooperativeTask<number> {
     // A scan that ends in its first step needs no hold, because no compaction can run meanwhile.
     const steps = this.#readInSteps();
     const firstStep = steps.next();
@@ -145,7 +145,7 @@ export class HistoryScan {
     }
   }
 
-  *#readInSteps(): Steps<number> {
+  *#readInSteps(): CooperativeTask<number> {
     yield* this.#indexBatches();
 
     for (;;) {
@@ -168,7 +168,7 @@ export class HistoryScan {
   }
 
   /** Fills `#batchesByKey`, and sets the fields that depend on the watchers. */
-  *#indexBatches(): Steps<void> {
+  *#indexBatches(): CooperativeTask<void> {
     const receivers = new Set<WatchReceiver>();
     let stepWatcherCount = 0;
     for (const batch of this.#batches) {

@@ -5,7 +5,7 @@
  */
 import { WATCH_SCAN_BYTES_MAX } from "../../../../base/limits.ts";
 import { eventFieldSize } from "../../../../base/proto/fast/watch-responses.ts";
-import type { Steps } from "../../../../base/steps.ts";
+import type { CooperativeTask } from "../../../../base/cooperative-task.ts";
 import type { TextKeyRange } from "../../key-index/key-index.ts";
 import { PackedEvents } from "../packed-events.ts";
 import type { WatchEvent } from "../watch-event.ts";
@@ -120,7 +120,7 @@ export class WatcherBatch {
  * `range.key` and its options. That is enough, because watchers that fell behind together are
  * adjacent.
  */
-export function* batchesOf(watchers: readonly Watcher[]): Steps<WatcherBatch[]> {
+export function* batchesOf(watchers: readonly Watcher[]): CooperativeTask<WatcherBatch[]> {
   const batches: WatcherBatch[] = [];
   const lastBatchesByOptions = Array.from(
     { length: OPTION_COMBINATIONS },

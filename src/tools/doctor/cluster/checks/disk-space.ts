@@ -3,7 +3,7 @@
  * fails for lack of space stops.
  */
 import type { PartSpace } from "../../../../base/reports/host-page.ts";
-import { isDiskBelowQuota, SMALL_DISK_ADVICE } from "../../../../base/disk-room.ts";
+import { isDiskBelowQuota, SMALL_DISK_ADVICE } from "../../../../base/disk-space.ts";
 import { SEGMENT_BYTES } from "../../../../base/limits.ts";
 import { humanBytes } from "../../../../base/display/human-bytes.ts";
 import { type Answering, type ClusterView, nameOf, namesOf } from "../cluster-view.ts";

@@ -3,13 +3,13 @@
  * with what is in them.
  */
 import { groupsOf } from "../../../../base/majority.ts";
-import type { FolderFile } from "../../../../base/reports/security-page.ts";
+import type { ClusterDirFile } from "../../../../base/reports/security-page.ts";
 import { shellWord } from "../../../../base/display/shell-word.ts";
 import { type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.ts";
 import { type MemberFacts, securityOf } from "../facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 
-type Folder = readonly FolderFile[];
+type Folder = readonly ClusterDirFile[];
 
 const MEMBERS = "members";
 const ROOT_PASSWORD = "root-password";
@@ -27,7 +27,7 @@ export function checkFolder(cluster: ClusterView): Outcome {
   /** Members with the same files share a finding. */
   const problems = (
     code: string,
-    applies: (file: FolderFile, folder: Folder, member: MemberFacts) => boolean,
+    applies: (file: ClusterDirFile, folder: Folder, member: MemberFacts) => boolean,
     describe: (names: string, files: string) => Pick<Problem, "summary" | "steps">,
   ): Problem[] => {
     const filesOf = (member: MemberFacts): string =>
@@ -99,7 +99,7 @@ function maybeSameFile(
   { facts }: ClusterView,
   member: MemberFacts,
   name: string,
-): FolderFile | undefined {
+): ClusterDirFile | undefined {
   const [own, theirs] = [facts.folder?.files, folderOf(member)].map((files) =>
     files?.find((file) => file.name === name),
   );
@@ -203,7 +203,7 @@ function passwordProblems(cluster: ClusterView, members: readonly MemberFacts[])
 }
 
 function differs(
-  { name, fingerprint, keyedWith }: FolderFile,
+  { name, fingerprint, keyedWith }: ClusterDirFile,
   folder: Folder,
   reference: Folder,
 ): boolean {

@@ -7,7 +7,7 @@ import { counted } from "../../../../base/display/counted.ts";
 import { isOrderly, reasonOfEnd, reasonOfStall } from "../../../../base/incidents/causes.ts";
 import { type EventRecord, eventsOf, type MemberEvent } from "../../../../base/incidents/events.ts";
 import { type Incident, incidentsOf, REPORTED_MS } from "../../../../base/incidents/incidents.ts";
-import { Records, type Span } from "../../../../base/incidents/records.ts";
+import { Records, type Period } from "../../../../base/incidents/records.ts";
 import { groupsOf } from "../../../../base/majority.ts";
 import { type Answering, type ClusterView, idsOf, nameOf } from "../cluster-view.ts";
 import { isKnown } from "../facts.ts";
@@ -79,7 +79,7 @@ export function recentStalls({ facts }: ClusterView, member: Answering): MemberE
   );
 }
 
-export const totalMs = (spans: readonly Pick<Span, "ms">[]): number =>
+export const totalMs = (spans: readonly Pick<Period, "ms">[]): number =>
   spans.reduce((sum, { ms }) => sum + ms, 0);
 
 /**
@@ -161,7 +161,7 @@ function outcomeOfMetrics(cluster: ClusterView, since: number): Outcome {
 }
 
 /** What the metrics show of a former leader without events. */
-function maybeRemark(cluster: ClusterView, id: string, { at }: Span): string | undefined {
+function maybeRemark(cluster: ClusterView, id: string, { at }: Period): string | undefined {
   const member = cluster.answering.find((each) => each.id === id);
   if (member === undefined || member.state.events !== null) return undefined;
   const startedAt = member.state.run?.startedAt ?? 0;

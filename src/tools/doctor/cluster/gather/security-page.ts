@@ -3,7 +3,7 @@ import type { DeniedCall } from "../../../../base/reports/denied-call.ts";
 import { fieldsOf, maybeJson, textOf } from "../../../../base/input/json.ts";
 import type {
   CertificateSummary,
-  FolderFile,
+  ClusterDirFile,
   PortSecurity,
   SecurityPage,
 } from "../../../../base/reports/security-page.ts";
@@ -47,7 +47,7 @@ function deniedOf(value: unknown): DeniedCall {
     : { ...call, grant: { ...words, isNewRole: isNewRole === true } };
 }
 
-function fileOf(value: unknown): FolderFile {
+function fileOf(value: unknown): ClusterDirFile {
   const { name, fingerprint, keyedWith, awaitsRestart, isNotInUse } = fieldsOf(value);
   return {
     name: text(name),

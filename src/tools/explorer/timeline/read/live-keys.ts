@@ -5,7 +5,7 @@
 import { RowOrder } from "../../../../base/collections/row-order.ts";
 import { hashOf, NO_ROW, RowTable } from "../../../../base/collections/row-table.ts";
 import { sortRows } from "../../../../base/collections/sort-rows.ts";
-import { runToCompletion } from "../../../../base/steps.ts";
+import { runToCompletion } from "../../../../base/cooperative-task.ts";
 import { mebibytes } from "../../../../base/units.ts";
 import { KeyRows } from "../../../../storage/mvcc/key-index/key-rows.ts";
 import type { Span } from "../../../history/key-span.ts";

@@ -3,10 +3,10 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { latin1FromBytes } from "../../binary/text.ts";
 import { decodeKeyValue, encodeKeyValue } from "./key-value.ts";
-import { StoredPair } from "./stored-pair.ts";
+import { StoredKeyValue } from "./stored-key-value.ts";
 
 type Fields = { readonly key: string } & Pick<
-  StoredPair,
+  StoredKeyValue,
   "createRevision" | "modRevision" | "version" | "lease"
 >;
 
@@ -20,14 +20,14 @@ function outcome(read: () => Fields): Fields | string {
   }
 }
 
-const pair = new StoredPair();
+const keyValue = new StoredKeyValue();
 
 function inPlace(bytes: Uint8Array): Fields | string {
   return outcome(() => {
     // As in a page, with the bytes of neighbours on both sides, which must not make a difference.
-    pair.read(Uint8Array.from([0x0a, ...bytes, 0x01, 0x01, 0x01]), 1, 1 + bytes.length);
-    const { createRevision, modRevision, version, lease } = pair;
-    const key = latin1FromBytes(pair.bytes, pair.keyStart, pair.keyEnd);
+    keyValue.read(Uint8Array.from([0x0a, ...bytes, 0x01, 0x01, 0x01]), 1, 1 + bytes.length);
+    const { createRevision, modRevision, version, lease } = keyValue;
+    const key = latin1FromBytes(keyValue.bytes, keyValue.keyStart, keyValue.keyEnd);
     return { key, createRevision, modRevision, version, lease };
   });
 }
@@ -40,7 +40,7 @@ function decoded(bytes: Uint8Array): Fields | string {
 }
 
 const integer = fc.oneof(fc.nat(300), fc.maxSafeNat());
-const pairs = fc.record({
+const keyValues = fc.record({
   key: fc.uint8Array({ maxLength: 200 }),
   createRevision: integer,
   modRevision: integer,
@@ -49,9 +49,9 @@ const pairs = fc.record({
   lease: fc.oneof(fc.constant(0n), fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n })),
 });
 
-test("every pair has the same fields when it is read in place as when it is decoded", async () => {
+test("every key-value has the same fields when it is read in place as when it is decoded", async () => {
   await fc.assert(
-    fc.property(pairs, (kv) =>
+    fc.property(keyValues, (kv) =>
       assert.deepEqual(inPlace(encodeKeyValue(kv)), decoded(encodeKeyValue(kv))),
     ),
   );
@@ -65,7 +65,7 @@ test("damaged bytes have the same fields, or the same error, when they are read 
     behind: fc.uint8Array({ maxLength: 4 }),
   });
   await fc.assert(
-    fc.property(pairs, change, (kv, { at, byte, cutTo, behind }) => {
+    fc.property(keyValues, change, (kv, { at, byte, cutTo, behind }) => {
       const whole = encodeKeyValue(kv);
       const changed = whole.slice();
       if (changed.length > 0) changed[at % changed.length] = byte;

@@ -1,7 +1,7 @@
 /** How the responses to clients depend on the server version. Nothing here changes the WAL or `db`. */
 import type { EtcdVersion } from "./server.ts";
 
-export interface AnswerBehaviour {
+export interface ResponseBehaviour {
   // ---- permissions and tokens
   /** Who may call Status while authentication is enabled. */
   readonly statusCaller: "root" | "any user";
@@ -96,7 +96,7 @@ const METRICS_SINCE_3_7 = [
 ];
 const METRICS_UNTIL_3_5 = ["etcd_debugging_mvcc_range_total"];
 
-const V3_5: AnswerBehaviour = {
+const V3_5: ResponseBehaviour = {
   statusCaller: "root",
   authStatusCaller: "root",
   acceptsBearerPrefix: false,
@@ -120,7 +120,7 @@ const V3_5: AnswerBehaviour = {
   countsErrorsAsSent: false,
 };
 
-const V3_6: AnswerBehaviour = {
+const V3_6: ResponseBehaviour = {
   ...V3_5,
   statusCaller: "any user",
   acceptsBearerPrefix: true,
@@ -138,7 +138,7 @@ const V3_6: AnswerBehaviour = {
   countsErrorsAsSent: true,
 };
 
-const V3_7: AnswerBehaviour = {
+const V3_7: ResponseBehaviour = {
   ...V3_6,
   authStatusCaller: "anyone",
   malformedReason: "proto: cannot parse invalid wire-format data",
@@ -151,7 +151,7 @@ const V3_7: AnswerBehaviour = {
 };
 
 /** The behaviour of each server version. */
-export const ANSWERS: Readonly<Record<EtcdVersion, AnswerBehaviour>> = {
+export const RESPONSE_BEHAVIOURS: Readonly<Record<EtcdVersion, ResponseBehaviour>> = {
   "3.5": V3_5,
   "3.6": V3_6,
   "3.7": V3_7,

@@ -3,11 +3,11 @@
  * of decoded key-values would occupy the garbage collector, and with it the event loop, for longer
  * than other clients should wait.
  */
-import { runToCompletion, type Steps } from "../../steps.ts";
+import { runToCompletion, type CooperativeTask } from "../../cooperative-task.ts";
 import type { KeyValue } from "../generated/mvccpb/kv.ts";
 
 /** Encoded key-values. They can be read only once, with either `parts` or `decode`. */
-export interface PackedPairs {
+export interface PackedKeyValues {
   /** The total size of all parts. */
   readonly bytes: number;
   /**
@@ -15,7 +15,7 @@ export interface PackedPairs {
    * valid until the next part is requested.
    */
   parts(): Iterable<Uint8Array>;
-  decode(): Steps<KeyValue[]>;
+  decode(): CooperativeTask<KeyValue[]>;
   /**
    * Releases the revisions that the key-values have pinned. Call it if nobody is going to read
    * them.
@@ -23,13 +23,13 @@ export interface PackedPairs {
   discard?(): void;
 }
 
-const packedByResponse = new WeakMap<object, PackedPairs>();
+const packedByResponse = new WeakMap<object, PackedKeyValues>();
 
 /** Attaches packed key-values to a response. They are decoded only if `field` is read. */
-export function withPackedPairs<
+export function withPackedKeyValues<
   Field extends "kvs" | "prevKvs",
   Response extends Record<Field, KeyValue[]>,
->(response: Response, field: Field, packed: PackedPairs): Response {
+>(response: Response, field: Field, packed: PackedKeyValues): Response {
   let decoded: KeyValue[] | undefined;
   Object.defineProperty(response, field, {
     enumerable: true,
@@ -43,6 +43,6 @@ export function withPackedPairs<
 }
 
 /** Returns the packed key-values of a response, or undefined if its key-values are ordinary objects. */
-export function packedPairsOf(response: object): PackedPairs | undefined {
+export function packedKeyValuesOf(response: object): PackedKeyValues | undefined {
   return packedByResponse.get(response);
 }

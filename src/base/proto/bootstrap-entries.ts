@@ -17,7 +17,7 @@ const ZERO_ID_BYTES = 2;
  *
  * @param omitsId Whether the request ID is left out, as in etcd since 3.7.
  */
-export function foundingEntries(
+export function bootstrapEntries(
   initialMembers: readonly { readonly id: bigint; readonly context: Uint8Array }[],
   omitsId: boolean,
 ): Entry[] {

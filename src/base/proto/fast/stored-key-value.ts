@@ -25,7 +25,7 @@ const VARINT_BYTES_MAX = 8;
  * The fields of the key-value that was read last. One object serves a whole scan, because `read`
  * overwrites the previous result.
  */
-export class StoredPair {
+export class StoredKeyValue {
   /** The key is `bytes[keyStart, keyEnd)`. */
   bytes = EMPTY_BYTES;
   keyStart = 0;
@@ -107,7 +107,8 @@ function endsWithValue(bytes: Uint8Array, offset: number, end: number): boolean 
 function decodeInteger(bytes: Uint8Array, start: number, end: number): number {
   if (end - start > VARINT_BYTES_MAX) return UNSAFE_INTEGER;
   let value = 0;
-  for (let offset = end - 1; offset >= start; offset--)
+  for (let offset = end - 1; offset >= start; offset--) {
     value = value * 128 + (bytes[offset]! & 0x7f);
+  }
   return value;
 }

@@ -16,10 +16,10 @@
  * for that promise, the next step finds its data in memory. If the caller ignores it, the next step
  * blocks on the disk.
  */
-export type Steps<Result> = Generator<void | Promise<void>, Result, void>;
+export type CooperativeTask<Result> = Generator<void | Promise<void>, Result, void>;
 
 /** Runs a task without a pause, and returns its result. */
-export function runToCompletion<Result>(task: Steps<Result>): Result {
+export function runToCompletion<Result>(task: CooperativeTask<Result>): Result {
   for (;;) {
     const step = task.next();
     if (step.done === true) return step.value;

@@ -1,45 +1,48 @@
 /**
- * The requests within a range that an undo leaves alone. The requests of one mistake are rarely
- * adjacent in the log: other clients write between them, and their writes must stay.
+ * Implements `--except`: the requests within a range that an undo leaves alone. The requests of one
+ * mistake are rarely adjacent in the log. Other clients write between them, and those writes must
+ * stay.
  */
 import { ReplayError } from "../../recovery/replay/errors.ts";
 import type { Steps, Timeline } from "./timeline.ts";
 
-/** Indexes of entries, or revisions, from `first` to `last`. Both are included. */
+/** A range of entry indexes or of revisions. Both `first` and `last` are included. */
 export interface ExceptedSpan {
   readonly first: number;
   readonly last: number;
 }
 
-/** The unit is that of the range's first point. */
+/** The requests that `--except` names. */
 export interface Exceptions {
+  /** What the numbers are. It is the same unit as that of `--from`. */
   readonly unit: "index" | "revision";
-  /** In ascending order, without overlaps. */
+  /** The ranges are in ascending order, and do not overlap. */
   readonly spans: readonly ExceptedSpan[];
 }
 
 /**
- * Returns the steps with the excepted requests marked as skipped. Reading their changes throws
- * `REPLAY_NOT_REACHED` at a step of which it is not known whether it is excepted.
+ * Returns the steps with the excepted requests marked. A later read of their changes throws
+ * `REPLAY_NOT_REACHED` if it meets a step whose index or revision is not known.
  */
 export function withExceptions(
   timeline: Timeline,
   steps: Steps,
   { unit, spans }: Exceptions,
 ): Steps {
-  const isSkipped = (step: number): boolean => {
+  const isExcepted = (step: number): boolean => {
     // The plan of a namespace follows its volumes beyond the end of the range.
     if (step > steps.last) return false;
-    const number = timeline.placeOf(step)[unit];
+    const number = timeline.historyPositionOf(step)[unit];
     if (number === undefined) {
       const detail = `--except cannot be applied, because the ${unit} of a request in the range is not certain: name the range and its exceptions by the indexes that \`walnut log\` shows`;
       throw new ReplayError("REPLAY_NOT_REACHED", detail);
     }
     return isWithin(spans, number);
   };
-  return { ...steps, isSkipped };
+  return { ...steps, isExcepted };
 }
 
+/** Whether one of the sorted ranges contains the number. */
 function isWithin(spans: readonly ExceptedSpan[], number: number): boolean {
   let low = 0;
   let high = spans.length;

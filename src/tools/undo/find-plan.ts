@@ -1,57 +1,88 @@
 /**
- * Finds the old values for an undo. A replay is exact, so it is tried first: from each database,
- * the newest first, and from entry 1. If none has the requests, the values are deduced from what is
- * left of the log, from `db` and from a backup.
+ * `walnut undo` puts back the values that some requests have deleted or overwritten. This file
+ * finds those old values, and hands them to the caller as a `Plan`.
+ *
+ * The request itself does not have them: a log entry says `delete app/`, but not which keys existed
+ * or what they held. An old value survives only in a database, until a compaction removes it, and
+ * in the earlier log entry that wrote it, until that segment is purged. So an undo rebuilds the
+ * history of the keys in a scratch store (`timeline.ts`). The old value of a key is what that store
+ * has just before the first selected request that changed the key (`key-changes.ts`).
+ *
+ * There are two ways to rebuild the history:
+ *
+ * 1. Replay it (`replayed-timeline.ts`). The log is applied to a copy of a database that still has
+ *    the state before the requests, or to an empty database if the log begins at entry 1. The
+ *    result is exact, so this is tried first: from each database, newest first, and then from entry 1.
+ * 2. Deduce it (`deduced/deduce.ts`). If `db` is compacted and the beginning of the log is purged,
+ *    no replay has a starting point. The old value is then that of the last earlier put of the key
+ *    in the log, or else the version in `db` or in an older backup. Whether that put took effect is
+ *    inferred from its compares and from known revisions.
+ *
+ * A guess is never passed off as a fact. A value that may be wrong carries a `Doubt`, and is
+ * written only with `--include-uncertain`. A value that no source has is `unknown`, and its key is
+ * skipped.
+ *
+ * Finding a plan changes neither the source nor the cluster. `same-history.ts` then checks that the
+ * cluster has the source's history, and `put-back.ts` writes the old values with ordinary
+ * transactions. An undo without any files reads a running cluster's own history instead, and does
+ * not use this file (`cli/undo/server-plan.ts`).
  */
+import { latin1FromBytes } from "../../base/binary/text.ts";
 import { describeError } from "../../base/errors.ts";
 import { decodeWalMetadata } from "../../base/proto/wal.ts";
-import { latin1FromBytes } from "../../base/binary/text.ts";
+import {
+  type BaseFile,
+  findDatabases,
+  findingsOf,
+  lastAppliedIndex,
+  liveCopyOf,
+  type Sources,
+} from "../../recovery/replay/base-files.ts";
+import { checkBaseKeys } from "../../recovery/replay/check-base.ts";
+import { ReplayError } from "../../recovery/replay/errors.ts";
+import { withHeldLog } from "../../recovery/replay/held-log.ts";
+import type { ReplayDependencies } from "../../recovery/replay/replay.ts";
 import { BoltError } from "../../storage/bolt/errors.ts";
 import { MvccError } from "../../storage/mvcc/errors.ts";
 import { WalError } from "../../storage/wal/errors.ts";
 import { scanWal } from "../../storage/wal/scan.ts";
-import { checkBaseKeys } from "../../recovery/replay/check-base.ts";
-import { withHeldLog } from "../../recovery/replay/held-log.ts";
-import { ReplayError } from "../../recovery/replay/errors.ts";
-import type { ReplayDependencies } from "../../recovery/replay/replay.ts";
-import {
-  lastAppliedIndex,
-  type BaseFile,
-  findDatabases,
-  findingsOf,
-  liveCopyOf,
-  type Sources,
-} from "../../recovery/replay/base-files.ts";
-import { withDeducedTimeline } from "./deduced/deduced-timeline.ts";
+import { withDeducedTimeline } from "./deduced/deduce.ts";
 import { type Exceptions, withExceptions } from "./exceptions.ts";
-import { findDeletion } from "./kubernetes/namespace.ts";
+import { findNamespaceDeletion } from "./kubernetes/namespace-deletion.ts";
 import { Plan, type Gap } from "./plan.ts";
-import { precedes, withReplayedTimeline } from "./replayed-timeline.ts";
-import type { Located, HistoryPosition, Points, Timeline } from "./timeline.ts";
+import { isOldEnough, withReplayedTimeline } from "./replayed-timeline.ts";
+import {
+  FIRST_CHANGE_REVISION,
+  type HistoryPosition,
+  type LocatedRequests,
+  type Points,
+  type Steps,
+  type Timeline,
+} from "./timeline.ts";
 
 export interface PlanOptions extends Sources {
-  /** The requests to undo; undefined for those of the last deletion of `namespace`. */
+  /** The requests to undo. If they are undefined, the last deletion of `namespace` is undone. */
   readonly points: Points | undefined;
-  /** Requests between the points that are not undone. */
+  /** The requests between the points that are not undone. */
   readonly exceptions?: Exceptions | undefined;
-  /** Only keys that begin with these bytes. */
+  /** Limits the plan to the keys that begin with these bytes. */
   readonly prefix?: Uint8Array | undefined;
   /** Whether `prefix` is a whole key, so that longer keys are left out. */
   readonly isWholeKey?: boolean;
-  /** Only this namespace of Kubernetes, its objects and its volumes. */
+  /** Limits the plan to this Kubernetes namespace, its objects and its volumes. */
   readonly namespace?: string | undefined;
-  /** An older database, where `base` is the source itself. */
+  /** The path of an older database, for the case that `base` already names the source itself. */
   readonly backup?: string | undefined;
-  /** Path for temporary files, whose names begin with it. They are removed at the end. */
+  /** The paths of all temporary files begin with this path. The files are removed at the end. */
   readonly scratch: string;
 }
 
-/** The ID of the cluster that wrote a log; undefined if the log has no intact head. */
+/** Returns the ID of the cluster that wrote a log, or undefined if the log has no intact head. */
 export async function clusterIdOf(
-  d: ReplayDependencies,
+  dependencies: ReplayDependencies,
   walDir: string,
 ): Promise<bigint | undefined> {
-  for await (const record of scanWal(d, walDir)) {
+  for await (const record of scanWal(dependencies, walDir)) {
     if (record.kind === "metadata") return decodeWalMetadata(record.metadata).clusterId;
     if (record.kind === "entry") return undefined;
   }
@@ -59,62 +90,81 @@ export async function clusterIdOf(
 }
 
 /**
- * Calls `visit` with the plan, which is valid until that has ended.
+ * Finds the plan and calls `visit` with it. The plan reads from a scratch store, so it is valid
+ * only until `visit` has ended.
  *
- * @throws ReplayError `REPLAY_NOT_REACHED` with what can be reached
+ * @throws ReplayError `REPLAY_NOT_REACHED` if no source has the requests. Its text says which
+ *   entries and revisions the sources do have
  */
 export async function visitPlan(
-  d: ReplayDependencies,
+  dependencies: ReplayDependencies,
   options: PlanOptions,
   visit: (plan: Plan) => Promise<void>,
 ): Promise<void> {
   const { base, backup, scratch, ...sources } = options;
+  const { walDir } = sources;
+  const liveCopyPath = liveCopyOf(scratch);
   if (options.points !== undefined) checkPoints(options.points);
+
   try {
-    await withHeldLog(d, sources.walDir, async (held) => {
-      const own = await findDatabases(d, sources, liveCopyOf(scratch));
-      const given: BaseFile[] = [];
-      for (const path of [base, backup].filter((each) => each !== undefined)) {
-        given.push(
-          ...(await findDatabases(d, { ...sources, base: path }, liveCopyOf(scratch))).found,
+    await withHeldLog(dependencies, walDir, async (heldDependencies) => {
+      // 1. Find the databases of the source, and the databases that the user has named.
+      const own = await findDatabases(dependencies, sources, liveCopyPath);
+      const named: BaseFile[] = [];
+      for (const path of [base, backup]) {
+        if (path === undefined) continue;
+        const { found } = await findDatabases(
+          dependencies,
+          { ...sources, base: path },
+          liveCopyPath,
         );
+        named.push(...found);
       }
-      if (sources.walDir !== undefined) {
-        for (const each of given) await checkBaseKeys(held, sources.walDir, each);
+
+      // 2. Reject a named database that belongs to another history than the log.
+      if (walDir !== undefined) {
+        for (const database of named) await checkBaseKeys(heldDependencies, walDir, database);
       }
-      await new Search(held, options, [...own.found, ...given], own.unusable, visit).run();
+
+      // 3. Look for a timeline that has the requests.
+      const databases = [...own.found, ...named];
+      await new PlanSearch(heldDependencies, options, databases, own.unusable, visit).run();
     });
   } finally {
-    for (const path of [scratch, secondOf(scratch), liveCopyOf(scratch)]) {
-      await d.disk.removeFile(path).catch(() => undefined); // they may not exist
+    for (const path of [scratch, secondScratchOf(scratch), liveCopyPath]) {
+      // The file may never have been created.
+      await dependencies.disk.removeFile(path).catch(() => undefined);
     }
   }
 }
 
-const secondOf = (scratch: string): string => `${scratch}.2`;
-
-class Search {
-  readonly #d: ReplayDependencies;
+/** Makes one timeline after another, until a timeline has the selected requests. */
+class PlanSearch {
+  readonly #dependencies: ReplayDependencies;
   readonly #options: PlanOptions;
+  /** The prefix of the wanted keys, with one character for each byte. */
   readonly #prefix: string;
   readonly #visit: (plan: Plan) => Promise<void>;
+
+  /** Why the attempts so far have failed. These texts become lines of the final error. */
   readonly #failures: Set<string>;
-  /** Newest first. */
+  /** The databases that have not proved unusable, newest first. */
   #databases: readonly BaseFile[];
+  /** Whether a plan was made. From then on, an error ends the search instead of the attempt. */
   #isFound = false;
 
   constructor(
-    d: ReplayDependencies,
+    dependencies: ReplayDependencies,
     options: PlanOptions,
     databases: readonly BaseFile[],
-    unusable: readonly string[],
+    failures: readonly string[],
     visit: (plan: Plan) => Promise<void>,
   ) {
-    this.#d = d;
+    this.#dependencies = dependencies;
     this.#options = options;
     this.#prefix = options.prefix === undefined ? "" : latin1FromBytes(options.prefix);
     this.#visit = visit;
-    this.#failures = new Set(unusable);
+    this.#failures = new Set(failures);
     this.#databases = databases.toSorted(
       (a, b) => b.revision - a.revision || b.consistentIndex - a.consistentIndex,
     );
@@ -122,59 +172,82 @@ class Search {
 
   async run(): Promise<void> {
     const { walDir, points, onFindings } = this.#options;
+
+    // 1. Replay from each database that is old enough.
     const [newest] = this.#databases;
-    for (const base of this.#databases.filter((each) => precedes(each, points))) {
+    const bases = this.#databases.filter((database) => isOldEnough(database, points));
+    for (const base of bases) {
       if (base.findings === undefined) {
-        onFindings?.(base.name, await findingsOf(this.#d, base, walDir));
+        onFindings?.(base.name, await findingsOf(this.#dependencies, base, walDir));
       }
-      const canContinue = walDir !== undefined && base.consistentIndex > 0;
-      const isContinued = canContinue && (await this.#replay(base, walDir));
-      // An older database alone would not show what happened since.
-      if (!isContinued && (base === newest || walDir === undefined)) {
-        await this.#replay(base, undefined);
+      let isContinuedByLog = false;
+      if (walDir !== undefined && base.consistentIndex > 0) {
+        isContinuedByLog = await this.#tryReplay(base, walDir);
       }
+
+      // A database has a history of its own. But beside a log, only the newest database is used
+      // alone, because an older database would not show what has happened since.
+      const mayBeUsedAlone = base === newest || walDir === undefined;
+      if (!isContinuedByLog && mayBeUsedAlone) await this.#tryReplay(base, undefined);
       if (this.#isFound) return;
     }
-    if (walDir !== undefined) await this.#replay(undefined, walDir);
-    if (!this.#isFound && (walDir !== undefined || this.#databases.length > 1)) {
-      await this.#deduce(walDir);
-    }
-    if (!this.#isFound) throw this.#notFound();
+
+    // 2. Replay from entry 1.
+    if (walDir !== undefined) await this.#tryReplay(undefined, walDir);
+
+    // 3. Deduce the history. That needs a log, or two databases to compare.
+    const canDeduce = walDir !== undefined || this.#databases.length > 1;
+    if (!this.#isFound && canDeduce) await this.#tryDeduction(walDir);
+
+    if (!this.#isFound) throw this.#notFoundError();
   }
 
-  /** @returns false if the base and the log do not go together, or cannot be read */
-  async #replay(base: BaseFile | undefined, walDir: string | undefined): Promise<boolean> {
-    const { points, scratch, onProgress = ignore } = this.#options;
+  /**
+   * Looks for the requests in a replayed timeline.
+   *
+   * @returns whether the replay has worked, even if it did not have the requests. It fails if the
+   *   log does not continue the base, or if one of them cannot be read
+   */
+  async #tryReplay(base: BaseFile | undefined, walDir: string | undefined): Promise<boolean> {
+    const { points, scratch, onProgress = ignoreProgress } = this.#options;
     const committedTo = lastAppliedIndex(this.#databases);
     try {
-      const options = { walDir, base, points, committedTo, scratch, onProgress };
-      const why = await withReplayedTimeline(this.#d, options, (timeline, located) =>
-        this.#offer(timeline, located, undefined),
+      const failure = await withReplayedTimeline(
+        this.#dependencies,
+        { walDir, base, points, committedTo, scratch, onProgress },
+        (timeline, located) => this.#tryTimeline(timeline, located, undefined),
       );
-      if (why !== undefined && points !== undefined) this.#failures.add(why);
+      if (failure !== undefined && points !== undefined) this.#failures.add(failure);
       return true;
     } catch (error) {
+      if (this.#isFound) throw error;
+
       const isMismatch = error instanceof ReplayError && error.code === "REPLAY_BASE_MISMATCH";
-      if (this.#isFound || (isMismatch && base?.path === this.#options.base)) throw error;
-      if (base !== undefined && (isMismatch || isDamage(error))) this.#drop(base, error);
-      else if (!(error instanceof ReplayError) && !(error instanceof WalError)) throw error;
-      return false;
+      const isNamedByUser = base?.path === this.#options.base;
+      if (isMismatch && isNamedByUser) throw error;
+
+      if (base !== undefined && (isMismatch || isDatabaseDamage(error))) {
+        this.#dropDatabase(base, error);
+        return false;
+      }
+      if (error instanceof ReplayError || error instanceof WalError) return false;
+      throw error;
     }
   }
 
-  async #deduce(walDir: string | undefined): Promise<void> {
-    const { points, scratch, onProgress = ignore } = this.#options;
-    const index = points !== undefined && "index" in points.from ? points.from.index : undefined;
+  /** Looks for the requests in a deduced timeline. If a database is damaged, it tries without it. */
+  async #tryDeduction(walDir: string | undefined): Promise<void> {
+    const { points, scratch, onProgress = ignoreProgress } = this.#options;
     const databases = this.#databases;
     const options = {
       walDir,
       databases,
-      index,
-      scratch: [scratch, secondOf(scratch)] as const,
+      index: points !== undefined && "index" in points.from ? points.from.index : undefined,
+      scratch: [scratch, secondScratchOf(scratch)] as const,
       onProgress,
     };
     try {
-      await withDeducedTimeline(this.#d, options, async (timeline) => {
+      await withDeducedTimeline(this.#dependencies, options, async (timeline) => {
         const { stretch, backup } = timeline;
         if (walDir !== undefined) {
           this.#failures.add(
@@ -182,102 +255,122 @@ class Search {
           );
         }
         const located = points === undefined ? undefined : timeline.locate(points, this.#prefix);
-        await this.#offer(timeline, located, { firstIndex: stretch.first, backup });
+        await this.#tryTimeline(timeline, located, { firstIndex: stretch.first, backup });
       });
     } catch (error) {
-      const damaged = databases.find(({ path }) => isDamage(error) && error.path === path);
+      const damaged = databases.find(({ path }) => isDatabaseDamage(error) && error.path === path);
       if (this.#isFound || damaged === undefined) throw error;
-      this.#drop(damaged, error);
-      await this.#deduce(walDir);
+      this.#dropDatabase(damaged, error);
+      await this.#tryDeduction(walDir);
     }
   }
 
-  /** Makes the plan, if the timeline has what was asked for. */
-  async #offer(
+  /**
+   * Makes the plan and visits it, if the timeline has the requests.
+   *
+   * @param located undefined if the user has named no points, but only a namespace
+   */
+  async #tryTimeline(
     timeline: Timeline,
-    located: Located | undefined,
+    located: LocatedRequests | undefined,
     gap: Gap | undefined,
   ): Promise<void> {
     const { namespace: name, exceptions, isWholeKey = false } = this.#options;
-    const deletion =
-      located === undefined ? findDeletion(timeline, name!, this.#prefix) : undefined;
-    const found = deletion === undefined ? located : locatedAt(timeline, deletion.steps);
-    if (found === undefined) return;
-    const namespace = name === undefined ? undefined : { name, root: deletion?.root };
-    const steps =
-      exceptions === undefined ? found.steps : withExceptions(timeline, found.steps, exceptions);
-    const plan = new Plan(
-      timeline,
-      { ...found, steps },
-      { prefix: this.#prefix, isWholeKey, namespace },
-      gap,
-    );
+    const prefix = this.#prefix;
+
+    let requests = located;
+    let root: string | undefined;
+    if (requests === undefined) {
+      const deletion = findNamespaceDeletion(timeline, name!, prefix);
+      if (deletion === undefined) return;
+      requests = requestsOfSteps(timeline, deletion.steps);
+      root = deletion.root;
+    }
+    if (exceptions !== undefined) {
+      requests = { ...requests, steps: withExceptions(timeline, requests.steps, exceptions) };
+    }
+
+    const namespace = name === undefined ? undefined : { name, root };
+    const plan = new Plan(timeline, requests, { prefix, isWholeKey, namespace }, gap);
     this.#isFound = true;
-    if (isReversed(found.from, found.to)) throw reversed();
+
+    // If one point is an index and the other a revision, only the timeline shows their order.
+    if (isReversed(requests.from, requests.to)) throw reversedPointsError();
     await this.#visit(plan);
   }
 
-  #drop(base: BaseFile, error: unknown): void {
-    this.#failures.add(`${base.name} cannot be used: ${describeError(error)}`);
-    this.#databases = this.#databases.filter((other) => other !== base);
+  #dropDatabase(database: BaseFile, error: unknown): void {
+    this.#failures.add(`${database.name} cannot be used: ${describeError(error)}`);
+    this.#databases = this.#databases.filter((other) => other !== database);
   }
 
-  #notFound(): ReplayError {
+  #notFoundError(): ReplayError {
     const { points, namespace, walDir } = this.#options;
-    const histories = this.#databases.map(({ name, revision, compactRevision }) =>
-      compactRevision < revision
-        ? `${name} has the changes of revisions ${Math.max(2, compactRevision + 1)} to ${revision}`
-        : `${name} is compacted up to its last revision, ${revision}`,
-    );
-    const advice =
-      walDir === undefined
-        ? "a database has no log: give the data directory of a member or an archive, or an older backup with --base"
-        : "with --base, a backup from before the deletion is searched, too";
-    const what =
+    const headline =
       points === undefined
         ? `no deletion of the namespace ${JSON.stringify(namespace)} was found from its beginning on`
         : "the requests cannot be reached";
-    const lines = [
-      what,
-      ...this.#failures,
-      ...histories,
-      ...(points === undefined || walDir === undefined ? [advice] : []),
-    ];
+    const lines = [headline, ...this.#failures, ...this.#databases.map(describeHistory)];
+
+    if (walDir === undefined) {
+      lines.push(
+        "a database has no log: give the data directory of a member or an archive, or an older backup with --base",
+      );
+    } else if (points === undefined) {
+      lines.push("with --base, a backup from before the deletion is searched, too");
+    }
     return new ReplayError("REPLAY_NOT_REACHED", lines.join("\n  "));
   }
 }
 
+/** Returns the path of the second scratch store, which a deduction needs. */
+function secondScratchOf(scratch: string): string {
+  return `${scratch}.2`;
+}
+
+function describeHistory({ name, revision, compactRevision }: BaseFile): string {
+  if (compactRevision >= revision) {
+    return `${name} is compacted up to its last revision, ${revision}`;
+  }
+  const oldestRevision = Math.max(FIRST_CHANGE_REVISION, compactRevision + 1);
+  return `${name} has the changes of revisions ${oldestRevision} to ${revision}`;
+}
+
+/** Rejects points that no log can have, before any file is read. */
 function checkPoints({ from, to }: Points): void {
-  if ("index" in from ? from.index < 1 : from.revision < 2) {
+  const isTooLow = "index" in from ? from.index < 1 : from.revision < FIRST_CHANGE_REVISION;
+  if (isTooLow) {
     const detail =
       "the first entry is 1, and the first request that changes a key makes revision 2";
     throw new ReplayError("REPLAY_NOT_REACHED", detail);
   }
-  if (to !== "end" && isReversed(from, to)) throw reversed();
+  if (to !== "end" && isReversed(from, to)) throw reversedPointsError();
 }
 
+/** Whether `from` is known to be after `to`, by their indexes or by their revisions. */
 function isReversed(from: Partial<HistoryPosition>, to: Partial<HistoryPosition>): boolean {
-  return (
-    (from.index ?? 0) > (to.index ?? Infinity) || (from.revision ?? 0) > (to.revision ?? Infinity)
-  );
+  const hasLaterIndex = (from.index ?? 0) > (to.index ?? Infinity);
+  const hasLaterRevision = (from.revision ?? 0) > (to.revision ?? Infinity);
+  return hasLaterIndex || hasLaterRevision;
 }
 
-function reversed(): ReplayError {
+function reversedPointsError(): ReplayError {
   return new ReplayError(
     "REPLAY_NOT_REACHED",
     "--from is after --to: give the earlier point to --from, and times with their date",
   );
 }
 
-function locatedAt(timeline: Timeline, steps: Located["steps"]): Located {
-  const [from, to] = [timeline.placeOf(steps.first), timeline.placeOf(steps.last)];
-  return { steps, from, to, refusal: undefined, isIncomplete: false };
+function requestsOfSteps(timeline: Timeline, steps: Steps): LocatedRequests {
+  const from = timeline.historyPositionOf(steps.first);
+  const to = timeline.historyPositionOf(steps.last);
+  return { steps, from, to, rejection: undefined, isIncomplete: false };
 }
 
-function isDamage(error: unknown): error is BoltError | MvccError {
+function isDatabaseDamage(error: unknown): error is BoltError | MvccError {
   return error instanceof BoltError || error instanceof MvccError;
 }
 
-function ignore(): void {
-  // Nobody shows the progress.
+function ignoreProgress(): void {
+  // The caller shows no progress.
 }

@@ -1,45 +1,51 @@
-/** The keys to put back, with their old values, in the order in which they are written. */
-import type { CodedError } from "../../base/errors.ts";
+/**
+ * The plan of an undo lists the keys to put back, with their old values, in the order in which they
+ * must be written.
+ *
+ * There may be millions of keys, so a plan does not hold their values, but reads them from its
+ * timeline on demand. Plain keys come first, and are not held at all. Kubernetes objects must be
+ * sorted (`kubernetes/write-order.ts`), so the plan holds an outline of each object.
+ */
 import { latin1FromBytes } from "../../base/binary/text.ts";
+import type { CodedError } from "../../base/errors.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
+import { changeOf, changesIn, mapChangesIn } from "./key-changes.ts";
 import { changesOfNamespace, unreadableVolumes, type Namespace } from "./kubernetes/namespace.ts";
 import { DEFAULT_ROOT, isTerminating, objectKeyOf } from "./kubernetes/objects.ts";
-import { inStages, itemOf } from "./kubernetes/write-order.ts";
+import { pendingObjectOf, sortIntoStages } from "./kubernetes/write-order.ts";
 import {
-  changeOf,
-  changesIn,
-  mapChangesIn,
-  pairAt,
+  keyValueAt,
   type ChangeOutline,
+  type HistoryPosition,
   type KeyChange,
   type KeyState,
-  type Located,
-  type HistoryPosition,
+  type LocatedRequests,
+  type Steps,
   type Timeline,
 } from "./timeline.ts";
 
-/** Which keys to consider. */
+/** Selects the keys that a plan considers. */
 export interface KeyFilter {
-  /** One character per byte; empty for all keys. */
+  /** The prefix of the keys, with one character for each byte. It is empty for all keys. */
   readonly prefix: string;
   /** Whether `prefix` is a whole key, so that longer keys are left out. */
   readonly isWholeKey: boolean;
   readonly namespace: Namespace | undefined;
 }
 
-/** What is missing where the log cannot be replayed. */
+/** Describes the part of the history that a deduced plan lacks: from the backup to the log. */
 export interface Gap {
-  /** The first entry that was read. */
+  /** The first log entry that was read. */
   readonly firstIndex: number;
-  /** The database from before it that was used. */
+  /** The database from before that entry, if one was used. */
   readonly backup: { readonly name: string; readonly revision: number } | undefined;
 }
 
-/** Something that the user should know about a key. */
+/** Something that the user should know about a Kubernetes object. */
 export interface Warning {
   /**
-   * - `terminating`: the old value is a namespace that is being deleted;
-   * - `deleted-volume`: the storage behind a PersistentVolume may be gone;
+   * - `terminating`: the old value is a namespace that is already being deleted.
+   * - `deleted-volume`: the storage behind a PersistentVolume may be gone.
    * - `unreadable-volume`: a volume is left out, because it is not known to which namespace it was
    *   bound.
    */
@@ -47,62 +53,58 @@ export interface Warning {
   readonly key: Uint8Array;
 }
 
-/** Valid as long as its timeline is. */
+/** A plan is valid for as long as its timeline is open. */
 export class Plan {
+  /** The first and the last request that is undone. */
   readonly from: HistoryPosition;
   readonly to: HistoryPosition;
-  /** Why the first request was rejected. */
+  /** The error with which the first request was rejected, if that is known. */
   readonly refusal: CodedError<string> | undefined;
-  /** Whether the requests may have changed keys that are not listed. */
+  /** Whether the requests may also have changed keys that the plan does not list. */
   readonly isIncomplete: boolean;
-  /** Undefined if the log was replayed, so that everything is certain. */
+  /** Set if the plan was deduced. It is undefined for a replayed plan, which is exact. */
   readonly gap: Gap | undefined;
-  /** The last revision of the source; undefined if it is not known. */
+  /** The last revision of the source, or undefined if it is not known. */
   readonly newestRevision: number | undefined;
-  readonly #timeline: Timeline;
-  readonly #located: Located;
-  readonly #filter: KeyFilter;
-  readonly #warnings: Warning[];
-  readonly #objects: readonly (readonly ChangeOutline[])[];
 
-  constructor(timeline: Timeline, located: Located, filter: KeyFilter, gap: Gap | undefined) {
-    this.from = located.from;
-    this.to = located.to;
-    this.refusal = located.refusal;
-    this.isIncomplete = located.isIncomplete;
+  readonly #timeline: Timeline;
+  readonly #steps: Steps;
+  readonly #filter: KeyFilter;
+  readonly #warnings: Warning[] = [];
+  /** The changes of Kubernetes objects, in the stages in which they are written. */
+  readonly #objectStages: readonly (readonly ChangeOutline[])[];
+
+  constructor(
+    timeline: Timeline,
+    requests: LocatedRequests,
+    filter: KeyFilter,
+    gap: Gap | undefined,
+  ) {
+    this.from = requests.from;
+    this.to = requests.to;
+    this.refusal = requests.rejection;
+    this.isIncomplete = requests.isIncomplete;
     this.gap = gap;
-    this.newestRevision = timeline.placeOf(timeline.store.revision).revision;
+    this.newestRevision = timeline.historyPositionOf(timeline.store.revision).revision;
     this.#timeline = timeline;
-    this.#located = located;
+    this.#steps = requests.steps;
     this.#filter = filter;
-    const objects = this.#mapObjects((change) => ({
-      item: itemOf(change),
+
+    // Each old object is read only once, both for the order of the writes and for the warnings.
+    const objects = this.#mapObjectChanges((change) => ({
+      pending: pendingObjectOf(change),
       warning: maybeWarning(change),
     }));
-    this.#objects = inStages(objects.map(({ item }) => item));
-    this.#warnings = objects.flatMap(({ item, warning }) =>
-      warning ? [{ kind: warning, key: item.change.key }] : [],
-    );
-    for (const key of filter.namespace === undefined
-      ? []
-      : unreadableVolumes(timeline, filter.namespace, located.steps)) {
-      this.#warnings.push({ kind: "unreadable-volume", key });
+    this.#objectStages = sortIntoStages(objects.map(({ pending }) => pending));
+
+    for (const { pending, warning } of objects) {
+      if (warning !== undefined) this.#warnings.push({ kind: warning, key: pending.change.key });
     }
-  }
-
-  /**
-   * Whether the cluster confirms that a key is no older than the requests. Where the log was not
-   * replayed, the plan may be wrong about that.
-   */
-  isCreation({ createRevision, version }: KeyValue): boolean {
-    const { revision } = this.#timeline.placeOf(this.#located.steps.first);
-    return revision === undefined ? version === 1 : createRevision >= revision;
-  }
-
-  /** What the source has for a key at its end. */
-  newestStateOf(key: Uint8Array): KeyState {
-    const { store } = this.#timeline;
-    return this.#timeline.stateOf(pairAt(store, key, store.revision));
+    if (filter.namespace !== undefined) {
+      for (const key of unreadableVolumes(timeline, filter.namespace, requests.steps)) {
+        this.#warnings.push({ kind: "unreadable-volume", key });
+      }
+    }
   }
 
   get warnings(): readonly Warning[] {
@@ -110,47 +112,67 @@ export class Plan {
   }
 
   /**
-   * The changes, in stages: the controllers of Kubernetes should have seen one before the next is
-   * written. Each call reads them anew: there may be millions.
+   * Whether a current key-value of the cluster confirms that its key is no older than the requests.
+   * A deduced plan may wrongly take a key for new, so this is checked before the key is deleted.
    */
-  stages(): Iterable<KeyChange>[] {
-    const [first = [], ...others] = this.#objects;
-    return [this.#firstStage(first), ...others.map((objects) => this.#read(objects))];
+  isCreation({ createRevision, version }: KeyValue): boolean {
+    const { revision } = this.#timeline.historyPositionOf(this.#steps.first);
+    return revision === undefined ? version === 1 : createRevision >= revision;
+  }
+
+  /** Returns the state of a key at the end of the source. */
+  newestStateOf(key: Uint8Array): KeyState {
+    const { store } = this.#timeline;
+    return this.#timeline.stateOf(keyValueAt(store, key, store.revision));
   }
 
   /**
-   * The changes of all stages, for a list. The objects of Kubernetes are not read again, and have
-   * no values.
+   * Returns the changes in stages. Kubernetes' controllers should have seen one stage before the
+   * next stage is written. Each call reads the changes from the timeline again.
+   */
+  stages(): Iterable<KeyChange>[] {
+    const [firstStage = [], ...laterStages] = this.#objectStages;
+    return [this.#readFirstStage(firstStage), ...laterStages.map((stage) => this.#read(stage))];
+  }
+
+  /**
+   * Yields the changes of all stages, for a printed list. Kubernetes objects are not read again, so
+   * their changes have no values.
    */
   *outlines(): Generator<ChangeOutline> {
     yield* this.#changesOfPlainKeys();
-    for (const objects of this.#objects) yield* objects;
+    for (const stage of this.#objectStages) yield* stage;
   }
 
-  *#firstStage(objects: readonly ChangeOutline[]): Generator<KeyChange> {
+  *#readFirstStage(objects: readonly ChangeOutline[]): Generator<KeyChange> {
     yield* this.#changesOfPlainKeys();
     yield* this.#read(objects);
   }
 
+  /** Reads the values that belong to outlines. */
+  *#read(outlines: readonly ChangeOutline[]): Generator<KeyChange> {
+    for (const { key, steps } of outlines) yield changeOf(this.#timeline, key, steps);
+  }
+
+  /** Returns the changes of the wanted keys that are not Kubernetes objects. */
   #changesOfPlainKeys(): Iterable<KeyChange> {
-    const { namespace } = this.#filter;
-    const isPlain = (key: Uint8Array): boolean =>
+    if (this.#filter.namespace !== undefined) return [];
+    const isPlainKey = (key: Uint8Array): boolean =>
       this.#isWanted(key) && !hasPrefix(key, DEFAULT_ROOT);
-    return namespace === undefined ? changesIn(this.#timeline, this.#located.steps, isPlain) : [];
+    return changesIn(this.#timeline, this.#steps, isPlainKey);
   }
 
-  *#read(objects: readonly ChangeOutline[]): Generator<KeyChange> {
-    for (const { key, steps } of objects) yield changeOf(this.#timeline, key, steps);
-  }
-
-  #mapObjects<Result extends object>(map: (change: KeyChange) => Result): Result[] {
+  /** Calls `map` for the change of each wanted Kubernetes object, and returns the results. */
+  #mapObjectChanges<Result extends object>(map: (change: KeyChange) => Result): Result[] {
     const { namespace } = this.#filter;
-    const { steps } = this.#located;
-    const isObject = (key: Uint8Array): boolean =>
-      this.#isWanted(key) && hasPrefix(key, DEFAULT_ROOT);
-    if (namespace === undefined) return mapChangesIn(this.#timeline, steps, isObject, map);
+    if (namespace === undefined) {
+      const isObject = (key: Uint8Array): boolean =>
+        this.#isWanted(key) && hasPrefix(key, DEFAULT_ROOT);
+      return mapChangesIn(this.#timeline, this.#steps, isObject, map);
+    }
+
     const results: Result[] = [];
-    for (const change of changesOfNamespace(this.#timeline, namespace, steps)) {
+    for (const change of changesOfNamespace(this.#timeline, namespace, this.#steps)) {
       if (this.#isWanted(change.key)) results.push(map(change));
     }
     return results;
@@ -162,16 +184,17 @@ export class Plan {
   }
 }
 
-function maybeWarning({ key, before, after }: KeyChange): Warning["kind"] | undefined {
-  const resource = objectKeyOf(key)?.resource;
-  if (resource === "namespaces" && isTerminating(before) === true) return "terminating";
-  return resource === "persistentvolumes" && after === "missing" ? "deleted-volume" : undefined;
-}
-
-/** Whether Kubernetes relies on the key's lease to remove it, as it does for Events. */
+/** Whether Kubernetes relies on the key's lease to remove the key, as it does for Events. */
 export function isMeantToExpire(key: Uint8Array): boolean {
   const resource = objectKeyOf(key)?.resource;
   return (resource === "events" || resource === "masterleases") && hasPrefix(key, DEFAULT_ROOT);
+}
+
+function maybeWarning({ key, before, after }: KeyChange): Warning["kind"] | undefined {
+  const resource = objectKeyOf(key)?.resource;
+  if (resource === "namespaces" && isTerminating(before) === true) return "terminating";
+  if (resource === "persistentvolumes" && after === "missing") return "deleted-volume";
+  return undefined;
 }
 
 function hasPrefix(key: Uint8Array, prefix: string): boolean {

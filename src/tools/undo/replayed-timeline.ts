@@ -1,112 +1,134 @@
 /**
- * The exact timeline: the history of a database, continued by a replay of the log. Its steps are
- * the cluster's revisions.
+ * Makes the exact timeline. It starts with a copy of a database, the base, which has the history of
+ * the keys since its last compaction. The log's later entries are then applied to that copy with
+ * the server's own code. So the steps are the cluster's revisions, and no value is in doubt.
  */
 import type { CodedError } from "../../base/errors.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
-import type { Store } from "../../storage/mvcc/store.ts";
+import type { BaseFile } from "../../recovery/replay/base-files.ts";
 import { copyBase } from "../../recovery/replay/base.ts";
+import { describeEnd } from "../../recovery/replay/replay-to.ts";
 import {
   type AppliedEntry,
   replay,
   type ReplayDependencies,
   type ReplayProgress,
+  type ReplayTarget,
 } from "../../recovery/replay/replay.ts";
-import type { BaseFile } from "../../recovery/replay/base-files.ts";
-import { describeEnd } from "../../recovery/replay/replay-to.ts";
 import { StateMachine } from "../../recovery/replay/state-machine.ts";
-import type { KeyState, Located, HistoryPosition, Points, Timeline } from "./timeline.ts";
+import type { Store } from "../../storage/mvcc/store.ts";
+import {
+  FIRST_CHANGE_REVISION,
+  type HistoryPosition,
+  type KeyState,
+  type LocatedRequests,
+  type Points,
+  type Timeline,
+} from "./timeline.ts";
 
-/** An empty database has revision 1, so this is that of the first change. */
-const FIRST_CHANGE = 2;
-
+/** What to replay. At least one of `walDir` and `base` must be given. */
 export interface ReplayedOptions {
-  /** Undefined to use only the history of the base. */
+  /** The directory of the log. If it is undefined, only the history in the base is used. */
   readonly walDir: string | undefined;
-  /** Undefined to begin at entry 1. */
+  /** The database to start from. If it is undefined, the replay begins at entry 1. */
   readonly base: BaseFile | undefined;
-  /** The points that will be located; undefined to keep all history. */
+  /** The requests to locate. If they are undefined, the timeline keeps all available history. */
   readonly points: Points | undefined;
-  /** The newest entry that some database has applied. */
+  /** The newest entry that a database has applied. The entries up to there are committed. */
   readonly committedTo: number;
+  /** The path of the scratch store. The caller removes the file. */
   readonly scratch: string;
   readonly onProgress: (progress: ReplayProgress) => void;
 }
 
-/** Whether a timeline that starts from the base can have the first point. */
-export function precedes(
+/** Whether a base is old enough, so that a replay from it can include the first point. */
+export function isOldEnough(
   { consistentIndex, compactRevision }: BaseFile,
   points: Points | undefined,
 ): boolean {
   if (points === undefined) return true;
   const { from } = points;
-  return "index" in from
-    ? consistentIndex > 0 && consistentIndex < from.index
-    : compactRevision < from.revision;
+
+  // A database does not record which entry has made a revision, so the replay must apply the entry.
+  if ("index" in from) return consistentIndex > 0 && consistentIndex < from.index;
+  return compactRevision < from.revision;
 }
 
 /**
- * Calls `visit` with the timeline, if it has the points.
+ * Makes the timeline, and calls `visit` with it if it contains the points. The timeline is valid
+ * until `visit` has ended.
  *
- * @returns why it does not have them; undefined if `visit` was called
- * @throws ReplayError if the log does not continue the base; errors of a damaged base
+ * @returns undefined if `visit` was called, and otherwise a text that says where the history ends
+ * @throws ReplayError if the log does not continue the base
+ * @throws BoltError, MvccError if the base is damaged
  */
 export async function withReplayedTimeline(
-  d: ReplayDependencies,
+  dependencies: ReplayDependencies,
   options: ReplayedOptions,
-  visit: (timeline: Timeline, located: Located | undefined) => Promise<void>,
+  visit: (timeline: Timeline, located: LocatedRequests | undefined) => Promise<void>,
 ): Promise<string | undefined> {
   const { walDir, base, points, committedTo, scratch, onProgress } = options;
-  const oldest = Math.max(FIRST_CHANGE, (base?.compactRevision ?? 0) + 1);
-  const finder = new PointFinder(
-    points ?? { from: { revision: oldest }, to: "end" },
-    base,
-    committedTo,
-  );
+  const oldestRevision = Math.max(FIRST_CHANGE_REVISION, (base?.compactRevision ?? 0) + 1);
+  const keptPoints: Points = points ?? { from: { revision: oldestRevision }, to: "end" };
+  const finder = new PointFinder(keptPoints, base, committedTo);
+
   let isVisited = false;
-  const onEnd = async (store: Store): Promise<void> => {
+  const visitStore = async (store: Store): Promise<void> => {
     const located = finder.locate(store.revision);
     if (located === undefined) return;
     isVisited = true;
-    await visit(
-      new ReplayedTimeline(store, located.steps.first, finder.indexes, d.memoryLimitBytes?.()),
-      points === undefined ? undefined : located,
-    );
+    const memoryLimit = dependencies.memoryLimitBytes?.();
+    const timeline = new ReplayedTimeline(store, located.steps.first, finder.indexes, memoryLimit);
+    await visit(timeline, points === undefined ? undefined : located);
   };
+
   if (walDir === undefined) {
-    await copyBase(d.disk, base!.path, scratch, (bytesDone, bytesTotal) =>
-      onProgress({ phase: "base", bytesDone, bytesTotal }),
-    );
-    const machine = await StateMachine.open(d, scratch);
-    try {
-      machine.expectReads();
-      await onEnd(machine.tables.store);
-    } finally {
-      await machine.close();
-    }
+    await withCopyOfBase(dependencies, base!, options, visitStore);
     return isVisited ? undefined : `${base!.name} ends with revision ${base!.revision}`;
   }
-  const replayed = await replay(d, {
+
+  const replayed = await replay(dependencies, {
     walDir,
     ...(base === undefined ? {} : { base: base.path }),
     database: scratch,
-    to: points?.from ?? { revision: oldest },
-    continues: true, // the rest of the log shows which keys were changed again
+    to: keptPoints.from,
+    // The rest of the log shows which keys were changed again.
+    continues: true,
     committedTo,
     onEntry: (applied) => finder.onEntry(applied),
-    onEnd,
+    onEnd: visitStore,
     onProgress,
   });
   return isVisited ? undefined : describeEnd(replayed);
 }
 
+/** Opens a scratch copy of the base, without applying any entry, and calls `visit` with its store. */
+async function withCopyOfBase(
+  dependencies: ReplayDependencies,
+  base: BaseFile,
+  { scratch, onProgress }: ReplayedOptions,
+  visit: (store: Store) => Promise<void>,
+): Promise<void> {
+  await copyBase(dependencies.disk, base.path, scratch, (bytesDone, bytesTotal) =>
+    onProgress({ phase: "base", bytesDone, bytesTotal }),
+  );
+  const machine = await StateMachine.open(dependencies, scratch);
+  try {
+    machine.expectReads();
+    await visit(machine.tables.store);
+  } finally {
+    await machine.close();
+  }
+}
+
+/** A timeline whose store has the cluster's own key-values and revisions. */
 class ReplayedTimeline implements Timeline {
   readonly store: Store;
   readonly memoryLimitBytes: number | undefined;
   readonly firstStep: number;
+  /** The index of the entry that has made each step from `firstStep` on, as far as it is known. */
   readonly #indexes: readonly number[];
 
-  /** @param indexes the entries that made the steps from `firstStep` on, as far as they are known */
   constructor(
     store: Store,
     firstStep: number,
@@ -119,76 +141,97 @@ class ReplayedTimeline implements Timeline {
     this.#indexes = indexes;
   }
 
-  stateOf(pair: KeyValue | undefined): KeyState {
-    if (pair === undefined) return "missing";
-    const { value, lease, modRevision } = pair;
+  stateOf(keyValue: KeyValue | undefined): KeyState {
+    if (keyValue === undefined) return "missing";
+    const { value, lease, modRevision } = keyValue;
     return { value, valueBytes: value.length, lease, revision: modRevision, doubt: undefined };
   }
 
-  stateBefore(_key: Uint8Array, _step: number, oldPair: KeyValue | undefined): KeyState {
-    return this.stateOf(oldPair);
+  stateBefore(_key: Uint8Array, _step: number, oldKeyValue: KeyValue | undefined): KeyState {
+    return this.stateOf(oldKeyValue);
   }
 
-  placeOf(step: number): HistoryPosition {
+  historyPositionOf(step: number): HistoryPosition {
     return { index: this.#indexes[step - this.firstStep], revision: step };
   }
 }
 
-/** Notes the revisions of the entries that the points name, and the entries of the revisions. */
+/** Watches a replay, and notes the entries and the revisions that belong to the two points. */
 class PointFinder {
   /**
-   * The entry of each revision between the points. It stays empty unless the first point is an
-   * entry.
+   * The index of the entry that has made each revision between the points. The list stays empty
+   * unless the first point is an index.
    */
   readonly indexes: number[] = [];
   readonly #points: Points;
   readonly #committedTo: number;
-  #first: number | undefined;
-  #last: number | undefined;
+  #appliedIndex: number;
+
+  // These fields are set when the replay passes the first point.
+  #firstStep: number | undefined;
   #from: HistoryPosition | undefined;
+  #rejection: CodedError<string> | undefined;
+
+  // These fields are set when the replay passes the last point.
+  #lastStep: number | undefined;
   #to: HistoryPosition | undefined;
-  #refusal: CodedError<string> | undefined;
-  #index: number;
 
   constructor(points: Points, base: BaseFile | undefined, committedTo: number) {
     this.#points = points;
     this.#committedTo = committedTo;
-    this.#index = base?.consistentIndex ?? 0;
+    this.#appliedIndex = base?.consistentIndex ?? 0;
   }
 
-  onEntry({ entry: { index }, revision, hasChanges, rejection }: AppliedEntry): void {
+  onEntry(applied: AppliedEntry): void {
+    const { entry, revision, hasChanges, rejection } = applied;
+    const { index } = entry;
     const { from, to } = this.#points;
-    this.#index = index;
-    const isAt = (point: Points["from"]): boolean =>
-      "index" in point ? point.index === index : hasChanges && point.revision === revision;
-    if (isAt(from)) {
-      this.#first = hasChanges ? revision : revision + 1;
+    this.#appliedIndex = index;
+
+    if (isAtPoint(applied, from)) {
+      this.#firstStep = hasChanges ? revision : revision + 1;
       this.#from = { index, revision: hasChanges ? revision : undefined };
-      this.#refusal = rejection;
+      this.#rejection = rejection;
     }
-    const isBetweenPoints = this.#first !== undefined && this.#last === undefined;
+
+    const isBetweenPoints = this.#firstStep !== undefined && this.#lastStep === undefined;
     if (isBetweenPoints && hasChanges && "index" in from) this.indexes.push(index);
-    if (to !== "end" && isAt(to)) {
-      this.#last = revision;
+
+    if (to !== "end" && isAtPoint(applied, to)) {
+      this.#lastStep = revision;
       this.#to = { index, revision: hasChanges ? revision : undefined };
     }
   }
 
-  /** Undefined if a point was not passed. */
-  locate(newest: number): Located | undefined {
-    const { from, to } = this.#points;
-    const stored = (point: Points["from"]): number | undefined =>
-      "revision" in point && point.revision <= newest ? point.revision : undefined;
-    const end = this.#index >= this.#committedTo ? newest : undefined;
-    const first = this.#first ?? stored(from);
-    const last = this.#last ?? (to === "end" ? end : stored(to));
+  /**
+   * Returns the requests between the points, or undefined if the store lacks one of the points. A
+   * point that the replay has not passed may still be a revision in the history of the base.
+   */
+  locate(newestRevision: number): LocatedRequests | undefined {
+    const first = this.#firstStep ?? this.#maybeStoredStep(this.#points.from, newestRevision);
+    const last = this.#lastStep ?? this.#maybeStoredStep(this.#points.to, newestRevision);
     if (first === undefined || last === undefined) return undefined;
     return {
       steps: { first, last },
       from: this.#from ?? { index: undefined, revision: first },
       to: this.#to ?? { index: undefined, revision: last },
-      refusal: this.#refusal,
+      rejection: this.#rejection,
       isIncomplete: false,
     };
   }
+
+  /** Returns the step of a point that is a revision or the end, if the store has reached it. */
+  #maybeStoredStep(point: Points["to"], newestRevision: number): number | undefined {
+    if (point === "end") {
+      const hasAllCommittedEntries = this.#appliedIndex >= this.#committedTo;
+      return hasAllCommittedEntries ? newestRevision : undefined;
+    }
+    return "revision" in point && point.revision <= newestRevision ? point.revision : undefined;
+  }
+}
+
+/** Whether an applied entry has the point's index, or has made the point's revision. */
+function isAtPoint({ entry, revision, hasChanges }: AppliedEntry, point: ReplayTarget): boolean {
+  if ("index" in point) return point.index === entry.index;
+  return hasChanges && point.revision === revision;
 }

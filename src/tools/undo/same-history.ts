@@ -1,10 +1,11 @@
 /**
- * Checks that a running cluster is the one whose history a plan was made from.
+ * Checks that a running cluster has the history from which a plan was made, so that the values of
+ * staging never end up in production.
  *
- * The cluster ID does not prove that. It is a hash of the first peer URLs and the token, so staging
- * and production have the same one if both were started with the defaults. But two clusters hardly
- * ever have the same value under the same key at the same revision. So a few keys are read at
- * revisions for which the source knows them.
+ * The cluster ID does not prove that. It is a hash of the initial peer URLs and the token, so two
+ * clusters that were started with the defaults have the same ID. But two clusters hardly ever have
+ * the same value under the same key at the same revision. So a few keys are read from the cluster,
+ * at revisions for which the source knows their state.
  */
 import { equalBytes } from "../../base/binary/bytes.ts";
 import { RangeRequest } from "../../base/proto/generated/etcdserverpb/kv.ts";
@@ -13,32 +14,41 @@ import type { Plan } from "./plan.ts";
 import type { PutBackServer } from "./put-back.ts";
 import type { KeyChange, KeyState } from "./timeline.ts";
 
-/** How many keys of the plan are compared, and if need be, how many of the cluster's other keys. */
+/** This many keys of the plan are compared, and if needed, as many of the cluster's first keys. */
 const SAMPLE_KEYS = 10;
 
 const ALL_KEYS = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 
 export type HistoryVerdict =
+  /** The cluster agrees with the source, or there is nothing that an undo could harm. */
   | { readonly kind: "same" }
   /** The cluster has not reached a revision that the source has. */
   | { readonly kind: "behind"; readonly revision: number }
+  /** The cluster and the source disagree about this key at this revision. */
   | { readonly kind: "different"; readonly key: Uint8Array; readonly revision: number }
-  /** The cluster has compacted what could be compared, and has no key in common with the source. */
+  /** No key could be compared, because of a compaction, later changes or missing permissions. */
   | { readonly kind: "unproven" };
 
 type Source = Pick<Plan, "gap" | "newestRevision" | "stages" | "newestStateOf">;
 type Server = Pick<PutBackServer, "txn">;
 
-/** What the source knows of a key at one revision. */
-interface Fact {
+/** The state that the source has for a key at one revision. */
+interface ExpectedState {
   readonly revision: number;
   readonly state: KeyState;
 }
 
-type Reading = readonly KeyValue[] | "compacted" | "future";
-type Agreement = "agrees" | "differs" | "open";
+/** The key-values of a range, or why the cluster does not have the requested revision. */
+type ReadResult = readonly KeyValue[] | "compacted" | "future";
 
-/** @throws the errors of the server */
+type Agreement = "agrees" | "differs" | "undecided";
+
+/**
+ * Compares a sample of keys in the cluster and in the source. One difference decides against the
+ * cluster. Without a difference, one agreement decides for it.
+ *
+ * @throws the errors of the server
+ */
 export async function compareHistories(server: Server, source: Source): Promise<HistoryVerdict> {
   const changes = Iterator.from(source.stages())
     .flatMap((stage) => stage)
@@ -46,116 +56,131 @@ export async function compareHistories(server: Server, source: Source): Promise<
     .toArray();
   if (changes.length === 0) return { kind: "same" };
 
-  // The keys of the plan come first, because the user may have no permission for any others.
+  // The keys of the plan come first, because the user may have no permission for any other keys.
   let isConfirmed = false;
   for (const change of changes) {
     const { key } = change;
-    for (const { revision, state } of factsAbout(change, source)) {
-      const reading = await read(server, { key, revision });
-      if (reading === "future") return { kind: "behind", revision };
-      const agreement = typeof reading === "string" ? "open" : compareExactly(state, reading[0]);
+    for (const { revision, state } of expectedStatesOf(change, source)) {
+      const result = await readRange(server, { key, revision });
+      if (result === "future") return { kind: "behind", revision };
+      if (result === "compacted") continue;
+
+      const agreement = compareExactState(state, result[0]);
       if (agreement === "differs") return { kind: "different", key, revision };
       if (agreement === "agrees") isConfirmed = true;
     }
   }
-  return isConfirmed ? { kind: "same" } : compareOtherKeys(server, source, changes[0]!.key);
+  if (isConfirmed) return { kind: "same" };
+  return compareFirstKeys(server, source, changes[0]!.key);
 }
 
-/** Compares the cluster's first keys with the end of the source. They survive a compaction. */
-async function compareOtherKeys(
+/**
+ * Compares the cluster's first keys with their states at the end of the source. This works even
+ * after a compaction, for the keys that have not changed since that end.
+ *
+ * @param permittedKey a key that the user may read
+ */
+async function compareFirstKeys(
   server: Server,
   source: Source,
-  ownKey: Uint8Array,
+  permittedKey: Uint8Array,
 ): Promise<HistoryVerdict> {
   const { gap, newestRevision } = source;
-  const isEndCompacted =
-    (await read(server, { key: ownKey, revision: newestRevision ?? 0 })) === "compacted";
-  const revision = isEndCompacted ? 0 : (newestRevision ?? 0);
-  const reading = await read(server, { ...ALL_KEYS, revision, limit: SAMPLE_KEYS }).catch(
-    unlessDenied,
-  );
-  const pairs = typeof reading === "string" ? [] : reading;
 
+  // Read at the source's last revision if the cluster still has it, and otherwise at the current
+  // revision, for which 0 stands.
+  const probe = await readRange(server, { key: permittedKey, revision: newestRevision ?? 0 });
+  const isEndCompacted = probe === "compacted";
+  const revision = isEndCompacted ? 0 : (newestRevision ?? 0);
+  const range = { ...ALL_KEYS, revision, limit: SAMPLE_KEYS };
+  const result = await readRange(server, range).catch(tolerateDenial);
+  const keyValues = typeof result === "string" ? [] : result;
+
+  const compareState = gap === undefined ? compareExactState : compareDeducedState;
   let isConfirmed = false;
-  for (const pair of pairs.filter(
-    ({ modRevision }) => modRevision <= (newestRevision ?? Infinity),
-  )) {
-    const state = source.newestStateOf(pair.key);
-    const agreement = gap === undefined ? compareExactly(state, pair) : compareDeduced(state, pair);
-    if (agreement === "differs") {
-      return { kind: "different", key: pair.key, revision: pair.modRevision };
-    }
+  for (const keyValue of keyValues) {
+    const { key, modRevision } = keyValue;
+    const isNewerThanSource = modRevision > (newestRevision ?? Infinity);
+    if (isNewerThanSource) continue;
+
+    const agreement = compareState(source.newestStateOf(key), keyValue);
+    if (agreement === "differs") return { kind: "different", key, revision: modRevision };
     if (agreement === "agrees") isConfirmed = true;
   }
 
   // The mistake may have deleted every key. A denied read does not show that.
-  const hasNoOtherKeys = reading !== "denied" && pairs.length === 0 && !isEndCompacted;
-  return { kind: isConfirmed || hasNoOtherKeys ? "same" : "unproven" };
+  const hasNoKeys = result !== "denied" && keyValues.length === 0 && !isEndCompacted;
+  return { kind: isConfirmed || hasNoKeys ? "same" : "unproven" };
 }
 
-function factsAbout({ key, before, after, steps }: KeyChange, source: Source): Fact[] {
+/** Lists the revisions at which a key of the plan is read, each with the state in the source. */
+function expectedStatesOf(change: KeyChange, source: Source): ExpectedState[] {
+  const { key, before, after, steps } = change;
   const { gap, newestRevision } = source;
-  const facts: Fact[] = [];
+  const isReplayed = gap === undefined;
+  const states: ExpectedState[] = [];
+
+  // Even if the state is unknown, this read shows whether the cluster has reached the revision.
   if (newestRevision !== undefined) {
-    facts.push({
-      revision: newestRevision,
-      state: gap === undefined ? source.newestStateOf(key) : "unknown",
-    });
+    const state = isReplayed ? source.newestStateOf(key) : "unknown";
+    states.push({ revision: newestRevision, state });
   }
 
-  // The steps of a replay are revisions. A deduced value holds only for the revision that wrote it.
-  if (gap === undefined) {
-    facts.push(
-      { revision: steps.first - 1, state: before },
-      { revision: steps.last, state: after },
-    );
-  } else if (
-    typeof before !== "string" &&
-    before.doubt === undefined &&
-    before.revision !== undefined
-  ) {
-    facts.push({ revision: before.revision, state: before });
+  if (isReplayed) {
+    // The steps of a replay are the cluster's revisions.
+    states.push({ revision: steps.first - 1, state: before });
+    states.push({ revision: steps.last, state: after });
+    return states;
   }
-  return facts;
+
+  // A deduced value can be relied on only at the revision that wrote it.
+  const isCertain = typeof before !== "string" && before.doubt === undefined;
+  if (isCertain && before.revision !== undefined) {
+    states.push({ revision: before.revision, state: before });
+  }
+  return states;
 }
 
-/** That both lack a key proves nothing. */
-function compareExactly(state: KeyState, pair: KeyValue | undefined): Agreement {
-  if (state === "unknown") return "open";
-  if (state === "missing") return pair === undefined ? "open" : "differs";
+/** Compares a state that is certain. If the key is missing on both sides, that proves nothing. */
+function compareExactState(state: KeyState, keyValue: KeyValue | undefined): Agreement {
+  if (state === "unknown") return "undecided";
+  if (state === "missing") return keyValue === undefined ? "undecided" : "differs";
   const isEqual =
-    pair !== undefined &&
-    pair.modRevision === state.revision &&
-    equalBytes(pair.value, state.value);
+    keyValue !== undefined &&
+    keyValue.modRevision === state.revision &&
+    equalBytes(keyValue.value, state.value);
   return isEqual ? "agrees" : "differs";
 }
 
-/** A deduced state may be outdated or lack its revision. It differs only at the same revision. */
-function compareDeduced(state: KeyState, pair: KeyValue): Agreement {
-  if (typeof state === "string") return "open";
-  if (state.revision === pair.modRevision && state.doubt === undefined) {
-    return compareExactly(state, pair);
-  }
-  const mayBeSameRevision = state.revision === undefined || state.revision === pair.modRevision;
-  return mayBeSameRevision && equalBytes(state.value, pair.value) ? "agrees" : "open";
+/**
+ * Compares a deduced state, which may be outdated or lack its revision. So it counts as different
+ * only if it is certain and has the same mod revision as the cluster's key-value.
+ */
+function compareDeducedState(state: KeyState, keyValue: KeyValue): Agreement {
+  if (typeof state === "string") return "undecided";
+  const isSameRevision = state.revision === keyValue.modRevision;
+  if (isSameRevision && state.doubt === undefined) return compareExactState(state, keyValue);
+
+  const mayBeSameRevision = isSameRevision || state.revision === undefined;
+  return mayBeSameRevision && equalBytes(state.value, keyValue.value) ? "agrees" : "undecided";
 }
 
-async function read(server: Server, range: Partial<RangeRequest>): Promise<Reading> {
+async function readRange(server: Server, range: Partial<RangeRequest>): Promise<ReadResult> {
   const request = { $case: "requestRange", value: RangeRequest.create(range) } as const;
   try {
     const { responses } = await server.txn({ compare: [], success: [{ request }], failure: [] });
     const response = responses[0]?.response;
     return response?.$case === "responseRange" ? response.value.kvs : [];
   } catch (error) {
-    const text = error instanceof Error ? error.message : "";
-    if (text.endsWith("has been compacted")) return "compacted";
-    if (text.endsWith("is a future revision")) return "future";
+    const message = error instanceof Error ? error.message : "";
+    if (message.endsWith("has been compacted")) return "compacted";
+    if (message.endsWith("is a future revision")) return "future";
     throw error;
   }
 }
 
-/** A user needs permissions only for the keys of the plan. */
-function unlessDenied(error: unknown): "denied" {
+/** Turns a denied read into a result, since a user needs permissions only for the plan's keys. */
+function tolerateDenial(error: unknown): "denied" {
   if (error instanceof Error && error.message.endsWith("permission denied")) return "denied";
   throw error;
 }

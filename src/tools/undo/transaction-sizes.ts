@@ -1,37 +1,39 @@
 /**
- * Divides the writes of an undo into transactions that a server accepts. The plan counts them by
- * the same rule.
+ * Divides the writes of an undo into transactions that a server accepts. The printed plan uses the
+ * same class to predict the number of transactions.
  */
 import { kibibytes } from "../../base/units.ts";
 
-/** Below etcd's default limit of 128 operations in a transaction, which counts nested ones. */
+/** Stays below etcd's default limit of 128 operations, which includes nested operations. */
 const KEYS_MAX = 100;
-/** Below etcd's default limit of 1.5 MiB for a request. A larger value is sent alone. */
+/** Stays below etcd's default limit of 1.5 MiB for a request. A larger value is sent alone. */
 const BYTES_MAX = kibibytes(1024);
-/** A key is sent twice, with the fields around it. */
+/** An estimate for the protobuf fields around the key and the value of one write. */
 const OVERHEAD_BYTES = 64;
 
 export class TransactionSizes {
   #keysMax = KEYS_MAX;
-  #keys = 0;
-  #bytes = 0;
+  /** The number of keys in the current transaction, and their estimated size. */
+  #keyCount = 0;
+  #byteCount = 0;
 
   /** Counts a write, and returns whether it is the first of its transaction. */
   beginsNext(keyBytes: number, valueBytes: number): boolean {
+    // The key is sent twice: in the compare, and in the write.
     const size = 2 * keyBytes + valueBytes + OVERHEAD_BYTES;
-    if (this.#keys >= this.#keysMax || this.#bytes + size > BYTES_MAX) this.end();
-    this.#keys++;
-    this.#bytes += size;
-    return this.#keys === 1;
+    if (this.#keyCount >= this.#keysMax || this.#byteCount + size > BYTES_MAX) this.end();
+    this.#keyCount++;
+    this.#byteCount += size;
+    return this.#keyCount === 1;
   }
 
   /** Ends the current transaction. */
   end(): void {
-    this.#keys = 0;
-    this.#bytes = 0;
+    this.#keyCount = 0;
+    this.#byteCount = 0;
   }
 
-  /** For a server with lower limits. */
+  /** Lowers the number of keys per transaction, after a server has rejected a larger number. */
   limitKeys(keysMax: number): void {
     this.#keysMax = Math.min(this.#keysMax, keysMax);
   }

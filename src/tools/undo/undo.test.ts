@@ -11,7 +11,8 @@ import { Store } from "../../storage/mvcc/store.ts";
 import { op, txnRequest } from "../../storage/mvcc/test-support/requests.ts";
 import type { PutBackServer } from "./put-back.ts";
 import { BACKUP, UndoFixture, type Selection } from "./test-support/fixture.ts";
-import { outlineOf, type Points } from "./timeline.ts";
+import { outlineOf } from "./key-changes.ts";
+import type { Points } from "./timeline.ts";
 
 const only = (point: Points["from"]): Selection => ({ points: { from: point, to: point } });
 const since = (revision: number): Selection => ({ points: { from: { revision }, to: "end" } });

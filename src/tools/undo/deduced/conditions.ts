@@ -1,62 +1,94 @@
 /**
- * The likely way through a request. A condition that can be true is presumed to be true: clients
- * compare with what they have just read.
+ * Chooses the branches that a transaction has most likely taken. A compare that can be true is
+ * presumed to be true, because clients compare with what they have just read.
  */
+import { equalBytes } from "../../../base/binary/bytes.ts";
 import type { Compare, RequestOp } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import { type KeyRequest, pathOf, type Write } from "../../../base/proto/txn-walk.ts";
-import { evaluate, type KeyFacts } from "../../../recovery/inference/compares.ts";
+import { evaluate, type KeyFacts, requiredBy } from "../../../recovery/inference/compares.ts";
 
-/** Without `isCertain`, these are only the most likely facts. */
+/** Facts about a key. Unless `isCertain` is set, they are only the most likely facts. */
 export type LikelyFacts = KeyFacts & { readonly isCertain: boolean };
 
-/** A write, or the revocation of a lease. */
-export type Action = Write | { readonly ID: bigint };
+/** A put, the deletion of a range, or the revocation of the lease `ID`. */
+export type KeyAction = Write | { readonly ID: bigint };
 
-/** The way through a request. */
+/** The path through the branches of a request, including those of nested transactions. */
 export interface LikelyPath {
-  readonly writes: readonly Action[];
+  readonly writes: readonly KeyAction[];
+  /** Whether the path reads at a given revision, which can make the whole request fail. */
   readonly readsAtRevision: boolean;
-  /** The conditions that were met on it. */
-  readonly met: readonly Compare[];
+  /** The compares that hold if the request has taken this path. */
+  readonly metCompares: readonly Compare[];
+  /** Whether facts that are certain have decided every branch. */
   readonly isCertain: boolean;
 }
 
-/** @param isInverted takes the less likely branch of the outermost transaction */
+/** The numbers that a key had before a request, as far as the request's compares name them. */
+export type ComparedNumbers = Partial<Record<"modRevision" | "createRevision" | "version", number>>;
+
+/**
+ * Returns the most likely path through a request.
+ *
+ * @param isInverted whether the outermost transaction takes its less likely branch instead
+ */
 export function likelyPath(
   request: KeyRequest,
   factsOf: (key: Uint8Array) => LikelyFacts,
   isInverted = false,
 ): LikelyPath {
-  const met: Compare[] = [];
+  const metCompares: Compare[] = [];
   let isCertain = !isInverted;
+
   const { writes, readsAtRevision } = pathOf(request, (txn) => {
     const facts = txn.compare.map(({ key }) => factsOf(key));
-    const likely = txn.compare.map((compare, at) => evaluate(compare, () => facts[at]!));
-    const certain = likely.map((truth, at) => (facts[at]!.isCertain ? truth : undefined));
-    isCertain &&= certain.includes(false) || !certain.includes(undefined);
-    const succeeds = likely.includes(false) === (isInverted && txn === request.txn);
-    if (succeeds) met.push(...txn.compare);
+    const likelyTruths = txn.compare.map((compare, i) => evaluate(compare, () => facts[i]!));
+    const certainTruths = likelyTruths.map((truth, i) => (facts[i]!.isCertain ? truth : undefined));
+    const isDecided = certainTruths.includes(false) || !certainTruths.includes(undefined);
+    if (!isDecided) isCertain = false;
+
+    const likelySucceeds = !likelyTruths.includes(false);
+    const succeeds = isInverted && txn === request.txn ? !likelySucceeds : likelySucceeds;
+    if (succeeds) metCompares.push(...txn.compare);
     return succeeds;
   });
+
   return {
-    writes: request.leaseRevoke ? [request.leaseRevoke] : writes,
+    writes: request.leaseRevoke === undefined ? writes : [request.leaseRevoke],
     readsAtRevision,
-    met,
+    metCompares,
     isCertain,
   };
 }
 
 /**
- * The number of branches with writes of their own. If it is 1, a request that changed a key took
- * that branch.
+ * Counts the branches that have writes of their own. A request that is no transaction counts as one
+ * such branch. If the count is 1, a request that has changed a key must have taken that branch.
  */
-export function writingBranches({ txn }: KeyRequest): number {
-  const isWrite = ({ request }: RequestOp): boolean =>
-    request?.$case === "requestPut" || request?.$case === "requestDeleteRange";
-  let count = txn === undefined ? 1 : 0;
+export function countWritingBranches({ txn }: KeyRequest): number {
+  if (txn === undefined) return 1;
+  let count = 0;
   pathOf({ txn }, ({ success, failure }) => {
-    count += Number(success.some(isWrite)) + Number(failure.some(isWrite));
+    if (success.some(isWrite)) count++;
+    if (failure.some(isWrite)) count++;
+    // An undecided transaction makes the walk enter both branches.
     return undefined;
   });
   return count;
+}
+
+/** Returns the numbers that a key must have had for the compares of a path to hold. */
+export function comparedNumbersOf({ metCompares }: LikelyPath, key: Uint8Array): ComparedNumbers {
+  const numbers: ComparedNumbers = {};
+  for (const compare of metCompares) {
+    const required = requiredBy(compare);
+    if (required !== undefined && equalBytes(key, compare.key)) {
+      numbers[required.field] = required.value;
+    }
+  }
+  return numbers;
+}
+
+function isWrite({ request }: RequestOp): boolean {
+  return request?.$case === "requestPut" || request?.$case === "requestDeleteRange";
 }

@@ -1,11 +1,12 @@
 /**
- * What databases add to a log without its beginning: the keys from before it, and the revisions of
- * some of its entries.
+ * Takes from databases what a log without its beginning lacks. They supply the versions of keys
+ * from before the log, which are called seeds, and the revisions of some entries.
  */
 import { equalBytes } from "../../../base/binary/bytes.ts";
+import { latin1FromBytes } from "../../../base/binary/text.ts";
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.ts";
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
-import { latin1FromBytes, utf8FromText } from "../../../base/binary/text.ts";
+import type { BaseFile } from "../../../recovery/replay/base-files.ts";
 import {
   type FileDependencies,
   tableOf,
@@ -13,113 +14,140 @@ import {
 } from "../../../storage/data-directory/database-file.ts";
 import { BUCKETS } from "../../../storage/mvcc/backend/backend.ts";
 import { isTombstoneKey, mainOf } from "../../../storage/mvcc/revisions/revision.ts";
-import type { BaseFile } from "../../../recovery/replay/base-files.ts";
-import { pairAt, type Doubt, type Steps } from "../timeline.ts";
+import { keyValueAt, type Doubt, type Steps } from "../timeline.ts";
+import { containsKey } from "./key-ranges.ts";
 import {
-  MISSING,
-  recordOf,
+  decodeRecord,
+  MISSING_RECORD,
   type KeyRecord,
   type KnownKeys,
   type StoredRecord,
 } from "./known-keys.ts";
 import type { LogPass } from "./log-pass.ts";
 import type { RevisionBounds } from "./revision-bounds.ts";
-import { hasKey } from "./spans.ts";
 
-interface Row {
+const BATCH_ROWS = 256;
+const ALL_KEYS = { key: "\0", end: "" };
+
+/** A row of a database's `key` bucket: one version of a key, or its deletion. */
+interface DatabaseRow {
   readonly revision: number;
-  readonly deleted: boolean;
-  readonly pair: KeyValue;
+  readonly isTombstone: boolean;
+  readonly keyValue: KeyValue;
 }
 
 export interface SeedOptions {
-  /** A database that has applied a part of the log, or ends where it begins. */
+  /** A database that has applied a part of the log, or that ends where the log begins. */
   readonly database: BaseFile | undefined;
-  /** One that ends earlier. */
+  /** A database that ends earlier, so that its values may be outdated. */
   readonly backup: BaseFile | undefined;
-  /** A pass without seeds: it has the keys that the log changes. */
-  readonly unseeded: LogPass;
+  /** A finished pass without seeds, which shows the keys that the log itself changes. */
+  readonly unseededPass: LogPass;
   readonly bounds: RevisionBounds;
 }
 
-/** The steps from before the log. */
+/** Describes the steps from before the log. */
 export interface Seeds {
-  /** By step, from 2 on: the highest revision up to it. */
+  /** For each seeded row, the highest revision up to it. The first element belongs to step 2. */
   readonly revisions: readonly number[];
-  /** The last steps: deletions between the backup and the log, whose revisions are not known. */
+  /** The steps after these rows: deletions between the backup and the log, at unknown revisions. */
   readonly deletions: Steps;
 }
 
-const ROWS_AT_ONCE = 256;
-const ALL_KEYS = { key: "\0", end: "" };
-
-/** Writes what is known of the keys before the first entry. */
-export async function seed(
-  d: FileDependencies,
+/** Writes into an empty `keys` what is known about the keys before the log's first entry. */
+export async function writeSeeds(
+  dependencies: FileDependencies,
   keys: KnownKeys,
   options: SeedOptions,
 ): Promise<Seeds> {
   const { database, backup, bounds } = options;
   const revisions: number[] = [];
-  const add = (row: Row, doubt: Doubt | undefined): Promise<void> | undefined => {
+  const addSeed = (row: DatabaseRow, doubt: Doubt | undefined): Promise<void> | undefined => {
     revisions.push(Math.max(row.revision, revisions.at(-1) ?? 0));
-    return keys.set(row.pair.key, recordOfRow(row, doubt));
+    return keys.set(row.keyValue.key, recordOfRow(row, doubt));
   };
-  if (backup !== undefined) await visitRows(d, backup.path, Infinity, (row) => add(row, "backup"));
+
+  // 1. Add all rows of the backup. They are in doubt, because entries after them are missing.
+  if (backup !== undefined) {
+    await visitRows(dependencies, backup.path, Infinity, (row) => addSeed(row, "backup"));
+  }
+
+  // 2. Add the rows of the database that are older than the log.
   if (database !== undefined) {
-    await visitRows(d, database.path, bounds.high(0), (row) =>
-      mayBeOfLog(row, keys, options) ? undefined : add(row, undefined),
+    await visitRows(dependencies, database.path, bounds.high(0), (row) =>
+      mayBeFromLog(row, keys, options) ? undefined : addSeed(row, undefined),
     );
   }
-  const first = keys.store.revision + 1;
-  for (const record of backup === undefined || database === undefined
-    ? []
-    : keys.within(ALL_KEYS)) {
-    if (record.exists && record.doubt === "backup" && wasDeleted(record, options)) {
-      await keys.set(record.key, MISSING);
+
+  // 3. Add a deletion for each key that has vanished between the backup and the log.
+  const firstDeletionStep = keys.store.revision + 1;
+  if (backup !== undefined && database !== undefined) {
+    for (const record of keys.within(ALL_KEYS)) {
+      const isOnlyInBackup = record.exists && record.doubt === "backup";
+      if (isOnlyInBackup && wasDeletedBeforeLog(record, options)) {
+        await keys.set(record.key, MISSING_RECORD);
+      }
     }
   }
-  return { revisions, deletions: { first, last: keys.store.revision } };
+  return { revisions, deletions: { first: firstDeletionStep, last: keys.store.revision } };
 }
 
-/** For a key that the backup has and the database has not: whether that happened before the log. */
-function wasDeleted({ key, lease }: StoredRecord, { unseeded, bounds }: SeedOptions): boolean {
-  if (unseeded.deleted.has(latin1FromBytes(key)) || unseeded.hasRevoked(lease)) return false;
-  const step = unseeded.keys.get(key)?.firstStep;
-  if (step === undefined) return true;
-  const isCreation = recordOf(pairAt(unseeded.keys.store, key, step)!).previous === "missing";
-  return isCreation && bounds.hasChanged(unseeded.positionOf(step)) === true;
+/**
+ * Decides about a key that the backup has, but the database's rows from before the log do not. The
+ * key was deleted before the log, unless an entry of the log may have deleted or overwritten it.
+ */
+function wasDeletedBeforeLog(
+  { key, lease }: StoredRecord,
+  { unseededPass: pass, bounds }: SeedOptions,
+): boolean {
+  if (pass.deletedRanges.has(latin1FromBytes(key)) || pass.hasRevoked(lease)) return false;
+
+  const firstStep = pass.keys.get(key)?.firstStep;
+  if (firstStep === undefined) return true;
+
+  // If the key's first change in the log has created it, the key was missing before.
+  const firstRecord = decodeRecord(keyValueAt(pass.keys.store, key, firstStep)!);
+  const isCreation = firstRecord.previous === "missing";
+  return isCreation && bounds.hasChanged(pass.positionOf(firstStep)) === true;
 }
 
-/** Near the beginning of the log, the revision of a row may not show on which side it is. */
-function mayBeOfLog(
-  { revision, deleted, pair }: Row,
+/**
+ * Whether an entry of the log may have made a row, so that the row must not become a seed. The
+ * revision at which the log begins is known only within bounds, so the row's revision may not
+ * tell.
+ */
+function mayBeFromLog(
+  { revision, isTombstone, keyValue: { key } }: DatabaseRow,
   keys: KnownKeys,
-  { unseeded, bounds }: SeedOptions,
+  { unseededPass: pass, bounds }: SeedOptions,
 ): boolean {
   if (revision <= bounds.low(0)) return false;
-  const isEarly = (position: number): boolean => bounds.low(position) <= revision;
-  const changed = unseeded.keys.get(pair.key);
-  if (changed !== undefined && isEarly(unseeded.positionOf(changed.firstStep))) return true;
-  if (!deleted) return false;
-  const isRevoked = unseeded.hasRevoked(keys.get(pair.key)?.lease ?? 0n);
-  const key = latin1FromBytes(pair.key);
-  return unseeded.blindDeletions.some(
-    ({ position, span }) =>
-      isEarly(position) && (span === undefined ? isRevoked : hasKey(span, key)),
-  );
+  const isEarlyEnough = (position: number): boolean => bounds.low(position) <= revision;
+
+  const record = pass.keys.get(key);
+  if (record !== undefined && isEarlyEnough(pass.positionOf(record.firstStep))) return true;
+  if (!isTombstone) return false;
+
+  // The deletion of a range or of a lease leaves no record for a key that the pass did not know.
+  const isLeaseRevoked = pass.hasRevoked(keys.get(key)?.lease ?? 0n);
+  const keyText = latin1FromBytes(key);
+  return pass.blindDeletions.some(({ position, range }) => {
+    if (!isEarlyEnough(position)) return false;
+    return range === undefined ? isLeaseRevoked : containsKey(range, keyText);
+  });
 }
 
-function recordOfRow({ revision, deleted, pair }: Row, doubt: Doubt | undefined): KeyRecord {
-  if (deleted) return { ...MISSING, revision, doubt, isChained: true };
-  const { value, lease, version, createRevision } = pair;
-  const previous = version === 1 ? "missing" : undefined;
+function recordOfRow(row: DatabaseRow, doubt: Doubt | undefined): KeyRecord {
+  const { revision, isTombstone, keyValue } = row;
+  if (isTombstone) return { ...MISSING_RECORD, revision, doubt, isChained: true };
+
+  const { value, lease, version, createRevision } = keyValue;
   return {
     exists: true,
     value,
     lease,
     doubt,
-    previous,
+    previous: version === 1 ? "missing" : undefined,
     revision,
     revisionAbove: 0,
     isChained: true,
@@ -129,83 +157,81 @@ function recordOfRow({ revision, deleted, pair }: Row, doubt: Doubt | undefined)
 }
 
 /**
- * Finds the entries that made the rows of a database. The pass must be at its consistent index.
+ * Compares the rows of a database with the newest record of each key. If a row has the value that
+ * an entry wrote, the row's revision becomes an anchor for that entry. The pass must have stopped
+ * at the database's consistent index.
  *
- * @returns the first steps of keys that the log has created, where the requests do not show that
+ * @returns the steps that have created their keys, where the requests alone do not show that
  */
-export async function matchRows(
-  d: FileDependencies,
+export async function matchDatabaseRows(
+  dependencies: FileDependencies,
   database: BaseFile,
   pass: LogPass,
 ): Promise<Set<number>> {
-  const creations = new Set<number>();
-  await visitRows(d, database.path, Infinity, ({ revision, deleted, pair }) => {
-    const record = pass.keys.get(pair.key);
-    const position = record === undefined ? 0 : pass.positionOf(record.step);
-    if (record === undefined || position === 0) return undefined;
-    if (
-      deleted ? record.exists : record.value === undefined || !equalBytes(record.value, pair.value)
-    ) {
-      return undefined;
-    }
-    if (deleted && !hasFoundKey(record, pass.keys)) return undefined;
-    pass.evidence.addAnchor(position, revision, "row"); // a newer row of the key replaces it
-    if (!deleted && record.version === 0 && pair.version === record.count) {
-      creations.add(record.firstStep);
-    }
-    return undefined;
+  const creationSteps = new Set<number>();
+  await visitRows(dependencies, database.path, Infinity, (row): undefined => {
+    const record = pass.keys.get(row.keyValue.key);
+    if (record === undefined) return;
+    const position = pass.positionOf(record.step);
+    if (position === 0 || !isRowOfRecord(row, record, pass.keys)) return;
+
+    // If a newer row of the key matches too, its anchor replaces this anchor.
+    pass.evidence.addAnchor(position, row.revision, "row");
+
+    // If the key has had as many versions as it has records, its first record has created it.
+    const hasRecordForEachVersion = !row.isTombstone && row.keyValue.version === record.recordCount;
+    if (hasRecordForEachVersion && record.version === 0) creationSteps.add(record.firstStep);
   });
-  return creations;
+  return creationSteps;
+}
+
+/** Whether a row of the database shows the change that a record describes. */
+function isRowOfRecord(row: DatabaseRow, record: StoredRecord, keys: KnownKeys): boolean {
+  if (row.isTombstone) return !record.exists && hasFoundKey(record, keys);
+  return record.value !== undefined && equalBytes(record.value, row.keyValue.value);
 }
 
 /**
- * All deletions of a key look alike, so a row belongs to one only if that cannot have come after
- * another, which the log does not show.
+ * Whether the deletion in a record is known to have found its key. All tombstones of a key look
+ * alike. So otherwise the tombstone may belong to an earlier deletion, which the log does not
+ * show.
  */
 function hasFoundKey({ key, step, isChained }: StoredRecord, { store }: KnownKeys): boolean {
-  const before = pairAt(store, key, step - 1);
-  return isChained || (before !== undefined && recordOf(before).doubt === undefined);
+  const before = keyValueAt(store, key, step - 1);
+  return isChained || (before !== undefined && decodeRecord(before).doubt === undefined);
 }
 
-/** What the passes need to know about the cluster. */
-export function readCluster(
-  d: FileDependencies,
-  path: string,
-): Promise<{ hasAuth: boolean; isSingle: boolean }> {
-  return withDatabaseFile(d, path, (read) => {
-    const table = tableOf(read);
-    const hasAuth = table.get(BUCKETS.auth, utf8FromText("authEnabled"))?.[0] === 1;
-    return { hasAuth, isSingle: table.keys(BUCKETS.members).length === 1 };
-  });
-}
-
-/** Visits the rows up to a revision, oldest first, and waits for a promise that `visit` returns. */
+/** Visits the rows up to a revision, oldest first. If `visit` returns a promise, it is awaited. */
 function visitRows(
-  d: FileDependencies,
+  dependencies: FileDependencies,
   path: string,
   revisionMax: number,
-  visit: (row: Row) => Promise<void> | undefined,
+  visit: (row: DatabaseRow) => Promise<void> | undefined,
 ): Promise<void> {
-  return withDatabaseFile(d, path, async (read) => {
+  return withDatabaseFile(dependencies, path, async (read) => {
     const table = tableOf(read);
-    let from: Uint8Array | undefined = new Uint8Array(0);
-    while (from !== undefined) {
-      const rows: Row[] = [];
-      let next: Uint8Array | undefined;
-      table.forEach(BUCKETS.key, from, undefined, (name, value) => {
-        if (mainOf(name) > revisionMax) return false;
-        if (rows.length === ROWS_AT_ONCE) next = name.slice();
-        else if (value.length > 0) {
-          rows.push({
-            revision: mainOf(name),
-            deleted: isTombstoneKey(name),
-            pair: decodeKeyValue(value.slice()),
-          });
+
+    // `forEach` cannot wait for a promise, so the rows are collected in batches.
+    let batchStart: Uint8Array | undefined = new Uint8Array(0);
+    while (batchStart !== undefined) {
+      const rows: DatabaseRow[] = [];
+      let nextBatchStart: Uint8Array | undefined;
+      table.forEach(BUCKETS.key, batchStart, undefined, (rowKey, value) => {
+        const revision = mainOf(rowKey);
+        if (revision > revisionMax) return false;
+        if (rows.length === BATCH_ROWS) {
+          nextBatchStart = rowKey.slice();
+          return false;
         }
-        return next === undefined;
+        if (value.length > 0) {
+          const keyValue = decodeKeyValue(value.slice());
+          rows.push({ revision, isTombstone: isTombstoneKey(rowKey), keyValue });
+        }
+        return true;
       });
+
       for (const row of rows) await visit(row);
-      from = next;
+      batchStart = nextBatchStart;
     }
   });
 }

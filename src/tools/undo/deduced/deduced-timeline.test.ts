@@ -8,7 +8,7 @@ import { SeededRandom } from "../../../base/test-support/seeded-random.ts";
 import { textOf } from "../../../server/member/test-support/fixture.ts";
 import { op, txnRequest } from "../../../storage/mvcc/test-support/requests.ts";
 import { BACKUP, UndoFixture } from "../test-support/fixture.ts";
-import { changesIn } from "../timeline.ts";
+import { changesIn } from "../key-changes.ts";
 
 const SEEDS = process.env["WALNUT_CASES"] === "all" ? 300 : 10;
 const KEYS = ["a", "b", "c", "d", "e", "f", "g", "h"];

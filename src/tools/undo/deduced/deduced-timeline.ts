@@ -1,329 +1,224 @@
 /**
- * The timeline of a log that cannot be replayed, because its beginning is purged and the history of
- * `db` is compacted.
+ * Presents the last pass of a deduction (`deduce.ts`) as a timeline.
  *
- * The requests in the log still have the values. A first pass follows them without knowing any key,
- * and counts revisions back from `db`. Further passes begin with the older keys that `db` and a
- * backup have, and use the revisions to decide conditions that were open.
+ * Its store has records (`known-keys.ts`) instead of the cluster's values, and each record has a
+ * step of its own. The steps come in this order:
+ *
+ * 1. the rows of the backup, and then the rows of the database from before the log;
+ * 2. the deletions between the backup and the log, whose revisions are not known;
+ * 3. the changes that the entries of the log have made.
  */
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
-import type { Store } from "../../../storage/mvcc/store.ts";
+import type { BaseFile } from "../../../recovery/replay/base-files.ts";
 import { ReplayError } from "../../../recovery/replay/errors.ts";
-import type { ReplayDependencies, ReplayProgress } from "../../../recovery/replay/replay.ts";
-import { lastAppliedIndex, type BaseFile } from "../../../recovery/replay/base-files.ts";
+import type { ReplayTarget } from "../../../recovery/replay/replay.ts";
+import type { Store } from "../../../storage/mvcc/store.ts";
 import {
-  pairAt,
-  type KeyState,
-  type Located,
+  FIRST_CHANGE_REVISION,
+  keyValueAt,
   type HistoryPosition,
+  type KeyState,
+  type LocatedRequests,
   type Points,
   type Steps,
   type Timeline,
 } from "../timeline.ts";
-import { matchRows, readCluster, seed, type Seeds } from "./databases.ts";
-import { KnownKeys, recordOf } from "./known-keys.ts";
-import { LogPass, type PassOptions } from "./log-pass.ts";
-import { requestsOf, stretchesOf, type Stretch } from "./log-stretch.ts";
-import { Evidence, type RevisionBounds } from "./revision-bounds.ts";
-import { overlapsPrefix } from "./spans.ts";
+import type { Seeds } from "./databases.ts";
+import { overlapsPrefix } from "./key-ranges.ts";
+import { decodeRecord } from "./known-keys.ts";
+import type { LogPass } from "./log-pass.ts";
+import { indexAt, positionIn, type Stretch } from "./log-stretch.ts";
+import type { RevisionBounds } from "./revision-bounds.ts";
+import type { DeductionSources } from "./sources.ts";
 
-/** Passes after the first one. They end earlier when one finds no further revision. */
-const SEEDED_PASSES_MAX = 3;
-
-export interface DeducedOptions {
-  /** Undefined to compare only the newest database with a backup. */
-  readonly walDir: string | undefined;
-  readonly databases: readonly BaseFile[];
-  /** An entry that the timeline should have, if the log has gaps; by default the last one. */
-  readonly index: number | undefined;
-  /** Two paths for scratch files. The caller removes them. */
-  readonly scratch: readonly [string, string];
-  readonly onProgress: (progress: ReplayProgress) => void;
-}
-
-/** The entries that are followed, and the databases that go with them. */
-interface Material {
-  readonly stretch: Stretch;
-  /**
-   * The databases that end within the stretch, oldest first: that one has the most keys from before
-   * it.
-   */
-  readonly within: readonly BaseFile[];
-  readonly backup: BaseFile | undefined;
-  readonly committedTo: number;
-  readonly hasAuth: boolean;
-}
-
-interface Followed {
+/** A finished pass through the log, and what follows from it. */
+export interface PassResult {
   readonly pass: LogPass;
-  readonly creations: ReadonlySet<number>;
+  /** The steps that have created their keys, where only the database shows that. */
+  readonly creationSteps: ReadonlySet<number>;
   readonly bounds: RevisionBounds;
-}
-
-/**
- * Calls `visit` with the timeline, unless the log has no entries. @throws WalError `WAL_NOT_FOUND`;
- * errors of a damaged database
- */
-export async function withDeducedTimeline(
-  d: ReplayDependencies,
-  options: DeducedOptions,
-  visit: (timeline: DeducedTimeline) => Promise<void>,
-): Promise<void> {
-  const material = await findMaterial(d, options);
-  if (material === undefined) return;
-  const { stretch, within, backup } = material;
-  const firstKeys = await KnownKeys.create(d, options.scratch[0]);
-  try {
-    const unbounded = new Evidence(stretch.last - stretch.first + 1).solve();
-    const unseeded = await follow(d, options, material, firstKeys, {
-      bounds: unbounded,
-      completeAfter: Infinity,
-      floor: 1,
-    });
-    for (let { bounds } = unseeded, count = 1; ; count++) {
-      const keys = await KnownKeys.create(d, options.scratch[1]);
-      try {
-        const seeds = await seed(d, keys, {
-          database: within[0],
-          backup,
-          unseeded: unseeded.pass,
-          bounds,
-        });
-        const known = {
-          bounds,
-          completeAfter: completeAfter(material, bounds),
-          floor: seeds.revisions.at(-1) ?? 1,
-        };
-        const followed = await follow(d, options, material, keys, known);
-        if (count === SEEDED_PASSES_MAX || !followed.bounds.isBetterThan(bounds)) {
-          await visit(new DeducedTimeline(material, seeds, followed, d.memoryLimitBytes?.()));
-          return;
-        }
-        bounds = followed.bounds;
-      } finally {
-        await keys.close();
-      }
-    }
-  } finally {
-    await firstKeys.close();
-  }
-}
-
-async function findMaterial(
-  d: ReplayDependencies,
-  options: DeducedOptions,
-): Promise<Material | undefined> {
-  const { index = Infinity } = options;
-  const databases = options.databases.toSorted((a, b) => a.revision - b.revision);
-  const newest = databases.at(-1);
-  const applied = newest?.consistentIndex ?? 0;
-  const stretches =
-    options.walDir === undefined
-      ? [{ first: applied + 1, last: applied }]
-      : await stretchesOf(d, options.walDir);
-  const stretch = stretches.find(({ last }) => index <= last) ?? stretches.at(-1);
-  if (stretch === undefined) return undefined;
-  const within = databases.filter(
-    ({ consistentIndex: at }) => at > 0 && at >= stretch.first - 1 && at <= stretch.last,
-  );
-  const backup = databases.findLast(
-    (file) =>
-      file.consistentIndex < stretch.first - 1 &&
-      file.revision <= (within[0]?.revision ?? Infinity),
-  );
-  const cluster = newest === undefined ? undefined : await readCluster(d, newest.path);
-  // In a cluster of one member an entry is committed when it is durable.
-  const committedTo = cluster?.isSingle === true ? Infinity : lastAppliedIndex(databases);
-  return { stretch, within, backup, committedTo, hasAuth: cluster?.hasAuth ?? false };
-}
-
-/** The position after which the oldest database has every key that existed: that of its compaction. */
-function completeAfter({ within: [database], stretch }: Material, bounds: RevisionBounds): number {
-  if (database === undefined) return Infinity;
-  const { last } = bounds.makersOf(database.compactRevision);
-  return last < 0 ? database.consistentIndex - stretch.first + 1 : last;
-}
-
-async function follow(
-  d: ReplayDependencies,
-  { walDir, onProgress }: DeducedOptions,
-  { stretch, within, committedTo, hasAuth }: Material,
-  keys: KnownKeys,
-  { floor, ...known }: Pick<PassOptions, "bounds" | "completeAfter"> & { readonly floor: number },
-): Promise<Followed> {
-  const pass = new LogPass(keys, { entries: stretch.last - stretch.first + 1, hasAuth, ...known });
-  const positionOf = ({ consistentIndex }: BaseFile): number => consistentIndex - stretch.first + 1;
-  const matchAt = within[0] === undefined ? -1 : positionOf(within[0]);
-  let creations = new Set<number>();
-  const showProgress = (bytesDone: number, bytesTotal: number): void =>
-    onProgress({ phase: "log", bytesDone, bytesTotal });
-  const batches =
-    walDir === undefined
-      ? []
-      : requestsOf(d, { walDir, stretch, committedTo, onProgress: showProgress });
-  for await (const requests of batches) {
-    for (const request of requests) {
-      await pass.follow(request);
-      if (pass.position === matchAt) creations = await matchRows(d, within[0]!, pass);
-    }
-  }
-  for (const database of within) {
-    pass.evidence.addAnchor(positionOf(database), database.revision, "database");
-  }
-  return { pass, creations, bounds: pass.evidence.solve(floor) };
 }
 
 export class DeducedTimeline implements Timeline {
   readonly store: Store;
   readonly memoryLimitBytes: number | undefined;
-  readonly firstStep = 2;
-  /** The database from before the log that was used. */
+  readonly firstStep: number = FIRST_CHANGE_REVISION;
+  /** The database from before the log, if one was used. */
   readonly backup: BaseFile | undefined;
-  /** The entries that were followed. */
+  /** The committed entries that were followed. */
   readonly stretch: Stretch;
+
+  /** The compact revision of the database that gave the seeds, or Infinity without a database. */
   readonly #compactRevision: number;
   readonly #seeds: Seeds;
   readonly #pass: LogPass;
-  readonly #creations: ReadonlySet<number>;
+  readonly #creationSteps: ReadonlySet<number>;
   readonly #bounds: RevisionBounds;
 
   constructor(
-    { stretch, within, backup }: Material,
+    { stretch, databases, backup }: DeductionSources,
     seeds: Seeds,
-    { pass, creations, bounds }: Followed,
+    { pass, creationSteps, bounds }: PassResult,
     memoryLimitBytes: number | undefined,
   ) {
     this.store = pass.keys.store;
     this.memoryLimitBytes = memoryLimitBytes;
     this.backup = backup;
-    this.stretch = { first: stretch.first, last: stretch.first + pass.position - 1 };
-    this.#compactRevision = within[0]?.compactRevision ?? Infinity;
+    this.stretch = { first: stretch.first, last: indexAt(stretch, pass.position) };
+    this.#compactRevision = databases[0]?.compactRevision ?? Infinity;
     this.#seeds = seeds;
     this.#pass = pass;
-    this.#creations = creations;
+    this.#creationSteps = creationSteps;
     this.#bounds = bounds;
   }
 
-  stateOf(pair: KeyValue | undefined): KeyState {
-    if (pair === undefined) return "unknown";
-    const { exists, value, lease, doubt, revision, step } = recordOf(pair);
+  stateOf(keyValue: KeyValue | undefined): KeyState {
+    // A deletion leaves a record, too. So a key without a record is unknown, and not missing.
+    if (keyValue === undefined) return "unknown";
+    const { exists, value, lease, doubt, revision, step } = decodeRecord(keyValue);
     if (value === undefined) return exists ? "unknown" : "missing";
     return {
       value,
       valueBytes: value.length,
       lease,
       doubt,
-      revision: revision === 0 ? this.placeOf(step).revision : revision,
+      revision: revision === 0 ? this.historyPositionOf(step).revision : revision,
     };
   }
 
-  stateBefore(key: Uint8Array, step: number, pair: KeyValue | undefined): KeyState {
-    const { previous, doubt } = recordOf(pairAt(this.store, key, step)!);
-    if (this.#creations.has(step)) return "missing";
-    // A key that was created again between the backup and the log had a value before.
-    if (previous === "missing" && (this.#pass.positionOf(step) > 0 || pair === undefined)) {
-      return "missing";
+  stateBefore(key: Uint8Array, step: number, oldKeyValue: KeyValue | undefined): KeyState {
+    const { previous, doubt } = decodeRecord(keyValueAt(this.store, key, step)!);
+    if (this.#creationSteps.has(step)) return "missing";
+
+    if (previous === "missing") {
+      // A key that was deleted and created again between the backup and the log did have a value.
+      const wasRecreatedInGap = this.#pass.positionOf(step) === 0 && oldKeyValue !== undefined;
+      if (!wasRecreatedInGap) return "missing";
     }
-    const state = this.stateOf(pair);
-    return previous === "confirmed" && doubt === undefined && typeof state !== "string"
-      ? { ...state, doubt: undefined }
-      : state;
+
+    const state = this.stateOf(oldKeyValue);
+    const isConfirmed = previous === "confirmed" && doubt === undefined;
+    return isConfirmed && typeof state !== "string" ? { ...state, doubt: undefined } : state;
   }
 
-  placeOf(step: number): HistoryPosition {
+  historyPositionOf(step: number): HistoryPosition {
     const position = this.#pass.positionOf(step);
     if (position > 0) {
-      return { index: this.stretch.first + position - 1, revision: this.#bounds.exact(position) };
+      return { index: indexAt(this.stretch, position), revision: this.#bounds.exact(position) };
     }
     return { index: undefined, revision: this.#seeds.revisions[step - this.firstStep] };
   }
 
   gapAround(step: number): Steps | undefined {
     if (this.backup === undefined) return undefined;
-    const gap = {
-      first: this.#seedUpTo(this.backup.revision) + 1,
-      last: this.#seeds.deletions.last,
-    };
-    return step >= gap.first && step <= gap.last ? gap : undefined;
+    const first = this.#lastSeedStepUpTo(this.backup.revision) + 1;
+    const { last } = this.#seeds.deletions;
+    return step >= first && step <= last ? { first, last } : undefined;
   }
 
   /**
-   * @param prefix of the keys that matter, one character per byte
-   * @throws ReplayError `REPLAY_NOT_REACHED`
+   * Finds the steps between two points. A point may be a revision from before the log.
+   *
+   * @param prefix the prefix of the keys that matter, with one character for each byte
+   * @throws ReplayError `REPLAY_NOT_REACHED` if a point is outside the timeline, or if it is not
+   *   certain which entry has made a revision
    */
-  locate({ from, to }: Points, prefix: string): Located {
-    const last = to === "end" ? this.#pass.position : this.#positionOf(to);
+  locate({ from, to }: Points, prefix: string): LocatedRequests {
+    // 1. Find the positions. A range that begins at a purged entry is cut to the log.
+    const lastPosition = to === "end" ? this.#pass.position : this.#positionOf(to);
     const isCut = "index" in from && from.index < this.stretch.first;
-    if (isCut && last === 0) throw this.#notReached(`entry ${from.index}`, this.#describeStretch());
-    const first = isCut ? 1 : this.#positionOf(from);
-    const oldRevision = (point: Points["to"], position: number): number | undefined =>
-      position === 0 && point !== "end" && "revision" in point ? point.revision : undefined;
-    const [oldFrom, oldTo] = [oldRevision(from, first), oldRevision(to, last)];
+    if (isCut && lastPosition === 0) {
+      throw notReachedError(`entry ${from.index}`, this.#describeStretch());
+    }
+    const firstPosition = isCut ? 1 : this.#positionOf(from);
+
+    // 2. Find the steps. A revision from before the log is looked up among the seeds.
+    const oldFrom = maybeRevisionBeforeLog(from, firstPosition);
+    const oldTo = maybeRevisionBeforeLog(to, lastPosition);
+    const stepBefore =
+      oldFrom === undefined
+        ? this.#pass.lastStepUpTo(firstPosition - 1)
+        : this.#lastSeedStepUpTo(oldFrom - 1);
+    const last =
+      oldTo === undefined ? this.#pass.lastStepUpTo(lastPosition) : this.#lastSeedStepUpTo(oldTo);
+
+    // 3. The deletions between the backup and the log have no known revisions. So they count only
+    //    if the range covers that whole gap.
+    const revisionAfterBackup = (this.backup?.revision ?? 0) + 1;
     const coversGap =
-      oldTo === undefined && (oldFrom ?? Infinity) <= (this.backup?.revision ?? 0) + 1;
-    const isBlind = this.#pass.blindDeletions.some(
-      ({ position, span }) =>
-        position >= first &&
-        position <= last &&
-        (span === undefined ? first === last : overlapsPrefix(span, prefix)),
-    );
+      oldFrom !== undefined && oldFrom <= revisionAfterBackup && oldTo === undefined;
+    const first = stepBefore + 1;
+    const steps = coversGap ? { first, last } : { first, last, ignored: this.#seeds.deletions };
+
+    // 4. Decide whether the requests may have changed keys that the steps do not have.
+    const beginsInCompactedHistory = oldFrom !== undefined && oldFrom <= this.#compactRevision;
+    const isCoveredByBackup = coversGap && this.backup !== undefined;
+    const isIncomplete =
+      isCut ||
+      this.#hasBlindDeletion(firstPosition, lastPosition, prefix) ||
+      (beginsInCompactedHistory && !isCoveredByBackup);
+
     return {
-      steps: {
-        first:
-          oldFrom === undefined
-            ? this.#pass.stepAfter(first - 1) + 1
-            : this.#seedUpTo(oldFrom - 1) + 1,
-        last: oldTo === undefined ? this.#pass.stepAfter(last) : this.#seedUpTo(oldTo),
-        ...(coversGap ? {} : { except: this.#seeds.deletions }),
-      },
-      from: oldFrom === undefined ? this.#placeAt(first) : { index: undefined, revision: oldFrom },
-      to: oldTo === undefined ? this.#placeAt(last) : { index: undefined, revision: oldTo },
-      refusal: undefined,
-      isIncomplete:
-        isCut ||
-        isBlind ||
-        (oldFrom !== undefined &&
-          oldFrom <= this.#compactRevision &&
-          !(coversGap && this.backup !== undefined)),
+      steps,
+      from: this.#describePoint(firstPosition, oldFrom),
+      to: this.#describePoint(lastPosition, oldTo),
+      rejection: undefined,
+      isIncomplete,
     };
   }
 
-  #placeAt(position: number): HistoryPosition {
+  /**
+   * Whether an entry between two positions may have deleted unknown keys under the prefix. The
+   * revocation of a lease counts only if it is the only selected entry.
+   */
+  #hasBlindDeletion(firstPosition: number, lastPosition: number, prefix: string): boolean {
+    return this.#pass.blindDeletions.some(({ position, range }) => {
+      if (position < firstPosition || position > lastPosition) return false;
+      return range === undefined ? firstPosition === lastPosition : overlapsPrefix(range, prefix);
+    });
+  }
+
+  #describePoint(position: number, revisionBeforeLog: number | undefined): HistoryPosition {
+    if (revisionBeforeLog !== undefined) return { index: undefined, revision: revisionBeforeLog };
     const hasChanged = position > 0 && this.#bounds.hasChanged(position) === true;
     return {
-      index: this.stretch.first + position - 1,
+      index: indexAt(this.stretch, position),
       revision: hasChanged ? this.#bounds.exact(position) : undefined,
     };
   }
 
-  #seedUpTo(revision: number): number {
-    return this.firstStep + this.#seeds.revisions.findLastIndex((each) => each <= revision);
+  /** Returns the step of the last seed up to a revision, or `firstStep - 1` if there is none. */
+  #lastSeedStepUpTo(revision: number): number {
+    return this.firstStep + this.#seeds.revisions.findLastIndex((seeded) => seeded <= revision);
   }
 
-  /** 0 for a revision from before the log, and for the entry before its first. */
-  #positionOf(point: Points["from"]): number {
-    const { first: firstIndex, last: lastIndex } = this.stretch;
+  /**
+   * Returns the position of the entry that a point names. That is 0 for a revision from before the
+   * log, and for the entry just before the log's first entry.
+   */
+  #positionOf(point: ReplayTarget): number {
     if ("index" in point) {
-      if (point.index >= firstIndex - 1 && point.index <= lastIndex) {
-        return point.index - firstIndex + 1;
-      }
-      throw this.#notReached(`entry ${point.index}`, this.#describeStretch());
+      const position = positionIn(this.stretch, point.index);
+      if (position >= 0 && point.index <= this.stretch.last) return position;
+      throw notReachedError(`entry ${point.index}`, this.#describeStretch());
     }
+
     const name = `revision ${point.revision}`;
-    const { first, last } = this.#bounds.makersOf(point.revision);
+    const { first, last } = this.#bounds.positionsOf(point.revision);
     if (first < 0 || first > this.#pass.position) {
-      throw this.#notReached(name, `the last one is ${this.#bounds.high(this.#pass.position)}`);
+      throw notReachedError(name, `the last one is ${this.#bounds.high(this.#pass.position)}`);
     }
-    if (first === last) return first;
-    const [low, high] = [
-      firstIndex + Math.max(1, first) - 1,
-      last < 0 ? lastIndex : firstIndex + last - 1,
-    ];
-    const makers = `${low === high ? `entry ${low}` : `one of the entries ${low} to ${high}`}${first === 0 ? ", or one before the log," : ""}`;
-    throw this.#notReached(
-      name,
-      `${makers} made it, which is all that is certain: \`walnut log DIR --from ${low} --to ${high}\` shows them; give the index of one instead`,
-    );
+    if (first !== last) throw notReachedError(name, this.#describeCandidates(first, last));
+    return first;
+  }
+
+  /** Tells the user which entries may have made a revision, given the result of `positionsOf`. */
+  #describeCandidates(firstPosition: number, lastPosition: number): string {
+    const low = indexAt(this.stretch, Math.max(1, firstPosition));
+    const high = lastPosition < 0 ? this.stretch.last : indexAt(this.stretch, lastPosition);
+    const entries = low === high ? `entry ${low}` : `one of the entries ${low} to ${high}`;
+    const olderEntry = firstPosition === 0 ? ", or one before the log," : "";
+    return `${entries}${olderEntry} made it, which is all that is certain: \`walnut log DIR --from ${low} --to ${high}\` shows them; give the index of one instead`;
   }
 
   #describeStretch(): string {
@@ -331,11 +226,17 @@ export class DeducedTimeline implements Timeline {
     if (first > last) {
       return "a database has no log entries: give a revision, or the data directory of a member";
     }
-    const older = first > 1 ? "; for an older request, give its revision" : "";
-    return `the log has the entries ${first} to ${last} as committed${older}`;
+    const advice = first > 1 ? "; for an older request, give its revision" : "";
+    return `the log has the entries ${first} to ${last} as committed${advice}`;
   }
+}
 
-  #notReached(name: string, why: string): ReplayError {
-    return new ReplayError("REPLAY_NOT_REACHED", `${name} cannot be reached: ${why}`);
-  }
+/** Returns the revision of a point, if the point is a revision from before the log. */
+function maybeRevisionBeforeLog(point: Points["to"], position: number): number | undefined {
+  if (position !== 0 || point === "end") return undefined;
+  return "revision" in point ? point.revision : undefined;
+}
+
+function notReachedError(pointName: string, reason: string): ReplayError {
+  return new ReplayError("REPLAY_NOT_REACHED", `${pointName} cannot be reached: ${reason}`);
 }

@@ -1,66 +1,76 @@
 /**
- * What is known about each key while a log without its beginning is followed. It is kept in a
- * scratch store, so that the values need no memory.
+ * Holds what one pass through the log knows about each key. The knowledge is kept in a scratch MVCC
+ * store, so that the values need no memory, and so that the earlier states of a key stay readable.
  *
- * Every change, a deletion too, is a put of a record, and has a step of its own. A key without a
- * record is one of which nothing is known.
+ * Every change of a key, even a deletion, puts a record under that key, and has a step of its own.
+ * A key without a record has been seen neither in the log nor in a database.
  *
- * Record: 1 byte of flags; revision, `revisionAbove`, version and create revision as doubles; the
- * lease, 8 bytes; the value.
+ * A record is encoded like this:
+ *
+ * ```text
+ * byte  0      flags
+ * bytes 1-32   revision, revisionAbove, version and createRevision, as doubles
+ * bytes 33-40  lease
+ * bytes 41-    value
+ * ```
  */
 import { EMPTY_BYTES } from "../../../base/binary/bytes.ts";
+import { latin1FromBytes } from "../../../base/binary/text.ts";
 import type { FileMemory } from "../../../base/platform/file-memory.ts";
 import { silentLog } from "../../../base/platform/log.ts";
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.ts";
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
-import { latin1FromBytes } from "../../../base/binary/text.ts";
 import { mebibytes } from "../../../base/units.ts";
+import type { ReplayDependencies } from "../../../recovery/replay/replay.ts";
+import { scratchEngine } from "../../../recovery/replay/state-machine.ts";
 import { Backend } from "../../../storage/mvcc/backend/backend.ts";
 import type { TextKeyRange } from "../../../storage/mvcc/key-index/key-index.ts";
 import { Store } from "../../../storage/mvcc/store.ts";
-import type { ReplayDependencies } from "../../../recovery/replay/replay.ts";
-import { scratchEngine } from "../../../recovery/replay/state-machine.ts";
 import type { Doubt } from "../timeline.ts";
 
-/** The state of a key after a change. Numbers are 0 where they are not known. */
+/** The state of a key after a change. A number that is not known is 0. */
 export interface KeyRecord {
   readonly exists: boolean;
-  /** Undefined if the key is missing, or a put has kept a value that is not known. */
+  /** Undefined if the key is missing, or if a put with `ignoreValue` has kept an unknown value. */
   readonly value: Uint8Array | undefined;
   readonly lease: bigint;
+  /** Why the record may be wrong. It is undefined if the record is certain. */
   readonly doubt: Doubt | undefined;
   /**
-   * What the change has shown about the record before it: that the key was missing, or that the
-   * record is right.
+   * What the change has revealed about the state before it: that the key was `missing`, or that the
+   * previous record, which is from a backup, is `confirmed` as still current.
    */
   readonly previous: "missing" | "confirmed" | undefined;
   /**
-   * The mod revision, for a record from a database. That of a record from the log is the revision
-   * of its entry.
+   * The mod revision, if the record is from a database. For a record from the log it is 0, since
+   * the mod revision follows from the revision bounds of the record's entry.
    */
   readonly revision: number;
-  /** The mod revision is greater than this. */
+  /** The mod revision is known to be greater than this revision of an earlier version. */
   readonly revisionAbove: number;
   /**
-   * Every write of the key up to this one named the revision before it. An outdated request then
-   * names one that `revisionAbove` rules out; after a write without a condition, it cannot be told
-   * from a current one.
+   * Whether the writes up to this record form a chain, in which each write has compared the key's
+   * mod revision. An outdated request then names a revision that `revisionAbove` rules out. After a
+   * write without such a compare, an outdated request cannot be told from a current request.
    */
   readonly isChained: boolean;
   readonly version: number;
   readonly createRevision: number;
 }
 
-/** A record in the store. */
+/** A record that was read from the store. */
 export interface StoredRecord extends KeyRecord {
   readonly key: Uint8Array;
+  /** The step that has written this record. */
   readonly step: number;
-  /** The number of records of the key up to this one, and the step of the first. */
-  readonly count: number;
+  /** The number of the key's records, up to and including this record. */
+  readonly recordCount: number;
+  /** The step that has written the key's first record. */
   readonly firstStep: number;
 }
 
-export const MISSING: KeyRecord = {
+/** The record of a key that does not exist. */
+export const MISSING_RECORD: KeyRecord = {
   exists: false,
   value: undefined,
   lease: 0n,
@@ -73,65 +83,84 @@ export const MISSING: KeyRecord = {
   createRevision: 0,
 };
 
-const HEAD_BYTES = 41;
+const REVISION_OFFSET = 1;
+const REVISION_ABOVE_OFFSET = 9;
+const VERSION_OFFSET = 17;
+const CREATE_REVISION_OFFSET = 25;
+const LEASE_OFFSET = 33;
+const VALUE_OFFSET = 41;
+
+const EXISTS_FLAG = 1;
+const HAS_VALUE_FLAG = 2;
+const IS_CHAINED_FLAG = 64;
+
+// `doubt` and `previous` each take two bits of the flags, which are a position in these lists.
 const DOUBTS = [undefined, "backup", "request"] as const;
-const PREVIOUS = [undefined, "missing", "confirmed"] as const;
-const KEYS_AT_ONCE = 1_024;
+const DOUBT_SHIFT = 2;
+const PREVIOUS_STATES = [undefined, "missing", "confirmed"] as const;
+const PREVIOUS_SHIFT = 4;
+const TWO_BITS = 3;
+
+const BATCH_KEYS = 1_024;
+const UNSORTED_KEYS_MAX = 500_000;
 const BACKEND_OPTIONS = {
   engine: scratchEngine(),
   batchIntervalMs: 5_000,
   batchBytesMax: mebibytes(2),
 };
-const UNSORTED_KEYS_MAX = 500_000;
 
 export class KnownKeys {
   readonly store: Store;
   readonly #backend: Backend;
-  readonly #memory: FileMemory | undefined;
-  /** Keys that were attached to a lease at some time. */
-  readonly #leased = new Map<bigint, Set<string>>();
+  /** The file that backs the memory of the key index, if the platform offers that. */
+  readonly #indexMemory: FileMemory | undefined;
+  /** The keys that were attached to each lease at some time. They may have left it since. */
+  readonly #keysByLease = new Map<bigint, Set<string>>();
 
-  private constructor(store: Store, backend: Backend, memory: FileMemory | undefined) {
+  private constructor(store: Store, backend: Backend, indexMemory: FileMemory | undefined) {
     this.store = store;
     this.#backend = backend;
-    this.#memory = memory;
+    this.#indexMemory = indexMemory;
   }
 
-  /** Replaces the file. The caller removes it after `close`. */
+  /** Creates an empty store, and replaces any file at the path. The caller removes the file. */
   static async create(
     { disk, clock, openFileMemory }: ReplayDependencies,
     path: string,
   ): Promise<KnownKeys> {
-    await disk.removeFile(path).catch(() => undefined); // it usually does not exist
-    const d = { disk, clock, log: silentLog };
-    const backend = await Backend.open(d, path, BACKEND_OPTIONS);
-    const memory = openFileMemory?.(`${path}.index`);
-    const allocate = memory === undefined ? {} : { allocate: memory.allocate };
-    return new KnownKeys(
-      await Store.open(d, backend, { unsortedKeysMax: UNSORTED_KEYS_MAX, ...allocate }),
-      backend,
-      memory,
-    );
+    // The file usually does not exist.
+    await disk.removeFile(path).catch(() => undefined);
+
+    const dependencies = { disk, clock, log: silentLog };
+    const backend = await Backend.open(dependencies, path, BACKEND_OPTIONS);
+    const indexMemory = openFileMemory?.(`${path}.index`);
+    const store = await Store.open(dependencies, backend, {
+      unsortedKeysMax: UNSORTED_KEYS_MAX,
+      ...(indexMemory === undefined ? {} : { allocate: indexMemory.allocate }),
+    });
+    return new KnownKeys(store, backend, indexMemory);
   }
 
+  /** Returns the newest record of a key. */
   get(key: Uint8Array): StoredRecord | undefined {
-    const stored = this.store.find(key);
-    return stored === undefined ? undefined : recordOf(decodeKeyValue(stored));
+    const encoded = this.store.find(key);
+    return encoded === undefined ? undefined : decodeRecord(decodeKeyValue(encoded));
   }
 
-  /** The newest records of a span, in the order of their keys. They may be changed meanwhile. */
+  /** Yields the newest record of each key in a range, in key order. The caller may call `set`. */
   *within({ key, end }: TextKeyRange): Generator<StoredRecord> {
-    for (let from = key; ;) {
-      const { kvs } = this.store.range({ key: from, end }, { limit: KEYS_AT_ONCE });
-      for (const pair of kvs) yield recordOf(pair);
-      if (kvs.length < KEYS_AT_ONCE) return;
-      from = `${latin1FromBytes(kvs.at(-1)!.key)}\0`;
+    let batchStart = key;
+    for (;;) {
+      const { kvs } = this.store.range({ key: batchStart, end }, { limit: BATCH_KEYS });
+      for (const keyValue of kvs) yield decodeRecord(keyValue);
+      if (kvs.length < BATCH_KEYS) return;
+      batchStart = `${latin1FromBytes(kvs.at(-1)!.key)}\0`;
     }
   }
 
-  /** The records of the keys that are attached to a lease. */
-  *leasedTo(lease: bigint): Generator<StoredRecord> {
-    for (const key of this.#leased.get(lease) ?? []) {
+  /** Yields the newest record of each key that is attached to a lease now. */
+  *attachedTo(lease: bigint): Generator<StoredRecord> {
+    for (const key of this.#keysByLease.get(lease) ?? []) {
       for (const record of this.within({ key, end: undefined })) {
         if (record.lease === lease) yield record;
       }
@@ -139,70 +168,67 @@ export class KnownKeys {
   }
 
   forgetLease(lease: bigint): void {
-    this.#leased.delete(lease);
+    this.#keysByLease.delete(lease);
   }
 
-  /** @returns a promise if the disk must catch up */
+  /** Adds a record as the next step. Returns a promise if the caller must wait for the disk. */
   set(key: Uint8Array, record: KeyRecord): Promise<void> | undefined {
     this.store.putSingle(key, encodeRecord(record), 0n);
     if (record.lease !== 0n) {
-      this.#leased.set(
-        record.lease,
-        (this.#leased.get(record.lease) ?? new Set()).add(latin1FromBytes(key)),
-      );
+      this.#keysByLease.getOrInsertComputed(record.lease, newKeySet).add(latin1FromBytes(key));
     }
     return this.#backend.whenWritable();
   }
 
   async close(): Promise<void> {
     await this.store.close();
-    await this.#backend.close().finally(() => this.#memory?.close());
+    await this.#backend.close().finally(() => this.#indexMemory?.close());
   }
 }
 
+function newKeySet(): Set<string> {
+  return new Set();
+}
+
 function encodeRecord(record: KeyRecord): Uint8Array {
-  const { exists, value, doubt, previous } = record;
-  const bytes = new Uint8Array(HEAD_BYTES + (value?.length ?? 0));
+  const { exists, value, doubt, previous, isChained } = record;
+  let flags = DOUBTS.indexOf(doubt) << DOUBT_SHIFT;
+  flags |= PREVIOUS_STATES.indexOf(previous) << PREVIOUS_SHIFT;
+  if (exists) flags |= EXISTS_FLAG;
+  if (value !== undefined) flags |= HAS_VALUE_FLAG;
+  if (isChained) flags |= IS_CHAINED_FLAG;
+
+  const bytes = new Uint8Array(VALUE_OFFSET + (value?.length ?? 0));
   const view = new DataView(bytes.buffer);
-  bytes[0] =
-    Number(exists) |
-    (Number(value !== undefined) << 1) |
-    (DOUBTS.indexOf(doubt) << 2) |
-    (PREVIOUS.indexOf(previous) << 4) |
-    (Number(record.isChained) << 6);
-  view.setFloat64(1, record.revision);
-  view.setFloat64(9, record.revisionAbove);
-  view.setFloat64(17, record.version);
-  view.setFloat64(25, record.createRevision);
-  view.setBigInt64(33, record.lease);
-  bytes.set(value ?? EMPTY_BYTES, HEAD_BYTES);
+  bytes[0] = flags;
+  view.setFloat64(REVISION_OFFSET, record.revision);
+  view.setFloat64(REVISION_ABOVE_OFFSET, record.revisionAbove);
+  view.setFloat64(VERSION_OFFSET, record.version);
+  view.setFloat64(CREATE_REVISION_OFFSET, record.createRevision);
+  view.setBigInt64(LEASE_OFFSET, record.lease);
+  bytes.set(value ?? EMPTY_BYTES, VALUE_OFFSET);
   return bytes;
 }
 
-/** The record in a pair of the store. */
-export function recordOf({
-  key,
-  value: bytes,
-  modRevision,
-  createRevision,
-  version,
-}: KeyValue): StoredRecord {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, HEAD_BYTES);
+/** Decodes the record in a key-value of the scratch store, whose own revisions are steps. */
+export function decodeRecord(keyValue: KeyValue): StoredRecord {
+  const bytes = keyValue.value;
+  const view = new DataView(bytes.buffer, bytes.byteOffset, VALUE_OFFSET);
   const flags = bytes[0]!;
   return {
-    exists: (flags & 1) !== 0,
-    value: (flags & 2) === 0 ? undefined : bytes.subarray(HEAD_BYTES),
-    lease: view.getBigInt64(33),
-    doubt: DOUBTS[(flags >> 2) & 3],
-    previous: PREVIOUS[(flags >> 4) & 3],
-    isChained: (flags & 64) !== 0,
-    revision: view.getFloat64(1),
-    revisionAbove: view.getFloat64(9),
-    version: view.getFloat64(17),
-    createRevision: view.getFloat64(25),
-    key,
-    step: modRevision,
-    count: version,
-    firstStep: createRevision,
+    exists: (flags & EXISTS_FLAG) !== 0,
+    value: (flags & HAS_VALUE_FLAG) === 0 ? undefined : bytes.subarray(VALUE_OFFSET),
+    lease: view.getBigInt64(LEASE_OFFSET),
+    doubt: DOUBTS[(flags >> DOUBT_SHIFT) & TWO_BITS],
+    previous: PREVIOUS_STATES[(flags >> PREVIOUS_SHIFT) & TWO_BITS],
+    isChained: (flags & IS_CHAINED_FLAG) !== 0,
+    revision: view.getFloat64(REVISION_OFFSET),
+    revisionAbove: view.getFloat64(REVISION_ABOVE_OFFSET),
+    version: view.getFloat64(VERSION_OFFSET),
+    createRevision: view.getFloat64(CREATE_REVISION_OFFSET),
+    key: keyValue.key,
+    step: keyValue.modRevision,
+    recordCount: keyValue.version,
+    firstStep: keyValue.createRevision,
   };
 }

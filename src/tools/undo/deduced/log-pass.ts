@@ -1,9 +1,13 @@
 /**
- * One pass through a log without its beginning: works out what each request did to the keys, from
- * what is known about them so far and from the revisions that the pass before has found.
+ * Makes one pass through a log without its beginning, and works out what each request did to the
+ * keys. It is an applier that can say "probably". It judges a request by the records of the keys so
+ * far, and by the revision bounds that the previous pass has found.
+ *
+ * A pass has two results. `keys` gets a record for each change, with a doubt unless the change is
+ * proven. `evidence` gets the facts from which the next revision bounds are computed.
  */
+import { latin1FromBytes } from "../../../base/binary/text.ts";
 import { KeySet } from "../../../base/collections/key-set.ts";
-import { equalBytes } from "../../../base/binary/bytes.ts";
 import type { Compare, PutRequest } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import {
   AlarmRequest_AlarmAction as AlarmAction,
@@ -11,40 +15,44 @@ import {
   type AlarmRequest,
 } from "../../../base/proto/generated/etcdserverpb/maintenance.ts";
 import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.ts";
-import { latin1FromBytes } from "../../../base/binary/text.ts";
-import type { TextKeyRange } from "../../../storage/mvcc/key-index/key-index.ts";
-import { keyRangeOf } from "../../../storage/mvcc/requests/requests.ts";
 import { isPut } from "../../../base/proto/txn-walk.ts";
 import { type Bounds, MISSING_KEY, requiredBy } from "../../../recovery/inference/compares.ts";
 import { isGeneratedLease } from "../../../recovery/inference/writes.ts";
+import type { TextKeyRange } from "../../../storage/mvcc/key-index/key-index.ts";
+import { keyRangeOf } from "../../../storage/mvcc/requests/requests.ts";
 import {
+  comparedNumbersOf,
+  countWritingBranches,
   likelyPath,
-  writingBranches,
-  type Action,
+  type ComparedNumbers,
+  type KeyAction,
   type LikelyFacts,
   type LikelyPath,
 } from "./conditions.ts";
-import { MISSING, type KeyRecord, type KnownKeys, type StoredRecord } from "./known-keys.ts";
-import { Evidence, type RevisionBounds } from "./revision-bounds.ts";
+import { MISSING_RECORD, type KeyRecord, type KnownKeys, type StoredRecord } from "./known-keys.ts";
+import { RevisionEvidence, type Effect, type RevisionBounds } from "./revision-bounds.ts";
 
 export interface PassOptions {
-  readonly entries: number;
-  /** From the pass before. */
+  readonly entryCount: number;
+  /** The revision bounds that the previous pass has found. */
   readonly bounds: RevisionBounds;
-  /** After this position, a key without a record is missing: a database would have had it. */
+  /** After this position, a key without a record is missing, or the database would have had it. */
   readonly completeAfter: number;
   /** Whether requests may have been rejected for missing permissions. */
   readonly hasAuth: boolean;
 }
 
-/** A request that may have deleted keys without a record. */
+/** A deletion is blind if it may have deleted keys that the pass has no records for. */
 export interface BlindDeletion {
   readonly position: number;
-  /** Undefined for the revocation of a lease. */
-  readonly span: TextKeyRange | undefined;
+  /** The deleted range, or undefined for the revocation of a lease. */
+  readonly range: TextKeyRange | undefined;
 }
 
-/** The likely answer to a question. */
+/** The deletion of a key or a range, or the revocation of a lease. */
+type Deletion = Exclude<KeyAction, PutRequest>;
+
+/** Whether a statement likely holds. Only these four values exist, so `===` compares them. */
 interface Guess {
   readonly holds: boolean;
   readonly isCertain: boolean;
@@ -57,106 +65,107 @@ const UNLIKELY: Guess = { holds: false, isCertain: false };
 
 export class LogPass {
   readonly keys: KnownKeys;
-  readonly evidence: Evidence;
-  /** The spans that requests have deleted. */
-  readonly deleted = new KeySet();
+  readonly evidence: RevisionEvidence;
+  /** The ranges that were certainly deleted. A key in them that has no record is missing. */
+  readonly deletedRanges = new KeySet();
+  /** The blind deletions of ranges and leases. That of a single key leaves a record instead. */
   readonly blindDeletions: BlindDeletion[] = [];
-  readonly #options: PassOptions;
-  /** The last step before the log's, and the position of each later one. */
-  readonly #seededTo: number;
-  readonly #positions: number[] = [];
-  /** Leases that the log has granted or revoked, and whether they exist. */
-  readonly #leases = new Map<bigint, boolean>();
-  /**
-   * Leases that may be older than the log, although it grants them: a grant of an existing lease is
-   * rejected.
-   */
-  readonly #mayBeOlder = new Set<bigint>();
-  readonly #alarms = new Map<string, AlarmType>();
-  /** Steps of writes that were presumed, and that a later request contradicts. */
-  readonly #contested = new Set<number>();
-  #position = 0;
 
-  /** @param keys has the keys from before the log, as far as they are known */
+  readonly #options: PassOptions;
+  #position = 0;
+  /** The last step that the seeds have taken. All later steps are from the log. */
+  readonly #lastSeedStep: number;
+  /** For each step after `#lastSeedStep`, the position of the entry that has made it. */
+  readonly #stepPositions: number[] = [];
+  /** The steps of presumed writes that a later request contradicts. */
+  readonly #contestedSteps = new Set<number>();
+
+  /** For each lease that the log has granted or revoked, whether the lease exists now. */
+  readonly #leaseExists = new Map<bigint, boolean>();
+  /**
+   * The leases that may be older than the log although the log grants them. A client has chosen
+   * their IDs, and the grant was rejected if the lease already existed.
+   */
+  readonly #possiblyOlderLeases = new Set<bigint>();
+  /** The alarms that the log has raised and not cleared, by their member and their type. */
+  readonly #alarms = new Map<string, AlarmType>();
+
+  /** @param keys the store to write into, which already has the seeds */
   constructor(keys: KnownKeys, options: PassOptions) {
     this.keys = keys;
-    this.evidence = new Evidence(options.entries);
+    this.evidence = new RevisionEvidence(options.entryCount);
     this.#options = options;
-    this.#seededTo = keys.store.revision;
+    this.#lastSeedStep = keys.store.revision;
   }
 
-  /** The position of the last entry. */
+  /** The position of the last entry that was followed. */
   get position(): number {
     return this.#position;
   }
 
-  /** The position of the entry that made a step; 0 for a record from a database. */
+  /** Returns the position of the entry that has made a step, or 0 if the step is a seed. */
   positionOf(step: number): number {
-    return this.#positions[step - this.#seededTo - 1] ?? 0;
+    return this.#stepPositions[step - this.#lastSeedStep - 1] ?? 0;
   }
 
-  /** The last step up to an entry. */
-  stepAfter(position: number): number {
-    return this.#seededTo + 1 + this.#positions.findLastIndex((each) => each <= position);
+  /** Returns the newest step that exists after the entry at a position. */
+  lastStepUpTo(position: number): number {
+    const logStepCount = this.#stepPositions.findLastIndex((maker) => maker <= position) + 1;
+    return this.#lastSeedStep + logStepCount;
   }
 
+  /** Whether the log has revoked a lease, and has not granted it again. */
   hasRevoked(lease: bigint): boolean {
-    return lease !== 0n && this.#leases.get(lease) === false;
-  }
-
-  /** Follows the next entry. @param request undefined for an entry without one */
-  async follow(request: InternalRaftRequest | undefined): Promise<void> {
-    const position = ++this.#position;
-    this.evidence.setEffect(position, "no");
-    if (request === undefined) return;
-    if (request.alarm !== undefined) this.#onAlarm(request.alarm);
-    if (request.leaseGrant !== undefined) {
-      this.#onGrant(request.leaseGrant.ID, request.header?.ID ?? 0n);
-    }
-    for (const compare of request.txn?.compare ?? []) this.#contest(compare);
-    const hasChanged = this.#options.bounds.hasChanged(position);
-    let path = likelyPath(request, (key) => this.#factsOf(key));
-    if (hasChanged === true && request.txn !== undefined && !this.#changes(path.writes).holds) {
-      path = likelyPath(request, (key) => this.#factsOf(key), true);
-    }
-    const accepted = this.#accepts(request, path);
-    const changes = this.#changes(path.writes);
-    const branches = writingBranches(request);
-    const isKnown = path.isCertain && accepted.isCertain;
-    const isCertain =
-      branches === 0 || (isKnown && changes.isCertain) || (path.isCertain && changes === NO);
-    const holds = accepted.holds && changes.holds;
-    const certainEffect = holds ? "yes" : "no";
-    this.evidence.setEffect(position, isCertain ? certainEffect : "maybe");
-    // A deletion that found no keys is carried out, too: it shows that there are none.
-    const foundNothing = hasChanged === false && isKnown && accepted.holds && changes !== YES;
-    if (!foundNothing && !(hasChanged ?? accepted.holds)) return;
-    const isProven = isKnown || (hasChanged === true && (path.isCertain || branches === 1));
-    await this.#carryOut(path, isProven, foundNothing);
+    return lease !== 0n && this.#leaseExists.get(lease) === false;
   }
 
   /**
-   * If a client takes a key for missing, the first write of it in the log may have been the
-   * outdated one.
+   * Follows the next entry.
+   *
+   * @param request undefined for an entry that has no v3 request
    */
-  #contest({ key, targetUnion: target }: Compare): void {
-    const record = target?.value === 0 ? this.keys.get(key) : undefined;
-    if (record?.doubt !== "request") return;
-    if (record.version === 0 || record.previous === "confirmed") this.#contested.add(record.step);
-  }
-
-  #recordOf(key: Uint8Array): StoredRecord | undefined {
-    const record = this.keys.get(key);
-    return record !== undefined && this.#contested.has(record.step)
-      ? { ...record, isChained: false }
-      : record;
-  }
-
-  #onGrant(lease: bigint, requestId: bigint): void {
-    if (!isGeneratedLease(lease, requestId) && !this.#leases.has(lease)) {
-      this.#mayBeOlder.add(lease);
+  async follow(request: InternalRaftRequest | undefined): Promise<void> {
+    this.#position++;
+    const position = this.#position;
+    if (request === undefined) {
+      this.evidence.setEffect(position, "no");
+      return;
     }
-    this.#leases.set(lease, true);
+
+    // 1. Note what the request says about alarms, leases and earlier writes.
+    if (request.alarm !== undefined) this.#onAlarm(request.alarm);
+    if (request.leaseGrant !== undefined) {
+      this.#onLeaseGrant(request.leaseGrant.ID, request.header?.ID ?? 0n);
+    }
+    for (const compare of request.txn?.compare ?? []) this.#contestPresumedWrite(compare);
+
+    // 2. Guess the branch, whether the server accepted the request, and whether it changed a key.
+    const hasRaisedRevision = this.#options.bounds.hasChanged(position);
+    const path = this.#choosePath(request, hasRaisedRevision);
+    const accepted = this.#guessAccepted(request, path);
+    const changes = this.#guessChanges(path.writes);
+    const writingBranchCount = countWritingBranches(request);
+    this.evidence.setEffect(position, effectOf(path, accepted, changes, writingBranchCount));
+
+    // 3. Decide whether to apply the request. Known revisions overrule the guess. A deletion that
+    //    has found no keys is applied, too, because it shows that there were none.
+    const isOutcomeKnown = path.isCertain && accepted.isCertain;
+    const hasFoundNothing =
+      hasRaisedRevision === false && isOutcomeKnown && accepted.holds && changes !== YES;
+    const hasTakenEffect = hasRaisedRevision ?? accepted.holds;
+    if (!hasTakenEffect && !hasFoundNothing) return;
+
+    // 4. Apply it. A new revision proves the writes if no other branch can have made that revision.
+    const isOnlyPossiblePath = path.isCertain || writingBranchCount === 1;
+    const isProven = isOutcomeKnown || (hasRaisedRevision === true && isOnlyPossiblePath);
+    this.#addAnchorsFromCompares(path, isProven);
+    for (const write of path.writes) {
+      if (isPut(write)) {
+        await this.#addRecord(write.key, this.#recordAfterPut(write, path, isProven));
+      } else {
+        await this.#applyDeletion(write, path, isProven, hasFoundNothing);
+      }
+    }
   }
 
   #onAlarm({ action, memberID, alarm }: AlarmRequest): void {
@@ -164,211 +173,307 @@ export class LogPass {
     if (action === AlarmAction.DEACTIVATE) this.#alarms.delete(`${memberID} ${alarm}`);
   }
 
-  /** Whether the server accepted the request. */
-  #accepts({ header }: InternalRaftRequest, { writes, readsAtRevision }: LikelyPath): Guess {
+  #onLeaseGrant(lease: bigint, requestId: bigint): void {
+    const mayBeOlder = !isGeneratedLease(lease, requestId) && !this.#leaseExists.has(lease);
+    if (mayBeOlder) this.#possiblyOlderLeases.add(lease);
+    this.#leaseExists.set(lease, true);
+  }
+
+  /**
+   * Handles a compare with 0, which shows that a client takes a key for missing. If the key's
+   * record is only presumed, the key's first write in the log may have been the outdated request,
+   * and not this one. The record then no longer counts as chained.
+   */
+  #contestPresumedWrite({ key, targetUnion: operand }: Compare): void {
+    if (operand?.value !== 0) return;
+    const record = this.keys.get(key);
+    if (record?.doubt !== "request") return;
+    const restsOnStateBeforeLog = record.version === 0 || record.previous === "confirmed";
+    if (restsOnStateBeforeLog) this.#contestedSteps.add(record.step);
+  }
+
+  /** Takes the likely path, unless that path changes nothing although the revision has risen. */
+  #choosePath(request: InternalRaftRequest, hasRaisedRevision: boolean | undefined): LikelyPath {
+    const factsOf = (key: Uint8Array): LikelyFacts => this.#factsOf(key);
+    const path = likelyPath(request, factsOf);
+    const isContradicted =
+      hasRaisedRevision === true &&
+      request.txn !== undefined &&
+      !this.#guessChanges(path.writes).holds;
+    return isContradicted ? likelyPath(request, factsOf, true) : path;
+  }
+
+  /** Guesses whether the server has accepted a request that took this path. */
+  #guessAccepted({ header }: InternalRaftRequest, { writes, readsAtRevision }: LikelyPath): Guess {
     const alarms = [...this.#alarms.values()];
     if (alarms.includes(AlarmType.CORRUPT)) return NO;
-    let guess =
-      readsAtRevision || (this.#options.hasAuth && header?.username !== "root") ? LIKELY : YES;
+
+    const mayLackPermission = this.#options.hasAuth && header?.username !== "root";
+    let guess = readsAtRevision || mayLackPermission ? LIKELY : YES;
+
     for (const { key, lease, ignoreValue, ignoreLease } of writes.filter(isPut)) {
-      const facts = ignoreValue || ignoreLease ? this.#factsOf(key) : undefined;
       if (alarms.includes(AlarmType.NOSPACE) || this.hasRevoked(lease)) return NO;
-      if (facts?.exists === false) return facts.isCertain ? NO : UNLIKELY;
-      const mayBeMissing = facts !== undefined && !(facts.exists === true && facts.isCertain);
-      if (mayBeMissing || (lease !== 0n && !this.#leases.has(lease))) guess = LIKELY;
+
+      // A put that keeps the value or the lease fails if its key is missing.
+      if (ignoreValue || ignoreLease) {
+        const { exists, isCertain } = this.#factsOf(key);
+        if (exists === false) return isCertain ? NO : UNLIKELY;
+        if (exists === undefined || !isCertain) guess = LIKELY;
+      }
+
+      const isLeaseUnknown = lease !== 0n && !this.#leaseExists.has(lease);
+      if (isLeaseUnknown) guess = LIKELY;
     }
     return guess;
   }
 
-  /** Whether the writes change a key. */
-  #changes(writes: readonly Action[]): Guess {
+  /** Guesses whether writes change a key. A put always does, and a deletion if it finds a key. */
+  #guessChanges(writes: readonly KeyAction[]): Guess {
     let guess = NO;
     for (const write of writes) {
       if (isPut(write)) return YES;
+
       for (const record of this.#targetsOf(write)) {
-        if (this.#exists(record) && record.doubt === undefined) return YES;
-        if (this.#exists(record)) guess = LIKELY;
-        else if (record.doubt === "request" && guess === NO) guess = UNLIKELY;
+        if (this.#exists(record)) {
+          if (record.doubt === undefined) return YES;
+          guess = LIKELY;
+        } else if (record.doubt === "request" && guess === NO) {
+          // The key is only presumed to be deleted already.
+          guess = UNLIKELY;
+        }
       }
-      if (this.#isBlind(write)) guess = "key" in write || guess === LIKELY ? LIKELY : UNLIKELY;
+
+      // A blind deletion of keys is presumed to find some, and a blind revocation to find none.
+      if (this.#isBlind(write) && guess !== LIKELY) guess = "key" in write ? LIKELY : UNLIKELY;
     }
     return guess;
   }
 
-  #targetsOf(write: Exclude<Action, PutRequest>): Iterable<StoredRecord> {
-    return "ID" in write
-      ? this.keys.leasedTo(write.ID)
-      : this.keys.within(keyRangeOf(write.key, write.rangeEnd));
+  /** Returns the records of the keys that a deletion concerns, also of keys that are missing. */
+  #targetsOf(deletion: Deletion): Iterable<StoredRecord> {
+    if ("ID" in deletion) return this.keys.attachedTo(deletion.ID);
+    return this.keys.within(keyRangeOf(deletion.key, deletion.rangeEnd));
   }
 
-  /** Whether the write may delete a key without a record. */
-  #isBlind(write: Exclude<Action, PutRequest>): boolean {
-    if (this.#isComplete) return false;
-    if ("ID" in write) return !this.#leases.has(write.ID) || this.#mayBeOlder.has(write.ID);
-    const { key, rangeEnd } = write;
-    const span = keyRangeOf(key, rangeEnd);
-    return span.end === undefined
-      ? this.#stateOf(key) === "unknown"
-      : !this.deleted.covers(span.key, span.end);
+  /** Whether a deletion may delete a key that has no record. */
+  #isBlind(deletion: Deletion): boolean {
+    if (this.#knowsAllKeys) return false;
+    if ("ID" in deletion) {
+      return !this.#leaseExists.has(deletion.ID) || this.#possiblyOlderLeases.has(deletion.ID);
+    }
+    const range = keyRangeOf(deletion.key, deletion.rangeEnd);
+    if (range.end === undefined) return this.#stateOf(deletion.key) === "unknown";
+    return !this.deletedRanges.covers(range.key, range.end);
   }
 
-  get #isComplete(): boolean {
+  /** Whether every key that exists at the current position has a record. */
+  get #knowsAllKeys(): boolean {
     return this.#position > this.#options.completeAfter;
   }
 
   /**
-   * A key that only the backup has, although the database would have it by now, was deleted before
-   * the log begins.
+   * Whether the key of a record exists at the current position. If only the backup has a key,
+   * although the database would have it by now, the key was deleted before the log begins.
    */
   #exists({ exists, doubt }: KeyRecord): boolean {
-    return exists && !(doubt === "backup" && this.#isComplete);
+    const isOutdated = doubt === "backup" && this.#knowsAllKeys;
+    return exists && !isOutdated;
   }
 
+  /** Returns the newest record of a key. A contested record does not count as chained. */
+  #recordOf(key: Uint8Array): StoredRecord | undefined {
+    const record = this.keys.get(key);
+    const isContested = record !== undefined && this.#contestedSteps.has(record.step);
+    return isContested ? { ...record, isChained: false } : record;
+  }
+
+  /** Returns the record of a key, or what follows from the lack of a valid record. */
   #stateOf(key: Uint8Array): StoredRecord | "missing" | "unknown" {
     const record = this.#recordOf(key);
     if (record !== undefined) return record.exists && !this.#exists(record) ? "missing" : record;
-    return this.#isComplete || this.deleted.has(latin1FromBytes(key)) ? "missing" : "unknown";
+    const isMissing = this.#knowsAllKeys || this.deletedRanges.has(latin1FromBytes(key));
+    return isMissing ? "missing" : "unknown";
   }
 
+  /** Returns the facts with which the compares on a key are evaluated. */
   #factsOf(key: Uint8Array): LikelyFacts {
     const state = this.#stateOf(key);
-    const { bounds } = this.#options;
     if (state === "unknown") {
-      const older: Bounds = [0, bounds.high(0)];
-      return { modRevision: older, createRevision: older, version: older, isCertain: true };
+      // The log has not changed the key, so none of its numbers exceeds the log's start revision.
+      const beforeLog: Bounds = [0, this.#options.bounds.high(0)];
+      return {
+        modRevision: beforeLog,
+        createRevision: beforeLog,
+        version: beforeLog,
+        isCertain: true,
+      };
     }
+
     const isCertain = state === "missing" || state.doubt === undefined;
     if (state === "missing" || !state.exists) return { ...MISSING_KEY, isCertain };
-    const { revision, value, lease } = state;
-    const position = this.positionOf(state.step);
-    const isOld = state.doubt === "backup";
-    const modRevision: Bounds =
-      position === 0
-        ? [revision, isOld ? bounds.high(0) : revision]
-        : [Math.max(bounds.low(position), state.revisionAbove + 1), bounds.high(position)];
-    const boundsOf = (known: number): Bounds =>
-      known === 0 || isOld ? [1, modRevision[1]] : known;
-    const [createRevision, version] = [boundsOf(state.createRevision), boundsOf(state.version)];
+
+    // A key from the backup may have been overwritten, or created again, before the log begins.
+    const mayBeOutdated = state.doubt === "backup";
+    const modRevision = this.#modRevisionOf(state);
+    const boundsOf = (recorded: number): Bounds =>
+      recorded === 0 || mayBeOutdated ? [1, modRevision[1]] : recorded;
     return {
       exists: true,
       modRevision,
-      createRevision,
-      version,
-      value: isOld ? undefined : value,
-      lease,
+      createRevision: boundsOf(state.createRevision),
+      version: boundsOf(state.version),
+      value: mayBeOutdated ? undefined : state.value,
+      lease: state.lease,
       isCertain,
     };
   }
 
-  /** @param foundNothing the revisions show that no key was deleted */
-  async #carryOut(path: LikelyPath, isProven: boolean, foundNothing: boolean): Promise<void> {
-    const doubt = isProven ? undefined : "request";
-    for (const compare of path.met) {
+  /** Returns the lowest and the highest mod revision that the key of a record can have. */
+  #modRevisionOf(record: StoredRecord): readonly [low: number, high: number] {
+    const { bounds } = this.#options;
+    const position = this.positionOf(record.step);
+    if (position > 0) {
+      return [Math.max(bounds.low(position), record.revisionAbove + 1), bounds.high(position)];
+    }
+    if (record.doubt === "backup") return [record.revision, bounds.high(0)];
+    return [record.revision, record.revision];
+  }
+
+  /**
+   * Learns revisions from the compares that were met. A request that names a key's mod revision
+   * shows the revision of the entry that last wrote the key.
+   */
+  #addAnchorsFromCompares(path: LikelyPath, isProven: boolean): void {
+    for (const compare of path.metCompares) {
       const required = requiredBy(compare);
       if (required?.field !== "modRevision" || required.value === 0) continue;
       const record = this.#recordOf(compare.key);
-      const maker = record?.exists === true ? this.positionOf(record.step) : 0;
-      if (maker === 0 || !(record!.isChained || (isProven && record!.doubt === undefined))) {
-        continue;
+      if (record?.exists !== true) continue;
+
+      const writerPosition = this.positionOf(record.step);
+      const isWriterReliable = record.isChained || (isProven && record.doubt === undefined);
+      if (writerPosition > 0 && isWriterReliable) {
+        this.evidence.addAnchor(writerPosition, required.value, "compare");
       }
-      this.evidence.addAnchor(maker, required.value, "compare");
-    }
-    for (const write of path.writes) {
-      if (isPut(write)) {
-        await this.#set(write.key, { ...this.#afterPut(write, path, isProven), doubt });
-        continue;
-      }
-      const isBlind = !foundNothing && this.#isBlind(write);
-      for (const record of this.#targetsOf(write)) {
-        if (!this.#exists(record)) continue;
-        const compared = comparedIn(path, record.key);
-        const previous = foundNothing ? "missing" : previousOf(record, compared);
-        await this.#set(record.key, {
-          ...MISSING,
-          doubt,
-          previous,
-          ...chainOf(record, compared, isProven),
-        });
-      }
-      const span = "key" in write ? keyRangeOf(write.key, write.rangeEnd) : undefined;
-      if ("ID" in write) {
-        this.#leases.set(write.ID, false);
-        this.#mayBeOlder.delete(write.ID);
-        this.keys.forgetLease(write.ID);
-      } else if (span!.end === undefined) {
-        if (isBlind) await this.#set(write.key, { ...MISSING, doubt });
-        continue;
-      } else if (isProven) this.deleted.add(span!.key, span!.end);
-      if (isBlind) this.blindDeletions.push({ position: this.#position, span });
     }
   }
 
-  #afterPut(
-    { key, value, lease, ignoreValue, ignoreLease }: PutRequest,
+  /** @param hasFoundNothing whether the revisions show that the request has deleted no key */
+  async #applyDeletion(
+    deletion: Deletion,
     path: LikelyPath,
     isProven: boolean,
-  ): KeyRecord {
-    const state = this.#stateOf(key);
-    const compared = comparedIn(path, key);
+    hasFoundNothing: boolean,
+  ): Promise<void> {
+    const doubt = isProven ? undefined : "request";
+    const isBlind = !hasFoundNothing && this.#isBlind(deletion);
+
+    // 1. Record the deletion of each known key.
+    for (const record of this.#targetsOf(deletion)) {
+      if (!this.#exists(record)) continue;
+      const compared = comparedNumbersOf(path, record.key);
+      await this.#addRecord(record.key, {
+        ...MISSING_RECORD,
+        doubt,
+        previous: hasFoundNothing ? "missing" : maybeConfirmation(record, compared),
+        ...continueChain(record, compared, isProven),
+      });
+    }
+
+    // 2. Note what the deletion means for the keys without a record.
+    if ("ID" in deletion) {
+      this.#leaseExists.set(deletion.ID, false);
+      this.#possiblyOlderLeases.delete(deletion.ID);
+      this.keys.forgetLease(deletion.ID);
+      if (isBlind) this.blindDeletions.push({ position: this.#position, range: undefined });
+      return;
+    }
+    const range = keyRangeOf(deletion.key, deletion.rangeEnd);
+    if (range.end === undefined) {
+      if (isBlind) await this.#addRecord(deletion.key, { ...MISSING_RECORD, doubt });
+      return;
+    }
+    if (isProven) this.deletedRanges.add(range.key, range.end);
+    if (isBlind) this.blindDeletions.push({ position: this.#position, range });
+  }
+
+  #recordAfterPut(put: PutRequest, path: LikelyPath, isProven: boolean): KeyRecord {
+    const state = this.#stateOf(put.key);
     const old = typeof state === "string" ? undefined : state;
-    const isNew =
+    const compared = comparedNumbersOf(path, put.key);
+
+    // A met compare with 0 also shows that the key was missing.
+    const isCreation =
       state === "missing" || old?.exists === false || Object.values(compared).includes(0);
-    const previous = isNew ? "missing" : previousOf(old, compared);
-    const trusted = old?.doubt === undefined || previous === "confirmed" ? old : undefined;
-    const versionBefore = compared.version ?? trusted?.version ?? 0;
-    const nextVersion = versionBefore === 0 ? 0 : versionBefore + 1;
+    const previous = isCreation ? "missing" : maybeConfirmation(old, compared);
+
+    let version: number;
+    let createRevision: number;
+    if (isCreation) {
+      version = 1;
+      createRevision = this.#options.bounds.exact(this.#position) ?? 0;
+    } else {
+      const trusted = old?.doubt === undefined || previous === "confirmed" ? old : undefined;
+      const oldVersion = compared.version ?? trusted?.version ?? 0;
+      version = oldVersion === 0 ? 0 : oldVersion + 1;
+      createRevision = compared.createRevision ?? trusted?.createRevision ?? 0;
+    }
+
     return {
       exists: true,
-      value: ignoreValue ? old?.value : value,
-      lease: ignoreLease ? (old?.lease ?? 0n) : lease,
-      doubt: undefined,
+      value: put.ignoreValue ? old?.value : put.value,
+      lease: put.ignoreLease ? (old?.lease ?? 0n) : put.lease,
+      doubt: isProven ? undefined : "request",
       previous,
       revision: 0,
-      ...chainOf(old, compared, isProven),
-      version: isNew ? 1 : nextVersion,
-      createRevision: isNew
-        ? (this.#options.bounds.exact(this.#position) ?? 0)
-        : (compared.createRevision ?? trusted?.createRevision ?? 0),
+      ...continueChain(old, compared, isProven),
+      version,
+      createRevision,
     };
   }
 
-  #set(key: Uint8Array, record: KeyRecord): Promise<void> | undefined {
-    this.#positions.push(this.#position);
+  /** Adds a step for the current entry. Returns a promise if the caller must wait for the disk. */
+  #addRecord(key: Uint8Array, record: KeyRecord): Promise<void> | undefined {
+    this.#stepPositions.push(this.#position);
     return this.keys.set(key, record);
   }
 }
 
-type Compared = Partial<Record<"modRevision" | "createRevision" | "version", number>>;
-
-/** The numbers that a key had, according to the conditions that were met. */
-function comparedIn({ met }: LikelyPath, key: Uint8Array): Compared {
-  const compared: Compared = {};
-  for (const compare of met) {
-    const required = requiredBy(compare);
-    if (required !== undefined && equalBytes(key, compare.key)) {
-      compared[required.field] = required.value;
-    }
-  }
-  return compared;
+/** Concludes from the guesses about a request whether it has raised the revision. */
+function effectOf(
+  path: LikelyPath,
+  accepted: Guess,
+  changes: Guess,
+  writingBranchCount: number,
+): Effect {
+  const isCertain =
+    writingBranchCount === 0 ||
+    (path.isCertain && changes === NO) ||
+    (path.isCertain && accepted.isCertain && changes.isCertain);
+  if (!isCertain) return "maybe";
+  return accepted.holds && changes.holds ? "yes" : "no";
 }
 
-/**
- * A request that names the mod revision of a backup's pair shows that the key has not changed
- * since.
- */
-function previousOf(old: KeyRecord | undefined, { modRevision }: Compared): KeyRecord["previous"] {
+/** A met compare with the mod revision of a backup's record confirms that it was still current. */
+function maybeConfirmation(
+  old: KeyRecord | undefined,
+  { modRevision }: ComparedNumbers,
+): "confirmed" | undefined {
   return old?.doubt === "backup" && old.revision === modRevision ? "confirmed" : undefined;
 }
 
-function chainOf(
+/**
+ * Returns the fields that link a new record to the key's previous record. Only a write that
+ * compares the mod revision is chained. It continues a chain, or begins a chain if it is the key's
+ * first record or is a proven change of an existing key.
+ */
+function continueChain(
   old: KeyRecord | undefined,
-  { modRevision }: Compared,
+  { modRevision }: ComparedNumbers,
   isProven: boolean,
 ): Pick<KeyRecord, "revisionAbove" | "isChained"> {
-  return {
-    revisionAbove: Math.max(modRevision ?? 0, old?.revisionAbove ?? 0, old?.revision ?? 0),
-    isChained:
-      modRevision !== undefined &&
-      (old === undefined || old.isChained || (isProven && modRevision > 0)),
-  };
+  const revisionAbove = Math.max(modRevision ?? 0, old?.revisionAbove ?? 0, old?.revision ?? 0);
+  if (modRevision === undefined) return { revisionAbove, isChained: false };
+  const beginsChain = old === undefined || (isProven && modRevision > 0);
+  return { revisionAbove, isChained: beginsChain || old.isChained };
 }

@@ -1,4 +1,8 @@
-/** Finds and reads a stretch of a log: consecutive entries without damage or a gap. */
+/**
+ * Finds and reads the stretches of a log. A stretch is a sequence of consecutive entries, with no
+ * damage and no gap in it. A deduction counts revisions from entry to entry, so it works within one
+ * stretch.
+ */
 import { WireError } from "../../../base/binary/wire.ts";
 import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { decodeRaftRequest } from "../../../base/proto/raft-request.ts";
@@ -8,37 +12,65 @@ import { scanWal } from "../../../storage/wal/scan.ts";
 import { ReplacedEntries } from "../../../storage/wal/history/replaced-entries.ts";
 import { readCommitted } from "../../../recovery/replay/committed-entries.ts";
 
-/** The indexes of the first and the last entry. */
+/** The indexes of the first and the last entry of a stretch. It is empty if `first > last`. */
 export interface Stretch {
   readonly first: number;
   readonly last: number;
 }
 
-/** Oldest first. @throws WalError `WAL_NOT_FOUND` */
-export async function stretchesOf(d: ReadDependencies, walDir: string): Promise<Stretch[]> {
+export function entryCountOf({ first, last }: Stretch): number {
+  return last - first + 1;
+}
+
+/** Returns the position of an entry in a stretch. The first entry has position 1. */
+export function positionIn(stretch: Stretch, index: number): number {
+  return index - stretch.first + 1;
+}
+
+/** Returns the index of the entry at a position of a stretch. */
+export function indexAt(stretch: Stretch, position: number): number {
+  return stretch.first + position - 1;
+}
+
+/**
+ * Lists the stretches of a log, oldest first.
+ *
+ * @throws WalError `WAL_NOT_FOUND`
+ */
+export async function stretchesOf(
+  dependencies: ReadDependencies,
+  walDir: string,
+): Promise<Stretch[]> {
   let stretches: { first: number; last: number }[] = [];
   let isAfterDamage = false;
-  const replaced = new ReplacedEntries(({ low, high }, end) => {
+
+  // Entries that a leader's snapshot has replaced leave a gap.
+  const replacedEntries = new ReplacedEntries(({ low, high }, lastIndex) => {
     const before = stretches.map(({ first, last }) => ({ first, last: Math.min(last, low - 1) }));
-    stretches = [...before, { first: high + 1, last: end }].filter(
-      ({ first, last }) => first <= last,
-    );
+    const after = { first: high + 1, last: lastIndex };
+    stretches = [...before, after].filter(({ first, last }) => first <= last);
   });
-  for await (const record of scanWal(d, walDir)) {
-    replaced.add(record);
+
+  for await (const record of scanWal(dependencies, walDir)) {
+    replacedEntries.add(record);
     if (record.kind === "damage") isAfterDamage = true;
     if (record.kind !== "entry") continue;
+
     const { index } = record.entry;
     const current = stretches.at(-1);
-    // After damage that cost no entry, one entry is left out: `readCommitted` passes over damage
-    // only before the entry after which it starts.
-    if (current !== undefined && !isAfterDamage && index <= current.last + 1) {
-      // A new leader may replace entries, even those with which the oldest segment begins.
-      [current.first, current.last] = [Math.min(current.first, index), index];
-    } else if (current === undefined || index > current.last + 1) {
+    if (current === undefined || index > current.last + 1) {
       stretches.push({ first: index, last: index });
       isAfterDamage = false;
+      continue;
     }
+
+    // If damage has cost no entry, one entry is left out here to make a gap. `readCommitted` skips
+    // damage only if it lies before the entry after which the reading starts.
+    if (isAfterDamage) continue;
+
+    // A new leader may replace entries, even the entries with which the oldest segment begins.
+    current.first = Math.min(current.first, index);
+    current.last = index;
   }
   return stretches;
 }
@@ -51,14 +83,21 @@ export interface StretchOptions {
   readonly onProgress: (bytesRead: number, bytesTotal: number) => void;
 }
 
-/** The committed entries of a stretch, as requests; undefined for an entry that cannot change keys. */
+/**
+ * Yields the requests in the committed entries of a stretch, in batches. An entry without a v3
+ * request cannot change keys, and is represented by undefined.
+ */
 export async function* requestsOf(
-  d: ReadDependencies,
+  dependencies: ReadDependencies,
   { walDir, stretch, committedTo, onProgress }: StretchOptions,
 ): AsyncGenerator<readonly (InternalRaftRequest | undefined)[]> {
   const after = { index: stretch.first - 1, term: 0 };
-  for await (const entries of readCommitted(d, walDir, { after, committedTo, onProgress })) {
-    // A running member appends meanwhile.
+  for await (const entries of readCommitted(dependencies, walDir, {
+    after,
+    committedTo,
+    onProgress,
+  })) {
+    // A running member may have appended entries since the stretch was found.
     yield entries.filter(({ index }) => index <= stretch.last).map(requestOf);
   }
 }
@@ -68,15 +107,16 @@ function requestOf({ type, data }: Entry): InternalRaftRequest | undefined {
 }
 
 /**
- * The request in the data of a normal entry; undefined for one of the v2 API, and for bytes that
- * are none.
+ * Decodes the data of a normal entry. Returns undefined for a request of the v2 API, and for bytes
+ * that are no request.
  */
 export function maybeRequestIn(data: Uint8Array): InternalRaftRequest | undefined {
   try {
     const decoded = decodeRaftRequest(data);
     return decoded.kind === "v3" ? decoded.request : undefined;
   } catch (error) {
-    if (error instanceof WireError) return undefined; // no server can have applied it
+    // No server can have applied an entry that cannot be decoded.
+    if (error instanceof WireError) return undefined;
     throw error;
   }
 }

@@ -1,4 +1,4 @@
-/** What undoing needs to know about the keys and objects of Kubernetes. */
+/** Reads what an undo needs to know from the keys and the objects of Kubernetes. */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 import { formatJson, isJsonObject, type Json } from "../../kubernetes/json.ts";
 import { readValue } from "../../kubernetes/read-value.ts";
@@ -7,44 +7,57 @@ import type { KeyState } from "../timeline.ts";
 /** The default of the API server's `--etcd-prefix`. */
 export const DEFAULT_ROOT = "/registry/";
 
-/** The parts of `/registry/pods/shop/web-1` or `/registry/example.com/widgets/shop/a`. */
+/** The parts of a key such as `/registry/pods/shop/web-1` or `/registry/example.com/widgets/shop/a`. */
 export interface ObjectKey {
+  /** The key prefix of the API server, with both slashes. */
   readonly root: string;
-  /** `pods`, `example.com/widgets`, `services/specs`. */
+  /** For example `pods`, `example.com/widgets` or `services/specs`. */
   readonly resource: string;
+  /** Undefined for a cluster-wide object. */
   readonly namespace: string | undefined;
   readonly name: string;
 }
 
-/** The names of groups have a dot, those of resources none. */
+/**
+ * Matches `/ROOT/[GROUP/]RESOURCE/[NAMESPACE/]NAME`. The name of an API group has a dot, and the
+ * name of a resource has none. `services/` is treated like a group.
+ */
 const OBJECT_KEY = /^(\/[^/]+\/)((?:[^/]*\.[^/]*\/|services\/)?[^/]+)\/(?:([^/]+)\/)?([^/]+)$/;
 
-/** Undefined for a key of another form. */
+/** Splits the key of an object into its parts. Returns undefined for a key of another form. */
 export function objectKeyOf(key: Uint8Array): ObjectKey | undefined {
   const match = OBJECT_KEY.exec(latin1FromBytes(key));
-  return match === null
-    ? undefined
-    : { root: match[1]!, resource: match[2]!, namespace: match[3], name: match[4]! };
+  if (match === null) return undefined;
+  return { root: match[1]!, resource: match[2]!, namespace: match[3], name: match[4]! };
 }
 
+/** Whether a key is that of the Namespace object with this name. */
+export function isNamespaceKey(object: ObjectKey, name: string): boolean {
+  return object.resource === "namespaces" && object.namespace === undefined && object.name === name;
+}
+
+/** The fields of an object that decide whether and when it is put back. */
 export interface ObjectFacts {
   readonly uid: string | undefined;
-  /** The UIDs of its owners. */
+  /** The UIDs of the object's owners. */
   readonly owners: readonly string[];
+  /** Whether the object has a `deletionTimestamp`. */
   readonly isTerminating: boolean;
-  /** For a PersistentVolume: the claim to which it is bound. */
+  /** For a PersistentVolume, the claim to which it is bound. */
   readonly claim:
     | { readonly namespace: string | undefined; readonly uid: string | undefined }
     | undefined;
-  /** As JSON, to compare versions. */
+  /** Returns the spec as JSON, so that two versions of the object can be compared. */
   readonly spec: () => string;
 }
 
-/** Undefined without a value, and for one that is encrypted or no object. */
+/** Decodes an object. Returns undefined if there is no value, or it is encrypted or no object. */
 export function factsOf(state: KeyState): ObjectFacts | undefined {
   const stored = typeof state === "string" ? undefined : readValue(state.value);
   if (stored?.kind !== "object") return undefined;
-  const [metadata, spec] = [stored.object["metadata"], stored.object["spec"]];
+
+  const metadata = stored.object["metadata"];
+  const spec = stored.object["spec"];
   const references = fieldOf(metadata, "ownerReferences");
   const claim = fieldOf(spec, "claimRef");
   return {
@@ -60,10 +73,10 @@ export function factsOf(state: KeyState): ObjectFacts | undefined {
   };
 }
 
-/** Whether a namespace is being deleted; undefined if its value is encrypted or not known. */
+/** Whether a namespace is being deleted. Returns undefined if its value is encrypted or absent. */
 export function isTerminating(state: KeyState): boolean | undefined {
   if (typeof state === "string" || readValue(state.value).kind === "encrypted") return undefined;
-  // CBOR is not decoded, but has the phase as plain text.
+  // An object in CBOR is not decoded, but its bytes have the phase as plain text.
   return factsOf(state)?.isTerminating ?? latin1FromBytes(state.value).includes("Terminating");
 }
 

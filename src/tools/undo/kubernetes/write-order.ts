@@ -1,50 +1,57 @@
 /**
- * The order in which objects of Kubernetes are put back, so that its controllers neither delete nor
- * replace them:
+ * Sorts the Kubernetes objects of an undo, so that the running controllers neither delete nor
+ * replace them. The objects are written in stages, with a pause between two stages.
  *
- * - a namespace that is gone after its objects. Until it exists the API server rejects all writes
- *   into it, so no controller can create a new ReplicaSet, Pod or account in place of one that is
- *   still to come;
- * - a namespace that is still terminating first, which stops the deletion;
- * - an owner before its dependents, and in an earlier stage. The garbage collector remembers the
- *   UIDs of deleted owners: if it sees a Pod before its ReplicaSet, it examines the ReplicaSet,
- *   takes the Deployment for gone without asking, and deletes both;
- * - a claim before its volume, which would be released, and deleted if that is its policy.
+ * - A namespace that is gone comes after its objects. Until it exists, the API server rejects all
+ *   writes into it. So no controller can create a new ReplicaSet, Pod or service account in place
+ *   of an object that is still to come.
+ * - A namespace that is still terminating comes first, which stops its deletion.
+ * - An owner comes in an earlier stage than its dependents. The garbage collector remembers the
+ *   UIDs of deleted owners. If it sees a Pod before its ReplicaSet, it examines the ReplicaSet,
+ *   takes the Deployment for gone without asking, and deletes both the ReplicaSet and the Pod.
+ * - A claim comes before its volume. Otherwise the volume would be released, and deleted if that is
+ *   its reclaim policy.
  */
-import { outlineOf, type ChangeOutline, type KeyChange } from "../timeline.ts";
+import { outlineOf } from "../key-changes.ts";
+import type { ChangeOutline, KeyChange } from "../timeline.ts";
 import { factsOf, objectKeyOf } from "./objects.ts";
 
-/** A change, with what decides its place. */
-export interface Item {
+/** An object that waits to be written, with the facts that decide its position in the order. */
+export interface PendingObject {
   readonly change: ChangeOutline;
   readonly uid: string | undefined;
-  /** UIDs. */
-  readonly owners: readonly string[];
-  readonly claim: string | undefined;
-  /** Its stage if it has no owner. */
+  readonly ownerUids: readonly string[];
+  /** For a PersistentVolume, the UID of the claim to which it is bound. */
+  readonly claimUid: string | undefined;
+  /** The object's stage, unless an owner or a claim forces a later stage. */
   readonly stageMin: number;
-  /** Its place within the stage. */
+  /** Within a stage, objects with a lower rank are written first. */
   readonly rank: number;
+  /** The final stage, which `sortIntoStages` sets. */
   stage?: number;
 }
 
-/** The stage of a namespace that is gone: higher than any chain of owners. */
-const LAST = 1_000_000;
-/** An encrypted Secret or ConfigMap may be owned by anything. */
-const AFTER_ALL_OWNERS = LAST / 2;
-/** The usual stages of objects whose owners cannot be read, because they are encrypted. */
+/** The stage of a namespace that is gone. It is higher than any chain of owners can reach. */
+const DELETED_NAMESPACE_STAGE = 1_000_000;
+
+/** The stage of an encrypted Secret or ConfigMap, which any object may own. */
+const STAGE_AFTER_ALL_OWNERS = DELETED_NAMESPACE_STAGE / 2;
+
+/** The usual stage of each resource, for objects whose owners cannot be read due to encryption. */
 const ENCRYPTED_STAGES: ReadonlyMap<string, number> = new Map([
   ["replicasets", 1],
   ["controllerrevisions", 1],
   ["endpointslices", 1],
   ["jobs", 1],
   ["pods", 2],
-  ["configmaps", AFTER_ALL_OWNERS],
-  ["secrets", AFTER_ALL_OWNERS],
+  ["configmaps", STAGE_AFTER_ALL_OWNERS],
+  ["secrets", STAGE_AFTER_ALL_OWNERS],
 ]);
+
 /**
- * For objects that need others without naming them as owners: a definition, a node, a service, an
- * account, a claim. The rest has rank 0.
+ * Some objects need another object without naming it as their owner: a resource definition, a node,
+ * a service, a service account or a claim. These ranks put the needed object first. All other
+ * resources have rank 0.
  */
 const RANKS: ReadonlyMap<string, number> = new Map([
   ["namespaces", -2],
@@ -56,55 +63,72 @@ const RANKS: ReadonlyMap<string, number> = new Map([
   ["persistentvolumes", 3],
 ]);
 
-export function itemOf(change: KeyChange): Item {
+/** Extracts from the old value of an object what the sorting needs. The value is not kept. */
+export function pendingObjectOf(change: KeyChange): PendingObject {
   const resource = objectKeyOf(change.key)?.resource ?? "";
   const facts = factsOf(change.before);
-  const isGone = resource === "namespaces" && change.after === "missing";
+
   let stageMin = 0;
-  if (isGone) stageMin = LAST;
-  else if (facts === undefined) stageMin = ENCRYPTED_STAGES.get(resource) ?? 0;
+  if (resource === "namespaces" && change.after === "missing") {
+    stageMin = DELETED_NAMESPACE_STAGE;
+  } else if (facts === undefined) {
+    stageMin = ENCRYPTED_STAGES.get(resource) ?? 0;
+  }
+
   return {
     change: outlineOf(change),
     uid: facts?.uid,
-    owners: facts?.owners ?? [],
-    claim: facts?.claim?.uid,
+    ownerUids: facts?.owners ?? [],
+    claimUid: facts?.claim?.uid,
     stageMin,
     rank: RANKS.get(resource) ?? 0,
   };
 }
 
 /**
- * The changes in order. If no namespace is gone, there is one stage: in a pause, controllers would
- * replace the objects that are still to come.
+ * Returns the changes in the order of their writes, grouped into stages. Unless a namespace is
+ * gone, they form a single stage. During a pause, controllers would then replace the objects that
+ * are still to come.
  */
-export function inStages(items: readonly Item[]): ChangeOutline[][] {
-  const byUid = new Map<string, Item>();
-  for (const item of items) if (item.uid !== undefined) byUid.set(item.uid, item);
-  for (const item of items) stageOf(item, byUid);
-  const isStaged = items.some(({ stageMin }) => stageMin === LAST);
+export function sortIntoStages(objects: readonly PendingObject[]): ChangeOutline[][] {
+  const objectsByUid = new Map<string, PendingObject>();
+  for (const object of objects) {
+    if (object.uid !== undefined) objectsByUid.set(object.uid, object);
+  }
+  for (const object of objects) assignStage(object, objectsByUid);
+
+  const sorted = objects.toSorted((a, b) => a.stage! - b.stage! || a.rank - b.rank);
+  const mayPause = objects.some(({ stageMin }) => stageMin === DELETED_NAMESPACE_STAGE);
   const stages: ChangeOutline[][] = [];
-  let current: number | undefined;
-  for (const { change, stage } of items.toSorted(
-    (a, b) => a.stage! - b.stage! || a.rank - b.rank,
-  )) {
-    if (current === undefined || (isStaged && stage !== current)) stages.push([]);
-    current = stage;
+  let previousStage: number | undefined;
+  for (const { change, stage } of sorted) {
+    const beginsStage = stages.length === 0 || (mayPause && stage !== previousStage);
+    if (beginsStage) stages.push([]);
     stages.at(-1)!.push(change);
+    previousStage = stage;
   }
   return stages;
 }
 
-function stageOf(item: Item, byUid: ReadonlyMap<string, Item>): number {
-  if (item.stage !== undefined) return item.stage;
-  item.stage = item.stageMin; // ends a cycle of owners
+/** Sets and returns an object's stage, which is after its owners, and not before its claim. */
+function assignStage(
+  object: PendingObject,
+  objectsByUid: ReadonlyMap<string, PendingObject>,
+): number {
+  if (object.stage !== undefined) return object.stage;
+
+  // This provisional stage ends the recursion if the owners form a cycle.
+  object.stage = object.stageMin;
+
+  // An object that is not part of the undo counts as written before the first stage.
   const stageOfUid = (uid: string | undefined): number => {
-    const other = uid === undefined ? undefined : byUid.get(uid);
-    return other === undefined ? -1 : stageOf(other, byUid);
+    const other = uid === undefined ? undefined : objectsByUid.get(uid);
+    return other === undefined ? -1 : assignStage(other, objectsByUid);
   };
-  item.stage = Math.max(
-    item.stageMin,
-    stageOfUid(item.claim),
-    ...item.owners.map((uid) => stageOfUid(uid) + 1),
+  object.stage = Math.max(
+    object.stageMin,
+    stageOfUid(object.claimUid),
+    ...object.ownerUids.map((uid) => stageOfUid(uid) + 1),
   );
-  return item.stage;
+  return object.stage;
 }

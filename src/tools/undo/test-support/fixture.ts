@@ -25,7 +25,8 @@ import {
 } from "../../../server/member/test-support/fixture.ts";
 import { listSegments } from "../../../storage/wal/segment-files.ts";
 import { findDatabases } from "../../../recovery/replay/base-files.ts";
-import { withDeducedTimeline, type DeducedTimeline } from "../deduced/deduced-timeline.ts";
+import { withDeducedTimeline } from "../deduced/deduce.ts";
+import type { DeducedTimeline } from "../deduced/deduced-timeline.ts";
 import { type PlanOptions, visitPlan } from "../find-plan.ts";
 import type { Plan } from "../plan.ts";
 import { PutBack, type PutBackOptions, type PutBackServer } from "../put-back.ts";

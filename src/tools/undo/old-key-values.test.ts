@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.ts";
 import { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 import { mebibytes } from "../../base/units.ts";
-import { withOldPairs, type KeySteps, type PairStore } from "./old-pairs.ts";
+import { withOldKeyValues, type KeySteps, type KeyValueSource } from "./old-key-values.ts";
 
 /** Each key is a number, and was written at that revision. The key 0 had no value. */
-class NumberStore implements PairStore {
+class NumberStore implements KeyValueSource {
   readonly readRevisions: number[] = [];
   readonly #valueBytes: number;
 
@@ -37,22 +37,22 @@ function stepsOf(number: number): KeySteps {
   return { key: bytesFromLatin1(`${number}`), first: 10_000 + number, last: 20_000 + number };
 }
 
-function assertEachHasItsPair(store: NumberStore, numbers: readonly number[]): void {
-  const found = withOldPairs(store, numbers.map(stepsOf))
-    .map(({ key, first, last, oldPair }) => [
+function assertEachHasItsKeyValue(store: NumberStore, numbers: readonly number[]): void {
+  const found = withOldKeyValues(store, numbers.map(stepsOf))
+    .map(({ key, first, last, oldKeyValue }) => [
       latin1FromBytes(key),
       first,
       last,
-      oldPair?.modRevision ?? 0,
+      oldKeyValue?.modRevision ?? 0,
     ])
     .toArray();
   const expected = numbers.map((number) => [`${number}`, 10_000 + number, 20_000 + number, number]);
   assert.deepEqual(found, expected);
 }
 
-test("scattered pairs are read once each, in a few passes over the file", () => {
+test("scattered key-values are read once each, in a few passes over the file", () => {
   const store = new NumberStore(10);
-  assertEachHasItsPair(store, scatteredNumbers(4_000));
+  assertEachHasItsKeyValue(store, scatteredNumbers(4_000));
 
   const reads = store.readRevisions;
   const backwardSteps = reads.filter((revision, position) => revision < (reads[position - 1] ?? 0));
@@ -63,18 +63,18 @@ test("scattered pairs are read once each, in a few passes over the file", () => 
 test("under a tight memory limit, few keys are read ahead", () => {
   const store = new NumberStore(10);
   let returnedCount = 0;
-  for (const _ of withOldPairs(store, scatteredNumbers(30_000).map(stepsOf), mebibytes(160))) {
+  for (const _ of withOldKeyValues(store, scatteredNumbers(30_000).map(stepsOf), mebibytes(160))) {
     assert.ok(store.readRevisions.length - returnedCount <= 4_096);
     returnedCount++;
   }
   assert.equal(returnedCount, 30_000);
 });
 
-test("only some megabytes of large pairs are read ahead, and the others when it is their turn", () => {
+test("only some megabytes of large key-values are read ahead, and the others when they are needed", () => {
   const numbers = scatteredNumbers(30);
   const store = new NumberStore(mebibytes(1));
-  withOldPairs(store, numbers.map(stepsOf)).next();
+  withOldKeyValues(store, numbers.map(stepsOf)).next();
   assert.equal(store.readRevisions.length, 12);
 
-  assertEachHasItsPair(new NumberStore(mebibytes(1)), numbers);
+  assertEachHasItsKeyValue(new NumberStore(mebibytes(1)), numbers);
 });

@@ -1,11 +1,11 @@
 /**
- * Reads the pairs that keys had before the steps that are undone.
+ * Reads the key-values that keys had before the steps that are undone.
  *
- * A deletion lists its keys in their own order, but their old values lie in the file in the order
- * in which they were written. Read one by one, each would cost a page at a random place, and a file
- * that is larger than the memory would be read from the disk many times over. So the keys are
- * collected in batches. The pairs of a batch are read in the order of the file, and then returned
- * in the order of the keys.
+ * A deletion lists its keys in key order, but their old values lie in the file in the order in
+ * which they were written. Read one by one, each value would cost a page at a random offset, and a
+ * file that is larger than the memory would be read from the disk many times over. So the keys are
+ * collected in batches. The key-values of a batch are read in the order of the file, and are then
+ * returned in the order of the keys.
  */
 import { latin1FromBytes } from "../../base/binary/text.ts";
 import { ByteHeap } from "../../base/collections/byte-heap.ts";
@@ -19,38 +19,42 @@ const FIRST_BATCH_KEYS = 64;
 const BATCH_GROWTH = 8;
 
 /**
- * A batch and its garbage take memory from the mapped index, which a tight limit makes thrash. So
- * the batches stay small up to this limit, and grow by a key for each KiB above it.
+ * A batch and its garbage take memory away from the memory-mapped key index, which thrashes under a
+ * tight memory limit. So batches stay small up to this limit, and grow by one key for each KiB
+ * above it.
  */
 const TIGHT_LIMIT_BYTES = mebibytes(256);
 const BATCH_KEYS_MIN = 4_096;
 const BATCH_KEYS_MAX = 262_144;
 
-/** The limit for the keys of a batch, and that for its pairs. Later pairs are read one by one. */
+/**
+ * The size limit for the keys of a batch, and separately for its key-values. The key-values beyond
+ * the limit are read one by one.
+ */
 const BATCH_BYTES_MAX = mebibytes(12);
 
 const NO_ADDRESS = -1;
 
-/** The steps that are undone for one key. The first of them has changed it. */
+/** The steps that are undone for one key. The first step has changed the key. */
 export interface KeySteps {
   readonly key: Uint8Array;
   readonly first: number;
   readonly last: number;
 }
 
-export interface KeyWithOldPair extends KeySteps {
-  /** The pair before the first step; undefined if the store has none. */
-  readonly oldPair: KeyValue | undefined;
+export interface KeyWithOldValue extends KeySteps {
+  /** The key-value before the first step, or undefined if the store has none. */
+  readonly oldKeyValue: KeyValue | undefined;
 }
 
-export type PairStore = Pick<Store, "revisionBefore" | "keyValueBefore">;
+export type KeyValueSource = Pick<Store, "revisionBefore" | "keyValueBefore">;
 
-/** Returns the keys in the given order, each with its old pair. */
-export function* withOldPairs(
-  store: PairStore,
+/** Yields the keys in the given order, each with its old key-value. */
+export function* withOldKeyValues(
+  store: KeyValueSource,
   keys: Iterable<KeySteps>,
   memoryLimitBytes = Infinity,
-): Generator<KeyWithOldPair> {
+): Generator<KeyWithOldValue> {
   const affordableKeys = Math.floor((memoryLimitBytes - TIGHT_LIMIT_BYTES) / kibibytes(1));
   const fullBatchKeys = Math.min(Math.max(affordableKeys, BATCH_KEYS_MIN), BATCH_KEYS_MAX);
   let batch = new Batch(store, FIRST_BATCH_KEYS);
@@ -63,24 +67,27 @@ export function* withOldPairs(
   yield* batch.read();
 }
 
-/** It has no object for each key, because those would take ten times the memory. */
+/**
+ * Keys whose old key-values are read together. The batch consists of flat arrays, because an object
+ * for each key would take ten times the memory.
+ */
 class Batch {
-  readonly #store: PairStore;
+  readonly #store: KeyValueSource;
   readonly #keys: BytesByPosition;
-  readonly #pairs: BytesByPosition;
+  readonly #keyValues: BytesByPosition;
   readonly #firstSteps: Float64Array;
   readonly #lastSteps: Float64Array;
-  /** The revision of each old pair, or 0 without one. The file is sorted by it. */
-  readonly #mains: Float64Array;
+  /** The revision of each old key-value, or 0 if there is none. The file is sorted by revision. */
+  readonly #oldRevisions: Float64Array;
   #size = 0;
 
-  constructor(store: PairStore, capacity: number) {
+  constructor(store: KeyValueSource, capacity: number) {
     this.#store = store;
     this.#keys = new BytesByPosition(capacity);
-    this.#pairs = new BytesByPosition(capacity);
+    this.#keyValues = new BytesByPosition(capacity);
     this.#firstSteps = new Float64Array(capacity);
     this.#lastSteps = new Float64Array(capacity);
-    this.#mains = new Float64Array(capacity);
+    this.#oldRevisions = new Float64Array(capacity);
   }
 
   get size(): number {
@@ -88,7 +95,7 @@ class Batch {
   }
 
   get isFull(): boolean {
-    return this.#size === this.#mains.length || this.#keys.isFull;
+    return this.#size === this.#oldRevisions.length || this.#keys.isFull;
   }
 
   add({ key, first, last }: KeySteps): void {
@@ -97,42 +104,43 @@ class Batch {
     this.#keys.set(position, key);
     this.#firstSteps[position] = first;
     this.#lastSteps[position] = last;
-    this.#mains[position] = this.#store.revisionBefore(latin1FromBytes(key), first)?.main ?? 0;
+    this.#oldRevisions[position] =
+      this.#store.revisionBefore(latin1FromBytes(key), first)?.main ?? 0;
   }
 
-  *read(): Generator<KeyWithOldPair> {
+  *read(): Generator<KeyWithOldValue> {
     this.#readInFileOrder();
     for (let position = 0; position < this.#size; position++) {
-      const stored = this.#pairs.get(position) ?? this.#readPair(position);
+      const encoded = this.#keyValues.get(position) ?? this.#readKeyValue(position);
       yield {
         key: this.#keys.get(position)!,
         first: this.#firstSteps[position]!,
         last: this.#lastSteps[position]!,
-        oldPair: stored && decodeKeyValue(stored),
+        oldKeyValue: encoded === undefined ? undefined : decodeKeyValue(encoded),
       };
     }
   }
 
   #readInFileOrder(): void {
-    const mains = this.#mains;
+    const oldRevisions = this.#oldRevisions;
     const positions = Uint32Array.from({ length: this.#size }, (_, position) => position);
-    positions.sort((a, b) => mains[a]! - mains[b]!);
+    positions.sort((a, b) => oldRevisions[a]! - oldRevisions[b]!);
     for (const position of positions) {
-      if (this.#pairs.isFull) return;
-      const stored = this.#readPair(position);
-      if (stored !== undefined) this.#pairs.set(position, stored);
+      if (this.#keyValues.isFull) return;
+      const encoded = this.#readKeyValue(position);
+      if (encoded !== undefined) this.#keyValues.set(position, encoded);
     }
   }
 
-  #readPair(position: number): Uint8Array | undefined {
-    if (this.#mains[position] === 0) return undefined;
+  #readKeyValue(position: number): Uint8Array | undefined {
+    if (this.#oldRevisions[position] === 0) return undefined;
     const key = latin1FromBytes(this.#keys.get(position)!);
-    // Compactions are ignored, because the timeline holds the history.
+    // The compact revision is ignored, because the timeline keeps its history.
     return this.#store.keyValueBefore(key, this.#firstSteps[position]!, 0);
   }
 }
 
-/** Copies of bytes, at most one for each position of a batch. */
+/** Holds a copy of at most one byte array for each position of a batch. */
 class BytesByPosition {
   readonly #addresses: Int32Array;
   readonly #heap: ByteHeap;

@@ -1,6 +1,6 @@
 /** The versions of a key in a database, for sources without a log. */
 import type { DatabaseFile } from "../database-view/database-file.ts";
-import type { KeyVersion } from "../history/key-history.ts";
+import type { KeyVersion } from "../history/key-version.ts";
 import { StoredKeyValue } from "../../base/proto/fast/stored-key-value.ts";
 import type { OnProgress } from "./dependencies.ts";
 

@@ -2,7 +2,7 @@
 import { isUtf8 } from "node:buffer";
 import { hasControls } from "../../base/display/control-characters.ts";
 import { commandLine, type Connection, LONG_COMMAND } from "../doctor/cluster/command-lines.ts";
-import type { KeyVersion } from "../history/key-history.ts";
+import type { KeyVersion } from "../history/key-version.ts";
 import type { FilesLocation } from "./dependencies.ts";
 import type { CommandsView } from "./views.ts";
 

@@ -1,6 +1,7 @@
 /** The versions of a key with their differences: who made them, and when. */
 import { whatHappened } from "../history/history-lines.ts";
-import { type KeyVersion, readKeyHistory } from "../history/key-history.ts";
+import { readKeyHistory } from "../history/key-history.ts";
+import type { KeyVersion } from "../history/key-version.ts";
 import { fileTimes } from "../../base/platform/node/file-times.ts";
 import { listSegments } from "../../storage/wal/segment-files.ts";
 import type { DataSource } from "./data-source.ts";

@@ -1,7 +1,10 @@
-/** Looks up when an entry arrived, in what an archive has noted for one segment. */
+/**
+ * Looks up when an entry arrived in an archive. The archiver notes a time for each batch of entries
+ * that it copies, which bounds the times of those entries.
+ */
 import type { TimeBounds } from "./time-text.ts";
 
-/** The entries `first` to `last` were written within these bounds. */
+/** The entries from `first` to `last`, both included, were written within these bounds. */
 export interface Arrival extends TimeBounds {
   readonly first: number;
   readonly last: number;
@@ -9,27 +12,29 @@ export interface Arrival extends TimeBounds {
 
 /** The arrivals of one segment. */
 export class Arrivals {
-  /** Ordered by `first`. Where two overlap, the later one counts. */
-  readonly #ranges: Arrival[] = [];
+  /** The arrivals, ordered by `first`. Where two of them overlap, the later arrival counts. */
+  readonly #arrivals: Arrival[] = [];
 
+  /** @param noted the arrivals in the order in which the archiver has noted them */
   constructor(noted: readonly Arrival[]) {
     for (const arrival of noted) {
-      // A new leader has replaced these entries.
-      while ((this.#ranges.at(-1)?.first ?? -1) >= arrival.first) this.#ranges.pop();
-      this.#ranges.push(arrival);
+      // Drop the arrivals of entries that a new leader has replaced.
+      while ((this.#arrivals.at(-1)?.first ?? -1) >= arrival.first) this.#arrivals.pop();
+      this.#arrivals.push(arrival);
     }
   }
 
-  /** Undefined if nothing was noted for the entry. */
+  /** Returns the arrival that includes an entry, or undefined if none was noted. */
   of(index: number): Arrival | undefined {
+    // Search for the last arrival that begins at or before the entry.
     let low = 0;
-    let high = this.#ranges.length;
+    let high = this.#arrivals.length;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if (this.#ranges[middle]!.first <= index) low = middle + 1;
+      if (this.#arrivals[middle]!.first <= index) low = middle + 1;
       else high = middle;
     }
-    const range = low === 0 ? undefined : this.#ranges[low - 1];
-    return range !== undefined && index <= range.last ? range : undefined;
+    const arrival = low === 0 ? undefined : this.#arrivals[low - 1];
+    return arrival !== undefined && index <= arrival.last ? arrival : undefined;
   }
 }

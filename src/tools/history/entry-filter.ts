@@ -1,84 +1,94 @@
-/** Selects entries by key, user, lease and member. What the bytes already rule out is not decoded. */
+/**
+ * Selects requests by key, user and lease. Decoding is slow, so the filter has two stages:
+ * `mayMatch` rules out most entries by their bytes, and `matches` decides about the decoded rest.
+ */
 import { compareBytes } from "../../base/binary/bytes.ts";
 import { RequestField, type EntryParts } from "../../base/proto/entry-parts.ts";
 import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { isPut, pathOf } from "../../base/proto/txn-walk.ts";
 import { overlaps, spanOfWrite, type Span } from "./key-span.ts";
 
-/** An entry is shown if it matches all of these. */
+/** A request is selected if it meets all options that are given. */
 export interface FilterOptions {
   /**
-   * Requests that may change one of these keys, and revocations of leases to which one of them was
-   * attached.
+   * Selects the requests that may change one of these keys. That includes the revocation of a lease
+   * to which one of the keys was attached.
    */
   readonly keys?: Span;
+  /** Selects the requests of the user with this name, which is in UTF-8. */
   readonly user?: Uint8Array;
-  /** Requests that grant, revoke or attach keys to this lease. */
+  /** Selects the requests that grant or revoke this lease, or that attach a key to it. */
   readonly lease?: bigint;
 }
 
-/** The tag of `PutRequest.key`, which is first in a put. */
-const TAG_KEY = 0x0a;
+/** The protobuf tag of `PutRequest.key`, which is usually the first field of a put. */
+const PUT_KEY_TAG = 0x0a;
+const ONE_BYTE_VARINT_MAX = 0x7f;
 
 export class EntryFilter {
   readonly #options: FilterOptions;
-  /** Leases to which keys of the span were attached. */
-  readonly #leases = new Set<bigint>();
+  /** The leases to which the requests so far have attached one of the wanted keys. */
+  readonly #leasesOfKeys = new Set<bigint>();
 
   constructor(options: FilterOptions) {
     this.#options = options;
   }
 
-  /** Whether the request must be decoded to decide. */
+  /** Whether `mayMatch` is not enough, so that a request must be decoded and passed to `matches`. */
   get needsRequest(): boolean {
     return this.#options.keys !== undefined || this.#options.lease !== undefined;
   }
 
-  /** Decides by the bytes alone. False is certain; true is so only if `needsRequest` is false. */
-  mayMatch(parts: EntryParts, data: Uint8Array): boolean {
+  /** Decides by the bytes alone. False is final. True is final only if `needsRequest` is false. */
+  mayMatch(parts: EntryParts, bytes: Uint8Array): boolean {
     const { user, keys, lease } = this.#options;
-    if (
-      user !== undefined &&
-      compareBytes(data.subarray(parts.userStart, parts.userEnd), user) !== 0
-    ) {
-      return false;
+    if (user !== undefined) {
+      const requestUser = bytes.subarray(parts.userStart, parts.userEnd);
+      if (compareBytes(requestUser, user) !== 0) return false;
     }
     if (keys === undefined && lease === undefined) return true;
-    if (parts.kind === RequestField.put && keys !== undefined) {
-      return this.#putMayMatch(parts, data, keys);
-    }
+    if (parts.kind === RequestField.put && keys !== undefined)
+      return putMayMatch(parts, bytes, keys);
+
+    // All requests that change keys or leases have their fields in this range.
     return parts.kind >= RequestField.put && parts.kind <= RequestField.leaseRevoke;
   }
 
-  #putMayMatch({ start, end }: EntryParts, data: Uint8Array, keys: Span): boolean {
-    const size = data[start + 1]!;
-    // An unusual form: decode it.
-    if (data[start] !== TAG_KEY || size > 0x7f || start + 2 + size > end) return true;
-    const key = data.subarray(start + 2, start + 2 + size);
-    return (
-      compareBytes(key, keys.low) >= 0 &&
-      (keys.high === undefined || compareBytes(key, keys.high) < 0)
-    );
-  }
-
   /**
-   * Decides for a request that `mayMatch`. Must be called for each of them, in the order of the
-   * log.
+   * Decides about a request that has passed `mayMatch`. The filter learns the leases of the wanted
+   * keys here, so it must see each such request, in the order of the log.
    */
   matches(request: InternalRaftRequest): boolean {
     const { keys, lease } = this.#options;
-    const isKeyMatch = keys === undefined || this.#changesKeys(request, keys);
+    const isKeyMatch = keys === undefined || this.#mayChangeKeys(request, keys);
     return isKeyMatch && (lease === undefined || concernsLease(request, lease));
   }
 
-  #changesKeys(request: InternalRaftRequest, keys: Span): boolean {
-    if (request.leaseRevoke !== undefined) return this.#leases.delete(request.leaseRevoke.ID);
+  #mayChangeKeys(request: InternalRaftRequest, keys: Span): boolean {
+    if (request.leaseRevoke !== undefined) {
+      const hadWantedKey = this.#leasesOfKeys.delete(request.leaseRevoke.ID);
+      return hadWantedKey;
+    }
+
     const writes = pathOf(request).writes.filter((write) => overlaps(spanOfWrite(write), keys));
     for (const write of writes) {
-      if (isPut(write) && write.lease !== 0n) this.#leases.add(write.lease);
+      if (isPut(write) && write.lease !== 0n) this.#leasesOfKeys.add(write.lease);
     }
     return writes.length > 0;
   }
+}
+
+/** Tests the key of a put in place. A put with a long key or an unusual encoding must be decoded. */
+function putMayMatch({ start, end }: EntryParts, bytes: Uint8Array, { low, high }: Span): boolean {
+  const keyLength = bytes[start + 1]!;
+  const keyStart = start + 2;
+  const keyEnd = keyStart + keyLength;
+  const isSimple =
+    bytes[start] === PUT_KEY_TAG && keyLength <= ONE_BYTE_VARINT_MAX && keyEnd <= end;
+  if (!isSimple) return true;
+
+  const key = bytes.subarray(keyStart, keyEnd);
+  return compareBytes(key, low) >= 0 && (high === undefined || compareBytes(key, high) < 0);
 }
 
 function concernsLease(request: InternalRaftRequest, lease: bigint): boolean {

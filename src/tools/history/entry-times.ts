@@ -1,15 +1,22 @@
 /**
- * Dates the entries of a log while it is read: Walnut's by their request IDs, etcd's by bounds from
- * the IDs, the files, the times that an archive has noted, the times in Kubernetes' objects, and
- * the moment at which a followed entry appeared.
+ * Dates the entries of a log while the log is read.
+ *
+ * An entry has no timestamp. Walnut puts the time of each request into its ID, so Walnut's entries
+ * have exact times. etcd's entries get only bounds, from these sources:
+ *
+ * - The request ID has the start time of the etcd process (`request-times.ts`).
+ * - The segments and the `.snap` files have modification times (`file-dates.ts`).
+ * - An archive has noted when the entries arrived (`arrivals.ts`).
+ * - Kubernetes writes times into its objects (`kubernetes/object-times.ts`).
+ * - If the log is followed, an entry has appeared between two polls.
  */
 import type { Clock } from "../../base/platform/clock.ts";
 import type { Disk } from "../../base/platform/disk.ts";
 import { EntryParts } from "../../base/proto/entry-parts.ts";
 import { EntryType } from "../../base/proto/raft.ts";
 import { IgnoringReceiver, LogReader } from "../../storage/wal/follow/log-reader.ts";
-import type { SegmentName } from "../../storage/wal/segment-names.ts";
 import type { EntryFields } from "../../storage/wal/format/entry-fields.ts";
+import type { SegmentName } from "../../storage/wal/segment-names.ts";
 import { Arrivals } from "./arrivals.ts";
 import type { FileDates } from "./file-dates.ts";
 import type { ObjectTimes } from "./kubernetes/object-times.ts";
@@ -18,153 +25,190 @@ import { sourceOf, type LogSource } from "./log-source.ts";
 import { RequestTimes } from "./request-times.ts";
 import type { TimeBounds } from "./time-text.ts";
 
-/** Chunks of a log from which the kind of its first IDs is determined. */
+/** The tolerated difference between the clocks of the members and of the machine with the files. */
+export const CLOCK_DIFFERENCE_MS = 60_000;
+
+/** This many chunks of a log are read in advance, to see whether its first IDs have exact times. */
 const SAMPLE_CHUNKS = 4;
-/** Between the clocks of members and of the machine that wrote the files. */
-const CLOCK_DIFFERENCE_MS = 60_000;
-/** Bounds that are closer are shown as one time: that of a followed log. */
+
+/** In a followed log, bounds that are closer together than this are shown as one time. */
 const EXACT_MS = 1000;
 
-interface Dependencies {
+interface EntryTimesDependencies {
   readonly disk: Disk;
   readonly clock: Clock;
 }
 
-/** Call the methods in the order of the log. */
+/**
+ * The caller passes in the records in the order of the log. After `onEntry`, `member` and `bounds`
+ * describe that entry. All times are in milliseconds since 1970.
+ */
 export class EntryTimes {
-  /** The 16 bits of the member that received the last entry's request; -1 if it has none. */
+  /** The short ID of the member that received the current request, or -1 without a request ID. */
   member = -1;
-  /** Whether entries have the time of their request: some of those at the beginning do. */
+  /** Whether some entries near the start of the reading have exact times. */
   readonly areExact: boolean;
+
   readonly #clock: Clock;
   readonly #files: FileDates;
-  readonly #requests: RequestTimes;
+  readonly #requestTimes: RequestTimes;
+  readonly #stampReader: StampReader;
   readonly #arrivalsOf: LogSource["arrivalsOf"];
-  #arrivals: Arrivals | undefined;
-  readonly #stamps: StampReader;
-  #objects: ObjectTimes | undefined;
-  /** Later entries of the segment were appended after the time of its file was read. */
-  #datedTo = Infinity;
-  #segment = 0;
-  #index = 0;
-  /** Everything from here on was written after this time. */
-  #since = 0;
-  #isExact = false;
-  #exact = 0;
-  /** While a log is followed: the times of the last two looks at it. */
-  #looks: readonly [number, number] | undefined;
 
-  private constructor(d: Dependencies, files: FileDates, sample: RequestTimes, source: LogSource) {
-    const { clock } = d;
-    this.#stamps = new StampReader(d, source.walDir);
-    this.#arrivalsOf = source.arrivalsOf;
-    this.#clock = clock;
-    this.#files = files;
-    this.#requests = new RequestTimes(clock.wallNow());
-    this.#requests.assume(sample.sources());
+  // These fields describe the current segment.
+  #segmentSequence = 0;
+  #arrivals: Arrivals | undefined;
+  #objectTimes: ObjectTimes | undefined;
+  /** Entries after this index may have been appended after the file's time was read. */
+  #lastDatedIndex = Infinity;
+
+  // These fields describe the current entry.
+  #index = 0;
+  /** Whether `#requestMs` is the time of the request, and not only a lower bound. */
+  #isExact = false;
+  #requestMs = 0;
+
+  /** The current entry and all later entries were written after this time. */
+  #sinceMs = 0;
+  /** The times of the last two polls of a followed log. It is undefined before the first wait. */
+  #polls: { readonly previousMs: number; readonly latestMs: number } | undefined;
+
+  private constructor(
+    dependencies: EntryTimesDependencies,
+    files: FileDates,
+    sample: RequestTimes,
+    source: LogSource,
+  ) {
     this.areExact = sample.hasClock;
+    this.#clock = dependencies.clock;
+    this.#files = files;
+    this.#requestTimes = new RequestTimes(dependencies.clock.wallNow());
+    this.#requestTimes.assume(sample.sources());
+    this.#stampReader = new StampReader(dependencies, source.walDir);
+    this.#arrivalsOf = source.arrivalsOf;
   }
 
-  /** @param fromIndex the entry from which on the log will be read */
+  /**
+   * Samples the first request IDs, and returns an object that is ready for the log's records.
+   *
+   * @param fromIndex the entry at which the caller will begin to read
+   */
   static async read(
-    d: Dependencies,
+    dependencies: EntryTimesDependencies,
     log: string | LogSource,
     files: FileDates,
     fromIndex: number,
   ): Promise<EntryTimes> {
-    const sample = new Sample(d.clock.wallNow());
+    const sampler = new RequestIdSampler(dependencies.clock.wallNow());
     const source = sourceOf(log);
-    await new LogReader(d, source.walDir, sample).read({ fromIndex });
-    return new EntryTimes(d, files, sample.times, source);
+    await new LogReader(dependencies, source.walDir, sampler).read({ fromIndex });
+    return new EntryTimes(dependencies, files, sampler.times, source);
   }
 
-  /** All later entries were written after this time; 0 if nothing is known. */
+  /** A time after which all later entries were written, or 0 if none is known. */
   get since(): number {
-    return Math.max(this.#since, this.#isExact ? 0 : this.bounds().after);
+    return this.#isExact ? this.#sinceMs : Math.max(this.#sinceMs, this.bounds().after);
   }
 
   /**
-   * Reads the times that an archive and the objects have for a segment. Those of all segments
-   * together can be too many for the memory.
+   * Loads the times that an archive and the Kubernetes objects have for a segment. They are loaded
+   * for one segment at a time, because the times of a whole log may not fit into memory.
    */
   async beforeSegment(segment: SegmentName): Promise<void> {
     if (this.#arrivalsOf !== undefined) {
       this.#arrivals = new Arrivals(await this.#arrivalsOf(segment));
     }
-    if (this.#looks !== undefined) return; // the looks at a followed log are more exact
-    const { times, lastIndex } = await this.#stamps.read(segment, this.#requests.copy());
+
+    // The polls of a followed log are more exact than the objects.
+    if (this.#polls !== undefined) return;
+
+    const { times, lastIndex } = await this.#stampReader.read(segment, this.#requestTimes.copy());
     await this.#files.refresh(segment);
-    this.#datedTo = lastIndex ?? Infinity;
-    const isWrong =
+    this.#lastDatedIndex = lastIndex ?? Infinity;
+
+    // Objects that seem much newer than their own file come from a wrong clock.
+    const isClockWrong =
       lastIndex !== undefined &&
       times.isAhead(lastIndex, this.#files.until(segment.sequence, lastIndex));
-    this.#objects = isWrong ? undefined : times;
+    this.#objectTimes = isClockWrong ? undefined : times;
   }
 
   onSegment(sequence: number): void {
-    this.#segment = sequence;
-    // An archiver can copy a segment long after the next one was begun.
+    this.#segmentSequence = sequence;
+
+    // The files of an archive give no lower bound, because an archiver can copy a segment long
+    // after the next segment was begun.
     if (this.#arrivalsOf !== undefined) return;
-    this.#since = Math.max(this.#since, this.#files.segmentSince(sequence));
+    this.#sinceMs = Math.max(this.#sinceMs, this.#files.segmentSince(sequence));
   }
 
   onSnapshot(index: number): void {
-    this.#since = Math.max(this.#since, this.#files.sinceSnapshot(index));
+    this.#sinceMs = Math.max(this.#sinceMs, this.#files.sinceSnapshot(index));
   }
 
-  /** The end of a followed log was reached. */
+  /** Call it whenever the end of a followed log is reached. */
   onWait(): void {
     const now = this.#clock.wallNow();
-    this.#looks = [this.#looks?.[1] ?? now, now];
+    this.#polls = { previousMs: this.#polls?.latestMs ?? now, latestMs: now };
   }
 
-  /** Dates an entry. @param parts its parts, which are in `bytes` */
+  /**
+   * Makes an entry the current entry.
+   *
+   * @param parts the fields of the entry's request, which are offsets into `bytes`
+   */
   onEntry(parts: EntryParts, bytes: Uint8Array, index: number): void {
-    const requests = this.#requests;
-    requests.read(parts, bytes);
+    const request = this.#requestTimes;
+    request.read(parts, bytes);
     this.#index = index;
-    this.member = requests.member;
-    // After a clock was ahead, IDs can stay ahead for long. An entry is never later than its
-    // arrival in an archive.
-    const latest = (this.#arrivals?.of(index)?.before ?? Infinity) + CLOCK_DIFFERENCE_MS;
-    if (this.#since > latest) this.#since = 0;
-    // An ID that is much older than what precedes it in the log is not that of the request,
+    this.member = request.member;
+
+    // After a clock was ahead, the IDs can stay ahead for a long time. But an entry is never later
+    // than its arrival in an archive, so later times are discarded.
+    const latestMs = (this.#arrivals?.of(index)?.before ?? Infinity) + CLOCK_DIFFERENCE_MS;
+    if (this.#sinceMs > latestMs) this.#sinceMs = 0;
+    if (request.member < 0 || request.ms > latestMs) {
+      this.#isExact = false;
+      return;
+    }
+
+    // If an ID is much older than the records before it, it does not have the time of its request,
     // whatever its source seemed to be.
-    const isCurrent = requests.ms + CLOCK_DIFFERENCE_MS >= this.#since;
-    this.#isExact =
-      requests.member >= 0 && requests.source === "clock" && isCurrent && requests.ms <= latest;
-    if (requests.member < 0 || requests.ms > latest) return;
-    this.#exact = requests.ms;
-    if (requests.ms > this.#since) this.#since = requests.ms;
+    const isCurrent = request.ms + CLOCK_DIFFERENCE_MS >= this.#sinceMs;
+    this.#isExact = request.source === "clock" && isCurrent;
+    this.#requestMs = request.ms;
+    if (request.ms > this.#sinceMs) this.#sinceMs = request.ms;
   }
 
-  /** When the last entry's request was made. */
+  /** Returns when the current entry's request was made. */
   bounds(): TimeBounds {
-    if (this.#isExact) return { after: this.#exact, before: this.#exact };
-    if (this.#looks !== undefined) {
+    if (this.#isExact) return { after: this.#requestMs, before: this.#requestMs };
+
+    if (this.#polls !== undefined) {
       const now = this.#clock.wallNow();
-      return now - this.#looks[0] < EXACT_MS
-        ? { after: now, before: now }
-        : { after: this.#looks[0], before: now };
+      const { previousMs } = this.#polls;
+      return { after: now - previousMs < EXACT_MS ? now : previousMs, before: now };
     }
+
     const arrival = this.#arrivals?.of(this.#index);
-    const after = Math.max(this.#since, arrival?.after ?? 0);
-    const until =
-      this.#index > this.#datedTo
+    const after = Math.max(this.#sinceMs, arrival?.after ?? 0);
+    const writtenByMs =
+      this.#index > this.#lastDatedIndex
         ? this.#clock.wallNow()
-        : this.#files.until(this.#segment, this.#index);
-    const before = arrival?.before ?? until;
-    // Clocks differ between members, and the times of files can be anything.
-    const certain = before < after ? { after: before, before: after } : { after, before };
-    return this.#objects?.narrow(this.#index, certain) ?? certain;
+        : this.#files.until(this.#segmentSequence, this.#index);
+    const before = arrival?.before ?? writtenByMs;
+
+    // The bounds can cross, since the members' clocks differ, and files can have any time.
+    const bounds = before < after ? { after: before, before: after } : { after, before };
+    return this.#objectTimes?.narrow(this.#index, bounds) ?? bounds;
   }
 }
 
-/** Reads the beginning of a log. */
-class Sample extends IgnoringReceiver {
+/** Passes the request IDs of the first few chunks of a log to `times`. */
+class RequestIdSampler extends IgnoringReceiver {
   readonly times: RequestTimes;
   readonly #parts = new EntryParts();
-  #chunks = 0;
+  #chunkCount = 0;
 
   constructor(now: number) {
     super();
@@ -177,6 +221,7 @@ class Sample extends IgnoringReceiver {
   }
 
   override onPause(): Promise<boolean> {
-    return Promise.resolve(++this.#chunks < SAMPLE_CHUNKS);
+    this.#chunkCount++;
+    return Promise.resolve(this.#chunkCount < SAMPLE_CHUNKS);
   }
 }

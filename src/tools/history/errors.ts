@@ -1,18 +1,17 @@
-/** Why a point in the history of a cluster could not be determined. */
+/** The errors for a question about the history of a cluster that its log cannot answer. */
 import { CodedError } from "../../base/errors.ts";
 
 /**
- * - `HISTORY_REVISIONS_UNKNOWN` the log begins after entry 1, so the revisions of its entries
- *   cannot be counted
- * - `HISTORY_REVISION_NOT_FOUND` no entry is known to have made the revision
- * - `HISTORY_TIME_NOT_FOUND` no entry is known to be the last one up to a time
+ * - `HISTORY_REVISIONS_UNKNOWN`: the log cannot be replayed, usually because it begins after entry 1.
+ *   So the revisions of its entries cannot be counted.
+ * - `HISTORY_REVISION_NOT_FOUND`: no entry is known to have made the wanted revision.
+ * - `HISTORY_TIME_NOT_FOUND`: no entry is known to be the last entry up to the wanted time.
  */
 export type HistoryErrorCode =
   | "HISTORY_REVISIONS_UNKNOWN"
   | "HISTORY_REVISION_NOT_FOUND"
   | "HISTORY_TIME_NOT_FOUND";
 
-/** A question about a log that it cannot answer. */
 export class HistoryError extends CodedError<HistoryErrorCode> {
   override readonly name = "HistoryError";
 }

@@ -1,12 +1,15 @@
 /**
- * Bounds for the times of entries, from the files of a data directory.
+ * Derives bounds for the times of entries from the times of the files in a data directory.
  *
- * An entry was written before its segment was last changed, and before the `.snap` file that
- * contains it was made: these are always true. It was written after the last change of the previous
- * segment, and after the `.snap` file whose record precedes it in the log. This is true only while
- * the files have their own times: copying gives them the time of the copy. Such a time is used only
- * if the next file had already been created, which a server does in advance and a copy does not, or
- * if the file is younger than its own last change, as after a copy that keeps times.
+ * The upper bounds always hold. An entry was written before its segment was last modified, and
+ * before any `.snap` file that covers it was made.
+ *
+ * The lower bounds need care. An entry was written after the previous segment was last modified,
+ * and after the `.snap` file whose record precedes it in the log was made. But a copy usually gives
+ * a file the time of the copy, which is too late. So a modification time becomes a lower bound only
+ * if there is evidence that the server has set it (`hasServerTime`).
+ *
+ * All times are in milliseconds since 1970.
  */
 import type { Disk } from "../../base/platform/disk.ts";
 import { joinPath } from "../../base/platform/paths.ts";
@@ -15,52 +18,59 @@ import { listSegments } from "../../storage/wal/segment-files.ts";
 import type { SegmentName } from "../../storage/wal/segment-names.ts";
 import { sourceOf, type LogSource } from "./log-source.ts";
 
-/** Milliseconds since 1970. */
+/** A smaller difference between two times is no evidence, because file systems round times. */
+const ROUNDING_MS = 100;
+
+/** A file counts as a copy with its old time if it was created this long after its last change. */
+const COPY_DELAY_MS_MIN = 2_000;
+
 export interface FileTimes {
   readonly modifiedMs: number;
-  /** 0 if the file system does not have it. */
+  /** It is 0 if the file system does not record when files are created. */
   readonly createdMs: number;
 }
 
-/** Returns undefined for a file that does not exist. */
+/** Reads the times of a file. Returns undefined if the file does not exist. */
 export type ReadFileTimes = (path: string) => Promise<FileTimes | undefined>;
-
-/** Differences below this are no evidence: file systems round times. */
-const GRAIN_MS = 100;
-/** A copied file with its old time is older than itself by more than this. */
-const KEPT_MS = 2_000;
 
 interface DatedSegment {
   readonly sequence: number;
-  /** The first entry that it can have. */
+  /** The first entry that the segment can have. */
   readonly index: number;
-  /** 0 if unknown. */
+  /** The segment's entries were written after this time. It is 0 if it is not known. */
   readonly since: number;
+  /** The segment's entries were written before this time. It is Infinity if it is not known. */
   readonly until: number;
 }
 
 interface DatedSnapshot {
   readonly index: number;
-  readonly madeMs: number;
-  readonly isCertain: boolean;
+  readonly modifiedMs: number;
+  /** Whether the server has set `modifiedMs`, so that it is also a lower bound for later entries. */
+  readonly isLowerBound: boolean;
 }
 
-/** The bounds that the files of one directory give. */
+/** The bounds that the files of one data directory give. */
 export class FileDates {
+  /** The segments by their sequence numbers, oldest first. */
   readonly #segments: Map<number, DatedSegment>;
   readonly #snapshots: readonly DatedSnapshot[];
-  readonly #timesOf: (segment: string) => ReturnType<ReadFileTimes>;
+  readonly #walDir: string;
+  readonly #timesOf: ReadFileTimes;
 
   private constructor(
     segments: readonly DatedSegment[],
     snapshots: readonly DatedSnapshot[],
-    timesOf: (segment: string) => ReturnType<ReadFileTimes>,
+    walDir: string,
+    timesOf: ReadFileTimes,
   ) {
-    this.#timesOf = timesOf;
     this.#segments = new Map(segments.map((segment) => [segment.sequence, segment]));
     this.#snapshots = snapshots;
+    this.#walDir = walDir;
+    this.#timesOf = timesOf;
   }
 
+  /** Reads the times of all segments and `.snap` files. */
   static async read(
     disk: Disk,
     log: string | LogSource,
@@ -68,30 +78,10 @@ export class FileDates {
   ): Promise<FileDates> {
     const { walDir, snapDir } = sourceOf(log);
     const names = await listSegments(disk, walDir);
-    const times: (FileTimes | undefined)[] = [];
-    for (const { name } of names) times.push(await timesOf(joinPath(walDir, name)));
-    const snapshots = await dateSnapshots(disk, snapDir, timesOf, times);
-    return new FileDates(dateSegments(names, times), snapshots, (name) =>
-      timesOf(joinPath(walDir, name)),
-    );
-  }
-
-  /**
-   * Reads the time of the last segment again, since a running member may have appended to it. Does
-   * nothing for other segments.
-   */
-  async refresh({ name, sequence }: SegmentName): Promise<void> {
-    const dated = this.#segments.get(sequence);
-    if (dated === undefined || this.#segments.has(sequence + 1)) return;
-    this.#segments.set(sequence, {
-      ...dated,
-      until: (await this.#timesOf(name))?.modifiedMs ?? Infinity,
-    });
-  }
-
-  /** The time before which nothing in the segment was written, or 0. */
-  segmentSince(sequence: number): number {
-    return this.#segments.get(sequence)?.since ?? 0;
+    const segmentTimes: (FileTimes | undefined)[] = [];
+    for (const { name } of names) segmentTimes.push(await timesOf(joinPath(walDir, name)));
+    const snapshots = await dateSnapshots(disk, snapDir, timesOf, segmentTimes);
+    return new FileDates(dateSegments(names, segmentTimes), snapshots, walDir, timesOf);
   }
 
   /** The first entry that the oldest segment can have. */
@@ -99,76 +89,97 @@ export class FileDates {
     return this.#segments.values().next().value?.index ?? 0;
   }
 
-  /** An entry before which all others were written before this time: reading can begin there. */
-  firstIndexSince(ms: number): number {
-    for (const { until, index } of this.#segments.values()) if (until >= ms) return index;
-    return [...this.#segments.values()].at(-1)?.index ?? 0;
+  /**
+   * Reads the time of the newest segment again, since a running member may have appended to it. It
+   * does nothing for any other segment.
+   */
+  async refresh({ name, sequence }: SegmentName): Promise<void> {
+    const segment = this.#segments.get(sequence);
+    if (segment === undefined || this.#segments.has(sequence + 1)) return;
+    const times = await this.#timesOf(joinPath(this.#walDir, name));
+    this.#segments.set(sequence, { ...segment, until: times?.modifiedMs ?? Infinity });
   }
 
-  /** The time after which the entry was not written; Infinity if unknown. */
+  /** Returns the index at which a search for a time can begin. All earlier entries are older. */
+  firstIndexSince(ms: number): number {
+    const segments = [...this.#segments.values()];
+    const segment = segments.find(({ until }) => until >= ms) ?? segments.at(-1);
+    return segment?.index ?? 0;
+  }
+
+  /** Returns a time after which all entries of a segment were written, or 0. */
+  segmentSince(sequence: number): number {
+    return this.#segments.get(sequence)?.since ?? 0;
+  }
+
+  /** Returns a time after which all entries behind a snapshot's record were written, or 0. */
+  sinceSnapshot(index: number): number {
+    const snapshot = this.#snapshots.find((candidate) => candidate.index === index);
+    return snapshot?.isLowerBound === true ? snapshot.modifiedMs : 0;
+  }
+
+  /** Returns a time by which an entry of a segment had been written, or Infinity. */
   until(sequence: number, index: number): number {
     let until = this.#segments.get(sequence)?.until ?? Infinity;
     for (const snapshot of this.#snapshots) {
-      if (snapshot.index >= index && snapshot.madeMs < until) until = snapshot.madeMs;
+      if (snapshot.index >= index && snapshot.modifiedMs < until) until = snapshot.modifiedMs;
     }
     return until;
   }
-
-  /**
-   * The time after which everything was written that follows the record of this snapshot in the
-   * log, or 0.
-   */
-  sinceSnapshot(index: number): number {
-    const snapshot = this.#snapshots.find((candidate) => candidate.index === index);
-    return snapshot?.isCertain === true ? snapshot.madeMs : 0;
-  }
 }
 
-/** Exported for tests. */
+/** Computes the bounds of segments, given oldest first, from the times of their files. */
 export function dateSegments(
   names: readonly SegmentName[],
   times: readonly (FileTimes | undefined)[],
 ): DatedSegment[] {
-  const dated: DatedSegment[] = [];
+  // This goes backwards, because the upper bound of a segment also holds for all earlier segments.
+  const segments: DatedSegment[] = [];
   let until = Infinity;
   for (let i = names.length - 1; i >= 0; i--) {
+    const { sequence, index } = names[i]!;
     until = Math.min(until, times[i]?.modifiedMs ?? Infinity);
-    const before = i === 0 ? undefined : times[i - 1];
-    const isCertain = before !== undefined && isOwnTime(before, times[i]);
-    dated.push({
-      sequence: names[i]!.sequence,
-      index: names[i]!.index,
-      since: isCertain ? before.modifiedMs : 0,
-      until,
-    });
+    const previous = i === 0 ? undefined : times[i - 1];
+    const hasLowerBound = previous !== undefined && hasServerTime(previous, times[i]);
+    segments.push({ sequence, index, since: hasLowerBound ? previous.modifiedMs : 0, until });
   }
-  return dated.reverse();
+  return segments.reverse();
 }
 
-/** Whether `file` was last changed by its server. @param next a file to which the server wrote later */
-function isOwnTime(file: FileTimes, next: FileTimes | undefined): boolean {
+/**
+ * Whether there is evidence that the server has set the modification time of a file, and not a
+ * copy.
+ *
+ * @param next a file that the server may have written to later
+ */
+function hasServerTime(file: FileTimes, next: FileTimes | undefined): boolean {
   if (file.createdMs === 0) return false;
-  if (file.createdMs > file.modifiedMs + KEPT_MS) return true;
+
+  // A file that was created after its last change is a copy that has kept the original time.
+  if (file.createdMs > file.modifiedMs + COPY_DELAY_MS_MIN) return true;
+
+  // A server creates its next segment in advance, whereas a copy makes one file after the other.
   if (next === undefined || next.createdMs === 0) return false;
-  return (
-    next.createdMs + GRAIN_MS < file.modifiedMs && file.modifiedMs + GRAIN_MS < next.modifiedMs
-  );
+  const wasCreatedInAdvance = next.createdMs + ROUNDING_MS < file.modifiedMs;
+  return wasCreatedInAdvance && file.modifiedMs + ROUNDING_MS < next.modifiedMs;
 }
 
 async function dateSnapshots(
   disk: Disk,
-  folder: string,
+  snapDir: string,
   timesOf: ReadFileTimes,
-  segments: readonly (FileTimes | undefined)[],
+  segmentTimes: readonly (FileTimes | undefined)[],
 ): Promise<DatedSnapshot[]> {
-  if ((await disk.stat(folder))?.kind !== "folder") return [];
-  const dated: DatedSnapshot[] = [];
-  for (const { name } of await disk.list(folder)) {
-    const parsed = parseSnapshotName(name);
-    const times = parsed === undefined ? undefined : await timesOf(joinPath(folder, name));
-    if (parsed === undefined || times === undefined) continue;
-    const isCertain = segments.some((segment) => isOwnTime(times, segment));
-    dated.push({ index: parsed.index, madeMs: times.modifiedMs, isCertain });
+  if ((await disk.stat(snapDir))?.kind !== "folder") return [];
+  const snapshots: DatedSnapshot[] = [];
+  for (const { name } of await disk.list(snapDir)) {
+    const parsedName = parseSnapshotName(name);
+    if (parsedName === undefined) continue;
+    const times = await timesOf(joinPath(snapDir, name));
+    if (times === undefined) continue;
+
+    const isLowerBound = segmentTimes.some((segment) => hasServerTime(times, segment));
+    snapshots.push({ index: parsedName.index, modifiedMs: times.modifiedMs, isLowerBound });
   }
-  return dated;
+  return snapshots;
 }

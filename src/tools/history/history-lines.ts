@@ -1,104 +1,148 @@
-/** The history of a key as text and as JSON lines. */
+/** Formats the history of a key for `walnut history`, as text or as JSON lines. */
+import { textFromUtf8, utf8FromText } from "../../base/binary/text.ts";
 import { escapeLine, unicodeEscape } from "../../base/display/control-characters.ts";
 import { leaseText } from "../../base/display/lease-text.ts";
-import { base64FromBytes } from "../../base/proto/base64.ts";
 import { quoteBytes } from "../../base/go/go-quote.ts";
-import { textFromUtf8, utf8FromText } from "../../base/binary/text.ts";
-import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
-import type { KeyVersion } from "./key-history.ts";
+import { base64FromBytes } from "../../base/proto/base64.ts";
+import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { SECRET_MASK, withoutKubernetesSecrets } from "../inspect/kubernetes-secrets.ts";
 import { formatJson, type JsonObject } from "../kubernetes/json.ts";
 import { newestTime, readObjectFacts } from "../kubernetes/object-facts.ts";
 import { readShownValue } from "../kubernetes/shown-value.ts";
 import { formatYaml, withoutManagedFields } from "../kubernetes/yaml.ts";
-import { RequestSummaries } from "./kubernetes/request-summaries.ts";
 import { spanOfKey } from "./key-span.ts";
-import { requestText } from "./plain-request.ts";
+import type { KeyVersion } from "./key-version.ts";
+import { RequestSummaries } from "./kubernetes/request-summaries.ts";
+import { requestJson, requestText } from "./plain-request.ts";
 import { describeTime, timeJson, type TimeText } from "./time-text.ts";
 import { describeChanges, textOf } from "./value-changes.ts";
 
+/** The text format shortens longer values. It still shows what has changed in them. */
+const VALUE_BYTES_MAX = 300;
+const LABEL_WIDTH = 10;
+
 export interface HistoryLineOptions {
   readonly json: boolean;
-  /** Shows the credentials in Kubernetes' objects. */
+  /** Whether to show the credentials in Kubernetes objects. */
   readonly showSecrets: boolean;
+  /** The key that the versions belong to. A large transaction is reduced to this key's part. */
   readonly key?: Uint8Array;
 }
 
-/** What is shown of a version beside its fields. */
-interface Details {
+/** A version, with everything that is shown about it. */
+interface ShownVersion {
+  /** The version. If its value is secret, a mask has replaced that value. */
+  readonly version: KeyVersion;
+  /** The decoded value, if it is a Kubernetes object. */
   readonly object: JsonObject | undefined;
-  /** The request, if it is that of an API server. */
+  /** The request in Kubernetes' words, if an API server has made it. */
   readonly summary: string | undefined;
-  /** The newest time in its object, in milliseconds since 1970; 0 for none. */
+  /** For a version without an entry, the newest time in its object in ms since 1970, or else 0. */
   readonly stampMs: number;
+  /** The differences from the previous version. */
   readonly changes: readonly string[];
 }
 
-/** Longer values are shortened in text; what changed in them is shown. */
-const VALUE_BYTES_MAX = 300;
-
-/** Returns the lines of one version after another, oldest first, without control characters. */
+/** Yields the lines of all versions, oldest first. The lines have no control characters. */
 export function* historyLines(
   versions: readonly KeyVersion[],
-  time: TimeText,
+  timeText: TimeText,
   options: HistoryLineOptions,
 ): Generator<string> {
-  const { json, showSecrets, key = new Uint8Array(0) } = options;
+  for (const shown of shownVersions(versions, options)) {
+    if (options.json) {
+      yield escapeLine(JSON.stringify(jsonOf(shown, timeText, options.showSecrets)));
+    } else {
+      for (const line of textLines(shown, timeText, options)) yield escapeLine(line);
+    }
+  }
+}
+
+/** Describes the differences between two Kubernetes objects, by the paths of their fields. */
+export function changesOfObject(before: JsonObject, after: JsonObject): string[] {
+  const oldJson = formatJson(withoutManagedFields(before));
+  const newJson = formatJson(withoutManagedFields(after));
+  if (oldJson === newJson) return ["only fields that are not shown"];
+
+  // Control characters must be escaped, or `describeChanges` would treat the texts as binary.
+  const bytesOf = (json: string): Uint8Array =>
+    utf8FromText(json.replace(/\p{C}/gu, unicodeEscape));
+  return describeChanges(bytesOf(oldJson), bytesOf(newJson));
+}
+
+/** Returns a few words for a version, for example `changed, version 3`. */
+export function whatHappened({ deleted, version, lease }: KeyVersion): string {
+  if (deleted) return "deleted";
+  const leaseSuffix = lease === undefined || lease === 0n ? "" : `, lease ${leaseText(lease)}`;
+  if (version === undefined) return `put${leaseSuffix}`;
+  if (version === 1) return `created${leaseSuffix}`;
+  return `changed, version ${version}${leaseSuffix}`;
+}
+
+/** Decodes and masks each version, and compares it with the version before. */
+function* shownVersions(
+  versions: readonly KeyVersion[],
+  { showSecrets, key = new Uint8Array(0) }: HistoryLineOptions,
+): Generator<ShownVersion> {
   const summaries = new RequestSummaries({ seesEachWrite: true });
-  let previous: Uint8Array | undefined;
+  let previousValue: Uint8Array | undefined;
   let previousObject: JsonObject | undefined;
+
   for (const version of versions) {
     const { value, entry } = version;
-    const read =
+    const decoded =
       value === undefined ? undefined : readShownValue(textFromUtf8(key), value, { showSecrets });
-    const object = read?.kind === "object" ? read.object : undefined;
-    const isSecret = read?.masked !== undefined || (read?.kind === "damaged" && !showSecrets);
-    const shown = isSecret ? { ...version, value: SECRET_MASK } : version;
+    const object = decoded?.kind === "object" ? decoded.object : undefined;
+    const isSecret = decoded?.masked !== undefined || (decoded?.kind === "damaged" && !showSecrets);
+
     let changes: readonly string[] = [];
     if (object !== undefined && previousObject !== undefined) {
       changes = changesOfObject(previousObject, object);
-    } else if (!isSecret && previous !== undefined && value !== undefined) {
-      changes = describeChanges(previous, value);
+    } else if (!isSecret && previousValue !== undefined && value !== undefined) {
+      changes = describeChanges(previousValue, value);
     }
+
+    // The summaries must see every value, in order to name the client of the next write.
     const summary = entry === undefined ? undefined : summaries.describe(entry.request, entry.time);
     if (value !== undefined && summary === undefined) summaries.onValue(key, value, entry?.time);
-    const facts = value === undefined || entry !== undefined ? undefined : readObjectFacts(value);
-    const details = {
+
+    const facts = value !== undefined && entry === undefined ? readObjectFacts(value) : undefined;
+    yield {
+      version: isSecret ? { ...version, value: SECRET_MASK } : version,
       object,
       summary,
       stampMs: facts === undefined ? 0 : newestTime(facts) * 1000,
       changes,
     };
-    if (json) yield escapeLine(JSON.stringify(jsonOf(shown, details, time, showSecrets)));
-    else for (const line of textLines(shown, details, time, options)) yield escapeLine(line);
     previousObject = object;
-    previous = isSecret || version.deleted ? undefined : value;
+    previousValue = isSecret || version.deleted ? undefined : value;
   }
 }
 
 function* textLines(
-  version: KeyVersion,
-  { object, summary, stampMs, changes }: Details,
-  time: TimeText,
+  { version, object, summary, stampMs, changes }: ShownVersion,
+  timeText: TimeText,
   { showSecrets, key }: HistoryLineOptions,
 ): Generator<string> {
   const { revision, entry, isCertain } = version;
-  yield `${revision === undefined ? "revision unknown" : `revision ${revision}`}: ${whatHappened(version)}`;
+  yield `revision ${revision ?? "unknown"}: ${whatHappened(version)}`;
+
   if (entry === undefined) {
     if (stampMs > 0) {
-      yield `  time      unknown; the newest time in the object is ${time.local(stampMs)}`;
+      yield `  time      unknown; the newest time in the object is ${timeText.local(stampMs)}`;
     }
     yield "  request   not in the log, or not certain";
   } else {
+    const keys = key === undefined ? undefined : spanOfKey(key);
     const request =
-      summary ??
-      requestText(masked(entry.request, showSecrets), showSecrets, key && spanOfKey(key));
+      summary ?? requestText(shownRequest(entry.request, showSecrets), showSecrets, keys);
     const user = entry.user === "" ? "" : `${entry.user} `;
-    yield `  time      ${describeTime(entry.time, time)}`;
+    yield `  time      ${describeTime(entry.time, timeText)}`;
     yield `  request   ${user}through ${entry.member}, entry ${entry.index}: ${request}`;
   }
   if (!isCertain) yield "  uncertain its conditions may not have been met, or it was rejected";
-  // The later versions of an object are shown by their changes, since an object has many lines.
+
+  // An object has many lines, so its later versions are shown only by their changes.
   if (object !== undefined && changes.length === 0) {
     yield* labelled("value", formatYaml(object, true).trimEnd().split("\n"));
   } else if (object === undefined && version.value !== undefined) {
@@ -107,56 +151,35 @@ function* textLines(
   yield* labelled("changed", changes);
 }
 
-/** By the paths of the fields. */
-export function changesOfObject(before: JsonObject, after: JsonObject): string[] {
-  const [old, now] = [
-    formatJson(withoutManagedFields(before)),
-    formatJson(withoutManagedFields(after)),
-  ];
-  // Control characters are escaped, or the texts would be compared as bytes.
-  const bytesOf = (json: string): Uint8Array =>
-    utf8FromText(json.replace(/\p{C}/gu, unicodeEscape));
-  return old === now
-    ? ["only fields that are not shown"]
-    : describeChanges(bytesOf(old), bytesOf(now));
-}
-
-/** For example `changed, version 3`. */
-export function whatHappened({ deleted, version, lease }: KeyVersion): string {
-  if (deleted) return "deleted";
-  const attached = lease === undefined || lease === 0n ? "" : `, lease ${leaseText(lease)}`;
-  if (version === undefined) return `put${attached}`;
-  return `${version === 1 ? "created" : `changed, version ${version}`}${attached}`;
-}
-
+/** Shows a short text as it is. A long or binary value becomes one quoted line. */
 function valueLines(value: Uint8Array): string[] {
-  const shown = value.subarray(0, VALUE_BYTES_MAX);
-  const text = shown.length === value.length ? textOf(value) : undefined;
-  if (text !== undefined) return text === "" ? ['""'] : text.replace(/\n$/, "").split("\n");
-  return [`${quoteBytes(shown)}${shown.length < value.length ? `… (${value.length} bytes)` : ""}`];
+  if (value.length > VALUE_BYTES_MAX) {
+    return [`${quoteBytes(value.subarray(0, VALUE_BYTES_MAX))}… (${value.length} bytes)`];
+  }
+  const text = textOf(value);
+  if (text === undefined) return [quoteBytes(value)];
+  if (text === "") return ['""'];
+  return text.replace(/\n$/, "").split("\n");
 }
 
+/** Indents lines, and puts the label before the first line. */
 function* labelled(label: string, lines: readonly string[]): Generator<string> {
-  for (const [i, line] of lines.entries()) {
-    yield `  ${(i === 0 ? label : "").padEnd(10)}${line.replaceAll("\t", "  ").replaceAll("\r", "")}`;
+  for (const [position, line] of lines.entries()) {
+    const margin = (position === 0 ? label : "").padEnd(LABEL_WIDTH);
+    yield `  ${margin}${line.replaceAll("\t", "  ").replaceAll("\r", "")}`;
   }
 }
 
-function masked(request: InternalRaftRequest, showSecrets: boolean): InternalRaftRequest {
+function shownRequest(request: InternalRaftRequest, showSecrets: boolean): InternalRaftRequest {
   return showSecrets ? request : withoutKubernetesSecrets(request);
 }
 
 function jsonOf(
-  version: KeyVersion,
-  { summary, changes }: Details,
-  time: TimeText,
+  { version, summary, changes }: ShownVersion,
+  timeText: TimeText,
   showSecrets: boolean,
 ): object {
   const { revision, deleted, value, lease, entry, isCertain } = version;
-  const request =
-    entry === undefined
-      ? undefined
-      : InternalRaftRequest.toJSON(masked(entry.request, showSecrets));
   return {
     revision,
     version: version.version,
@@ -166,18 +189,12 @@ function jsonOf(
     changes: changes.length === 0 ? undefined : changes,
     certain: isCertain,
     index: entry?.index,
-    ...(entry === undefined ? {} : timeJson(entry.time, time)),
+    ...(entry === undefined ? {} : timeJson(entry.time, timeText)),
     member: entry?.memberId,
     memberName: entry?.member,
-    user: entry === undefined || entry.user === "" ? undefined : entry.user,
+    user: entry?.user === "" ? undefined : entry?.user,
     summary,
-    request: withoutHeader(request),
+    request:
+      entry === undefined ? undefined : requestJson(shownRequest(entry.request, showSecrets)),
   };
-}
-
-function withoutHeader(request: unknown): unknown {
-  if (typeof request !== "object" || request === null) return undefined;
-  return Object.fromEntries(
-    Object.entries(request).filter(([name]) => name !== "header" && name !== "v2"),
-  );
 }

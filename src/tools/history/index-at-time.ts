@@ -1,4 +1,4 @@
-/** Finds the entry of a log that belongs to a time. */
+/** Finds the last entry of a log that was written up to a given time. */
 import { EntryParts } from "../../base/proto/entry-parts.ts";
 import { EntryType } from "../../base/proto/raft.ts";
 import {
@@ -13,48 +13,56 @@ import { FileDates } from "./file-dates.ts";
 import type { TouchingDependencies } from "./touching-entries.ts";
 
 /**
- * The last entry up to a time is one of `low` to `high`. Both are equal if it is known exactly, as
- * in a log of Walnut; 0 if there is none.
+ * The wanted entry is one of the entries from `low` to `high`. Both are equal if the times are
+ * exact, as in Walnut's logs. An index of 0 stands for no entry.
  */
 export interface IndexAtTime {
   readonly low: number;
   readonly high: number;
   /**
-   * If they differ: the entries after `low` were written after this time, in milliseconds since
-   * 1970; 0 if that is not known.
+   * Set if `low` and `high` differ. The entries after `low` were written after this time, in
+   * milliseconds since 1970. It is 0 if no such time is known.
    */
   readonly uncertainSince?: number;
 }
 
 /**
- * @param ms milliseconds since 1970
+ * @param ms the time, in milliseconds since 1970
  * @throws WalError `WAL_NOT_FOUND`
  */
 export async function indexAtTime(
-  d: Pick<TouchingDependencies, "disk" | "clock" | "timesOf">,
+  dependencies: Pick<TouchingDependencies, "disk" | "clock" | "timesOf">,
   walDir: string,
   ms: number,
   onProgress: (bytesRead: number, bytesTotal: number) => void = () => undefined,
 ): Promise<IndexAtTime> {
-  const files = await FileDates.read(d.disk, walDir, d.timesOf);
+  const files = await FileDates.read(dependencies.disk, walDir, dependencies.timesOf);
   const fromIndex = files.firstIndexSince(ms);
-  const search = new Search(await EntryTimes.read(d, walDir, files, fromIndex), ms, onProgress);
-  await new LogReader(d, walDir, search).read({ fromIndex });
-  // Segments that were not read are older than the time. What came before the first segment may be.
-  const before = Math.max(0, search.first - 1);
-  const low = Math.max(search.low, fromIndex > files.firstIndex ? before : 0);
-  const high = Math.max(search.high, before);
+  const times = await EntryTimes.read(dependencies, walDir, files, fromIndex);
+  const search = new TimeSearch(times, ms, onProgress);
+  await new LogReader(dependencies, walDir, search).read({ fromIndex });
+
+  // The entries before the first entry that was read are certainly old enough if their segments
+  // were skipped. If they were purged, they only may be.
+  const lastUnreadIndex = Math.max(0, search.firstIndex - 1);
+  const hasSkippedSegments = fromIndex > files.firstIndex;
+  const low = Math.max(search.low, hasSkippedSegments ? lastUnreadIndex : 0);
+  const high = Math.max(search.high, lastUnreadIndex);
   return low === high ? { low, high } : { low, high, uncertainSince: search.uncertainSince ?? 0 };
 }
 
-class Search extends IgnoringReceiver {
-  first = 0;
+/** Dates each request of a log, and compares its bounds with the wanted time. */
+class TimeSearch extends IgnoringReceiver {
+  /** The first entry that was read. */
+  firstIndex = 0;
+  /** The last request that was certainly made by the wanted time, and the last that may have been. */
   low = 0;
   high = 0;
-  /** The lower bound of the first entry after `low`. */
+  /** The lower bound of the time of the first request after `low`. */
   uncertainSince: number | undefined;
+
   readonly #times: EntryTimes;
-  readonly #ms: number;
+  readonly #wantedMs: number;
   readonly #onProgress: (bytesRead: number, bytesTotal: number) => void;
   readonly #parts = new EntryParts();
 
@@ -65,7 +73,7 @@ class Search extends IgnoringReceiver {
   ) {
     super();
     this.#times = times;
-    this.#ms = ms;
+    this.#wantedMs = ms;
     this.#onProgress = onProgress;
   }
 
@@ -82,14 +90,19 @@ class Search extends IgnoringReceiver {
   }
 
   override onEntry({ type, index, dataStart, dataEnd }: EntryFields, bytes: Uint8Array): void {
-    if (this.first === 0) this.first = index;
+    if (this.firstIndex === 0) this.firstIndex = index;
     if (type !== EntryType.normal || !this.#parts.read(bytes, dataStart, dataEnd)) return;
     this.#times.onEntry(this.#parts, bytes, index);
     if (this.#times.member < 0) return;
+
     const { after, before } = this.#times.bounds();
-    if (before <= this.#ms) this.low = index;
-    if (after <= this.#ms) this.high = index;
-    this.uncertainSince = before <= this.#ms ? undefined : (this.uncertainSince ?? after);
+    if (after <= this.#wantedMs) this.high = index;
+    if (before <= this.#wantedMs) {
+      this.low = index;
+      this.uncertainSince = undefined;
+    } else {
+      this.uncertainSince ??= after;
+    }
   }
 
   override onPause({ bytesRead, bytesTotal }: ReadPosition): Promise<boolean> {

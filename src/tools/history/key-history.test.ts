@@ -15,7 +15,8 @@ import {
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { op, txnRequest } from "../../storage/mvcc/test-support/requests.ts";
 import { historyLines } from "./history-lines.ts";
-import { type KeyVersion, readKeyHistory } from "./key-history.ts";
+import { readKeyHistory } from "./key-history.ts";
+import type { KeyVersion } from "./key-version.ts";
 import { UTC } from "./test-support/read-log.ts";
 import { describeChanges } from "./value-changes.ts";
 

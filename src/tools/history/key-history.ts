@@ -1,26 +1,27 @@
 /**
- * All versions of one key that a data directory still knows, and the requests that made them.
+ * Implements `walnut history`: finds all versions of one key that a data directory still knows, and
+ * the request that made each version.
  *
- * `db` has the versions since the last compaction, the log the requests. They are matched without
- * replaying the log where that is certain (`match-versions.ts`). Where it is not, or where the log
- * has requests for older versions, the log is replayed, if it begins at entry 1 or continues an
- * older snapshot.
+ * `db` has the versions since the last compaction, but not who made them. The log has the requests,
+ * but not their results. Nothing links the two, so these methods are tried, the cheapest first:
+ *
+ * 1. Match the versions with the requests by their order and their values (`match-versions.ts`).
+ *    That is enough if it explains every version and every request.
+ * 2. Replay the log (`replay-key.ts`). That is exact, and also finds compacted versions. But it is
+ *    slow, and the log must begin at entry 1 or continue an older snapshot.
+ * 3. Work out which requests were rejected (`outcomes/read-outcomes.ts`), and match again. Whatever
+ *    stays uncertain is marked as such.
  */
 import { type KeyFacts, UNKNOWN_KEY } from "../../recovery/inference/compares.ts";
 import { effectsOn } from "../../recovery/inference/writes.ts";
-import { ReplayError } from "../../recovery/replay/errors.ts";
-import { replay } from "../../recovery/replay/replay.ts";
-import { decodeKeyValue } from "../../base/proto/fast/key-value.ts";
-import { DiskError } from "../../base/platform/disk-error.ts";
-import { BoltError } from "../../storage/bolt/errors.ts";
-import { MvccError } from "../../storage/mvcc/errors.ts";
-import { listSegments } from "../../storage/wal/segment-files.ts";
-import { readDbVersions, type DbVersions } from "./db-versions.ts";
+import { readDbVersions, type KnownDbVersions } from "./db-versions.ts";
 import { spanOfKey } from "./key-span.ts";
+import { versionOfRow, type KeyVersion } from "./key-version.ts";
 import { sourceOf, type DbSource, type LogSource } from "./log-source.ts";
-import { factsAfter, matchVersions, type KeyRow, type Match } from "./match-versions.ts";
-import { isRejected, type Mark, outcomeOf } from "./outcomes/marks.ts";
+import { factsAfter, matchVersions } from "./match-versions.ts";
+import { isRejected, type Marks, outcomeOf } from "./outcomes/marks.ts";
 import { readOutcomes } from "./outcomes/read-outcomes.ts";
+import { maybeReplayKey } from "./replay-key.ts";
 import {
   readTouching,
   type TouchingDependencies,
@@ -28,126 +29,208 @@ import {
   type TouchingEntry,
 } from "./touching-entries.ts";
 
-/** A version of a key. */
-export interface KeyVersion {
-  /** Undefined if only the log has it, and cannot be replayed. */
-  readonly revision: number | undefined;
-  /** The number of changes since the key was created; 0 for a deletion. */
-  readonly version: number | undefined;
-  readonly deleted: boolean;
-  /** Undefined for a deletion, and if the request left the value as it was and that is not known. */
-  readonly value: Uint8Array | undefined;
-  readonly lease: bigint | undefined;
-  /** The request that made it; undefined if the log does not have it any more, or it is not certain. */
-  readonly entry: TouchingEntry | undefined;
-  /** False if the request may have been rejected, or its conditions may not have been met. */
-  readonly isCertain: boolean;
-}
+/** The note on unclear entries lists at most this many indexes. */
+const LISTED_INDEXES_MAX = 10;
+
+const DB_IS_CUT_NOTE = "Older versions in db were left out.";
 
 export interface KeyHistory {
-  /** Oldest first. */
+  /** The versions, oldest first. */
   readonly versions: readonly KeyVersion[];
-  /** What is missing or uncertain, in sentences. */
+  /** Sentences for the user about what is missing or uncertain. */
   readonly notes: readonly string[];
 }
 
 export interface HistoryOptions {
   /**
-   * Path of a scratch file, which is written if the log must be replayed. The caller removes it.
-   * Without it, the log is not replayed.
+   * The path of a scratch file for a replay. The caller removes the file. Without a path, versions
+   * and requests are only matched.
    */
   readonly scratch?: string;
-  readonly onProgress: (step: "database" | "log" | "replay", done: number, total: number) => void;
+  readonly onProgress: (phase: "database" | "log" | "replay", done: number, total: number) => void;
 }
 
 export interface KeyHistoryOptions extends HistoryOptions {
   /**
-   * Leaves out the replay of the whole log, which can take minutes. The outcomes of the requests
-   * are still worked out.
+   * Skips the replay of the whole log, which can take minutes. The outcomes of the requests are
+   * still worked out.
    */
   readonly skipsReplay?: boolean;
 }
 
-/** @throws WalError `WAL_NOT_FOUND` */
+/** The result of matching the versions in `db` with the entries of the log. */
+interface MatchedHistory {
+  readonly versions: readonly KeyVersion[];
+  /** The entries that may or may not have made one of the versions in `db`. */
+  readonly unclearIndexes: readonly number[];
+  /** Whether each version in `db` has its entry, and no other entry can have changed the key. */
+  readonly isComplete: boolean;
+}
+
+/**
+ * Reads the history of a key from a log and its `db`.
+ *
+ * @param from the source, or only the path of the log's directory
+ * @throws WalError `WAL_NOT_FOUND`
+ */
 export async function readKeyHistory(
-  d: TouchingDependencies,
+  dependencies: TouchingDependencies,
   from: string | LogSource,
   key: Uint8Array,
   options: KeyHistoryOptions,
 ): Promise<KeyHistory> {
   const source = sourceOf(from);
-  const { walDir } = source;
-  const db = await readDbVersions(d, source, key);
-  const applied = db.kind === "known" ? db.consistentIndex : 0;
-  let log = await readTouching(d, source, key, applied, (done, total) =>
-    options.onProgress("log", done, total),
-  );
-  const notes = notesOn(log);
-  let matched = db.kind === "known" ? combine(key, db, log) : undefined;
-  if (matched?.isComplete === true) return { versions: matched.versions, notes };
   const { scratch } = options;
-  const mayReplay = scratch !== undefined && options.skipsReplay !== true && !log.isCut;
-  const start = mayReplay ? await maybeStart(d, source, key, log) : undefined;
-  const replayed =
-    start &&
-    (await replayKey(d, walDir, key, log, applied, { ...options, scratch: scratch!, start }));
-  if (replayed !== undefined) return { versions: replayed, notes };
-  if (scratch !== undefined && log.entries.length > 0) {
-    const onProgress = (done: number, total: number): void =>
-      options.onProgress("log", done, total);
-    const { marks } = (await readOutcomes(d, source, { keys: spanOfKey(key), scratch, onProgress }))
-      .admission;
-    log = {
-      ...log,
-      entries: log.entries.flatMap((entry) => withOutcome(entry, marks.of(entry.index))),
-    };
-    if (db.kind === "known") matched = combine(key, db, log);
+  const onLogProgress = (done: number, total: number): void =>
+    options.onProgress("log", done, total);
+
+  const db = await readDbVersions(dependencies, source, key);
+  const committedTo = db.kind === "known" ? db.consistentIndex : 0;
+  const log = await readTouching(dependencies, source, key, committedTo, onLogProgress);
+  const notes = notesOnLog(log);
+
+  // 1. Match.
+  let { entries } = log;
+  let matched = db.kind === "known" ? matchHistory(key, db, entries) : undefined;
+  if (matched?.isComplete === true) return { versions: matched.versions, notes };
+
+  // 2. Replay.
+  if (scratch !== undefined && options.skipsReplay !== true && !log.isCut) {
+    const versions = await maybeReplayKey(dependencies, source, key, log, {
+      scratch,
+      committedTo,
+      onProgress: (done, total) => options.onProgress("replay", done, total),
+    });
+    if (versions !== undefined) return { versions, notes };
   }
-  if (db.kind === "unknown") notes.push(`The versions in db were not read: ${db.why}.`);
-  else if (db.isCut) notes.push("Older versions in db were left out.");
-  if (matched === undefined) {
-    return { versions: versionsInLog(key, log.entries, UNKNOWN_KEY), notes };
+
+  // 3. Match again, with the outcomes of the requests.
+  if (scratch !== undefined && entries.length > 0) {
+    const outcomeOptions = { keys: spanOfKey(key), scratch, onProgress: onLogProgress };
+    const { admission } = await readOutcomes(dependencies, source, outcomeOptions);
+    entries = withOutcomes(entries, admission.marks);
+    if (db.kind === "known") matched = matchHistory(key, db, entries);
   }
-  if (matched.unclear.length > 0) {
-    const indexes = matched.unclear.slice(0, 10).join(", ");
-    notes.push(
-      `Whether these entries changed the key is not certain: ${indexes}${matched.unclear.length > 10 ? ", …" : ""}. ` +
-        "Their conditions depend on other keys, on permissions or on leases.",
-    );
+
+  if (db.kind === "unknown") {
+    notes.push(`The versions in db were not read: ${db.why}.`);
+  } else if (db.isCut) {
+    notes.push(DB_IS_CUT_NOTE);
   }
+  if (matched === undefined) return { versions: inferVersions(key, entries, UNKNOWN_KEY), notes };
+  if (matched.unclearIndexes.length > 0) notes.push(noteOnUnclearEntries(matched.unclearIndexes));
   return { versions: matched.versions, notes };
 }
 
-/** The versions in a database without a log, such as a snapshot file; or why it cannot be read. */
+/**
+ * Reads the versions of a key from a database that has no log, such as a snapshot file. If the
+ * database cannot be read, the result says why.
+ */
 export async function readStoredHistory(
-  d: TouchingDependencies,
+  dependencies: TouchingDependencies,
   source: DbSource,
   key: Uint8Array,
 ): Promise<KeyHistory | { readonly why: string }> {
-  const db = await readDbVersions(d, source, key);
+  const db = await readDbVersions(dependencies, source, key);
   if (db.kind === "unknown") return db;
   const notes = [
     "A database has no requests: give a data directory or an archive to see who made the versions.",
   ];
-  if (db.isCut) notes.push("Older versions in db were left out.");
-  return { versions: db.rows.map((row) => versionOf(row, undefined)), notes };
+  if (db.isCut) notes.push(DB_IS_CUT_NOTE);
+  return { versions: db.rows.map((row) => versionOfRow(row, undefined)), notes };
 }
 
-/** A rejected request made no version. */
-function withOutcome(entry: TouchingEntry, mark: Mark): TouchingEntry[] {
-  if (isRejected(mark)) return [];
-  if (mark === "unknown") return [entry];
-  const outcome = outcomeOf(mark);
-  return [
-    {
-      ...entry,
-      mayBeRejected: false,
-      ...(outcome.outcome === "applied" ? { applied: outcome } : {}),
-    },
+/**
+ * Builds the history in three parts: the compacted versions, which only the log has; the rows of
+ * `db` with their entries; and the versions from the entries that `db` has not applied yet.
+ */
+function matchHistory(
+  key: Uint8Array,
+  { rows, consistentIndex }: KnownDbVersions,
+  entries: readonly TouchingEntry[],
+): MatchedHistory {
+  const appliedEntries = entries.filter(({ index }) => index <= consistentIndex);
+  const laterEntries = entries.slice(appliedEntries.length);
+
+  const entriesByRow = new Map<number, TouchingEntry>();
+  const olderEntries: TouchingEntry[] = [];
+  const unclearIndexes: number[] = [];
+  for (const [position, match] of matchVersions(key, rows, appliedEntries).entries()) {
+    const entry = appliedEntries[position]!;
+    switch (match.kind) {
+      case "row":
+        entriesByRow.set(match.row, entry);
+        break;
+      case "older":
+      case "perhaps":
+        olderEntries.push(entry);
+        break;
+      case "unclear":
+        unclearIndexes.push(entry.index);
+        break;
+      case "nothing":
+        break;
+    }
+  }
+
+  const versions = [
+    ...inferVersions(key, olderEntries, UNKNOWN_KEY),
+    ...rows.map((row, position) => versionOfRow(row, entriesByRow.get(position))),
+    ...inferVersions(key, laterEntries, factsAfter(rows.at(-1))),
   ];
+  const unmatchedEntryCount = olderEntries.length + unclearIndexes.length + laterEntries.length;
+  const isComplete = unmatchedEntryCount === 0 && entriesByRow.size === rows.length;
+  return { versions, unclearIndexes, isComplete };
 }
 
-function notesOn(log: TouchingEntries): string[] {
+/**
+ * Infers versions from the requests alone, for entries whose results are not in `db`.
+ *
+ * @param initialFacts what is known about the key before the first entry
+ */
+function inferVersions(
+  key: Uint8Array,
+  entries: readonly TouchingEntry[],
+  initialFacts: KeyFacts,
+): KeyVersion[] {
+  const versions: KeyVersion[] = [];
+  let facts = initialFacts;
+  for (const entry of entries) {
+    const effects = effectsOn(key, entry.request, facts, entry.applied);
+    const changes = effects.filter((effect) => effect !== "nothing");
+    if (changes.length === 0) continue;
+
+    // If the request can have changed the key in several ways, the version stays blank.
+    const onlyChange = changes.length === 1 ? changes[0] : undefined;
+    const put = onlyChange === "delete" ? undefined : onlyChange;
+    versions.push({
+      revision: undefined,
+      version: undefined,
+      deleted: onlyChange === "delete",
+      value: put === undefined || put.ignoreValue ? undefined : put.value,
+      lease: put === undefined || put.ignoreLease ? undefined : put.lease,
+      entry,
+      isCertain: effects.length === 1 && !entry.mayBeRejected,
+    });
+    facts = UNKNOWN_KEY;
+  }
+  return versions;
+}
+
+/** Drops the entries that were rejected, and adds to the other entries what their marks show. */
+function withOutcomes(entries: readonly TouchingEntry[], marks: Marks): TouchingEntry[] {
+  return entries.flatMap((entry): TouchingEntry[] => {
+    const mark = marks.of(entry.index);
+    if (isRejected(mark)) return [];
+    if (mark === "unknown") return [entry];
+
+    const admitted = { ...entry, mayBeRejected: false };
+    const outcome = outcomeOf(mark);
+    return [outcome.outcome === "applied" ? { ...admitted, applied: outcome } : admitted];
+  });
+}
+
+function notesOnLog(log: TouchingEntries): string[] {
   const notes: string[] = [];
   if (log.isCut) notes.push("Older entries of the log were left out.");
   if (log.isDamaged) notes.push("A part of the log is damaged: requests can be missing.");
@@ -162,182 +245,11 @@ function notesOn(log: TouchingEntries): string[] {
   return notes;
 }
 
-// ---- matching -------------------------------------------------------------------------------------------------------
-
-interface Matched {
-  readonly versions: readonly KeyVersion[];
-  readonly unclear: readonly number[];
-  /** Every entry and every version is explained, and nothing is missing. */
-  readonly isComplete: boolean;
-}
-
-function combine(
-  key: Uint8Array,
-  db: Extract<DbVersions, { kind: "known" }>,
-  log: TouchingEntries,
-): Matched {
-  const { rows } = db;
-  const applied = log.entries.filter(({ index }) => index <= db.consistentIndex);
-  const later = log.entries.slice(applied.length);
-  const matches = matchVersions(key, rows, applied);
-  const makers = new Map<number, TouchingEntry>();
-  const older: TouchingEntry[] = [];
-  const unclear: number[] = [];
-  matches.forEach((match: Match, i) => {
-    const entry = applied[i]!;
-    if (match.kind === "row") makers.set(match.row, entry);
-    else if (match.kind === "older" || match.kind === "perhaps") older.push(entry);
-    else if (match.kind === "unclear") unclear.push(entry.index);
-  });
-  const versions = [
-    ...versionsInLog(key, older, UNKNOWN_KEY),
-    ...rows.map((row, i) => versionOf(row, makers.get(i))),
-    ...versionsInLog(key, later, factsAfter(rows.at(-1))),
-  ];
-  const isComplete =
-    older.length + unclear.length + later.length === 0 && makers.size === rows.length;
-  return { versions, unclear, isComplete };
-}
-
-function versionOf(
-  { revision, version, deleted, value, lease }: KeyRow,
-  entry: TouchingEntry | undefined,
-): KeyVersion {
-  return {
-    revision,
-    version,
-    deleted,
-    value: deleted ? undefined : value,
-    lease: deleted ? undefined : lease,
-    entry,
-    isCertain: true,
-  };
-}
-
-/** What entries did whose results are not in `db`, as far as it follows from the requests. */
-function versionsInLog(
-  key: Uint8Array,
-  entries: readonly TouchingEntry[],
-  before: KeyFacts,
-): KeyVersion[] {
-  const versions: KeyVersion[] = [];
-  let state = before;
-  for (const entry of entries) {
-    const effects = effectsOn(key, entry.request, state, entry.applied);
-    const changes = effects.filter((effect) => effect !== "nothing");
-    const [change] = changes;
-    if (change === undefined) continue;
-    const isCertain = effects.length === 1 && !entry.mayBeRejected;
-    const put = change === "delete" || changes.length > 1 ? undefined : change;
-    const value = put === undefined || put.ignoreValue ? undefined : put.value;
-    const lease = put === undefined || put.ignoreLease ? undefined : put.lease;
-    const deleted = change === "delete" && changes.length === 1;
-    versions.push({
-      revision: undefined,
-      version: undefined,
-      deleted,
-      value,
-      lease,
-      entry,
-      isCertain,
-    });
-    state = UNKNOWN_KEY;
-  }
-  return versions;
-}
-
-// ---- replay ---------------------------------------------------------------------------------------------------------
-
-/** Where a replay begins: a database, or entry 1 without one, and the versions up to there. */
-interface Start {
-  readonly base?: string;
-  readonly versions: readonly KeyVersion[];
-}
-
-async function maybeStart(
-  d: TouchingDependencies,
-  source: LogSource,
-  key: Uint8Array,
-  log: TouchingEntries,
-): Promise<Start | undefined> {
-  if (log.firstIndex === 1) return { versions: [] };
-  const { base } = source;
-  const db = base === undefined ? undefined : await readDbVersions(d, { ...source, db: base }, key);
-  // Entries from before the base would be left to the matching, whose doubts this result could not
-  // report.
-  if (
-    db?.kind !== "known" ||
-    db.isCut ||
-    log.entries.some(({ index }) => index <= db.consistentIndex)
-  ) {
-    return undefined;
-  }
-  return { base: base!, versions: db.rows.map((row) => versionOf(row, undefined)) };
-}
-
-/** Undefined if the log does not have everything from the start on. */
-async function replayKey(
-  d: TouchingDependencies,
-  walDir: string,
-  key: Uint8Array,
-  log: TouchingEntries,
-  committedTo: number,
-  { start, ...options }: Required<HistoryOptions> & { readonly start: Start },
-): Promise<KeyVersion[] | undefined> {
-  const versions = [...start.versions];
-  const entries = new Map(log.entries.map((entry) => [entry.index, entry]));
-  const isStartGone = async (): Promise<boolean> =>
-    ((await listSegments(d.disk, walDir))[0]?.index ?? 0) > 1;
-  let existed = versions.at(-1)?.deleted === false;
-  try {
-    const { end } = await replay(d, {
-      walDir,
-      database: options.scratch,
-      ...(start.base === undefined ? {} : { base: start.base }),
-      committedTo,
-      onProgress: ({ bytesDone, bytesTotal }) =>
-        options.onProgress("replay", bytesDone, bytesTotal),
-      onEntry: ({ entry: { index }, hasChanges, revision, store }) => {
-        const entry = hasChanges ? entries.get(index) : undefined;
-        if (entry === undefined) return;
-        const stored = store.find(key);
-        if (stored === undefined) {
-          if (existed) {
-            versions.push({
-              revision,
-              version: 0,
-              deleted: true,
-              value: undefined,
-              lease: undefined,
-              entry,
-              isCertain: true,
-            });
-          }
-          existed = false;
-          return;
-        }
-        existed = true;
-        const { modRevision, version, value, lease } = decodeKeyValue(stored.slice());
-        if (modRevision === revision) {
-          versions.push({
-            revision,
-            version,
-            deleted: false,
-            value,
-            lease,
-            entry,
-            isCertain: true,
-          });
-        }
-      },
-    });
-    return end === undefined || end.kind === "end" ? versions : undefined;
-  } catch (error) {
-    const isPurged =
-      error instanceof DiskError && error.code === "DISK_NOT_FOUND" && (await isStartGone());
-    const isBaseDamaged =
-      start.base !== undefined && (error instanceof BoltError || error instanceof MvccError);
-    if (error instanceof ReplayError || isPurged || isBaseDamaged) return undefined;
-    throw error;
-  }
+function noteOnUnclearEntries(indexes: readonly number[]): string {
+  const listed = indexes.slice(0, LISTED_INDEXES_MAX).join(", ");
+  const ellipsis = indexes.length > LISTED_INDEXES_MAX ? ", …" : "";
+  return (
+    `Whether these entries changed the key is not certain: ${listed}${ellipsis}. ` +
+    "Their conditions depend on other keys, on permissions or on leases."
+  );
 }

@@ -1,7 +1,7 @@
 /**
- * Lines of output as bytes, in one buffer. Each line belongs to a log entry and may be withdrawn
- * until the entry is committed. Text is not joined as strings, because a log has millions of
- * lines.
+ * Collects lines of output as bytes in one buffer. Each line belongs to a log entry, and can be
+ * withdrawn until it is taken for output. A log has millions of lines, so they are encoded in place
+ * instead of being joined as strings.
  */
 import { utf8FromText } from "../../base/binary/text.ts";
 import { quote, TEXT_BYTES_MAX } from "../inspect/describe-request.ts";
@@ -9,11 +9,16 @@ import { quote, TEXT_BYTES_MAX } from "../inspect/describe-request.ts";
 const INITIAL_BYTES = 1024 * 1024;
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
+const SPACE = 0x20;
+const TILDE = 0x7e;
+const DIGIT_ZERO = 0x30;
+const DIGITS_MAX = 20;
 
 export class LineBuffer {
   #bytes = new Uint8Array(INITIAL_BYTES);
+  /** The number of bytes in use. */
   #length = 0;
-  /** The waiting lines: their entries, and where they begin. */
+  /** For each waiting line, the index of its entry and the offset of its first byte. */
   #indexes: number[] = [];
   #starts: number[] = [];
 
@@ -21,7 +26,7 @@ export class LineBuffer {
     return this.#indexes.length;
   }
 
-  /** Begins a line for an entry. */
+  /** Begins the line of an entry. The caller then adds the text, including the line feed. */
   begin(index: number): void {
     this.#indexes.push(index);
     this.#starts.push(this.#length);
@@ -40,14 +45,16 @@ export class LineBuffer {
 
   /** Removes and returns the lines of the entries up to `index`. */
   take(index: number): Uint8Array {
-    const count = this.#indexes.findIndex((line) => line > index);
-    const lines = count < 0 ? this.#indexes.length : count;
-    const end = lines === this.#indexes.length ? this.#length : this.#starts[lines]!;
+    const firstKeptLine = this.#indexes.findIndex((lineIndex) => lineIndex > index);
+    const takenCount = firstKeptLine < 0 ? this.#indexes.length : firstKeptLine;
+    const end = this.#starts[takenCount] ?? this.#length;
     const taken = this.#bytes.slice(0, end);
+
+    // Move the remaining lines to the front.
     this.#bytes.copyWithin(0, end, this.#length);
     this.#length -= end;
-    this.#indexes = this.#indexes.slice(lines);
-    this.#starts = this.#starts.slice(lines).map((start) => start - end);
+    this.#indexes = this.#indexes.slice(takenCount);
+    this.#starts = this.#starts.slice(takenCount).map((start) => start - end);
     return taken;
   }
 
@@ -56,46 +63,55 @@ export class LineBuffer {
     const { length } = text;
     this.#reserve(3 * length);
     const bytes = this.#bytes;
-    let at = this.#length;
+    let offset = this.#length;
     for (let i = 0; i < length; i++) {
       const code = text.charCodeAt(i);
-      if (code < 0x80) bytes[at++] = code;
-      else if (code >= 0xd800 && code < 0xe000) {
-        this.#length = at;
-        this.bytes(utf8FromText(text.slice(i))); // pairs of surrogates are rare
-        return;
+      if (code < 0x80) {
+        bytes[offset++] = code;
+      } else if (code < 0x800) {
+        bytes[offset++] = 0xc0 | (code >> 6);
+        bytes[offset++] = 0x80 | (code & 0x3f);
+      } else if (code < 0xd800 || code >= 0xe000) {
+        bytes[offset++] = 0xe0 | (code >> 12);
+        bytes[offset++] = 0x80 | ((code >> 6) & 0x3f);
+        bytes[offset++] = 0x80 | (code & 0x3f);
       } else {
-        if (code < 0x800) bytes[at++] = 0xc0 | (code >> 6);
-        else {
-          bytes[at++] = 0xe0 | (code >> 12);
-          bytes[at++] = 0x80 | ((code >> 6) & 0x3f);
-        }
-        bytes[at++] = 0x80 | (code & 0x3f);
+        // Surrogates are rare, so the general encoder takes the rest of the text.
+        this.#length = offset;
+        this.bytes(utf8FromText(text.slice(i)));
+        return;
       }
     }
-    this.#length = at;
+    this.#length = offset;
   }
 
+  /** Adds bytes as they are. */
   bytes(bytes: Uint8Array): void {
     this.#reserve(bytes.length);
     this.#bytes.set(bytes, this.#length);
     this.#length += bytes.length;
   }
 
-  /** A number, right-aligned. */
+  /** Adds a non-negative integer, right-aligned in a column of `width` characters. */
   number(value: number, width: number): void {
-    this.#reserve(width + 20);
-    let digits = 1;
-    for (let limit = 10; value >= limit; limit *= 10) digits++;
-    const end = this.#length + Math.max(width, digits);
-    for (let rest = value, at = end - 1; at >= this.#length; at--) {
-      this.#bytes[at] = rest === 0 && at < end - 1 ? 0x20 : 0x30 + (rest % 10);
+    this.#reserve(width + DIGITS_MAX);
+    let digitCount = 1;
+    for (let limit = 10; value >= limit; limit *= 10) digitCount++;
+    const end = this.#length + Math.max(width, digitCount);
+    const digitsStart = end - digitCount;
+
+    let rest = value;
+    for (let offset = end - 1; offset >= this.#length; offset--) {
+      this.#bytes[offset] = offset < digitsStart ? SPACE : DIGIT_ZERO + (rest % 10);
       rest = Math.floor(rest / 10);
     }
     this.#length = end;
   }
 
-  /** Adds what `quote` returns, for printable ASCII without making a string. */
+  /**
+   * Adds the text that `quote` returns for `bytes[start, end)`. Printable ASCII is copied directly,
+   * without making a string.
+   */
   quoted(
     bytes: Uint8Array,
     start: number,
@@ -104,22 +120,25 @@ export class LineBuffer {
   ): void {
     const shownEnd = Math.min(end, start + shownBytesMax);
     this.#reserve(2 * (shownEnd - start) + 2);
-    const to = this.#bytes;
-    let at = this.#length;
-    to[at++] = QUOTE;
-    let from = start;
-    for (; from < shownEnd; from++) {
-      const byte = bytes[from]!;
-      if (byte < 0x20 || byte > 0x7e) break;
-      if (byte === QUOTE || byte === BACKSLASH) to[at++] = BACKSLASH;
-      to[at++] = byte;
+    const target = this.#bytes;
+    let offset = this.#length;
+    target[offset++] = QUOTE;
+    for (let i = start; i < shownEnd; i++) {
+      const byte = bytes[i]!;
+      if (byte < SPACE || byte > TILDE) {
+        // `#length` has not moved yet, so this overwrites the bytes that were copied so far.
+        this.text(quote(bytes.subarray(start, end), shownBytesMax));
+        return;
+      }
+      if (byte === QUOTE || byte === BACKSLASH) target[offset++] = BACKSLASH;
+      target[offset++] = byte;
     }
-    if (from < shownEnd) return this.text(quote(bytes.subarray(start, end), shownBytesMax));
-    to[at++] = QUOTE;
-    this.#length = at;
+    target[offset++] = QUOTE;
+    this.#length = offset;
     if (end > shownEnd) this.text(`… (${end - start} bytes)`);
   }
 
+  /** Makes sure that `size` more bytes fit. It may replace `#bytes`. */
   #reserve(size: number): void {
     if (this.#length + size <= this.#bytes.length) return;
     const grown = new Uint8Array(Math.max(this.#length + size, 2 * this.#bytes.length));

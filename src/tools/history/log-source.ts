@@ -1,6 +1,6 @@
 /**
- * A log, and the files with more information about its entries. They are beside it, unless it has a
- * directory of its own or is in an archive.
+ * Describes where a log is, and where the other files are that say more about its entries. They
+ * usually lie beside the log. But a log may have a directory of its own, or be part of an archive.
  */
 import { lastArrival, readArrivals } from "../../backup/archive/arrival-times.ts";
 import { listSnapshots, listTimes, SNAPSHOTS_DIRECTORY } from "../../backup/archive/layout.ts";
@@ -13,11 +13,11 @@ import type { Arrival } from "./arrivals.ts";
 
 /** A database that does not change while it is read. */
 export interface DbView {
-  /** Has the database under its original path. */
+  /** A disk on which the database has its original path. */
   readonly disk: Disk;
   /**
-   * What is left of the database, after reading it has failed with `error`; undefined if that does
-   * not help.
+   * Returns a view of what is left of the database, after a read has failed with `error`. Returns
+   * undefined if a salvage does not help.
    */
   salvage?(error: unknown): Promise<DbView | undefined>;
   close(): Promise<void>;
@@ -25,29 +25,30 @@ export interface DbView {
 
 /** Where a database is, and how to open it. */
 export interface DbSource {
+  /** The path of the database. */
   readonly db: string;
-  /** Without it, the `db` of a running member is not read: it is locked. */
+  /** Opens a stable view. Without it, the `db` of a running member cannot be read, as it is locked. */
   readonly viewOf?: (path: string) => Promise<DbView>;
 }
 
-/** Where the files are. */
+/** The paths of a log and of the files that belong to it. */
 export interface LogSource extends DbSource {
   readonly walDir: string;
-  /** The folder of the `.snap` files. */
+  /** The directory of the `.snap` files. */
   readonly snapDir: string;
   /** A database from which a replay starts if the log does not have everything since entry 1. */
   readonly base?: string | undefined;
-  /** A database with the names of the members, where there is no `.snap` file. */
+  /** A database that has the names of the members, for a source without a `.snap` file. */
   readonly membersDb?: string;
-  /** Members that the running cluster has named. */
+  /** The members whose names the running cluster has reported. */
   readonly knownMembers?: readonly { readonly id: bigint; readonly name: string }[];
-  /** In an archive: when the entries of a segment arrived, in the order in which that was noted. */
+  /** For an archive, reads when the entries of a segment arrived, in the order of the notes. */
   readonly arrivalsOf?: (segment: SegmentName) => Promise<readonly Arrival[]>;
 }
 
 /**
- * A path is that of a log's folder; the other files are then expected where etcd keeps them, in
- * `../snap`.
+ * Completes the path of a log's directory to a source. The other files are then expected where etcd
+ * keeps them, in `../snap`. A source is returned as it is.
  */
 export function sourceOf(log: string | LogSource): LogSource {
   if (typeof log !== "string") return log;
@@ -55,14 +56,19 @@ export function sourceOf(log: string | LogSource): LogSource {
   return { walDir: log, snapDir, db: dbPath };
 }
 
-/** The files of a log that a command has found. In an archive, snapshots stand in for `db`. */
+/**
+ * Returns the source for a log that a command has found. An archive has no `db`, so its newest
+ * usable snapshot stands in for it. Its oldest snapshot becomes the base for replays.
+ */
 export async function logSourceOf(disk: Disk, { layout, archive }: FoundLog): Promise<LogSource> {
   const source = { walDir: layout.walDir, snapDir: layout.snapDir, db: layout.dbPath };
   if (archive === undefined) return source;
+
   const hasTimes = (await listTimes(disk, archive)).length > 0;
   const snapshots = await listSnapshots(disk, archive);
-  // Versions are matched to requests from the newest one back, so the log must have all entries up
-  // to the snapshot.
+
+  // Versions are matched with requests from the newest version backwards. So a snapshot can stand
+  // in for `db` only if the log has all entries up to it.
   const lastIndex = (await lastArrival(disk, archive))?.last ?? Infinity;
   const newest = snapshots.findLast(({ index }) => index <= lastIndex);
   const [oldest] = snapshots;

@@ -1,16 +1,18 @@
-/** Finds for each version of a key the log entry that made it, without replaying the log. */
+/**
+ * Finds the log entry that made each version of one key, without replaying the log. This file says
+ * which versions an entry can have made, and `match-entries.ts` finds the order that fits them
+ * all.
+ */
 import { equalBytes } from "../../base/binary/bytes.ts";
 import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { type KeyFacts, MISSING_KEY, UNKNOWN_KEY } from "../../recovery/inference/compares.ts";
 import { effectsOn, type KeyEffect } from "../../recovery/inference/writes.ts";
 import { matchEntries, type Match, type Step } from "./match-entries.ts";
 
-export type { Match };
-
 /** A version of the key, as `db` has it. */
 export interface KeyRow {
   readonly revision: number;
-  /** The number of changes since the key was created; 0 for a deletion, like the create revision. */
+  /** The number of puts since the key was created. Like `createRevision`, it is 0 for a deletion. */
   readonly version: number;
   readonly createRevision: number;
   readonly value: Uint8Array;
@@ -18,80 +20,73 @@ export interface KeyRow {
   readonly deleted: boolean;
 }
 
-/** What is known of the key after a version; nothing without one. */
-export function factsAfter(row: KeyRow | undefined): KeyFacts {
-  if (row === undefined) return UNKNOWN_KEY;
-  const { deleted, version, createRevision, revision, value, lease } = row;
-  return deleted
-    ? MISSING_KEY
-    : { exists: true, version, createRevision, modRevision: revision, value, lease };
-}
-
+/** A request, and what is known about its outcome. */
 export interface MatchableEntry {
   readonly request: InternalRaftRequest;
-  /** Whether the server may have rejected it: for missing permissions or a full database. */
+  /** Whether the server may have rejected the request for a missing permission or an alarm. */
   readonly mayBeRejected: boolean;
-  /** Set if the request is known not to have failed; `succeeded` tells the branch of a transaction. */
+  /** Set if the request is known not to have failed. `succeeded` is the branch of a transaction. */
   readonly applied?: { readonly succeeded?: boolean };
 }
 
 /**
+ * Returns for each entry which version it has made, if any.
+ *
  * @param rows the versions in `db`, oldest first
- * @param entries those that may have changed the key and that `db` has applied, oldest first
+ * @param entries the entries that may have changed the key and that `db` has applied, oldest first
  */
 export function matchVersions(
   key: Uint8Array,
   rows: readonly KeyRow[],
   entries: readonly MatchableEntry[],
 ): readonly Match[] {
-  const steps = new Steps(key, rows);
-  return matchEntries(entries.length, rows.length, (entry, before) =>
-    steps.from(entries[entry]!, before),
-  ).matches;
-}
+  const factsByRowCount = [undefined, ...rows].map(factsAfter);
 
-class Steps {
-  readonly #key: Uint8Array;
-  readonly #rows: readonly KeyRow[];
-  /** By the number of versions that exist. */
-  readonly #facts: readonly KeyFacts[];
+  const stepsFrom = (entryPosition: number, before: number): Step[] => {
+    const { request, mayBeRejected, applied } = entries[entryPosition]!;
+    const facts = factsByRowCount[before]!;
+    const effects = effectsOn(key, request, facts, applied);
+    const nextRow = rows[before];
 
-  constructor(key: Uint8Array, rows: readonly KeyRow[]) {
-    this.#key = key;
-    this.#rows = rows;
-    this.#facts = [undefined, ...rows].map(factsAfter);
-  }
-
-  /** What the entry can do when `before` versions exist. */
-  from({ request, mayBeRejected, applied }: MatchableEntry, before: number): Step[] {
-    const state = this.#facts[before]!;
-    const effects = effectsOn(this.#key, request, state, applied);
     const steps: Step[] = [];
     if (mayBeRejected || effects.includes("nothing")) {
       steps.push({ before, after: before, changes: false });
     }
     for (const effect of effects) {
       if (effect === "nothing") continue;
-      // A version that `db` does not have any more.
+      // Before the first row, the entry may have made a version that `db` no longer has.
       if (before === 0) steps.push({ before, after: 0, changes: true });
-      const next = this.#rows[before];
-      if (next !== undefined && isResult(effect, next, state)) {
+      if (nextRow !== undefined && canProduce(effect, facts, nextRow)) {
         steps.push({ before, after: before + 1, changes: true });
       }
     }
     return steps;
-  }
+  };
+  return matchEntries(entries.length, rows.length, stepsFrom).matches;
 }
 
-function isResult(effect: KeyEffect, row: KeyRow, previous: KeyFacts): boolean {
-  if (effect === "delete" || effect === "nothing") return row.deleted && effect === "delete";
-  if (row.deleted || (previous.exists === false && (effect.ignoreValue || effect.ignoreLease))) {
-    return false;
-  }
-  const value = effect.ignoreValue ? previous.value : effect.value;
-  const lease = effect.ignoreLease ? previous.lease : effect.lease;
-  return (
-    (value === undefined || equalBytes(value, row.value)) &&
-    (lease === undefined || lease === row.lease)
-  );
+/** Returns what is known about the key after a version. Without a version, nothing is known. */
+export function factsAfter(row: KeyRow | undefined): KeyFacts {
+  if (row === undefined) return UNKNOWN_KEY;
+  if (row.deleted) return MISSING_KEY;
+  const { version, createRevision, revision, value, lease } = row;
+  return { exists: true, version, createRevision, modRevision: revision, value, lease };
+}
+
+/** Whether a put or a deletion, applied to a key with the previous facts, can result in the row. */
+function canProduce(
+  change: Exclude<KeyEffect, "nothing">,
+  previous: KeyFacts,
+  row: KeyRow,
+): boolean {
+  if (change === "delete") return row.deleted;
+  if (row.deleted) return false;
+
+  const needsExistingKey = change.ignoreValue || change.ignoreLease;
+  if (needsExistingKey && previous.exists === false) return false;
+
+  const value = change.ignoreValue ? previous.value : change.value;
+  const lease = change.ignoreLease ? previous.lease : change.lease;
+  const fitsValue = value === undefined || equalBytes(value, row.value);
+  return fitsValue && (lease === undefined || lease === row.lease);
 }

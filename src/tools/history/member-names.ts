@@ -1,6 +1,9 @@
 /**
- * The members of a cluster, by the 16 bits of their ID that a request ID has: from the newest
- * `.snap` file, and from the log while it is read.
+ * Finds the names of the members that have received requests.
+ *
+ * A request ID has only the lowest 16 bits of the member's ID, which are called its short ID here.
+ * The full IDs and the names come from the newest `.snap` file, and from the membership changes in
+ * the log while it is read.
  */
 import { CodedError } from "../../base/errors.ts";
 import { publishedAttributes } from "../../storage/membership/logged-members.ts";
@@ -16,86 +19,88 @@ import { SnapshotStore } from "../../storage/snap/snapshot-store.ts";
 import { decodeV2Store } from "../../storage/snap/v2-store.ts";
 import type { LogSource } from "./log-source.ts";
 
-interface Named {
+interface NamedMember {
   readonly id: bigint;
   readonly name: string;
 }
 
 export class MemberNames {
-  /** Grows with each change. */
+  /** It grows with each change, so that a caller can tell when a cached name is outdated. */
   version = 0;
-  readonly #members = new Map<number, Named>();
+  readonly #membersByShortId = new Map<number, NamedMember>();
 
-  /** Reads the newest `.snap` file in the folder, if there is one that can be read. */
+  /** Starts with the members that a source names, and those in its newest readable `.snap` file. */
   static async read(
-    d: { readonly disk: Disk; readonly clock: Clock; readonly log: Log },
-    {
-      snapDir: folder,
-      membersDb,
-      knownMembers = [],
-    }: Pick<LogSource, "snapDir" | "membersDb" | "knownMembers">,
+    dependencies: { readonly disk: Disk; readonly clock: Clock; readonly log: Log },
+    source: Pick<LogSource, "snapDir" | "membersDb" | "knownMembers">,
   ): Promise<MemberNames> {
+    const { snapDir, membersDb, knownMembers = [] } = source;
     const names = new MemberNames();
     for (const { id, name } of knownMembers) names.add(id, name);
     if (membersDb !== undefined) {
-      const { members } = await withDatabaseFile(d, membersDb, (read) =>
+      const { members } = await withDatabaseFile(dependencies, membersDb, (read) =>
         readMembership(tableOf(read)),
       );
       for (const { id, name } of members) names.add(id, name);
     }
-    if ((await d.disk.stat(folder))?.kind !== "folder") return names;
+
+    if ((await dependencies.disk.stat(snapDir))?.kind !== "folder") return names;
     try {
-      const snapshot = await new SnapshotStore(d, folder, { readOnly: true }).loadNewestAny();
+      const snapshot = await new SnapshotStore(dependencies, snapDir, {
+        readOnly: true,
+      }).loadNewestAny();
       const members = snapshot === undefined ? [] : decodeV2Store(snapshot.data).members;
       for (const { id, name } of members) names.add(id, name);
     } catch (error) {
-      // Without it, members are shown by their IDs until the log names them.
+      // Without the snapshot, members are shown by their IDs until the log names them.
       if (!(error instanceof CodedError)) throw error;
     }
     return names;
   }
 
-  /** Whether there is only one member: what is durable in its log is committed. */
+  /** Whether there is only one member. Each entry in its log is then committed once it is durable. */
   get isSingle(): boolean {
-    return this.#members.size === 1;
+    return this.#membersByShortId.size === 1;
   }
 
-  /** The 16 bits of the members that are known now. */
-  keys(): Iterable<number> {
-    return this.#members.keys();
+  /** Returns the short IDs of the members that are known now. */
+  shortIds(): Iterable<number> {
+    return this.#membersByShortId.keys();
   }
 
+  /** Adds a member. An empty name does not replace a name that is already known. */
   add(id: bigint, name: string): void {
-    const key = keyOf(id);
+    const shortId = shortIdOf(id);
+    const knownName = this.#membersByShortId.get(shortId)?.name ?? "";
+    this.#membersByShortId.set(shortId, { id, name: name === "" ? knownName : name });
     this.version++;
-    this.#members.set(key, { id, name: name === "" ? (this.#members.get(key)?.name ?? "") : name });
   }
 
   /**
-   * The name, or the ID if it has none; the known end of the ID for an unknown member. @param key
-   * 16 bits, or -1 for no member
+   * Returns a member's name, or its ID if it has no name. An unknown member is shown by the end of
+   * its ID, such as `…694d`. The short ID -1 stands for no member, and gives `-`.
    */
-  textOf(key: number): string {
-    if (key < 0) return "-";
-    const member = this.#members.get(key);
-    if (member === undefined) return `…${key.toString(16).padStart(4, "0")}`;
+  textOf(shortId: number): string {
+    if (shortId < 0) return "-";
+    const member = this.#membersByShortId.get(shortId);
+    if (member === undefined) return `…${shortId.toString(16).padStart(4, "0")}`;
     return member.name === "" ? memberIdText(member.id) : member.name;
   }
 
-  /** The ID in hexadecimal, if it is known. */
-  idOf(key: number): string | undefined {
-    const member = this.#members.get(key);
+  /** Returns a member's full ID in hexadecimal, if it is known. */
+  idOf(shortId: number): string | undefined {
+    const member = this.#membersByShortId.get(shortId);
     return member === undefined ? undefined : memberIdText(member.id);
   }
 
-  /** Whether the member has this name or hexadecimal ID. */
-  isMember(key: number, nameOrId: string): boolean {
-    if (key < 0) return false;
-    const member = this.#members.get(key);
+  /** Whether a member has this name or hexadecimal ID. For an unknown member, 16 bits decide. */
+  isMember(shortId: number, nameOrId: string): boolean {
+    if (shortId < 0) return false;
+    const member = this.#membersByShortId.get(shortId);
     if (member?.name === nameOrId) return true;
     if (!/^[0-9a-f]{4,16}$/i.test(nameOrId)) return false;
     const id = BigInt(`0x${nameOrId}`);
-    return member === undefined ? keyOf(id) === key : member.id === id;
+    return member === undefined ? shortIdOf(id) === shortId : member.id === id;
   }
 
   /** Follows a configuration change. */
@@ -103,24 +108,28 @@ export class MemberNames {
     try {
       const { type, nodeId, context } = decodeConfChange(data);
       this.version++;
-      if (type === ConfChangeType.removeNode) this.#members.delete(keyOf(nodeId));
-      else if (type === ConfChangeType.updateNode) return;
-      else this.add(nodeId, context.length === 0 ? "" : decodeChangeContext(context).member.name);
+      if (type === ConfChangeType.removeNode) {
+        this.#membersByShortId.delete(shortIdOf(nodeId));
+      } else if (type !== ConfChangeType.updateNode) {
+        this.add(nodeId, context.length === 0 ? "" : decodeChangeContext(context).member.name);
+      }
     } catch (error) {
+      // A change that cannot be decoded names no member.
       if (!(error instanceof CodedError)) throw error;
     }
   }
 
   /**
-   * Follows a request, if it is of a kind that publishes a member's attributes. @param parts its
-   * parts, which are in `bytes`
+   * Takes the name from a request that publishes a member's attributes, and ignores other requests.
+   *
+   * @param parts the fields of the request, which is in `bytes[dataStart, dataEnd)`
    */
-  onRequest(parts: EntryParts, bytes: Uint8Array, from: number, to: number): void {
-    const published = publishedAttributes(parts, bytes, from, to);
+  onRequest(parts: EntryParts, bytes: Uint8Array, dataStart: number, dataEnd: number): void {
+    const published = publishedAttributes(parts, bytes, dataStart, dataEnd);
     if (published !== undefined) this.add(published.id, published.name);
   }
 }
 
-function keyOf(id: bigint): number {
+function shortIdOf(id: bigint): number {
   return Number(BigInt.asUintN(16, id));
 }

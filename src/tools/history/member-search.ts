@@ -1,45 +1,54 @@
-/** Distinguishes a member that received no requests from a name that no member has. */
+/**
+ * Checks the value of `--member` while a log is read. An empty output alone would not tell a member
+ * that has received no requests from a name that no member has.
+ */
 import type { MemberNames } from "./member-names.ts";
 
-/** Looks for one member while a log is read. */
 export class MemberSearch {
+  /** Whether some member has had the wanted name or ID. */
   isFound = false;
+
   readonly #names: MemberNames;
   readonly #nameOrId: string;
-  /** The 16 bits of all members that were seen, also of those whose names the log does not have. */
-  readonly #seen = new Set<number>();
-  #version = -1;
+  /** The short IDs of all members that were seen, even if the log does not have their names. */
+  readonly #seenShortIds = new Set<number>();
+  /** The `version` of the names when they were last searched. */
+  #searchedVersion = -1;
 
   constructor(names: MemberNames, nameOrId: string) {
     this.#names = names;
     this.#nameOrId = nameOrId;
-    this.onEntry(-1);
+    this.#searchNames();
   }
 
   /**
-   * Call it after the names have followed the entry. @param member the 16 bits in its request ID,
-   * or -1
+   * Call it for each entry, after the names have followed that entry.
+   *
+   * @param shortId the member in the entry's request ID, or -1 if the entry has no request ID
    */
-  onEntry(member: number): void {
+  onEntry(shortId: number): void {
     if (this.isFound) return;
-    if (member >= 0 && !this.#seen.has(member)) this.#see(member);
-    if (this.#version === this.#names.version) return;
-    this.#version = this.#names.version;
-    for (const key of this.#names.keys()) this.#see(key);
+    if (shortId >= 0 && !this.#seenShortIds.has(shortId)) this.#checkMember(shortId);
+    if (this.#searchedVersion !== this.#names.version) this.#searchNames();
   }
 
-  /** The message for a member that was not found. */
+  /** Returns the message for a member that was not found, which lists the known members. */
   describeFailure(): string {
-    const known = [...this.#seen].map((key) => this.#names.textOf(key).replace("…", ""));
-    const wayOut =
+    const known = [...this.#seenShortIds].map((id) => this.#names.textOf(id).replace("…", ""));
+    const advice =
       known.length === 0
         ? "leave out --member"
         : `give one of these to --member: ${known.join(", ")}`;
-    return `no member ${JSON.stringify(this.#nameOrId)} is known in the part of the log that was read; ${wayOut}`;
+    return `no member ${JSON.stringify(this.#nameOrId)} is known in the part of the log that was read; ${advice}`;
   }
 
-  #see(key: number): void {
-    this.#seen.add(key);
-    this.isFound ||= this.#names.isMember(key, this.#nameOrId);
+  #searchNames(): void {
+    this.#searchedVersion = this.#names.version;
+    for (const shortId of this.#names.shortIds()) this.#checkMember(shortId);
+  }
+
+  #checkMember(shortId: number): void {
+    this.#seenShortIds.add(shortId);
+    if (this.#names.isMember(shortId, this.#nameOrId)) this.isFound = true;
   }
 }

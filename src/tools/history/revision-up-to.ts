@@ -1,6 +1,7 @@
 /**
- * Finds the revision at an entry without a replay, for a log whose beginning was purged: `db` then
- * still has the history of the keys.
+ * Finds the revision near an entry, even if the log cannot be replayed because its beginning is
+ * purged. `db` may still have the history of the keys. So this takes the last writes up to the
+ * entry, and looks for each of them in the history of a key that it has written.
  */
 import { EntryParts, RequestField } from "../../base/proto/entry-parts.ts";
 import type { RequestOp } from "../../base/proto/generated/etcdserverpb/kv.ts";
@@ -12,27 +13,27 @@ import { readKeyHistory, type HistoryOptions } from "./key-history.ts";
 import type { LogSource } from "./log-source.ts";
 import type { TouchingDependencies } from "./touching-entries.ts";
 
-/** Requests that are tried, from the last one back. The log is read once for each. */
-const TRIED_MAX = 5;
-/** They are looked for among so many entries. */
-const ENTRIES_BACK = 100;
+/** At most this many writes are tried, newest first. Each attempt reads the whole log. */
+const TRIED_WRITES_MAX = 5;
+/** The writes are taken from this many entries. */
+const SEARCHED_ENTRIES = 100;
 
 /**
- * The last entry up to `index` whose revision is certain; undefined if none of the last requests
- * has one.
+ * Returns the last entry up to `index` whose revision is certain, with that revision. Returns
+ * undefined if none of the last writes has a certain revision.
  */
 export async function revisionUpTo(
-  d: TouchingDependencies,
+  dependencies: TouchingDependencies,
   source: LogSource,
   index: number,
   options: HistoryOptions,
 ): Promise<{ readonly index: number; readonly revision: number } | undefined> {
-  const writes = new LastWrites(index);
-  await new LogReader(d, source.walDir, writes).read({
-    fromIndex: Math.max(0, index - ENTRIES_BACK),
-  });
-  for (const write of writes.found.slice(-TRIED_MAX).reverse()) {
-    const { versions } = await readKeyHistory(d, source, write.key, options);
+  const collector = new LastWriteCollector(index);
+  const fromIndex = Math.max(0, index - SEARCHED_ENTRIES);
+  await new LogReader(dependencies, source.walDir, collector).read({ fromIndex });
+
+  for (const write of collector.writes.slice(-TRIED_WRITES_MAX).reverse()) {
+    const { versions } = await readKeyHistory(dependencies, source, write.key, options);
     const revision = versions.find(
       ({ entry, isCertain }) => isCertain && entry?.index === write.index,
     )?.revision;
@@ -41,43 +42,48 @@ export async function revisionUpTo(
   return undefined;
 }
 
-class LastWrites extends IgnoringReceiver {
-  /** With a key that each may have changed. */
-  found: { readonly index: number; readonly key: Uint8Array }[] = [];
-  readonly #last: number;
+/** Collects the puts, deletions and transactions among the last entries up to an index. */
+class LastWriteCollector extends IgnoringReceiver {
+  /** The entries, oldest first, each with one key that it may have changed. */
+  writes: { readonly index: number; readonly key: Uint8Array }[] = [];
+  readonly #lastIndex: number;
   readonly #parts = new EntryParts();
-  #commit = 0;
+  #commitIndex = 0;
 
-  constructor(last: number) {
+  constructor(lastIndex: number) {
     super();
-    this.#last = last;
+    this.#lastIndex = lastIndex;
   }
 
   override onEntry({ type, index, dataStart, dataEnd }: EntryFields, bytes: Uint8Array): void {
-    if (index > this.#last || index <= this.#last - ENTRIES_BACK) return;
-    // A new leader has replaced the others.
-    this.found = this.found.filter((write) => write.index < index);
+    if (index > this.#lastIndex || index <= this.#lastIndex - SEARCHED_ENTRIES) return;
+
+    // Drop the writes that a new leader has replaced.
+    this.writes = this.writes.filter((write) => write.index < index);
+
     if (type !== EntryType.normal || !this.#parts.read(bytes, dataStart, dataEnd)) return;
     if (this.#parts.kind < RequestField.put || this.#parts.kind > RequestField.txn) return;
     const decoded = decodeRaftRequest(bytes.slice(dataStart, dataEnd));
     if (decoded.kind !== "v3") return;
     const { put, deleteRange, txn } = decoded.request;
-    const key =
-      (put ?? deleteRange)?.key ?? txn?.success.map(changedKey).find((each) => each !== undefined);
-    if (key !== undefined) this.found.push({ index, key });
+    const key = put?.key ?? deleteRange?.key ?? maybeFirstWrittenKey(txn?.success ?? []);
+    if (key !== undefined) this.writes.push({ index, key });
   }
 
   override onCommit(index: number): void {
-    this.#commit = Math.max(this.#commit, index);
+    this.#commitIndex = Math.max(this.#commitIndex, index);
   }
 
   override onPause(): Promise<boolean> {
-    return Promise.resolve(this.#commit < this.#last);
+    return Promise.resolve(this.#commitIndex < this.#lastIndex);
   }
 }
 
-function changedKey({ request }: RequestOp): Uint8Array | undefined {
-  return request?.$case === "requestPut" || request?.$case === "requestDeleteRange"
-    ? request.value.key
-    : undefined;
+function maybeFirstWrittenKey(operations: readonly RequestOp[]): Uint8Array | undefined {
+  for (const { request } of operations) {
+    if (request?.$case === "requestPut" || request?.$case === "requestDeleteRange") {
+      return request.value.key;
+    }
+  }
+  return undefined;
 }

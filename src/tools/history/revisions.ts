@@ -1,4 +1,7 @@
-/** Which entry of a log made which revision. */
+/**
+ * Translates between the indexes of entries and the revisions that they have made. The log does not
+ * record revisions. They come from a replay, or from the history of one key in `db`.
+ */
 import { ReplayError } from "../../recovery/replay/errors.ts";
 import { replay, type ReplayOptions } from "../../recovery/replay/replay.ts";
 import { keyAtRevision } from "./db-versions.ts";
@@ -7,33 +10,35 @@ import { readKeyHistory, type HistoryOptions } from "./key-history.ts";
 import { sourceOf, type LogSource } from "./log-source.ts";
 import type { TouchingDependencies } from "./touching-entries.ts";
 
-/** The revisions that entries made. */
-export class Revisions {
-  /**
-   * The first entry that was replayed; 0 if there was none. The revisions of earlier ones are not
-   * known.
-   */
-  firstIndex = 0;
-  /**
-   * Runs of consecutive entries that all changed keys, so that a log of millions of puts needs few
-   * elements.
-   */
-  readonly #runs: { readonly index: number; readonly revision: number; count: number }[] = [];
+/** Consecutive entries that have each made a revision, beginning with `index` and `revision`. */
+interface RevisionRun {
+  readonly index: number;
+  readonly revision: number;
+  count: number;
+}
 
-  /** Call it in the order of the log. */
+/** Maps the index of each replayed entry to the revision that it has made. */
+export class Revisions {
+  /** The first entry that was replayed, or 0. The revisions of earlier entries are not known. */
+  firstIndex = 0;
+  /** The revisions are kept as runs, so that a log with millions of puts needs little memory. */
+  readonly #runs: RevisionRun[] = [];
+
+  /** Notes that an entry has made a revision. Call it in the order of the log. */
   add(index: number, revision: number): void {
-    const last = this.#runs.at(-1);
-    if (
-      last !== undefined &&
-      index === last.index + last.count &&
-      revision === last.revision + last.count
-    ) {
-      last.count++;
-    } else this.#runs.push({ index, revision, count: 1 });
+    const run = this.#runs.at(-1);
+    const continuesRun =
+      run !== undefined && index === run.index + run.count && revision === run.revision + run.count;
+    if (continuesRun) {
+      run.count++;
+    } else {
+      this.#runs.push({ index, revision, count: 1 });
+    }
   }
 
-  /** The revision that the entry made; undefined if it changed nothing, or that is not known. */
+  /** Returns the revision that an entry has made, or undefined if it made none or was not replayed. */
   of(index: number): number | undefined {
+    // Search for the last run that begins at or before the entry.
     let low = 0;
     let high = this.#runs.length;
     while (low < high) {
@@ -41,70 +46,76 @@ export class Revisions {
       if (this.#runs[middle]!.index <= index) low = middle + 1;
       else high = middle;
     }
+
     const run = this.#runs[low - 1];
-    return run === undefined || index >= run.index + run.count
-      ? undefined
-      : run.revision + index - run.index;
+    if (run === undefined || index >= run.index + run.count) return undefined;
+    return run.revision + index - run.index;
   }
 }
 
-const WAYS_OUT =
+const REVISIONS_ADVICE =
   "`walnut history DIR KEY` shows the revisions of one key. " +
   "With --base SNAPSHOT, or in an archive, the revisions after the snapshot are known";
 
 /**
- * Replays the log for the revision of each entry.
+ * Replays the log to learn the revision of each entry.
  *
+ * @param committedTo an index up to which entries are known to be committed
  * @throws HistoryError `HISTORY_REVISIONS_UNKNOWN` if the log neither begins at entry 1 nor
  *   continues the base
  */
 export async function readRevisions(
-  d: TouchingDependencies,
+  dependencies: TouchingDependencies,
   log: string | LogSource,
   { scratch, onProgress }: Required<HistoryOptions>,
   committedTo: number,
 ): Promise<Revisions> {
   const revisions = new Revisions();
   try {
-    await replaySource(d, sourceOf(log), {
+    await replaySource(dependencies, sourceOf(log), {
       database: scratch,
       committedTo,
       onProgress: ({ bytesDone, bytesTotal }) => onProgress("replay", bytesDone, bytesTotal),
       onEntry: ({ entry, hasChanges, revision }) => {
-        revisions.firstIndex ||= entry.index;
+        if (revisions.firstIndex === 0) revisions.firstIndex = entry.index;
         if (hasChanges) revisions.add(entry.index, revision);
       },
     });
   } catch (error) {
     if (!(error instanceof ReplayError)) throw error;
-    const detail = `the log cannot be replayed for its revisions: ${error.detail}. ${WAYS_OUT}`;
+    const detail = `the log cannot be replayed for its revisions: ${error.detail}. ${REVISIONS_ADVICE}`;
     throw new HistoryError("HISTORY_REVISIONS_UNKNOWN", detail, { cause: error });
   }
   return revisions;
 }
 
 /**
- * The entry that made a revision.
+ * Returns the index of the entry that has made a revision.
  *
  * @throws HistoryError `HISTORY_REVISION_NOT_FOUND`
  */
 export async function indexOfRevision(
-  d: TouchingDependencies,
+  dependencies: TouchingDependencies,
   log: string | LogSource,
   revision: number,
   options: Required<HistoryOptions>,
 ): Promise<number> {
   const source = sourceOf(log);
-  const key = await keyAtRevision(d, source, revision);
+
+  // 1. If `db` still has the revision, the history of one of its keys may name the entry.
+  const key = await keyAtRevision(dependencies, source, revision);
   if (key !== undefined) {
-    const { versions } = await readKeyHistory(d, source, key, options);
-    const found = versions.find((version) => version.revision === revision)?.entry;
-    if (found !== undefined) return found.index;
+    const { versions } = await readKeyHistory(dependencies, source, key, options);
+    const entry = versions.find((version) => version.revision === revision)?.entry;
+    if (entry !== undefined) return entry.index;
   }
+
+  // 2. Otherwise replay up to the revision. It must be an entry of the replay that makes it. If a
+  //    base already has the revision, the base's last entry need not be the entry that made it.
   try {
-    // A base can have the revision already. Its last entry is then not always the one that made it.
-    let index = revision === 1 ? 0 : undefined; // an empty database has revision 1
-    await replaySource(d, source, {
+    // An empty database has revision 1 before its first entry.
+    let index = revision === 1 ? 0 : undefined;
+    await replaySource(dependencies, source, {
       database: options.scratch,
       to: { revision },
       onEntry: (applied) => {
@@ -117,26 +128,21 @@ export async function indexOfRevision(
   }
   throw new HistoryError(
     "HISTORY_REVISION_NOT_FOUND",
-    `the log has no entry of which it is certain that it made revision ${revision}: give an index or a time. ${WAYS_OUT}`,
+    `the log has no entry of which it is certain that it made revision ${revision}: give an index or a time. ${REVISIONS_ADVICE}`,
   );
 }
 
-/** Replays from entry 1, which covers more entries; from the base if the log does not allow that. */
+/** Replays from entry 1, which covers the most entries. If that is purged, it starts from the base. */
 async function replaySource(
-  d: TouchingDependencies,
+  dependencies: TouchingDependencies,
   { walDir, base }: LogSource,
   options: Omit<ReplayOptions, "walDir" | "base">,
 ): Promise<void> {
   try {
-    await replay(d, { ...options, walDir });
+    await replay(dependencies, { ...options, walDir });
   } catch (error) {
-    if (
-      base === undefined ||
-      !(error instanceof ReplayError) ||
-      error.code !== "REPLAY_BASE_MISSING"
-    ) {
-      throw error;
-    }
-    await replay(d, { ...options, walDir, base });
+    const needsBase = error instanceof ReplayError && error.code === "REPLAY_BASE_MISSING";
+    if (!needsBase || base === undefined) throw error;
+    await replay(dependencies, { ...options, walDir, base });
   }
 }

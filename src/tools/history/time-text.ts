@@ -1,52 +1,56 @@
-/** Times and bounds as text. A time that is known only within bounds is never shown as an exact one. */
+/** Formats times and their bounds. A time that is known only within bounds never looks exact. */
 import { MINUTE_MS, SECOND_MS } from "../../base/units.ts";
 
-/** Writes times in the zone of this machine. */
+/** The lengths of `2026-12-21`, `2026-12-21 14:02` and `2026-12-21 14:02:11`. */
+const DATE_LENGTH = 10;
+const MINUTES_LENGTH = 16;
+const SECONDS_LENGTH = 19;
+
+/** Formats milliseconds since 1970. */
 export interface TimeText {
-  /** `2026-12-21 14:02:11` for milliseconds since 1970. */
+  /** Returns the time in this machine's zone, such as `2026-12-21 14:02:11`. */
   readonly local: (ms: number) => string;
-  /** `2026-12-21T13:02:11.000Z`, for programs. */
+  /** Returns the time in UTC for programs, such as `2026-12-21T13:02:11.000Z`. */
   readonly iso: (ms: number) => string;
 }
 
-/**
- * A time between two others, in milliseconds since 1970. `after` is 0 and `before` infinite where
- * they are unknown; both are equal for an exact time.
- */
+/** The bounds of a time, in milliseconds since 1970. They are equal for an exact time. */
 export interface TimeBounds {
+  /** The lower bound, or 0 if there is none. */
   readonly after: number;
+  /** The upper bound, or Infinity if there is none. */
   readonly before: number;
 }
 
 /**
- * Returns `2026-12-21 14:02:11` or `2026-12-21 between 14:02 and 14:07`; bounds are rounded
- * outwards.
+ * Returns a text such as `2026-12-21 14:02:11` or `2026-12-21 between 14:02 and 14:07`. Bounds are
+ * rounded outwards to minutes, or to seconds if they are less than a minute apart.
  */
 export function describeTime({ after, before }: TimeBounds, { local }: TimeText): string {
   if (after === before) return local(after);
-  if (after === 0) {
-    return before === Infinity ? "unknown" : `before ${upTo(before, local, MINUTE_MS, 16)}`;
-  }
-  if (before === Infinity) return `after ${local(after).slice(0, 16)}`;
-  const hasSeconds = before - after < MINUTE_MS;
-  const [unit, width] = hasSeconds ? [SECOND_MS, 19] : [MINUTE_MS, 16];
-  const low = local(after).slice(0, width);
-  const high = upTo(before, local, unit, width);
-  const date = low.slice(0, 10);
-  return high.startsWith(date)
-    ? `${date} between ${low.slice(11)} and ${high.slice(11)}`
-    : `between ${low} and ${high}`;
+  if (after === 0 && before === Infinity) return "unknown";
+  if (after === 0) return `before ${local(roundUp(before, MINUTE_MS)).slice(0, MINUTES_LENGTH)}`;
+  if (before === Infinity) return `after ${local(after).slice(0, MINUTES_LENGTH)}`;
+
+  const showsSeconds = before - after < MINUTE_MS;
+  const length = showsSeconds ? SECONDS_LENGTH : MINUTES_LENGTH;
+  const low = local(after).slice(0, length);
+  const high = local(roundUp(before, showsSeconds ? SECOND_MS : MINUTE_MS)).slice(0, length);
+
+  const date = low.slice(0, DATE_LENGTH);
+  if (!high.startsWith(date)) return `between ${low} and ${high}`;
+  return `${date} between ${low.slice(DATE_LENGTH + 1)} and ${high.slice(DATE_LENGTH + 1)}`;
 }
 
-function upTo(ms: number, local: (ms: number) => string, unit: number, width: number): string {
-  return local(Math.ceil(ms / unit) * unit).slice(0, width);
-}
-
-/** The fields of a JSON line: `time`, or `after` and `before` as far as they are known. */
+/** Returns the fields for a JSON line: `time`, or `after` and `before` as far as they are known. */
 export function timeJson({ after, before }: TimeBounds, { iso }: TimeText): object {
   if (after === before) return { time: iso(after) };
   return {
     after: after === 0 ? undefined : iso(after),
     before: before === Infinity ? undefined : iso(before),
   };
+}
+
+function roundUp(ms: number, unitMs: number): number {
+  return Math.ceil(ms / unitMs) * unitMs;
 }

@@ -1,12 +1,15 @@
 /**
- * Collects from a log the requests that may have changed one key, with their dates and who made
- * them.
+ * Collects the entries of a log that touch one key, which means that their requests may have
+ * changed it. Each entry gets its time, its member and its user. Only committed entries are
+ * returned.
  */
 import { textFromUtf8 } from "../../base/binary/text.ts";
+import { mebibytes } from "../../base/units.ts";
 import type { Log } from "../../base/platform/log.ts";
 import type { ReplayDependencies } from "../../recovery/replay/replay.ts";
 import { EntryParts, RequestField } from "../../base/proto/entry-parts.ts";
 import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
+import { AlarmRequest_AlarmAction as AlarmAction } from "../../base/proto/generated/etcdserverpb/maintenance.ts";
 import { EntryType } from "../../base/proto/raft.ts";
 import { decodeRaftRequest } from "../../base/proto/raft-request.ts";
 import {
@@ -22,96 +25,93 @@ import { EntryTimes } from "./entry-times.ts";
 import { FileDates, type ReadFileTimes } from "./file-dates.ts";
 import { spanOfKey } from "./key-span.ts";
 import type { LogSource } from "./log-source.ts";
+import type { MatchableEntry } from "./match-versions.ts";
 import { MemberNames } from "./member-names.ts";
 import type { TimeBounds } from "./time-text.ts";
 
-export interface TouchingEntry {
+/** Only the newest entries are kept, up to this number and this total size. */
+const ENTRIES_MAX = 50_000;
+const BYTES_MAX = mebibytes(48);
+
+/** An entry whose request may have changed the key. */
+export interface TouchingEntry extends MatchableEntry {
   readonly index: number;
   readonly time: TimeBounds;
-  /** The member that received the request: its name or ID, and its ID if it is known. */
+  /** The name of the member that received the request, or else its ID as far as that is known. */
   readonly member: string;
+  /** That member's ID in hexadecimal, if it is known. */
   readonly memberId: string | undefined;
-  /** Empty without authentication. */
+  /** The user that made the request. It is empty without authentication. */
   readonly user: string;
-  readonly request: InternalRaftRequest;
-  /** Size of the data, in bytes. */
+  /** The size of the entry's data, in bytes. */
   readonly size: number;
-  /** Whether the server may have rejected it for missing permissions or an alarm. */
-  readonly mayBeRejected: boolean;
-  /** Set if the request is known not to have failed; `succeeded` tells the branch of a transaction. */
-  readonly applied?: { readonly succeeded?: boolean };
 }
 
 export interface TouchingEntries {
+  /** The entries, oldest first. */
   readonly entries: readonly TouchingEntry[];
-  /** The first and the last entry of the log; 0 if it has none. */
+  /** The first and the last index of the whole log. Both are 0 if the log has no entries. */
   readonly firstIndex: number;
   readonly lastIndex: number;
-  /** Older entries were left out, to save memory. */
+  /** Whether older entries were left out to save memory. */
   readonly isCut: boolean;
+  /** Whether a part of the log is damaged, so that entries may be missing. */
   readonly isDamaged: boolean;
-  /** The first entry that was left out because a leader's snapshot replaced it. */
+  /** The first touching entry that was left out because a leader's snapshot has replaced it. */
   readonly firstReplaced: number | undefined;
 }
-
-const BYTES_MAX = 48 * 1024 * 1024;
-const ENTRIES_MAX = 50_000;
-/** `AlarmRequest.action`: a member without space rejects puts. */
-const ACTIVATE = 1;
 
 export interface TouchingDependencies extends ReplayDependencies {
   readonly log: Log;
   readonly timesOf: ReadFileTimes;
 }
 
-/** @param committedTo an index up to which entries are known to be committed */
+/**
+ * Reads the whole log, and returns the entries that touch a key.
+ *
+ * @param committedTo an index up to which entries are known to be committed
+ */
 export async function readTouching(
-  d: TouchingDependencies,
+  dependencies: TouchingDependencies,
   source: LogSource,
   key: Uint8Array,
   committedTo: number,
   onProgress: (bytesRead: number, bytesTotal: number) => void,
 ): Promise<TouchingEntries> {
-  const files = await FileDates.read(d.disk, source, d.timesOf);
-  const times = await EntryTimes.read(d, source, files, 0);
-  const collector = new Collector(
-    key,
-    times,
-    await MemberNames.read(d, source),
-    committedTo,
-    onProgress,
-  );
-  await new LogReader(d, source.walDir, collector).read();
+  const files = await FileDates.read(dependencies.disk, source, dependencies.timesOf);
+  const times = await EntryTimes.read(dependencies, source, files, 0);
+  const names = await MemberNames.read(dependencies, source);
+  const collector = new TouchingCollector(key, times, names, committedTo, onProgress);
+  await new LogReader(dependencies, source.walDir, collector).read();
   return collector.result();
 }
 
-class Collector extends IgnoringReceiver {
+class TouchingCollector extends IgnoringReceiver {
   readonly #times: EntryTimes;
   readonly #names: MemberNames;
   readonly #filter: EntryFilter;
   readonly #onProgress: (bytesRead: number, bytesTotal: number) => void;
-  readonly #parts = new EntryParts();
-  #entries: TouchingEntry[] = [];
-  #bytes = 0;
   readonly #committedTo: number;
+  readonly #parts = new EntryParts();
+  readonly #replacedEntries = new ReplacedEntries(({ low, high }, lastIndex) =>
+    this.#dropReplaced(low, high, lastIndex),
+  );
+
+  /** The touching entries so far, and their total size. */
+  #entries: TouchingEntry[] = [];
+  #entryBytes = 0;
+
+  #firstIndex = 0;
+  #lastIndex = 0;
   /**
-   * As far as the log has shown it: an entry at an index that `db` has applied may still be
-   * replaced by a later record.
+   * The commit index that the log has shown so far. `#committedTo` does not count before the end,
+   * because a later record may still replace an entry at an index that `db` has applied.
    */
-  #commit = 0;
-  readonly #replaced = new ReplacedEntries(({ low, high }, lastIndex) => {
-    this.#firstReplaced ??= this.#entries.find(({ index }) => low <= index && index <= high)?.index;
-    this.#entries = this.#entries.filter(
-      ({ index }) => index < low || (index > high && index <= lastIndex),
-    );
-    this.#bytes = this.#entries.reduce((sum, { size }) => sum + size, 0);
-    this.#last = lastIndex;
-  });
+  #commitIndex = 0;
   #firstReplaced: number | undefined;
-  #first = 0;
-  #last = 0;
   #isCut = false;
   #isDamaged = false;
+  /** Whether an alarm was raised. From then on, any request may have been rejected. */
   #hadAlarm = false;
 
   constructor(
@@ -130,11 +130,13 @@ class Collector extends IgnoringReceiver {
   }
 
   result(): TouchingEntries {
-    const limit = this.#names.isSingle ? this.#last : Math.max(this.#commit, this.#committedTo);
+    const lastCommitted = this.#names.isSingle
+      ? this.#lastIndex
+      : Math.max(this.#commitIndex, this.#committedTo);
     return {
-      entries: this.#entries.filter(({ index }) => index <= limit),
-      firstIndex: this.#first,
-      lastIndex: this.#last,
+      entries: this.#entries.filter(({ index }) => index <= lastCommitted),
+      firstIndex: this.#firstIndex,
+      lastIndex: this.#lastIndex,
       isCut: this.#isCut,
       isDamaged: this.#isDamaged,
       firstReplaced: this.#firstReplaced,
@@ -150,28 +152,28 @@ class Collector extends IgnoringReceiver {
   }
 
   override onSnapshot(index: number, term: number): void {
-    this.#replaced.onSnapshot(index, term);
+    this.#replacedEntries.onSnapshot(index, term);
     this.#times.onSnapshot(index);
   }
 
   override onCommit(index: number): void {
-    this.#replaced.onCommit(index);
-    if (index > this.#commit) this.#commit = index;
+    this.#replacedEntries.onCommit(index);
+    if (index > this.#commitIndex) this.#commitIndex = index;
   }
 
   override onDamage(): void {
-    this.#replaced.onDamage();
+    this.#replacedEntries.onDamage();
     this.#isDamaged = true;
   }
 
   /**
-   * Versions are matched to a log without gaps, so the log now begins after this one, as it does on
-   * the disk.
+   * Forgets the entries before a purge. Versions can be matched only with a log without gaps, so
+   * the log now begins after the purged segments, as it does on the disk.
    */
   override onPurged(): void {
     this.#entries = [];
-    this.#bytes = 0;
-    this.#first = 0;
+    this.#entryBytes = 0;
+    this.#firstIndex = 0;
   }
 
   override onPause({ bytesRead, bytesTotal }: ReadPosition): Promise<boolean> {
@@ -183,33 +185,40 @@ class Collector extends IgnoringReceiver {
     { type, term, index, dataStart, dataEnd }: EntryFields,
     bytes: Uint8Array,
   ): void {
-    this.#replaced.onEntry(index, term);
-    if (index <= this.#last) {
-      if (index <= this.#commit) return;
-      while (this.#entries.length > 0 && this.#entries.at(-1)!.index >= index) {
-        this.#bytes -= this.#entries.pop()!.size;
-      }
+    this.#replacedEntries.onEntry(index, term);
+    if (index <= this.#lastIndex) {
+      // etcd writes some entries a second time. A committed entry never changes.
+      if (index <= this.#commitIndex) return;
+      this.#dropFrom(index);
     }
-    if (this.#first === 0) this.#first = index;
-    this.#last = index;
-    if (type !== EntryType.normal) this.#names.onConfChange(bytes.subarray(dataStart, dataEnd));
-    if (type !== EntryType.normal || !this.#parts.read(bytes, dataStart, dataEnd)) return;
+    if (this.#firstIndex === 0) this.#firstIndex = index;
+    this.#lastIndex = index;
+
+    if (type !== EntryType.normal) {
+      this.#names.onConfChange(bytes.subarray(dataStart, dataEnd));
+      return;
+    }
+    if (!this.#parts.read(bytes, dataStart, dataEnd)) return;
     this.#names.onRequest(this.#parts, bytes, dataStart, dataEnd);
     this.#times.onEntry(this.#parts, bytes, index);
-    if (this.#parts.kind === RequestField.alarm) this.#onAlarm(bytes.subarray(dataStart, dataEnd));
-    else if (this.#filter.mayMatch(this.#parts, bytes)) {
-      this.#addMatching(index, bytes.slice(dataStart, dataEnd), bytes);
+
+    if (this.#parts.kind === RequestField.alarm) {
+      this.#onAlarm(bytes.subarray(dataStart, dataEnd));
+    } else if (this.#filter.mayMatch(this.#parts, bytes)) {
+      // The decoded request keeps views of its data, so the data is copied out of the read buffer.
+      this.#addIfTouching(index, bytes.slice(dataStart, dataEnd), bytes);
     }
   }
 
   #onAlarm(data: Uint8Array): void {
-    const decoded = decode(data);
-    if (decoded?.kind === "v3" && decoded.request.alarm?.action === ACTIVATE) this.#hadAlarm = true;
+    if (maybeDecode(data)?.alarm?.action === AlarmAction.ACTIVATE) this.#hadAlarm = true;
   }
 
-  #addMatching(index: number, data: Uint8Array, bytes: Uint8Array): void {
-    const decoded = decode(data);
-    if (decoded?.kind !== "v3" || !this.#filter.matches(decoded.request)) return;
+  /** @param bytes the read buffer, to which the offsets in `#parts` refer */
+  #addIfTouching(index: number, data: Uint8Array, bytes: Uint8Array): void {
+    const request = maybeDecode(data);
+    if (request === undefined || !this.#filter.matches(request)) return;
+
     const { userStart, userEnd } = this.#parts;
     const user = textFromUtf8(bytes.subarray(userStart, userEnd));
     const { member } = this.#times;
@@ -219,31 +228,55 @@ class Collector extends IgnoringReceiver {
       member: this.#names.textOf(member),
       memberId: this.#names.idOf(member),
       user,
-      request: decoded.request,
+      request,
       size: data.length,
       mayBeRejected: user !== "" || this.#hadAlarm,
     });
-    this.#bytes += data.length;
-    if (
-      this.#entries.length > ENTRIES_MAX ||
-      (this.#bytes > BYTES_MAX && this.#entries.length > 1)
-    ) {
-      this.#dropOldest();
+    this.#entryBytes += data.length;
+
+    const entryCount = this.#entries.length;
+    const isOverLimit =
+      entryCount > ENTRIES_MAX || (this.#entryBytes > BYTES_MAX && entryCount > 1);
+    if (isOverLimit) this.#dropOldest();
+  }
+
+  /** Drops the entries from `index` on, which a new leader has overwritten. */
+  #dropFrom(index: number): void {
+    while (this.#entries.length > 0 && this.#entries.at(-1)!.index >= index) {
+      const dropped = this.#entries.pop()!;
+      this.#entryBytes -= dropped.size;
     }
   }
 
-  /** Drops a tenth at a time: dropping one by one would move all others each time. */
+  /**
+   * Drops the entries from `low` to `high`, which a snapshot has replaced, and any after
+   * `lastIndex`.
+   */
+  #dropReplaced(low: number, high: number, lastIndex: number): void {
+    const isReplaced = ({ index }: TouchingEntry): boolean => low <= index && index <= high;
+    this.#firstReplaced ??= this.#entries.find(isReplaced)?.index;
+    this.#entries = this.#entries.filter(
+      ({ index }) => index < low || (index > high && index <= lastIndex),
+    );
+    this.#entryBytes = this.#entries.reduce((total, { size }) => total + size, 0);
+    this.#lastIndex = lastIndex;
+  }
+
+  /** Drops a tenth of the entries at once, because each removal moves all remaining entries. */
   #dropOldest(): void {
     const dropped = this.#entries.splice(0, Math.ceil(this.#entries.length / 10));
-    for (const { size } of dropped) this.#bytes -= size;
+    for (const { size } of dropped) this.#entryBytes -= size;
     this.#isCut = true;
   }
 }
 
-function decode(data: Uint8Array): ReturnType<typeof decodeRaftRequest> | undefined {
+/** Returns the v3 request in the data of an entry, if it has one. */
+function maybeDecode(data: Uint8Array): InternalRaftRequest | undefined {
   try {
-    return decodeRaftRequest(data);
+    const decoded = decodeRaftRequest(data);
+    return decoded.kind === "v3" ? decoded.request : undefined;
   } catch {
-    return undefined; // `walnut log` shows entries that cannot be decoded
+    // `walnut log` reports an entry that cannot be decoded.
+    return undefined;
   }
 }

@@ -1,32 +1,37 @@
 /**
- * Recognizes the transaction with which an API server writes: one change of one key, on the
- * condition that it is as it was read.
+ * Recognizes the transaction with which a Kubernetes API server writes. It puts or deletes one key,
+ * on the condition that the key still has the mod revision that the API server has read. Its
+ * `failure` branch at most reads.
  */
 import { equalBytes } from "../../../base/binary/bytes.ts";
-import type { PutRequest, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.ts";
+import {
+  Compare_CompareResult as CompareResult,
+  type PutRequest,
+  type TxnRequest,
+} from "../../../base/proto/generated/etcdserverpb/kv.ts";
 
 export type ApiWrite =
   | { readonly verb: "create" | "update"; readonly key: Uint8Array; readonly put: PutRequest }
   | { readonly verb: "delete"; readonly key: Uint8Array };
 
-/** `Compare.result` */
-const EQUAL = 0;
-
 /**
- * Undefined for a transaction of another form. Other clients use this one, too: only the key and
- * the value tell them apart.
+ * Returns the write in a transaction, or undefined if the transaction has another form. Other
+ * clients use the same form, so only the key and the value show whether an API server has sent it.
  */
 export function apiWriteOf({ compare, success, failure }: TxnRequest): ApiWrite | undefined {
   if (compare.length !== 1 || success.length !== 1) return undefined;
   if (failure.some(({ request }) => request?.$case !== "requestRange")) return undefined;
-  const { key, rangeEnd, result, targetUnion: target } = compare[0]!;
-  if (target?.$case !== "modRevision" || result !== EQUAL || rangeEnd.length > 0) return undefined;
+
+  const { key, rangeEnd, result, targetUnion: operand } = compare[0]!;
+  if (operand?.$case !== "modRevision") return undefined;
+  if (result !== CompareResult.EQUAL || rangeEnd.length > 0) return undefined;
+
   const { request } = success[0]!;
   if (request?.$case === "requestPut" && equalBytes(request.value.key, key)) {
-    return { verb: target.value === 0 ? "create" : "update", key, put: request.value };
+    return { verb: operand.value === 0 ? "create" : "update", key, put: request.value };
   }
-  if (request?.$case !== "requestDeleteRange" || request.value.rangeEnd.length > 0) {
-    return undefined;
+  if (request?.$case === "requestDeleteRange" && equalBytes(request.value.key, key)) {
+    return request.value.rangeEnd.length === 0 ? { verb: "delete", key } : undefined;
   }
-  return equalBytes(request.value.key, key) ? { verb: "delete", key } : undefined;
+  return undefined;
 }

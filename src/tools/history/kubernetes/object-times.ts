@@ -1,172 +1,212 @@
 /**
- * Bounds for the times of entries, from the times in the objects that Kubernetes wrote (stamps).
+ * Narrows the time bounds of etcd's entries with the times that Kubernetes writes into its objects.
+ * The newest time in the object of an entry is called that entry's stamp.
  *
- * An object is written after its stamp, and so is every later entry. If the stamp was set for this
- * very write, all earlier entries were written before it, or little later. But stamps come from
- * many clocks, and objects are copied with old ones. So only those count that agree:
+ * An object is written after its stamp, and so is every later entry. That gives lower bounds. If
+ * the stamp was set for this very write, the entry and all earlier entries were written by then, or
+ * a little later. That gives upper bounds.
  *
- * 1. Leases are renewed every few seconds. The longest rising sequence of their stamps is taken for
- *    the clock of the cluster.
- * 2. Stamps that are far from it are ignored.
- * 3. Where two of the others contradict the order of the log, the first gives no lower bound and
- *    the second no upper one. The bounds then cover both clocks.
+ * But stamps come from many clocks, and objects are sometimes copied with their old stamps. So only
+ * stamps that agree are used:
+ *
+ * 1. Kubernetes renews its Lease objects every few seconds. The longest rising sequence of their
+ *    stamps is taken as the clock of the cluster.
+ * 2. Stamps that are far from that clock are ignored.
+ * 3. If two remaining stamps contradict the order of the log, the first gives no lower bound, and
+ *    the second gives no upper bound. The bounds then cover both clocks.
  */
 import type { TimeBounds } from "../time-text.ts";
 
 /** The newest time in the object of an entry. */
 export interface Stamp {
   readonly index: number;
-  /** Since 1970, rounded down. */
+  /** The time in seconds since 1970, rounded down. */
   readonly seconds: number;
-  /** That of a `change` can be the stamp of an earlier write. */
+  /**
+   * The kind of the write. The renewal of a `lease` and a `creation` set their own stamps. Any
+   * other `change` may still carry the stamp of an earlier write.
+   */
   readonly of: "lease" | "creation" | "change";
 }
 
-/**
- * Stamps that differ by no more than this from the clock of the cluster widen the bounds; others
- * are ignored.
- */
+/** A stamp that is further than this from the cluster's clock is ignored. A nearer stamp counts. */
 const SKEW_SECONDS = 10;
-/** From a stamp to its entry: the second that was rounded off, and one for the way to etcd. */
+
+/** The longest time from a stamp to its entry: a second for rounding, and one for the way to etcd. */
 const DELAY_SECONDS = 2;
+
 /**
- * So many stamps between two long pauses are more likely those of a wrong clock than a short run of
- * the cluster.
+ * If there are at most this many stamps between two long pauses, they more likely come from a wrong
+ * clock than from a short run of the cluster.
  */
 const STRAY_STAMPS_MAX = 3;
 
-/** The bounds that the stamps of a part of a log give. */
-export class ObjectTimes {
-  /** Both rise, in their indexes and their times. */
-  readonly #lower: Stamp[] = [];
-  readonly #upper: Stamp[] = [];
+/** An interval between two stamps is a pause if it is this many times longer than the median. */
+const PAUSE_FACTOR = 3;
 
-  /** @param stamps in the order of the log */
-  constructor(stamps: readonly Stamp[]) {
-    const leases = stamps.filter(({ of }) => of === "lease");
-    const clock = clockOf(leases) ?? clockOf(stamps.filter(({ of }) => of !== "change"));
-    const kept = clock === undefined ? [] : nearClock(stamps, clock);
-    this.#findLower(kept);
-    this.#findUpper(kept);
-  }
-
-  /**
-   * Whether the clock of the cluster is ahead: it dates the entry much later than a time by which
-   * it was written.
-   */
-  isAhead(index: number, writtenBy: number): boolean {
-    return (
-      this.narrow(index, { after: 0, before: Infinity }).after > writtenBy + SKEW_SECONDS * 1000
-    );
-  }
-
-  /**
-   * The bounds of an entry. @param certain those from the member's own clock: stamps count only
-   * within them
-   */
-  narrow(index: number, certain: TimeBounds): TimeBounds {
-    const isLower = (stamp: Stamp): boolean =>
-      stamp.index <= index && stamp.seconds * 1000 < certain.before;
-    const lower = this.#lower[countWhile(this.#lower, isLower) - 1];
-    const upper = this.#upper[countWhile(this.#upper, (stamp) => stamp.index < index)];
-    const before = ((upper?.seconds ?? Infinity) + DELAY_SECONDS) * 1000;
-    return {
-      after: Math.max(certain.after, (lower?.seconds ?? 0) * 1000),
-      before: before > certain.after ? Math.min(before, certain.before) : certain.before,
-    };
-  }
-
-  #findLower(stamps: readonly Stamp[]): void {
-    let ceiling = Infinity;
-    const valid = stamps.toReversed().filter(({ seconds, of }) => {
-      if (of !== "change") ceiling = Math.min(ceiling, seconds);
-      return seconds <= ceiling;
-    });
-    for (const stamp of valid.reverse()) {
-      if (stamp.seconds > (this.#lower.at(-1)?.seconds ?? 0)) this.#lower.push(stamp);
-    }
-  }
-
-  #findUpper(stamps: readonly Stamp[]): void {
-    let newest = 0;
-    for (const stamp of stamps) {
-      // A change that is newer than all before it cannot have the stamp of an earlier write.
-      const isFresh = stamp.of !== "change" || (stamp.seconds > newest && this.#upper.length > 0);
-      if (isFresh && stamp.seconds >= newest) {
-        if (this.#upper.at(-1)?.seconds === stamp.seconds) this.#upper.pop();
-        this.#upper.push(stamp);
-      }
-      newest = Math.max(newest, stamp.seconds);
-    }
-  }
-}
-
-/** Stamps that rise. `pauseSeconds` is the longest usual time between two of them. */
+/** The time of the cluster, as the stamps show it. */
 interface ClusterClock {
+  /** Stamps whose times rise with their indexes. */
   readonly ticks: readonly Stamp[];
+  /** The longest interval between two ticks that is still usual. */
   readonly pauseSeconds: number;
 }
 
+/** The bounds that the stamps in a part of a log give. */
+export class ObjectTimes {
+  /** The stamps that are lower bounds, and upper bounds. In both lists, indexes and times rise. */
+  readonly #lowerStamps: readonly Stamp[];
+  readonly #upperStamps: readonly Stamp[];
+
+  /** @param stamps the stamps in the order of the log */
+  constructor(stamps: readonly Stamp[]) {
+    // If the leases give no clock, creations may help to give one.
+    const clock =
+      maybeClockOf(stamps.filter(({ of }) => of === "lease")) ??
+      maybeClockOf(stamps.filter(({ of }) => of !== "change"));
+    const trustedStamps = clock === undefined ? [] : stampsNearClock(stamps, clock);
+    this.#lowerStamps = selectLowerBounds(trustedStamps);
+    this.#upperStamps = selectUpperBounds(trustedStamps);
+  }
+
+  /**
+   * Whether the cluster's clock is ahead, because it dates an entry much later than a time by which
+   * that entry is known to have been written.
+   */
+  isAhead(index: number, writtenByMs: number): boolean {
+    const { after } = this.narrow(index, { after: 0, before: Infinity });
+    return after > writtenByMs + SKEW_SECONDS * 1000;
+  }
+
+  /**
+   * Returns the bounds of an entry, narrowed by the stamps around it.
+   *
+   * @param certain the bounds from the member's own clock. Stamps count only within them
+   */
+  narrow(index: number, certain: TimeBounds): TimeBounds {
+    const isLowerBound = (stamp: Stamp): boolean =>
+      stamp.index <= index && stamp.seconds * 1000 < certain.before;
+    const lower = this.#lowerStamps[countWhile(this.#lowerStamps, isLowerBound) - 1];
+    const upper = this.#upperStamps[countWhile(this.#upperStamps, (stamp) => stamp.index < index)];
+
+    const upperMs = ((upper?.seconds ?? Infinity) + DELAY_SECONDS) * 1000;
+    return {
+      after: Math.max(certain.after, (lower?.seconds ?? 0) * 1000),
+      before: upperMs > certain.after ? Math.min(upperMs, certain.before) : certain.before,
+    };
+  }
+}
+
+/** Returns the first stamp of each second that no later lease or creation contradicts. */
+function selectLowerBounds(stamps: readonly Stamp[]): Stamp[] {
+  const uncontradicted: Stamp[] = [];
+  let earliestLaterSeconds = Infinity;
+  for (const stamp of stamps.toReversed()) {
+    if (stamp.of !== "change") earliestLaterSeconds = Math.min(earliestLaterSeconds, stamp.seconds);
+    if (stamp.seconds <= earliestLaterSeconds) uncontradicted.push(stamp);
+  }
+
+  const bounds: Stamp[] = [];
+  for (const stamp of uncontradicted.reverse()) {
+    if (stamp.seconds > (bounds.at(-1)?.seconds ?? 0)) bounds.push(stamp);
+  }
+  return bounds;
+}
+
+/** Returns the last stamp of each second that was set for its write, and is not behind the log. */
+function selectUpperBounds(stamps: readonly Stamp[]): Stamp[] {
+  const bounds: Stamp[] = [];
+  let newestSeconds = 0;
+  for (const stamp of stamps) {
+    // If a change is newer than all earlier stamps, it cannot carry the stamp of an earlier write.
+    const isFreshChange = stamp.seconds > newestSeconds && bounds.length > 0;
+    const isSetForWrite = stamp.of !== "change" || isFreshChange;
+    if (isSetForWrite && stamp.seconds >= newestSeconds) {
+      if (bounds.at(-1)?.seconds === stamp.seconds) bounds.pop();
+      bounds.push(stamp);
+    }
+    newestSeconds = Math.max(newestSeconds, stamp.seconds);
+  }
+  return bounds;
+}
+
 /**
- * Undefined if there are too few stamps, or most of them are in no order, as after a copy of all
- * keys.
+ * Finds the clock that most stamps agree with. Returns undefined if there are too few stamps, or if
+ * most of them are in no order, as after a copy of all keys.
  */
-function clockOf(stamps: readonly Stamp[]): ClusterClock | undefined {
-  const rising = longestRising(stamps);
+function maybeClockOf(stamps: readonly Stamp[]): ClusterClock | undefined {
+  const rising = longestRisingSequence(stamps);
   if (rising.length < 2) return undefined;
-  const steps = rising.slice(1).map(({ seconds }, i) => seconds - rising[i]!.seconds);
-  const pauseSeconds = Math.max(
-    SKEW_SECONDS,
-    3 * steps.toSorted((a, b) => a - b)[(steps.length - 1) >> 1]!,
-  );
+
+  // 1. Find out which intervals are usual.
+  const intervals = rising.slice(1).map(({ seconds }, i) => seconds - rising[i]!.seconds);
+  const medianInterval = intervals.toSorted((a, b) => a - b)[(intervals.length - 1) >> 1]!;
+  const pauseSeconds = Math.max(SKEW_SECONDS, PAUSE_FACTOR * medianInterval);
+
+  // 2. Split the sequence at its pauses, and drop the short runs.
   const runs: Stamp[][] = [[rising[0]!]];
-  for (const [i, step] of steps.entries()) {
-    if (step > pauseSeconds) runs.push([]);
+  for (const [i, interval] of intervals.entries()) {
+    if (interval > pauseSeconds) runs.push([]);
     runs.at(-1)!.push(rising[i + 1]!);
   }
   const ticks =
-    runs.length === 1 ? rising : runs.filter(({ length }) => length > STRAY_STAMPS_MAX).flat();
+    runs.length === 1 ? rising : runs.filter((run) => run.length > STRAY_STAMPS_MAX).flat();
+
   const clock = { ticks, pauseSeconds };
-  return nearClock(stamps, clock).length * 2 > stamps.length ? clock : undefined;
+  const hasMajority = stampsNearClock(stamps, clock).length * 2 > stamps.length;
+  return hasMajority ? clock : undefined;
 }
 
-/** Each second counts once, so a burst of writes has no more weight than one. */
-function longestRising(stamps: readonly Stamp[]): Stamp[] {
-  interface Link {
-    readonly stamp: Stamp;
-    readonly previous: Link | undefined;
-  }
-  /** For each length, the sequence with the earliest end. */
-  const ends: Link[] = [];
+/** The last stamp of a rising sequence, linked to the stamps before it. */
+interface SequenceEnd {
+  readonly stamp: Stamp;
+  readonly previous: SequenceEnd | undefined;
+}
+
+/**
+ * Returns the longest subsequence whose times rise strictly. Each second counts once, so a burst of
+ * writes has no more weight than a single write.
+ */
+function longestRisingSequence(stamps: readonly Stamp[]): Stamp[] {
+  // `ends[n]` is the sequence of `n + 1` stamps that ends with the earliest time.
+  const ends: SequenceEnd[] = [];
   for (const stamp of stamps) {
     const length = countWhile(ends, (end) => end.stamp.seconds < stamp.seconds);
     if (ends[length]?.stamp.seconds !== stamp.seconds) {
       ends[length] = { stamp, previous: ends[length - 1] };
     }
   }
-  const rising: Stamp[] = [];
-  for (let link = ends.at(-1); link !== undefined; link = link.previous) rising.push(link.stamp);
-  return rising.reverse();
-}
 
-function nearClock(stamps: readonly Stamp[], { ticks, pauseSeconds }: ClusterClock): Stamp[] {
-  let passed = 0;
-  return stamps.filter(({ index, seconds }) => {
-    while (passed < ticks.length && ticks[passed]!.index <= index) passed++;
-    const sinceLast = seconds - (ticks[passed - 1]?.seconds ?? -Infinity);
-    const untilNext = (ticks[passed]?.seconds ?? Infinity) - seconds;
-    const nearest = Math.min(sinceLast, untilNext);
-    return nearest >= -SKEW_SECONDS && nearest <= pauseSeconds;
-  });
+  const sequence: Stamp[] = [];
+  for (let end = ends.at(-1); end !== undefined; end = end.previous) sequence.push(end.stamp);
+  return sequence.reverse();
 }
 
 /**
- * The number of items at the beginning for which `holds` is true; it must be false for all later
- * ones.
+ * Returns the stamps that agree with the two ticks around their entries. Such a stamp is at most
+ * `SKEW_SECONDS` outside those ticks, and at most a usual interval away from one of them.
+ */
+function stampsNearClock(stamps: readonly Stamp[], { ticks, pauseSeconds }: ClusterClock): Stamp[] {
+  const nearStamps: Stamp[] = [];
+  let nextTick = 0;
+  for (const stamp of stamps) {
+    while (nextTick < ticks.length && ticks[nextTick]!.index <= stamp.index) nextTick++;
+    const secondsSinceTick = stamp.seconds - (ticks[nextTick - 1]?.seconds ?? -Infinity);
+    const secondsUntilTick = (ticks[nextTick]?.seconds ?? Infinity) - stamp.seconds;
+    const distance = Math.min(secondsSinceTick, secondsUntilTick);
+    if (distance >= -SKEW_SECONDS && distance <= pauseSeconds) nearStamps.push(stamp);
+  }
+  return nearStamps;
+}
+
+/**
+ * Counts, by binary search, the leading items for which `holds` is true. It must be false for all
+ * later items.
  */
 function countWhile<Item>(items: readonly Item[], holds: (item: Item) => boolean): number {
   let low = 0;
-  for (let high = items.length; low < high;) {
+  let high = items.length;
+  while (low < high) {
     const middle = (low + high) >> 1;
     if (holds(items[middle]!)) low = middle + 1;
     else high = middle;

@@ -1,149 +1,190 @@
 /**
- * Reads the stamps of a segment ahead of its entries, because the upper bound of an entry comes
- * from later ones.
+ * Collects the stamps of a segment, which are the times in its Kubernetes objects
+ * (`object-times.ts`). The upper bound of an entry comes from later entries. So each segment is
+ * read once in advance, before its entries are dated.
  */
 import { WireError, WireReader, WireType } from "../../../base/binary/wire.ts";
 import type { Clock } from "../../../base/platform/clock.ts";
 import type { Disk } from "../../../base/platform/disk.ts";
 import { EntryParts, RequestField } from "../../../base/proto/entry-parts.ts";
-import { EntryType } from "../../../base/proto/raft.ts";
 import { decodeRaftRequest } from "../../../base/proto/raft-request.ts";
+import { EntryType } from "../../../base/proto/raft.ts";
 import { IgnoringReceiver, LogReader } from "../../../storage/wal/follow/log-reader.ts";
+import type { EntryFields } from "../../../storage/wal/format/entry-fields.ts";
 import { listSegments } from "../../../storage/wal/segment-files.ts";
 import type { SegmentName } from "../../../storage/wal/segment-names.ts";
-import type { EntryFields } from "../../../storage/wal/format/entry-fields.ts";
 import { newestTime, readObjectFacts } from "../../kubernetes/object-facts.ts";
 import type { RequestTimes } from "../request-times.ts";
 import { apiWriteOf } from "./api-write.ts";
 import { ObjectTimes, type Stamp } from "./object-times.ts";
 
 /**
- * Stamps of leases from the neighbouring segments, so that those at the ends can be judged as well
- * as the others.
+ * A stamp is judged by its neighbours, and the stamps at the ends of a segment need neighbours,
+ * too. So this many lease stamps of the previous segment are added, and this many chunks of the
+ * next.
  */
-const NEIGHBOURS = 200;
-/** Chunks of the next segment that are read for them. */
-const CHUNKS_AHEAD = 2;
-/**
- * These are always read to their end: all that a server keeps by default. Older ones only if their
- * first chunk has objects.
- */
-const NEWEST_SEGMENTS = 6;
-const TAG_PUT_VALUE = 2 * 8 + WireType.bytes;
+const PREVIOUS_LEASE_STAMPS = 200;
+const NEXT_SEGMENT_CHUNKS = 2;
 
-/** What was read of a segment. */
+/**
+ * This many of the newest segments are always read to their end, which covers all that a server
+ * keeps by default. An older segment needs stamps in its first chunk or in the segment before it.
+ */
+const ALWAYS_READ_SEGMENTS = 6;
+
+const PUT_VALUE_TAG = 2 * 8 + WireType.bytes;
+
+interface StampDependencies {
+  readonly disk: Disk;
+  readonly clock: Clock;
+}
+
 export interface SegmentStamps {
   readonly times: ObjectTimes;
-  /** The last entry that the segment had then; undefined if it was not read to its end. */
+  /** The segment's last entry when it was read, or undefined if it was not read to its end. */
   readonly lastIndex: number | undefined;
 }
 
-/** Reads one segment after the other. */
+/** A value that a plain `put` writes, or that an API server's transaction creates or updates. */
+interface WrittenValue {
+  readonly verb: "put" | "create" | "update";
+  readonly value: Uint8Array;
+}
+
+/** Reads the stamps of one segment after the other. */
 export class StampReader {
-  readonly #d: { readonly disk: Disk; readonly clock: Clock };
-  readonly #folder: string;
-  #previous: readonly Stamp[] = [];
+  readonly #dependencies: StampDependencies;
+  readonly #walDir: string;
+  #previousStamps: readonly Stamp[] = [];
 
-  constructor(d: { readonly disk: Disk; readonly clock: Clock }, walDir: string) {
-    this.#d = d;
-    this.#folder = walDir;
+  constructor(dependencies: StampDependencies, walDir: string) {
+    this.#dependencies = dependencies;
+    this.#walDir = walDir;
   }
 
-  /** @param requests as they are before the segment; they are changed */
-  async read(segment: SegmentName, requests: RequestTimes): Promise<SegmentStamps> {
-    const newest = (await listSegments(this.#d.disk, this.#folder)).at(-1)?.sequence ?? 0;
-    const isExpected = this.#previous.length > 0 || segment.sequence > newest - NEWEST_SEGMENTS;
-    const collector = new StampCollector(segment, isExpected, requests);
-    await new LogReader(this.#d, this.#folder, collector).read({ fromIndex: segment.index });
-    const { stamps } = collector;
-    const first = Math.min(segment.index, stamps[0]?.index ?? Infinity);
-    const earlier = this.#previous.filter(({ index }) => index < first);
-    this.#previous = stamps;
-    return {
-      times: new ObjectTimes([...lastOf(earlier), ...stamps]),
-      lastIndex: collector.lastIndex,
-    };
+  /** @param requestTimes the state before the segment. It is changed, so the caller passes a copy */
+  async read(segment: SegmentName, requestTimes: RequestTimes): Promise<SegmentStamps> {
+    const segments = await listSegments(this.#dependencies.disk, this.#walDir);
+    const isRecent = segment.sequence > (segments.at(-1)?.sequence ?? 0) - ALWAYS_READ_SEGMENTS;
+    const mustReadToEnd = isRecent || this.#previousStamps.length > 0;
+    const collector = new StampCollector(segment, mustReadToEnd, requestTimes);
+    const reader = new LogReader(this.#dependencies, this.#walDir, collector);
+    await reader.read({ fromIndex: segment.index });
+
+    // The previous stamps include the beginning of this segment, which must not count twice.
+    const { stamps, lastIndex } = collector;
+    const firstIndex = Math.min(segment.index, stamps[0]?.index ?? Infinity);
+    const earlierStamps = this.#previousStamps.filter(({ index }) => index < firstIndex);
+    this.#previousStamps = stamps;
+    return { times: new ObjectTimes([...tailOf(earlierStamps), ...stamps]), lastIndex };
   }
 }
 
-/** The stamps from one of the last leases on. */
-function lastOf(stamps: readonly Stamp[]): readonly Stamp[] {
-  const from = stamps.filter(({ of }) => of === "lease").at(-NEIGHBOURS)?.index ?? 0;
-  return stamps.filter(({ index }) => index >= from);
+/** Returns the end of a list of stamps that has the last `PREVIOUS_LEASE_STAMPS` leases. */
+function tailOf(stamps: readonly Stamp[]): readonly Stamp[] {
+  const leaseStamps = stamps.filter(({ of }) => of === "lease");
+  const firstIndex = leaseStamps.at(-PREVIOUS_LEASE_STAMPS)?.index ?? 0;
+  return stamps.filter(({ index }) => index >= firstIndex);
 }
 
+/** Collects the stamps of one segment, and of the first chunks after it. */
 class StampCollector extends IgnoringReceiver {
   readonly stamps: Stamp[] = [];
+  /** The last entry of the segment itself, or undefined if the reading was given up. */
   lastIndex: number | undefined;
-  readonly #sequence: number;
-  readonly #isExpected: boolean;
-  readonly #requests: RequestTimes;
-  readonly #parts = new EntryParts();
-  #isAhead = false;
-  #chunksAhead = 0;
 
-  constructor({ sequence }: SegmentName, isExpected: boolean, requests: RequestTimes) {
+  readonly #sequence: number;
+  readonly #mustReadToEnd: boolean;
+  readonly #requestTimes: RequestTimes;
+  readonly #parts = new EntryParts();
+  #isInLaterSegment = false;
+  #laterChunkCount = 0;
+
+  constructor({ sequence }: SegmentName, mustReadToEnd: boolean, requestTimes: RequestTimes) {
     super();
-    this.#requests = requests;
     this.#sequence = sequence;
-    this.#isExpected = isExpected;
+    this.#mustReadToEnd = mustReadToEnd;
+    this.#requestTimes = requestTimes;
   }
 
   override onSegment({ sequence }: SegmentName): void {
-    this.#isAhead = sequence > this.#sequence;
+    this.#isInLaterSegment = sequence > this.#sequence;
   }
 
   override onEntry({ type, index, dataStart, dataEnd }: EntryFields, bytes: Uint8Array): void {
     const { stamps } = this;
-    if (!this.#isAhead) this.lastIndex = index;
-    // A new leader has replaced them.
+    if (!this.#isInLaterSegment) this.lastIndex = index;
+
+    // Drop the stamps of entries that a new leader has replaced.
     while (stamps.length > 0 && stamps.at(-1)!.index >= index) stamps.pop();
+
     if (type !== EntryType.normal || !this.#parts.read(bytes, dataStart, dataEnd)) return;
-    this.#requests.read(this.#parts, bytes);
-    if (this.#requests.source === "clock") return; // an entry of Walnut has its exact time
-    const write = writeIn(this.#parts, bytes, dataStart, dataEnd);
-    const facts = write === undefined ? undefined : readObjectFacts(write.value);
-    const seconds = facts === undefined ? 0 : newestTime(facts);
-    if (facts === undefined || seconds === 0) return;
-    const isCreation =
-      write?.verb === "create" || (write?.verb === "put" && seconds === facts.createdAt);
-    const kindOfWrite = isCreation ? "creation" : "change";
-    stamps.push({ index, seconds, of: facts.renewedAt > 0 ? "lease" : kindOfWrite });
+    this.#requestTimes.read(this.#parts, bytes);
+    // Walnut's entries have exact times, and need no stamps.
+    if (this.#requestTimes.source === "clock") return;
+
+    const written = maybeWrittenValue(this.#parts, bytes, dataStart, dataEnd);
+    const stamp = written === undefined ? undefined : maybeStampOf(index, written);
+    if (stamp !== undefined) stamps.push(stamp);
   }
 
   override onPause(): Promise<boolean> {
     const hasStamps = this.stamps.length > 0;
-    if (this.#isAhead) return Promise.resolve(hasStamps && ++this.#chunksAhead < CHUNKS_AHEAD);
-    if (!hasStamps && !this.#isExpected) this.lastIndex = undefined;
-    return Promise.resolve(hasStamps || this.#isExpected);
+    if (this.#isInLaterSegment) {
+      if (!hasStamps) return Promise.resolve(false);
+      this.#laterChunkCount++;
+      return Promise.resolve(this.#laterChunkCount < NEXT_SEGMENT_CHUNKS);
+    }
+
+    const readsOn = hasStamps || this.#mustReadToEnd;
+    if (!readsOn) this.lastIndex = undefined;
+    return Promise.resolve(readsOn);
   }
 }
 
-/** The value of a put, or of a transaction of an API server. */
-function writeIn(
+/** Returns the stamp of a value, or undefined unless it is a Kubernetes object with a time. */
+function maybeStampOf(index: number, { verb, value }: WrittenValue): Stamp | undefined {
+  const facts = readObjectFacts(value);
+  if (facts === undefined) return undefined;
+  const seconds = newestTime(facts);
+  if (seconds === 0) return undefined;
+
+  if (facts.renewedAt > 0) return { index, seconds, of: "lease" };
+  const isCreation = verb === "create" || (verb === "put" && seconds === facts.createdAt);
+  return { index, seconds, of: isCreation ? "creation" : "change" };
+}
+
+/** Returns the value of a put or of an API server's transaction, and undefined for other requests. */
+function maybeWrittenValue(
   { kind, start, end }: EntryParts,
   bytes: Uint8Array,
   dataStart: number,
   dataEnd: number,
-): { readonly verb: "put" | "create" | "update"; readonly value: Uint8Array } | undefined {
+): WrittenValue | undefined {
   try {
-    if (kind === RequestField.put) {
-      for (const reader = new WireReader(bytes, start, end); !reader.done;) {
-        const tag = reader.tag();
-        if (tag === TAG_PUT_VALUE) return { verb: "put", value: reader.bytes() };
-        reader.skip(tag);
-      }
-    }
-    if (kind !== RequestField.txn) return undefined;
-    const decoded = decodeRaftRequest(bytes.subarray(dataStart, dataEnd));
-    const txn = decoded.kind === "v3" ? decoded.request.txn : undefined;
-    const write = txn === undefined ? undefined : apiWriteOf(txn);
-    return write === undefined || write.verb === "delete"
-      ? undefined
-      : { verb: write.verb, value: write.put.value };
+    if (kind === RequestField.put) return maybeValueOfPut(new WireReader(bytes, start, end));
+    if (kind === RequestField.txn) return maybeValueOfTxn(bytes.subarray(dataStart, dataEnd));
+    return undefined;
   } catch (error) {
-    // `walnut log` shows entries that cannot be decoded.
+    // `walnut log` itself reports an entry that cannot be decoded.
     if (error instanceof WireError) return undefined;
     throw error;
   }
+}
+
+function maybeValueOfPut(reader: WireReader): WrittenValue | undefined {
+  while (!reader.done) {
+    const tag = reader.tag();
+    if (tag === PUT_VALUE_TAG) return { verb: "put", value: reader.bytes() };
+    reader.skip(tag);
+  }
+  return undefined;
+}
+
+function maybeValueOfTxn(data: Uint8Array): WrittenValue | undefined {
+  const decoded = decodeRaftRequest(data);
+  if (decoded.kind !== "v3" || decoded.request.txn === undefined) return undefined;
+  const write = apiWriteOf(decoded.request.txn);
+  if (write === undefined || write.verb === "delete") return undefined;
+  return { verb: write.verb, value: write.put.value };
 }

@@ -1,6 +1,9 @@
-/** What is known of the outcome of each request, at one byte per entry, and its words. */
+/**
+ * A mark says what is known about the outcome of one request. This file defines the marks, stores
+ * them at one byte per entry, and turns them into words and JSON.
+ */
 
-/** Why a request was rejected, by the code of its error. */
+/** The words for a rejection, by the code of its error. */
 const REASONS: Readonly<Record<string, string>> = {
   AUTH_PERMISSION_DENIED: "permission denied",
   AUTH_OLD_REVISION: "users or roles changed after the caller was authenticated",
@@ -32,36 +35,47 @@ const REASONS: Readonly<Record<string, string>> = {
   MEMBER_PEER_URL_EXISTS: "another member has the peer URL",
 };
 
-/**
- * - `unknown`: nothing is known.
- * - `admitted`: neither a permission nor an alarm rejected the request, but a key, a lease or a
- *   revision may have.
- * - `accepted`: a transaction was applied, and its branch is not known.
- * - `then`, `else`: a transaction was applied with that branch. `applied`: another request was.
- * - `unconditional`: the request is of a kind that is never rejected.
- * - `rejected:` and the code of the error.
- */
+const REJECTED_PREFIX = "rejected:";
+
+/** Marks are stored in pages for this many entries, since a log may begin at any index. */
+const PAGE_ENTRIES = 65_536;
+
 export type Mark =
+  /** Nothing is known. */
   | "unknown"
+  /**
+   * No permission and no alarm rejected the request. It may have failed for a key, lease or
+   * revision.
+   */
   | "admitted"
+  /** A transaction was applied, but it is not known which branch it took. */
   | "accepted"
+  /** A transaction was applied, and its compares held. */
   | "then"
+  /** A transaction was applied, and its compares did not hold. */
   | "else"
+  /** A request that is no transaction was applied. */
   | "applied"
+  /** The request is of a kind that is never rejected. */
   | "unconditional"
+  /** The request was rejected, with the error code after the colon. */
   | `rejected:${string}`;
 
-export const isRejected = (mark: Mark): boolean => mark.startsWith("rejected:");
-/** Whether more can be found out. */
-export const isOpen = (mark: Mark): boolean =>
-  mark === "unknown" || mark === "admitted" || mark === "accepted";
+export function isRejected(mark: Mark): boolean {
+  return mark.startsWith(REJECTED_PREFIX);
+}
 
-/** A mark as members of JSON. */
+/** Whether a mark leaves a question open, which a replay could answer. */
+export function isOpen(mark: Mark): boolean {
+  return mark === "unknown" || mark === "admitted" || mark === "accepted";
+}
+
+/** The fields with which a JSON line shows a mark. */
 export interface Outcome {
   readonly outcome: "applied" | "rejected" | "unknown";
   /** The code of the error, for a rejected request. */
   readonly error?: string;
-  /** Whether the conditions of a transaction were met; missing if that is not known. */
+  /** Whether the conditions of a transaction were met. It is missing if that is not known. */
   readonly succeeded?: boolean;
 }
 
@@ -74,52 +88,58 @@ export function outcomeOf(mark: Mark): Outcome {
 }
 
 /**
- * A mark in words; empty for a request that did what it says. @param isBranchShown whether the text
- * of the request has both branches
+ * Returns a mark in words. The text is empty if the request did what its line says.
+ *
+ * @param isBranchShown whether the line shows the conditions and both branches of a transaction
  */
 export function markText(mark: Mark, isBranchShown = false): string {
   if (mark === "applied" || mark === "unconditional") return "";
   if (mark === "then") return isBranchShown ? "conditions met" : "";
   if (mark === "else") return "conditions not met";
   if (mark === "accepted") return "unknown whether the conditions were met";
-  return isRejected(mark)
-    ? `rejected: ${REASONS[codeOf(mark)] ?? codeOf(mark)}`
-    : "outcome unknown";
+  if (!isRejected(mark)) return "outcome unknown";
+  const code = codeOf(mark);
+  return `rejected: ${REASONS[code] ?? code}`;
 }
 
-const codeOf = (mark: Mark): string => mark.slice("rejected:".length);
+function codeOf(rejection: Mark): string {
+  return rejection.slice(REJECTED_PREFIX.length);
+}
 
-const PAGE_ENTRIES = 65_536;
-
-/** Marks by the index of their entry. An entry without one is `unknown`. */
+/** Stores marks by the indexes of their entries. An entry without a mark is `unknown`. */
 export class Marks {
-  /** A byte of a page is a position in this list. */
-  readonly #marks: Mark[] = ["unknown", "applied"];
+  /** The distinct marks so far. Each byte of a page is a position in this list. */
+  readonly #distinctMarks: Mark[] = ["unknown", "applied"];
   readonly #pages = new Map<number, Uint8Array>();
 
   of(index: number): Mark {
-    return this.#marks[
-      this.#pages.get(Math.floor(index / PAGE_ENTRIES))?.[index % PAGE_ENTRIES] ?? 0
-    ]!;
+    const page = this.#pages.get(Math.floor(index / PAGE_ENTRIES));
+    return this.#distinctMarks[page?.[index % PAGE_ENTRIES] ?? 0]!;
   }
 
-  /** The entries that have a mark, in order. */
+  /** Yields the indexes of the entries whose mark is not `unknown`, in ascending order. */
   *indexes(): Generator<number> {
-    for (const [number, page] of [...this.#pages].sort(([a], [b]) => a - b)) {
-      for (let at = 0; at < PAGE_ENTRIES; at++) {
-        if (page[at] !== 0) yield number * PAGE_ENTRIES + at;
+    const sortedPages = [...this.#pages].sort(([a], [b]) => a - b);
+    for (const [pageNumber, page] of sortedPages) {
+      for (let offset = 0; offset < PAGE_ENTRIES; offset++) {
+        if (page[offset] !== 0) yield pageNumber * PAGE_ENTRIES + offset;
       }
     }
   }
 
   set(index: number, mark: Mark): void {
-    const number = Math.floor(index / PAGE_ENTRIES);
-    let page = this.#pages.get(number);
+    const pageNumber = Math.floor(index / PAGE_ENTRIES);
+    let page = this.#pages.get(pageNumber);
     if (page === undefined) {
       page = new Uint8Array(PAGE_ENTRIES);
-      this.#pages.set(number, page);
+      this.#pages.set(pageNumber, page);
     }
-    const known = this.#marks.indexOf(mark);
-    page[index % PAGE_ENTRIES] = known < 0 ? this.#marks.push(mark) - 1 : known;
+
+    let position = this.#distinctMarks.indexOf(mark);
+    if (position < 0) {
+      position = this.#distinctMarks.length;
+      this.#distinctMarks.push(mark);
+    }
+    page[index % PAGE_ENTRIES] = position;
   }
 }

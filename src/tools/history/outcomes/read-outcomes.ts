@@ -1,18 +1,25 @@
 /**
- * Finds out which requests of a log were rejected, and which branch each transaction took.
+ * Finds out which requests of a log were rejected, and which branch each transaction took. The log
+ * does not record that: a committed request can still fail when it is applied.
  *
- * One quick pass decides what does not depend on keys (`admission.ts`). Only if that leaves a
- * wanted request open, the log is replayed, from entry 1 or from a database. Nothing is deduced
- * backwards from a database, as `undo` does: equal requests make that a guess.
+ * A quick pass first decides everything that does not depend on keys (`admission.ts`). Only if that
+ * leaves a wanted request open is the log replayed, from entry 1 or from a database.
+ *
+ * Unlike `undo`, this never deduces outcomes backwards from a database. Where requests are equal,
+ * that would be a guess. An outcome that is not certain stays unknown.
  */
 import { CodedError, describeError } from "../../../base/errors.ts";
 import { RequestField } from "../../../base/proto/entry-parts.ts";
 import type { TxnResponse } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import { EntryType } from "../../../base/proto/raft.ts";
 import { mebibytes } from "../../../base/units.ts";
-import { withHeldLog } from "../../../recovery/replay/held-log.ts";
-import { replay, type ReplayDependencies } from "../../../recovery/replay/replay.ts";
 import { liveCopyOf, readOrCopy, type BaseFile } from "../../../recovery/replay/base-files.ts";
+import { withHeldLog } from "../../../recovery/replay/held-log.ts";
+import {
+  type AppliedEntry,
+  replay,
+  type ReplayDependencies,
+} from "../../../recovery/replay/replay.ts";
 import { tableOf, withDatabaseFile } from "../../../storage/data-directory/database-file.ts";
 import {
   IgnoringReceiver,
@@ -25,213 +32,249 @@ import { EntryFilter, type FilterOptions } from "../entry-filter.ts";
 import type { LogSource } from "../log-source.ts";
 import { Admission } from "./admission.ts";
 import { KnownState } from "./known-state.ts";
-import { isOpen, Marks } from "./marks.ts";
+import { isOpen, type Mark, Marks } from "./marks.ts";
 
-/** Beyond these sizes, following the keys takes more than some seconds, and is done only on request. */
-const FOLLOWED_ENTRIES_MAX = 200_000;
-const FOLLOWED_BYTES_MAX = mebibytes(512);
+/** A larger replay takes more than a few seconds, so it is done only with `isThorough`. */
+const REPLAYED_ENTRIES_MAX = 200_000;
+const REPLAYED_BYTES_MAX = mebibytes(512);
 
+/** The filters and the two indexes select the wanted entries. Other entries may stay unknown. */
 export interface OutcomeOptions extends FilterOptions {
-  /** The entries that are wanted, with the filters. Others may stay unknown. */
   readonly fromIndex?: number | undefined;
   readonly toIndex?: number | undefined;
   /** An index up to which entries are known to be committed. */
   readonly committedTo?: number | undefined;
-  /** Follows the keys in a log of any size. */
+  /** Whether a log of any size is replayed. */
   readonly isThorough?: boolean;
-  /** Path of a scratch file; another may be made beside it. They are removed at the end. */
+  /** The path of a scratch file. A second file may be made beside it. Both are removed at the end. */
   readonly scratch: string;
   readonly onProgress: (done: number, total: number) => void;
-  /** Called between the chunks of the quick pass, which waits for it. */
+  /** Called between the chunks of the quick pass, which waits for the returned promise. */
   readonly onPause?: (done: number, total: number) => Promise<void>;
 }
 
 export interface Outcomes {
-  /** Has the marks, and takes the entries that were appended since. */
+  /** It holds the marks, and can go on to mark the entries that were appended since. */
   readonly admission: Admission;
-  /** Whether marks are open that `isThorough` may decide. */
+  /** Whether a replay was skipped for its size, so that `isThorough` may decide more marks. */
   readonly isCutShort: boolean;
-  /** What could not be read, in sentences. */
+  /** Sentences for the user about the files that could not be read. */
   readonly problems: readonly string[];
 }
 
 /** @throws WalError `WAL_NOT_FOUND` */
 export function readOutcomes(
-  d: ReplayDependencies,
+  dependencies: ReplayDependencies,
   source: LogSource,
   options: OutcomeOptions,
 ): Promise<Outcomes> {
-  return withHeldLog(d, source.walDir, async (held) => {
-    const { scratch } = options;
+  return withHeldLog(dependencies, source.walDir, async (heldDependencies) => {
     try {
-      return await new Reader(held, source, options).read();
+      return await new OutcomeReader(heldDependencies, source, options).read();
     } finally {
-      for (const path of [scratch, liveCopyOf(scratch)]) {
-        await d.disk.removeFile(path).catch(() => undefined); // it usually does not exist
+      for (const path of [options.scratch, liveCopyOf(options.scratch)]) {
+        // The file usually does not exist.
+        await dependencies.disk.removeFile(path).catch(() => undefined);
       }
     }
   });
 }
 
-class Reader {
-  readonly #d: ReplayDependencies;
+/** Runs the quick passes and the replays for one call of `readOutcomes`. */
+class OutcomeReader {
+  readonly #dependencies: ReplayDependencies;
   readonly #source: LogSource;
   readonly #options: OutcomeOptions;
   readonly #problems = new Set<string>();
-  #databases: BaseFile[] | undefined;
+  /** The source's databases, oldest first. It is undefined until a pass has needed them. */
+  #databases: readonly BaseFile[] | undefined;
 
-  constructor(d: ReplayDependencies, source: LogSource, options: OutcomeOptions) {
-    this.#d = d;
+  constructor(dependencies: ReplayDependencies, source: LogSource, options: OutcomeOptions) {
+    this.#dependencies = dependencies;
     this.#source = source;
     this.#options = options;
   }
 
   async read(): Promise<Outcomes> {
-    // A log that has everything since entry 1 needs no database, which may have to be copied.
-    let pass = await this.#pass([], true);
-    if (pass.admission.lacksState) pass = await this.#pass(await this.#readStates(), false);
-    // Without its start, only many request IDs show that a process was Walnut.
-    const { lacksSender, senders } = pass.admission;
-    if (lacksSender && [...senders.values()].includes("clock")) {
-      pass = await this.#pass(await this.#readStates(), false, senders);
+    // 1. Try without a database, which might have to be copied. That works for a complete log.
+    let pass = await this.#runQuickPass([], { stopsWithoutState: true });
+    if (pass.admission.lacksState) {
+      pass = await this.#runQuickPass(await this.#readStates(), { stopsWithoutState: false });
     }
-    const isCutShort = await this.#followKeys(pass);
+
+    // 2. If the start of a process was purged, only many of its request IDs show that it was
+    //    Walnut. A further pass can use that knowledge from the first entry on.
+    const { lacksSender, senders } = pass.admission;
+    if (lacksSender && senders.values().some((source) => source === "clock")) {
+      const states = await this.#readStates();
+      pass = await this.#runQuickPass(states, { stopsWithoutState: false, senders });
+    }
+
+    // 3. Replay for the outcomes that depend on keys.
+    const isCutShort = await this.#replayOpenEntries(pass);
     return { admission: pass.admission, isCutShort, problems: [...this.#problems] };
   }
 
-  async #pass(
-    states: readonly KnownState[],
-    needsState: boolean,
-    senders?: Admission["senders"],
+  async #runQuickPass(
+    databaseStates: readonly KnownState[],
+    { stopsWithoutState, senders }: { stopsWithoutState: boolean; senders?: Admission["senders"] },
   ): Promise<QuickPass> {
-    const pass = new QuickPass(
-      new Admission([new KnownState(), ...states], senders),
-      this.#options,
-      needsState,
-    );
-    await new LogReader(this.#d, this.#source.walDir, pass).read();
-    pass.end();
+    const admission = new Admission([new KnownState(), ...databaseStates], senders);
+    const pass = new QuickPass(admission, this.#options, stopsWithoutState);
+    await new LogReader(this.#dependencies, this.#source.walDir, pass).read();
+    admission.end();
     return pass;
   }
 
+  /** Reads a fresh state from each database. A pass changes its states, so they cannot be reused. */
   async #readStates(): Promise<KnownState[]> {
+    this.#databases ??= await this.#findDatabases();
     const states: KnownState[] = [];
-    for (const { path } of await this.#findDatabases()) {
-      await this.#orNoted(async () => {
-        states.push(await withDatabaseFile(this.#d, path, (read) => new KnownState(tableOf(read))));
-      });
+    for (const { path } of this.#databases) {
+      try {
+        states.push(
+          await withDatabaseFile(this.#dependencies, path, (read) => new KnownState(tableOf(read))),
+        );
+      } catch (error) {
+        this.#noteProblem(error);
+      }
     }
     return states;
   }
 
-  /** Oldest first. */
+  /** Returns the databases that have a consistent index, oldest first. */
   async #findDatabases(): Promise<BaseFile[]> {
-    if (this.#databases !== undefined) return this.#databases;
-    const found: BaseFile[] = [];
+    const liveCopyPath = liveCopyOf(this.#options.scratch);
+    const databases: BaseFile[] = [];
     for (const path of new Set([this.#source.base, this.#source.db])) {
-      if (path === undefined || (await this.#d.disk.stat(path))?.kind !== "file") continue;
-      await this.#orNoted(async () => {
-        found.push(await readOrCopy(this.#d, path, liveCopyOf(this.#options.scratch)));
-      });
+      if (path === undefined) continue;
+      if ((await this.#dependencies.disk.stat(path))?.kind !== "file") continue;
+      try {
+        databases.push(await readOrCopy(this.#dependencies, path, liveCopyPath));
+      } catch (error) {
+        this.#noteProblem(error);
+      }
     }
-    this.#databases = found.filter((file) => file.consistentIndex > 0);
-    return this.#databases.sort((a, b) => a.consistentIndex - b.consistentIndex);
+    return databases
+      .filter(({ consistentIndex }) => consistentIndex > 0)
+      .sort((a, b) => a.consistentIndex - b.consistentIndex);
   }
 
   /**
-   * Replays the open entries from the newest start before them, and the rest from later ones.
-   * Returns true if a replay was too large.
+   * Replays the open entries from the newest base before them. If that replay cannot cover them
+   * all, later bases cover the rest. The base `undefined` stands for entry 1.
+   *
+   * @returns whether a replay was skipped because of its size
    */
-  async #followKeys({ admission, first, bytes, open }: QuickPass): Promise<boolean> {
+  async #replayOpenEntries(pass: QuickPass): Promise<boolean> {
+    const open = pass.maybeOpenRange();
     if (open === undefined) return false;
-    const indexOf = (base: BaseFile | undefined): number => base?.consistentIndex ?? 0;
+    const { admission } = pass;
     const bases = [undefined, ...(this.#databases ?? [])].filter(
-      (base) => indexOf(base) >= first - 1,
+      (base) => appliedIndexOf(base) >= pass.firstIndex - 1,
     );
-    let [next, isCutShort] = [open.first, false];
-    for (const [at, base] of bases.entries()) {
-      const last = Math.min(open.last, admission.replayableTo(indexOf(base)));
-      const hasNewer = bases.slice(at + 1).some((newer) => indexOf(newer) < next);
-      if (hasNewer || last < next || last <= indexOf(base)) continue;
-      const stored = base === undefined ? 0 : ((await this.#d.disk.stat(base.path))?.size ?? 0);
+
+    let nextIndex = open.first;
+    let isCutShort = false;
+    for (const [position, base] of bases.entries()) {
+      const baseIndex = appliedIndexOf(base);
+      const lastIndex = Math.min(open.last, admission.replayableTo(baseIndex));
+      const reachesOpenEntry = lastIndex >= nextIndex && lastIndex > baseIndex;
+      const hasCloserBase = bases
+        .slice(position + 1)
+        .some((newerBase) => appliedIndexOf(newerBase) < nextIndex);
+      if (!reachesOpenEntry || hasCloserBase) continue;
+
+      const byteCount = pass.entryBytes + (await this.#sizeOf(base));
       const isLarge =
-        last - indexOf(base) > FOLLOWED_ENTRIES_MAX || bytes + stored > FOLLOWED_BYTES_MAX;
-      if (isLarge && this.#options.isThorough !== true) isCutShort = true;
-      else {
-        await this.#orNoted(async () => {
-          next = (await this.#replay(admission.marks, base, last)) + 1;
-        });
+        lastIndex - baseIndex > REPLAYED_ENTRIES_MAX || byteCount > REPLAYED_BYTES_MAX;
+      if (isLarge && this.#options.isThorough !== true) {
+        isCutShort = true;
+        continue;
+      }
+
+      try {
+        nextIndex = (await this.#replay(admission.marks, base, lastIndex)) + 1;
+      } catch (error) {
+        this.#noteProblem(error);
       }
     }
     return isCutShort;
   }
 
-  /** Returns the last entry to which the log led. */
-  async #replay(marks: Marks, base: BaseFile | undefined, last: number): Promise<number> {
-    const { scratch, onProgress } = this.#options;
-    const committedTo = this.#databases?.at(-1)?.consistentIndex ?? 0;
-    const { index } = await replay(this.#d, {
+  async #sizeOf(base: BaseFile | undefined): Promise<number> {
+    if (base === undefined) return 0;
+    return (await this.#dependencies.disk.stat(base.path))?.size ?? 0;
+  }
+
+  /** Replays up to `lastIndex`, and replaces the open marks. Returns the last entry that it applied. */
+  async #replay(marks: Marks, base: BaseFile | undefined, lastIndex: number): Promise<number> {
+    const { scratch, onProgress, committedTo = 0 } = this.#options;
+    const { index } = await replay(this.#dependencies, {
       walDir: this.#source.walDir,
       database: scratch,
       ...(base === undefined ? {} : { base: base.path }),
-      to: { index: last },
-      committedTo: Math.max(committedTo, this.#options.committedTo ?? 0),
+      to: { index: lastIndex },
+      committedTo: Math.max(appliedIndexOf(this.#databases?.at(-1)), committedTo),
       onProgress: ({ bytesDone, bytesTotal }) => onProgress(bytesDone, bytesTotal),
-      onEntry: ({ entry, rejection, response }) => {
+      onEntry: (applied) => {
+        const { entry } = applied;
         if (entry.type !== EntryType.normal || !isOpen(marks.of(entry.index))) return;
-        const succeeded = (response as Partial<TxnResponse> | undefined)?.succeeded;
-        const branch = succeeded ? "then" : "else";
-        const applied = succeeded === undefined ? "applied" : branch;
-        marks.set(entry.index, rejection === undefined ? applied : `rejected:${rejection.code}`);
+        marks.set(entry.index, markOfApplied(applied));
       },
     });
     return index;
   }
 
   /**
-   * The requests can be shown without their outcomes, so a damaged database or a full `TMPDIR` is
-   * no failure.
+   * Notes a coded error, and throws any other error. The requests can be shown without their
+   * outcomes, so a damaged database or a full `TMPDIR` is no failure.
    */
-  async #orNoted(work: () => Promise<void>): Promise<void> {
-    try {
-      await work();
-    } catch (error) {
-      if (!(error instanceof CodedError)) throw error;
-      this.#problems.add(`the outcomes of some requests are not known: ${describeError(error)}`);
-    }
+  #noteProblem(error: unknown): void {
+    if (!(error instanceof CodedError)) throw error;
+    this.#problems.add(`the outcomes of some requests are not known: ${describeError(error)}`);
   }
 }
 
-/** The first and the last wanted entry whose mark is open. */
-interface Open {
-  readonly first: number;
-  readonly last: number;
-}
-
+/** Passes a log to an `Admission`, and notes the wanted entries that may need a replay. */
 class QuickPass extends IgnoringReceiver {
   readonly admission: Admission;
-  /** The first entry, and the size of those up to the last wanted one. */
-  first = 0;
-  bytes = 0;
-  open: Open | undefined;
+  /** The index of the log's first entry. */
+  firstIndex = 0;
+  /** The total size of the entries up to `toIndex`. */
+  entryBytes = 0;
+
   readonly #options: OutcomeOptions;
   readonly #filter: EntryFilter;
-  readonly #needsState: boolean;
-  /** Has `admitted` for the wanted entries whose outcome the keys can show. */
-  readonly #wanted = new Marks();
-  #commit = 0;
+  readonly #stopsWithoutState: boolean;
+  /** The wanted entries whose outcome a replay can show. `Marks` serves as a compact set here. */
+  readonly #candidates = new Marks();
+  #commitIndex = 0;
 
-  /** @param needsState ends at the first entry for which no tables are known */
-  constructor(admission: Admission, options: OutcomeOptions, needsState: boolean) {
+  /** @param stopsWithoutState whether the pass ends early once an entry has no known state */
+  constructor(admission: Admission, options: OutcomeOptions, stopsWithoutState: boolean) {
     super();
     this.admission = admission;
     this.#options = options;
     this.#filter = new EntryFilter(options);
-    this.#needsState = needsState;
+    this.#stopsWithoutState = stopsWithoutState;
+  }
+
+  /** Returns the first and the last wanted entry whose mark is still open after the pass. */
+  maybeOpenRange(): { readonly first: number; readonly last: number } | undefined {
+    const { marks, lastIndex } = this.admission;
+    let first: number | undefined;
+    let last = 0;
+    for (const index of this.#candidates.indexes()) {
+      if (index > lastIndex || !isOpen(marks.of(index))) continue;
+      first ??= index;
+      last = index;
+    }
+    return first === undefined ? undefined : { first, last };
   }
 
   override onCommit(index: number): void {
-    this.#commit = index;
+    this.#commitIndex = index;
     this.admission.onCommit(index);
   }
 
@@ -241,40 +284,53 @@ class QuickPass extends IgnoringReceiver {
 
   override onEntry(entry: EntryFields, bytes: Uint8Array): void {
     const { admission } = this;
-    const { index, dataStart, dataEnd } = entry;
+    const { index } = entry;
     const { fromIndex = 0, toIndex = Infinity } = this.#options;
-    this.first ||= index;
-    if (!admission.onEntry(entry, bytes) || index > toIndex) return;
-    this.bytes += dataEnd - dataStart;
-    const { parts } = admission;
-    if (index < fromIndex || parts.kind < RequestField.put) return;
-    if (!admission.isPresuming && !isOpen(admission.marks.of(index))) return;
-    if (parts.kind > RequestField.leaseRevoke || !this.#filter.mayMatch(parts, bytes)) return;
-    if (parts.kind === RequestField.txn && this.#filter.needsRequest) {
-      const request = maybeRequestIn(bytes.subarray(dataStart, dataEnd));
-      if (request === undefined || !this.#filter.matches(request)) return;
-    }
-    if (parts.kind === RequestField.compaction && this.#filter.needsRequest) return;
-    this.#wanted.set(index, "admitted");
+    if (this.firstIndex === 0) this.firstIndex = index;
+
+    const isNew = admission.onEntry(entry, bytes);
+    if (!isNew || index > toIndex) return;
+    this.entryBytes += entry.dataEnd - entry.dataStart;
+    if (index < fromIndex) return;
+
+    // A presumed mark is final only if it is not withdrawn later.
+    const mayStayOpen = admission.isPresuming || isOpen(admission.marks.of(index));
+    if (mayStayOpen && this.#isWanted(entry, bytes)) this.#candidates.set(index, "admitted");
   }
 
   override async onPause({ bytesRead, bytesTotal }: ReadPosition): Promise<boolean> {
     const { onPause, onProgress, toIndex = Infinity } = this.#options;
     onProgress(bytesRead, bytesTotal);
     await onPause?.(bytesRead, bytesTotal);
-    if (this.#needsState && this.admission.lacksState) return false;
-    return this.admission.isPresuming || Math.min(this.#commit, this.admission.last) < toIndex;
+    if (this.#stopsWithoutState && this.admission.lacksState) return false;
+
+    // Presumed marks need the rest of the log, up to the database's last entry.
+    if (this.admission.isPresuming) return true;
+    return Math.min(this.#commitIndex, this.admission.lastIndex) < toIndex;
   }
 
-  end(): void {
-    const { admission } = this;
-    admission.end();
-    let [first, last] = [0, 0];
-    for (const index of this.#wanted.indexes()) {
-      if (index > admission.last || !isOpen(admission.marks.of(index))) continue;
-      first ||= index;
-      last = index;
+  /** Whether the current entry is a request on keys or leases that may pass the filters. */
+  #isWanted({ dataStart, dataEnd }: EntryFields, bytes: Uint8Array): boolean {
+    const { parts } = this.admission;
+    if (parts.kind < RequestField.put || parts.kind > RequestField.leaseRevoke) return false;
+    if (!this.#filter.mayMatch(parts, bytes)) return false;
+    if (!this.#filter.needsRequest) return true;
+
+    if (parts.kind === RequestField.txn) {
+      const request = maybeRequestIn(bytes.subarray(dataStart, dataEnd));
+      return request !== undefined && this.#filter.matches(request);
     }
-    this.open = first === 0 ? undefined : { first, last };
+    return parts.kind !== RequestField.compaction;
   }
+}
+
+function appliedIndexOf(base: BaseFile | undefined): number {
+  return base?.consistentIndex ?? 0;
+}
+
+function markOfApplied({ rejection, response }: AppliedEntry): Mark {
+  if (rejection !== undefined) return `rejected:${rejection.code}`;
+  const succeeded = (response as Partial<TxnResponse> | undefined)?.succeeded;
+  if (succeeded === undefined) return "applied";
+  return succeeded ? "then" : "else";
 }

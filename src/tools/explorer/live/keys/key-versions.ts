@@ -13,7 +13,7 @@ import {
 } from "../../../../base/proto/generated/mvccpb/kv.ts";
 import type { Client } from "../../../../client/client.ts";
 import { RpcError } from "../../../../client/errors.ts";
-import type { KeyVersion } from "../../../history/key-history.ts";
+import type { KeyVersion } from "../../../history/key-version.ts";
 import type { Followed } from "./follower.ts";
 
 /** The oldest is not shown: it tells what the next one has changed. */

@@ -7,7 +7,7 @@
 import { resolve } from "node:path";
 import { utf8FromText } from "../../base/binary/text.ts";
 import { readDatabaseBeside } from "../../tools/doctor/directory/log-verdict.ts";
-import { spanOfKey, spanOfPrefix } from "../../tools/history/key-span.ts";
+import { intervalOfKey, intervalOfPrefix } from "../../tools/history/key-interval.ts";
 import { writeLog } from "../../tools/history/log-lines.ts";
 import { type LogSource, logSourceOf } from "../../tools/history/log-source.ts";
 import { readOutcomes } from "../../tools/history/outcomes/read-outcomes.ts";
@@ -83,8 +83,8 @@ async function printLog(platform: NodePlatform, local: Local, flags: LogFlags): 
   };
   const beside = await readDatabaseBeside(platform, found.layout);
   let keys;
-  if (flags.key !== undefined) keys = spanOfKey(utf8FromText(flags.key));
-  else if (flags.prefix !== undefined) keys = spanOfPrefix(utf8FromText(flags.prefix));
+  if (flags.key !== undefined) keys = intervalOfKey(utf8FromText(flags.key));
+  else if (flags.prefix !== undefined) keys = intervalOfPrefix(utf8FromText(flags.prefix));
   const committedTo = "facts" in beside ? beside.facts.consistentIndex : 0;
   const d = { ...platform, timesOf: fileTimes };
   const revisions = flags.revisions

@@ -3,7 +3,7 @@
  * keys.
  */
 import { utf8FromText } from "../../base/binary/text.ts";
-import type { ExceptedSpan, Exceptions } from "../../tools/undo/exceptions.ts";
+import type { ExceptedRange, Exceptions } from "../../tools/undo/exceptions.ts";
 import type { Point } from "../command-line/flag-values.ts";
 
 /** The values as they were typed. */
@@ -65,15 +65,15 @@ function exceptionsOf(text: string, from: Point | undefined, reject: Reject): Ex
   if ((unit === "revision") !== (from.kind === "revision")) {
     reject("--except and --from must both name revisions, with rev: before each, or else neither");
   }
-  const spans = list.split(",").map(spanOf);
-  const isAscending = spans.every(
-    ({ first, last }, at) => first <= last && first > (spans[at - 1]?.last ?? -1),
+  const ranges = list.split(",").map(rangeOf);
+  const isAscending = ranges.every(
+    ({ first, last }, at) => first <= last && first > (ranges[at - 1]?.last ?? -1),
   );
   if (!isAscending) reject("--except needs its numbers in ascending order, without overlaps");
-  return { unit, spans };
+  return { unit, ranges };
 }
 
-function spanOf(text: string): ExceptedSpan {
+function rangeOf(text: string): ExceptedRange {
   const numbers = text.split("-").map(Number);
   return { first: numbers[0]!, last: numbers.at(-1)! };
 }

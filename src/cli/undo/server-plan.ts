@@ -47,7 +47,7 @@ export async function visitServerPlan(
     await visit({
       from: { index: undefined, revision: first },
       to: { index: undefined, revision: last },
-      refusal: undefined,
+      rejection: undefined,
       isIncomplete: false,
       gap: undefined,
       newestRevision: server.revision,

@@ -1,6 +1,6 @@
 /** Requests of the log without their values, which can be long and secret. */
 import { equalBytes } from "../../base/binary/bytes.ts";
-import { spanOfPrefix } from "../history/key-span.ts";
+import { intervalOfPrefix } from "../history/key-interval.ts";
 import { RequestSummaries } from "../history/kubernetes/request-summaries.ts";
 import { markText, outcomeOf, type Mark } from "../history/outcomes/marks.ts";
 import { zonedBounds } from "./zoned-time.ts";
@@ -74,7 +74,7 @@ function changesIn(
 
 function rangeText(wording: Pick<Wording, "key">, { key, range_end: end }: KeyJson): string {
   if (end === undefined) return keyText(wording, key);
-  const { high } = spanOfPrefix(bytesOf(key));
+  const { high } = intervalOfPrefix(bytesOf(key));
   if (high !== undefined && equalBytes(high, bytesOf(end))) {
     return `all keys that begin with ${keyText(wording, key)}`;
   }

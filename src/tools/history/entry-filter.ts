@@ -6,7 +6,7 @@ import { compareBytes } from "../../base/binary/bytes.ts";
 import { RequestField, type EntryParts } from "../../base/proto/entry-parts.ts";
 import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { isPut, pathOf } from "../../base/proto/txn-walk.ts";
-import { overlaps, spanOfWrite, type Span } from "./key-span.ts";
+import { overlaps, intervalOfWrite, type KeyInterval } from "./key-interval.ts";
 
 /** A request is selected if it meets all options that are given. */
 export interface FilterOptions {
@@ -14,7 +14,7 @@ export interface FilterOptions {
    * Selects the requests that may change one of these keys. That includes the revocation of a lease
    * to which one of the keys was attached.
    */
-  readonly keys?: Span;
+  readonly keys?: KeyInterval;
   /** Selects the requests of the user with this name, which is in UTF-8. */
   readonly user?: Uint8Array;
   /** Selects the requests that grant or revoke this lease, or that attach a key to it. */
@@ -64,13 +64,13 @@ export class EntryFilter {
     return isKeyMatch && (lease === undefined || concernsLease(request, lease));
   }
 
-  #mayChangeKeys(request: InternalRaftRequest, keys: Span): boolean {
+  #mayChangeKeys(request: InternalRaftRequest, keys: KeyInterval): boolean {
     if (request.leaseRevoke !== undefined) {
       const hadWantedKey = this.#leasesOfKeys.delete(request.leaseRevoke.ID);
       return hadWantedKey;
     }
 
-    const writes = pathOf(request).writes.filter((write) => overlaps(spanOfWrite(write), keys));
+    const writes = pathOf(request).writes.filter((write) => overlaps(intervalOfWrite(write), keys));
     for (const write of writes) {
       if (isPut(write) && write.lease !== 0n) this.#leasesOfKeys.add(write.lease);
     }
@@ -79,7 +79,11 @@ export class EntryFilter {
 }
 
 /** Tests the key of a put in place. A put with a long key or an unusual encoding must be decoded. */
-function putMayMatch({ start, end }: EntryParts, bytes: Uint8Array, { low, high }: Span): boolean {
+function putMayMatch(
+  { start, end }: EntryParts,
+  bytes: Uint8Array,
+  { low, high }: KeyInterval,
+): boolean {
   const keyLength = bytes[start + 1]!;
   const keyStart = start + 2;
   const keyEnd = keyStart + keyLength;

@@ -10,7 +10,7 @@ import { formatJson, type JsonObject } from "../kubernetes/json.ts";
 import { newestTime, readObjectFacts } from "../kubernetes/object-facts.ts";
 import { readShownValue } from "../kubernetes/shown-value.ts";
 import { formatYaml, withoutManagedFields } from "../kubernetes/yaml.ts";
-import { spanOfKey } from "./key-span.ts";
+import { intervalOfKey } from "./key-interval.ts";
 import type { KeyVersion } from "./key-version.ts";
 import { RequestSummaries } from "./kubernetes/request-summaries.ts";
 import { requestJson, requestText } from "./plain-request.ts";
@@ -133,7 +133,7 @@ function* textLines(
     }
     yield "  request   not in the log, or not certain";
   } else {
-    const keys = key === undefined ? undefined : spanOfKey(key);
+    const keys = key === undefined ? undefined : intervalOfKey(key);
     const request =
       summary ?? requestText(shownRequest(entry.request, showSecrets), showSecrets, keys);
     const user = entry.user === "" ? "" : `${entry.user} `;

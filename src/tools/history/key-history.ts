@@ -15,7 +15,7 @@
 import { type KeyFacts, UNKNOWN_KEY } from "../../recovery/inference/compares.ts";
 import { effectsOn } from "../../recovery/inference/writes.ts";
 import { readDbVersions, type KnownDbVersions } from "./db-versions.ts";
-import { spanOfKey } from "./key-span.ts";
+import { intervalOfKey } from "./key-interval.ts";
 import { versionOfRow, type KeyVersion } from "./key-version.ts";
 import { sourceOf, type DbSource, type LogSource } from "./log-source.ts";
 import { factsAfter, matchVersions } from "./match-versions.ts";
@@ -106,7 +106,7 @@ export async function readKeyHistory(
 
   // 3. Match again, with the outcomes of the requests.
   if (scratch !== undefined && entries.length > 0) {
-    const outcomeOptions = { keys: spanOfKey(key), scratch, onProgress: onLogProgress };
+    const outcomeOptions = { keys: intervalOfKey(key), scratch, onProgress: onLogProgress };
     const { admission } = await readOutcomes(dependencies, source, outcomeOptions);
     entries = withOutcomes(entries, admission.marks);
     if (db.kind === "known") matched = matchHistory(key, db, entries);

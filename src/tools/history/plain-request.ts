@@ -19,7 +19,7 @@ import { AlarmRequest_AlarmAction as AlarmAction } from "../../base/proto/genera
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { ConfChangeType, decodeConfChange, EntryType, type Entry } from "../../base/proto/raft.ts";
 import type { V2Request } from "../../base/proto/v2-request.ts";
-import { overlaps, type Span, spanOfRange } from "./key-span.ts";
+import { overlaps, type KeyInterval, intervalOfRange } from "./key-interval.ts";
 
 /** The words for the values of `AlarmType`, and of `Permission.permType`. */
 const ALARM_NAMES = ["", "NOSPACE", "CORRUPT"];
@@ -35,7 +35,7 @@ const PERMISSION_NAMES = ["read", "write", "read and write"];
 export function requestText(
   request: InternalRaftRequest,
   showSecrets: boolean,
-  keys?: Span,
+  keys?: KeyInterval,
 ): string {
   const showsAllFields = showSecrets && hasPassword(request);
   const plainText = showsAllFields ? undefined : plainRequest(request);
@@ -43,7 +43,7 @@ export function requestText(
 
   return describeRequest(request, {
     valueText: objectText,
-    isWanted: keys === undefined ? undefined : (range) => overlaps(spanOfRange(range), keys),
+    isWanted: keys === undefined ? undefined : (range) => overlaps(intervalOfRange(range), keys),
     countsConditions: true,
   });
 }

@@ -23,7 +23,7 @@ import { ReplacedEntries } from "../../storage/wal/history/replaced-entries.ts";
 import { EntryFilter } from "./entry-filter.ts";
 import { EntryTimes } from "./entry-times.ts";
 import { FileDates, type ReadFileTimes } from "./file-dates.ts";
-import { spanOfKey } from "./key-span.ts";
+import { intervalOfKey } from "./key-interval.ts";
 import type { LogSource } from "./log-source.ts";
 import type { MatchableEntry } from "./match-versions.ts";
 import { MemberNames } from "./member-names.ts";
@@ -124,7 +124,7 @@ class TouchingCollector extends IgnoringReceiver {
     super();
     this.#times = times;
     this.#names = names;
-    this.#filter = new EntryFilter({ keys: spanOfKey(key) });
+    this.#filter = new EntryFilter({ keys: intervalOfKey(key) });
     this.#committedTo = committedTo;
     this.#onProgress = onProgress;
   }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { bytesOf } from "../../server/member/test-support/fixture.ts";
-import type { ExceptedSpan } from "./exceptions.ts";
+import type { ExceptedRange } from "./exceptions.ts";
 import { UndoFixture } from "./test-support/fixture.ts";
 
 for (const age of ["young", "purged and compacted"]) {
@@ -11,10 +11,10 @@ for (const age of ["young", "purged and compacted"]) {
       const fixture = await UndoFixture.start();
       if (age !== "young") await fixture.purge();
       for (const key of ["a", "b", "c", "d", "e", "f"]) await fixture.put(key, "old");
-      const spans: ExceptedSpan[] = [];
+      const ranges: ExceptedRange[] = [];
       const byAnother = async (write: () => Promise<void>): Promise<void> => {
         await write();
-        spans.push({ first: fixture[unit], last: fixture[unit] });
+        ranges.push({ first: fixture[unit], last: fixture[unit] });
       };
       const here = (): { index: number } | { revision: number } =>
         unit === "index" ? { index: fixture.index } : { revision: fixture.revision };
@@ -32,7 +32,7 @@ for (const age of ["young", "purged and compacted"]) {
       const points = { from, to: here() };
       if (age !== "young") await fixture.compact();
 
-      const outcomes = await fixture.undo({ points, exceptions: { unit, spans } });
+      const outcomes = await fixture.undo({ points, exceptions: { unit, ranges } });
       assert.deepEqual(outcomes, {
         a: "restored",
         d: "restored",

@@ -7,7 +7,7 @@ import { ReplayError } from "../../recovery/replay/errors.ts";
 import type { Steps, Timeline } from "./timeline.ts";
 
 /** A range of entry indexes or of revisions. Both `first` and `last` are included. */
-export interface ExceptedSpan {
+export interface ExceptedRange {
   readonly first: number;
   readonly last: number;
 }
@@ -17,7 +17,7 @@ export interface Exceptions {
   /** What the numbers are. It is the same unit as that of `--from`. */
   readonly unit: "index" | "revision";
   /** The ranges are in ascending order, and do not overlap. */
-  readonly spans: readonly ExceptedSpan[];
+  readonly ranges: readonly ExceptedRange[];
 }
 
 /**
@@ -27,7 +27,7 @@ export interface Exceptions {
 export function withExceptions(
   timeline: Timeline,
   steps: Steps,
-  { unit, spans }: Exceptions,
+  { unit, ranges }: Exceptions,
 ): Steps {
   const isExcepted = (step: number): boolean => {
     // The plan of a namespace follows its volumes beyond the end of the range.
@@ -37,18 +37,18 @@ export function withExceptions(
       const detail = `--except cannot be applied, because the ${unit} of a request in the range is not certain: name the range and its exceptions by the indexes that \`walnut log\` shows`;
       throw new ReplayError("REPLAY_NOT_REACHED", detail);
     }
-    return isWithin(spans, number);
+    return isWithin(ranges, number);
   };
   return { ...steps, isExcepted };
 }
 
 /** Whether one of the sorted ranges contains the number. */
-function isWithin(spans: readonly ExceptedSpan[], number: number): boolean {
+function isWithin(ranges: readonly ExceptedRange[], number: number): boolean {
   let low = 0;
-  let high = spans.length;
+  let high = ranges.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    const { first, last } = spans[middle]!;
+    const { first, last } = ranges[middle]!;
     if (number < first) high = middle;
     else if (number > last) low = middle + 1;
     else return true;

@@ -59,7 +59,7 @@ export class Plan {
   readonly from: HistoryPosition;
   readonly to: HistoryPosition;
   /** The error with which the first request was rejected, if that is known. */
-  readonly refusal: CodedError<string> | undefined;
+  readonly rejection: CodedError<string> | undefined;
   /** Whether the requests may also have changed keys that the plan does not list. */
   readonly isIncomplete: boolean;
   /** Set if the plan was deduced. It is undefined for a replayed plan, which is exact. */
@@ -82,7 +82,7 @@ export class Plan {
   ) {
     this.from = requests.from;
     this.to = requests.to;
-    this.refusal = requests.rejection;
+    this.rejection = requests.rejection;
     this.isIncomplete = requests.isIncomplete;
     this.gap = gap;
     this.newestRevision = timeline.historyPositionOf(timeline.store.revision).revision;

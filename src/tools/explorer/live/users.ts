@@ -16,7 +16,12 @@ import { EVERYTHING_FROM, prefixEnd } from "../../../base/key-ranges.ts";
 import { RangeRequest } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import type { Client, ClientOptions } from "../../../client/client.ts";
 import { RpcError } from "../../../client/errors.ts";
-import { overlaps, type Span, spanOfKey, spanOfPrefix } from "../../history/key-span.ts";
+import {
+  overlaps,
+  type KeyInterval,
+  intervalOfKey,
+  intervalOfPrefix,
+} from "../../history/key-interval.ts";
 import type { Wording } from "../dependencies.ts";
 import { bytesOfId, nameOf } from "../name.ts";
 import type { CertificateView, PermissionView, UsersView, ViewerView } from "./views.ts";
@@ -87,7 +92,7 @@ async function isRestricted(client: Client, viewer: ViewerView): Promise<boolean
 
 /** Whether a permission of the user allows it to read the key. */
 export function mayRead(viewer: ViewerView, key: Uint8Array): boolean {
-  return readableSpans(viewer).some((span) => overlaps(span, spanOfKey(key)));
+  return readableSpans(viewer).some((span) => overlaps(span, intervalOfKey(key)));
 }
 
 /** @param issued undefined without a cluster directory @throws RpcError */
@@ -157,13 +162,13 @@ function permissionView(
 }
 
 /** All keys that the user may read, in the order of their beginnings. */
-export function readableSpans({ permissions }: ViewerView): Span[] {
+export function readableSpans({ permissions }: ViewerView): KeyInterval[] {
   const spans = permissions
     .filter(({ access }) => access !== "write")
-    .map(({ kind, key, end }): Span => {
+    .map(({ kind, key, end }): KeyInterval => {
       const low = bytesOfId(key.id)!;
       if (kind === "range") return { low, high: end === null ? undefined : bytesOfId(end.id) };
-      return kind === "key" ? spanOfKey(low) : spanOfPrefix(low);
+      return kind === "key" ? intervalOfKey(low) : intervalOfPrefix(low);
     });
   return spans.sort((a, b) => compareBytes(a.low, b.low));
 }

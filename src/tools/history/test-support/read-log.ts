@@ -1,6 +1,6 @@
 /** Reads logs into strings, for tests. */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
-import { spanOfKey } from "../key-span.ts";
+import { intervalOfKey } from "../key-interval.ts";
 import { type LogDependencies, type LogOptions, writeLog } from "../log-lines.ts";
 import type { TimeText } from "../time-text.ts";
 
@@ -32,7 +32,7 @@ export async function readLog(
       ...options,
       ...(options.key === undefined
         ? {}
-        : { keys: spanOfKey(new TextEncoder().encode(options.key)) }),
+        : { keys: intervalOfKey(new TextEncoder().encode(options.key)) }),
     },
     {
       write: (bytes) => {

@@ -5,7 +5,7 @@
 import { compareBytes } from "../../../../base/binary/bytes.ts";
 import { monotonicNow, wallNow } from "../../../../base/platform/node/real-time.ts";
 import type { Client } from "../../../../client/client.ts";
-import { overlaps, type Span, spanOfPrefix } from "../../../history/key-span.ts";
+import { overlaps, type KeyInterval, intervalOfPrefix } from "../../../history/key-interval.ts";
 import type { Wording } from "../../dependencies.ts";
 import { Matches, type SearchRequest } from "../../search-view.ts";
 import type { SearchView } from "../../views.ts";
@@ -16,7 +16,7 @@ const KEYS_MAX = 200_000;
 const TIME_MS_MAX = 1_000;
 const PAGE_KEYS = 1_000;
 
-const ALL_KEYS: Span = { low: new Uint8Array(0), high: undefined };
+const ALL_KEYS: KeyInterval = { low: new Uint8Array(0), high: undefined };
 
 /**
  * @param readable the keys that the user may read, in the order of their beginnings; they may
@@ -28,11 +28,13 @@ export async function searchServer(
   client: Pick<Client, "range">,
   { text, prefix, from }: SearchRequest,
   signal: AbortSignal,
-  readable: readonly Span[] = [ALL_KEYS],
+  readable: readonly KeyInterval[] = [ALL_KEYS],
 ): Promise<SearchView> {
   const [time, deadline] = [wallNow(), monotonicNow() + TIME_MS_MAX];
   const matches = new Matches(wording, text);
-  const spans = partsFrom(from, readable).filter((span) => overlaps(span, spanOfPrefix(prefix)));
+  const spans = partsFrom(from, readable).filter((span) =>
+    overlaps(span, intervalOfPrefix(prefix)),
+  );
   for (const span of spans) {
     const scan = new KeyScan(client, prefix, span.low, signal, span.high);
     const before = matches.searched;
@@ -53,8 +55,8 @@ export async function searchServer(
 }
 
 /** The parts of the spans from a key on, each without the keys of those before it. */
-function partsFrom(from: Uint8Array, spans: readonly Span[]): Span[] {
-  const parts: Span[] = [];
+function partsFrom(from: Uint8Array, spans: readonly KeyInterval[]): KeyInterval[] {
+  const parts: KeyInterval[] = [];
   let reached = from;
   for (const { low, high } of spans) {
     const start = compareBytes(low, reached) > 0 ? low : reached;

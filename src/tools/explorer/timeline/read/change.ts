@@ -1,6 +1,6 @@
 /** What the Timeline knows of one request, or of one revision where there is no log. */
 import { EMPTY_BYTES, equalBytes } from "../../../../base/binary/bytes.ts";
-import { spanOfPrefix } from "../../../history/key-span.ts";
+import { intervalOfPrefix } from "../../../history/key-interval.ts";
 
 /** Longer keys and names are cut, so that a change has a bounded size. */
 export const TEXT_BYTES_MAX = 512;
@@ -98,7 +98,7 @@ export function wholeParts(prefix: Uint8Array): Uint8Array {
 
 /** The prefix that a request deletes; undefined for any other request. */
 function deletedPrefix({ kind, low, high }: Change): Uint8Array | undefined {
-  return kind === "range" && equalBytes(spanOfPrefix(low).high ?? EMPTY_BYTES, high)
+  return kind === "range" && equalBytes(intervalOfPrefix(low).high ?? EMPTY_BYTES, high)
     ? low
     : undefined;
 }

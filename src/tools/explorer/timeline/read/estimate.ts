@@ -13,7 +13,7 @@ import {
   MISSING_KEY,
   requiredBy,
 } from "../../../../recovery/inference/compares.ts";
-import { spanOfWrite } from "../../../history/key-span.ts";
+import { intervalOfWrite } from "../../../history/key-interval.ts";
 import { isRejected, outcomeOf, type Mark } from "../../../history/outcomes/marks.ts";
 import { Change, commonPrefix, keyOf } from "./change.ts";
 import type { LiveKeys } from "./live-keys.ts";
@@ -116,11 +116,11 @@ class Effects {
     if (writes.length === 1) {
       if ("rangeEnd" in first) change.kind = first.rangeEnd.length === 0 ? "delete" : "range";
       else change.kind = "put";
-      if (change.kind === "range") change.high = spanOfWrite(first).high ?? EMPTY_BYTES;
+      if (change.kind === "range") change.high = intervalOfWrite(first).high ?? EMPTY_BYTES;
       return;
     }
     let end: Uint8Array | undefined = EMPTY_BYTES;
-    for (const { low, high } of writes.map(spanOfWrite)) {
+    for (const { low, high } of writes.map(intervalOfWrite)) {
       if (compareBytes(low, change.low) < 0) change.low = low;
       if (high === undefined || (end !== undefined && compareBytes(high, end) > 0)) end = high;
     }
@@ -134,7 +134,7 @@ class Effects {
       else change.creates++;
       this.#note(write.key);
     } else if (write.rangeEnd.length > 0) {
-      keys.deleteSpan(spanOfWrite(write), (key) => this.#onDeleted(key));
+      keys.deleteSpan(intervalOfWrite(write), (key) => this.#onDeleted(key));
       change.isBlind = change.deletes === 0;
       change.isLowerBound = !keys.isComplete;
     } else {

@@ -8,7 +8,7 @@ import { sortRows } from "../../../../base/collections/sort-rows.ts";
 import { runToCompletion } from "../../../../base/cooperative-task.ts";
 import { mebibytes } from "../../../../base/units.ts";
 import { KeyRows } from "../../../../storage/mvcc/key-index/key-rows.ts";
-import type { Span } from "../../../history/key-span.ts";
+import type { KeyInterval } from "../../../history/key-interval.ts";
 
 const MEMORY_MAX = mebibytes(100);
 /** What a key takes besides its bytes, what its attachment to a lease takes, and what a lease does. */
@@ -60,7 +60,7 @@ export class LiveKeys {
     return row !== NO_ROW;
   }
 
-  deleteSpan({ low, high }: Span, onKey: OnKey): void {
+  deleteSpan({ low, high }: KeyInterval, onKey: OnKey): void {
     const rows: number[] = [];
     if (++this.#scans > SCANS_MAX) this.#ordered().visit(low, high, (row) => rows.push(row) > 0);
     else {

@@ -128,7 +128,7 @@ export async function indexOfRevision(
   }
   throw new HistoryError(
     "HISTORY_REVISION_NOT_FOUND",
-    `the log has no entry of which it is certain that it made revision ${revision}: give an index or a time. ${REVISIONS_ADVICE}`,
+    `no entry of the log is known to have made revision ${revision}: give an index or a time. ${REVISIONS_ADVICE}`,
   );
 }
 

@@ -308,7 +308,7 @@ class PlanSearch {
     const { points, namespace, walDir } = this.#options;
     const headline =
       points === undefined
-        ? `no deletion of the namespace ${JSON.stringify(namespace)} was found from its beginning on`
+        ? `no deletion of the namespace ${JSON.stringify(namespace)} was found whose beginning is still in the source`
         : "the requests cannot be reached";
     const lines = [headline, ...this.#failures, ...this.#databases.map(describeHistory)];
 

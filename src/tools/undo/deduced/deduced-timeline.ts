@@ -218,7 +218,7 @@ export class DeducedTimeline implements Timeline {
     const high = lastPosition < 0 ? this.stretch.last : indexAt(this.stretch, lastPosition);
     const entries = low === high ? `entry ${low}` : `one of the entries ${low} to ${high}`;
     const olderEntry = firstPosition === 0 ? ", or one before the log," : "";
-    return `${entries}${olderEntry} made it, which is all that is certain: \`walnut log DIR --from ${low} --to ${high}\` shows them; give the index of one instead`;
+    return `${entries}${olderEntry} made it, and the source does not show more: \`walnut log DIR --from ${low} --to ${high}\` shows them; give the index of an entry instead`;
   }
 
   #describeStretch(): string {

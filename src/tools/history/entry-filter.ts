@@ -47,8 +47,9 @@ export class EntryFilter {
       if (compareBytes(requestUser, user) !== 0) return false;
     }
     if (keys === undefined && lease === undefined) return true;
-    if (parts.kind === RequestField.put && keys !== undefined)
+    if (parts.kind === RequestField.put && keys !== undefined) {
       return putMayMatch(parts, bytes, keys);
+    }
 
     // All requests that change keys or leases have their fields in this range.
     return parts.kind >= RequestField.put && parts.kind <= RequestField.leaseRevoke;

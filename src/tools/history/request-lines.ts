@@ -118,8 +118,9 @@ export class RequestLines {
   /** The line with the names of the columns. */
   get heading(): string {
     let numbers = "index".padStart(INDEX_WIDTH);
-    if (this.#options.revisionOf !== undefined)
+    if (this.#options.revisionOf !== undefined) {
       numbers += ` ${"revision".padStart(REVISION_WIDTH)}`;
+    }
     const time = "time".padEnd(this.#timeWidth);
     const names = ["member", "user"].map((name) => name.padEnd(NAME_WIDTH));
     return [numbers, time, ...names, "request"].join("  ");

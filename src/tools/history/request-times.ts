@@ -123,8 +123,9 @@ export class RequestTimes {
    */
   sources(): ReadonlyMap<number, TimeSource> {
     const sources = new Map<number, TimeSource>();
-    for (const [member, known] of this.#processesByMember)
+    for (const [member, known] of this.#processesByMember) {
       sources.set(member, sourceByJumps(known));
+    }
     return sources;
   }
 

@@ -6,11 +6,11 @@ import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
-import { answersHttp2, dial, type Security } from "../net/channel/dial.ts";
+import { speaksHttp2, dial, type Security } from "../net/channel/dial.ts";
 import {
   explainHandshake,
   HandshakeError,
-  isClosure,
+  isSilentClose,
   maybeAlert,
 } from "../net/channel/handshake-error.ts";
 import { type Proxy, proxyFor } from "../net/channel/proxy.ts";
@@ -71,7 +71,7 @@ export async function fetchPage(
 
     // The port serves only gRPC if a second connection, with HTTP/2, gets a response.
     const address = parseTarget(target);
-    const hasGrpc = await answersHttp2(address, proxyOf(address, options), security, signal);
+    const hasGrpc = await speaksHttp2(address, proxyOf(address, options), security, signal);
     throw hasGrpc ? new GrpcOnlyError(error) : error;
   }
 }
@@ -83,12 +83,12 @@ export async function fetchPage(
  */
 function mayBeGrpcOnly(error: NodeJS.ErrnoException): boolean {
   if (error instanceof HandshakeError) {
-    return error.cause instanceof Error && isClosure(error.cause);
+    return error.cause instanceof Error && isSilentClose(error.cause);
   }
 
   const sentOtherProtocol = error.message.startsWith("Parse Error: Expected HTTP/");
   // Node says "aborted" if the connection was closed after the response had begun.
-  const closedWithoutResponse = isClosure(error) && error.message !== "aborted";
+  const closedWithoutResponse = isSilentClose(error) && error.message !== "aborted";
   if (sentOtherProtocol || closedWithoutResponse) return true;
 
   const cause = error.cause instanceof Error ? error.cause : error;

@@ -3,7 +3,7 @@
  * lease. A listener that throws must not disturb that work.
  */
 import type { EventEmitter } from "node:events";
-import { afterTurn } from "./timers.ts";
+import { afterIteration } from "./timers.ts";
 
 /**
  * Runs a function that calls listeners of the program. If a listener throws, its error is thrown
@@ -13,7 +13,7 @@ export function callListeners(run: () => void): void {
   try {
     run();
   } catch (error) {
-    afterTurn(() => {
+    afterIteration(() => {
       throw error;
     });
   }

@@ -3,9 +3,9 @@
  * client keeps working when a program's test replaces the global timers with fake ones.
  */
 import { setMaxListeners } from "node:events";
-import { afterTurn, monotonicNow, startTimer, stopTimer } from "../net/channel/real-time.ts";
+import { afterIteration, monotonicNow, startTimer, stopTimer } from "../net/channel/real-time.ts";
 
-export { afterTurn, monotonicNow, startTimer, stopTimer };
+export { afterIteration, monotonicNow, startTimer, stopTimer };
 
 /** A running timer. */
 export type Timer = ReturnType<typeof startTimer>;

@@ -6,7 +6,7 @@ import { Duplex } from "node:stream";
 import test, { type TestContext } from "node:test";
 import tls from "node:tls";
 import { until } from "../../src/base/test-support/until.ts";
-import { CROWD_MIN, STEPS_PER_TURN } from "../../src/net/grpc/handshake-pacer.ts";
+import { CROWD_MIN, STEPS_PER_ITERATION } from "../../src/net/grpc/accept/handshake-pacer.ts";
 import { plainAnswer } from "../../src/net/grpc/exports.ts";
 import { grpcFixture } from "../../src/net/grpc/test-support/fixture.ts";
 import { makeCertificate } from "../../src/net/tls/certificates.ts";
@@ -113,7 +113,7 @@ test("both steps of a crowd's handshakes are spread over turns, and silent clien
   assert.equal(steps.length, 3 * 70);
   assert.equal(
     Math.max(...steps.map((turn) => steps.filter((each) => each === turn).length)),
-    STEPS_PER_TURN,
+    STEPS_PER_ITERATION,
   );
 
   // The others were stopped and resumed meanwhile.

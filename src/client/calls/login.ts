@@ -4,7 +4,7 @@
  * The client requests a token when a call first needs it, and keeps the token until a server
  * rejects it. All calls that need a token at the same time wait for one login.
  */
-import type { Metadata } from "../../net/channel/request-heads.ts";
+import type { Metadata } from "../../net/channel/request-headers.ts";
 import { GrpcStatus } from "../../net/grpc/status.ts";
 import type { ClientOptions } from "../client-options.ts";
 import { isTransient, LoginError, RpcError, UnsentError } from "../errors.ts";

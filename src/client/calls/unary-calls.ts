@@ -308,7 +308,7 @@ export class UnaryCalls {
     signal?.addEventListener("abort", onAbort);
 
     try {
-      return await attempt.answer;
+      return await attempt.response;
     } catch (thrown) {
       signal?.throwIfAborted();
       const error = asRpcError(thrown);

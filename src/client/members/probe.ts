@@ -12,7 +12,7 @@ import {
   MaintenanceDefinition,
   StatusResponse,
 } from "../../base/proto/generated/etcdserverpb/maintenance.ts";
-import type { Metadata } from "../../net/channel/request-heads.ts";
+import type { Metadata } from "../../net/channel/request-headers.ts";
 import { ANONYMOUS, type Credentials, type Login } from "../calls/login.ts";
 import { asRpcError, isClosed, isMemberFault } from "../errors.ts";
 import { within } from "../timers.ts";
@@ -117,7 +117,7 @@ async function sendProbeCall(
   });
 
   // Only the signal can fail this wait, and that counts as no response, too.
-  const responseOrError = call.answer.catch(asRpcError);
+  const responseOrError = call.response.catch(asRpcError);
   const outcome = await within(responseOrError, deadline, signal).catch(() => undefined);
   if (outcome === undefined) {
     call.abort(new Error("the probe has ended"));

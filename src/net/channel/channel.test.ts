@@ -48,7 +48,7 @@ function ask(
     metadata = [] as readonly (readonly [string, string])[],
   } = {},
 ): Promise<Uint8Array> {
-  return channel.call({ path, message, metadata, deadline, decode: (bytes) => bytes }).answer;
+  return channel.call({ path, message, metadata, deadline, decode: (bytes) => bytes }).response;
 }
 
 const failsWith = (status: number, expected: string | RegExp) => (error: unknown) => {
@@ -120,12 +120,12 @@ test("calls: messages of any size, metadata, errors, deadlines and cancellation"
   const call = channel.call(request);
   const reason = new Error("changed my mind");
   call.abort(reason);
-  await assert.rejects(call.answer, reason);
+  await assert.rejects(call.response, reason);
   const last = channel.call(request);
   await ask(channel, PATHS.echo); // the call before it has arrived
   channel.close();
   await assert.rejects(
-    last.answer,
+    last.response,
     failsWith(GrpcStatus.cancelled, "grpc: the client connection is closing"),
   );
   await assert.rejects(ask(channel, PATHS.echo), failsWith(GrpcStatus.cancelled, /closing/));
@@ -228,7 +228,7 @@ test("a request that the server did not process is sent again; one that may have
   await assert.rejects(first, failsWith(GrpcStatus.unavailable, "Connection dropped"));
 });
 
-test("answers that are compressed, incomplete, or not gRPC's", async (t) => {
+test("responses that are compressed, incomplete, or not gRPC's", async (t) => {
   const gzip = OutgoingFields.constant([":status", "200"], ["grpc-encoding", "gzip"]);
   const message = gzipSync("compressed");
   const answers: Record<number, (...call: Parameters<Parameters<typeof rawServer>[1]>) => void> = {
@@ -265,7 +265,7 @@ test("answers that are compressed, incomplete, or not gRPC's", async (t) => {
   );
 });
 
-test("a server that answers no pings is given up while a call is running", async (t) => {
+test("a server that responds to no pings is given up while a call is running", async (t) => {
   const server = await rawServer(t, (_connection, _stream, _count, socket) => void socket.pause());
   const channel = open(t, server.target, { keepAlive: { intervalMs: 20, timeoutMs: 20 } });
   await assert.rejects(ask(channel, "/t.T/Silent"), (error: Error) => {
@@ -300,7 +300,7 @@ test("an attempt to connect is repeated until the deadline, whose error has the 
   for (const socket of sockets) socket.destroy();
 });
 
-test("TLS: nothing is sent to a server that is refused, and invalid settings end the wait", async (t) => {
+test("TLS: nothing is sent to a server that is rejected, and invalid settings end the wait", async (t) => {
   const authority = TestAuthority.for(t);
   const { certificate, key } = authority.issue({ hosts: ["localhost"] });
   const tls = { cert: readFileSync(certificate.path, "utf8"), key: readFileSync(key.path, "utf8") };
@@ -377,7 +377,7 @@ test("the error page of a proxy is reported with its HTTP status", async (t) => 
   );
 });
 
-test("a large answer is not copied again each time that its size doubles", async (t) => {
+test("a large response is not copied again each time that its size doubles", async (t) => {
   const answer = Buffer.alloc(mebibytes(20), "answer");
   const server = createHttp2Server().on("stream", (stream: ServerHttp2Stream) => {
     stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });

@@ -1,366 +1,429 @@
 /**
- * A gRPC client's connection to one server, which is opened when it is needed and replaced when it
- * is lost. It uses Walnut's own HTTP/2, and is independent of etcd.
+ * A channel is a gRPC client's link to one server. It opens a connection when a call needs one, and
+ * replaces the connection when it is lost. It uses Walnut's own HTTP/2, and is independent of
+ * etcd.
  *
- * States: `idle` (no connection, none wanted) → `connecting` → `ready`, or `paused` after a failed
- * attempt, until the next one. A lost connection makes the channel idle: the next call or
- * `whenReady` connects again.
+ * ```text
+ * state       meaning                                 next state
+ * idle        no connection, and none is wanted       connecting, at a call or a `whenReady`
+ * connecting  an attempt to connect is under way      ready, or backingOff if the attempt fails
+ * ready       the server's SETTINGS have arrived      idle, at a GOAWAY or when the connection ends
+ * backingOff  the pause after a failed attempt        idle, or connecting if anything waits
+ * closed      `close` was called, in any other state
+ * ```
+ *
+ * A call waits in a queue until the connection can open a stream for it. If an attempt fails, the
+ * queued calls fail with it. A caller that wants to wait through failed attempts uses `whenReady`.
  *
  * Invariants:
  *
  * - A request is sent again only if the server has stated that it did not process it.
- * - An idle channel does not keep the process alive; a closed one holds no socket and no timer.
+ * - An idle channel does not keep the process alive, and a closed channel holds no socket or timer.
  */
 import process from "node:process";
 import { Fifo } from "../../base/collections/fifo.ts";
 import { GrpcError, GrpcStatus } from "../grpc/status.ts";
 import type { Goaway } from "../http2/client-listener.ts";
 import { ErrorCode } from "../http2/frames.ts";
-import { Connection, type KeepAlive } from "./connection.ts";
-import { answersTls, dial, type Security } from "./dial.ts";
+import { Connection, type ConnectionEvents, type KeepAlive } from "./connection.ts";
+import { dial, type Security, speaksTls } from "./dial.ts";
 import { explainHandshake, HandshakeError } from "./handshake-error.ts";
-import { type Environment, placeText, type Proxy, proxyFor } from "./proxy.ts";
+import { type Environment, hostPortText, type Proxy, proxyFor } from "./proxy.ts";
 import type { QueuedCall } from "./queued-call.ts";
 import { monotonicNow, startTimer, stopTimer } from "./real-time.ts";
-import { RequestHeads } from "./request-heads.ts";
+import { RequestHeaders } from "./request-headers.ts";
+import { deadlineExceededError } from "./response-status.ts";
 import { StreamCall, type StreamRequest } from "./stream-call.ts";
 import { authorityOf, isEmptyTarget, parseTarget, type Target } from "./target.ts";
-import { deadlineExceeded, UnaryCall, type UnaryRequest } from "./unary-call.ts";
+import { UnaryCall, type UnaryRequest } from "./unary-call.ts";
 
 export interface ChannelOptions {
-  /** `host:port`, `[IPv6]:port` or `unix:path`. */
+  /** The server's address: `host:port`, `[IPv6]:port` or `unix:path`. */
   readonly target: string;
-  /** Prepares TLS before the first connection. An error is final: it is passed to all callers. */
+  /**
+   * Prepares TLS before the first connection. Without it, the channel uses no TLS. If it fails, all
+   * waiting callers get its error, and the channel does not retry by itself.
+   */
   readonly security?: () => Promise<Security>;
-  /** Replaces the target's name in `:authority`. */
+  /** Replaces the target's name in the header `:authority`. */
   readonly authority?: string;
+  /** By default, no keepalive pings are sent. */
   readonly keepAlive?: Partial<KeepAlive>;
-  /** The variables that select a proxy; those of the process when omitted. */
+  /** The environment variables that select a proxy. The default is the process's environment. */
   readonly proxyVariables?: Environment | undefined;
 }
 
-/**
- * Pause after a failed attempt: it doubles up to the maximum, and varies by a fifth so that clients
- * spread out.
- */
-const PAUSE_MS = { first: 100, max: 1_000, spread: 0.2 } as const;
+/** The text for the calls that `close` has ended. etcd's own client has the same text. */
+export const CLOSED_TEXT = "grpc: the client connection is closing";
 
-/** Timeout of an attempt, from the first address to the server's SETTINGS. */
+/**
+ * The pause after a failed attempt. It doubles up to the maximum, and varies by a fifth, so that
+ * clients spread out.
+ */
+const BACKOFF = { firstMs: 100, maxMs: 1_000, jitter: 0.2 } as const;
+
+/** The timeout of an attempt to connect, from its start until the server's SETTINGS. */
 const ATTEMPT_MS_MAX = 20_000;
 
 /** A connection without calls is closed after this time. */
 const IDLE_MS_MAX = 30 * 60_000;
 
+/** The default for `KeepAlive.timeoutMs`. */
 const KEEP_ALIVE_TIMEOUT_MS = 20_000;
 
-interface Waiter {
+/** A caller of `whenReady` or `tryConnect`. Settling a waiter also removes it from the channel. */
+interface ReadyWaiter {
   readonly resolve: () => void;
   readonly reject: (error: Error) => void;
-  /** Asked after each failed attempt: whether it waits for the next one. */
-  readonly isPatient: () => boolean;
+  /** Called after each failed attempt. Returns whether the caller waits for the next attempt. */
+  readonly keepsWaiting: () => boolean;
 }
 
-export class Channel {
+export class Channel implements ConnectionEvents {
   readonly #target: Target;
   readonly #options: ChannelOptions;
-  readonly #heads: RequestHeads;
-  #state: "idle" | "connecting" | "ready" | "paused" | "closed" = "idle";
+  readonly #headers: RequestHeaders;
+
+  #state: "idle" | "connecting" | "ready" | "backingOff" | "closed" = "idle";
+  /** The connection for new calls. It exists from when its socket is connected. */
   #connection: Connection | undefined;
-  /** Connections that accept no new calls, but still have some. */
-  readonly #leaving = new Set<Connection>();
-  #queue = new Fifo<QueuedCall>();
-  readonly #waiters = new Set<Waiter>();
-  /** Ends the current attempt. */
+  /** The connections that have received a GOAWAY. They take no new calls, but finish their own. */
+  readonly #drainingConnections = new Set<Connection>();
+  /** The calls that wait for a connection, or for a free stream on it. */
+  #queuedCalls = new Fifo<QueuedCall>();
+  readonly #readyWaiters = new Set<ReadyWaiter>();
+
+  /** Aborts the current attempt to connect. */
   #attempt: AbortController | undefined;
-  #timer: NodeJS.Timeout | undefined;
-  #idleTimer: NodeJS.Timeout | undefined;
-  #usedAt = 0;
-  #pauseMs: number = PAUSE_MS.first;
-  #keepAliveMs: number;
-  #failure: Error | undefined;
-  /** Of the last attempt. */
+  /** Ends the current state: it is the timeout of an attempt, or the end of a backoff. */
+  #stateTimer: NodeJS.Timeout | undefined;
+  #nextBackoffMs: number = BACKOFF.firstMs;
+  #lastFailure: Error | undefined;
+  /** The proxy of the last attempt. */
   #proxy: Proxy | undefined;
+  #hasEverBeenReady = false;
+
+  /** The result of `options.security`. It is kept unless it fails. */
   #security: Promise<Security> | undefined;
   /** Describes the client's certificate, once `#security` has resolved. */
   #ownCertificate: Security["ownCertificate"];
-  #wasReady = false;
+
+  /** The keepalive interval of the next connection. It grows if the server objects to the pings. */
+  #keepAliveIntervalMs: number;
+  #idleTimer: NodeJS.Timeout | undefined;
+  /** When the connection was last found to have no calls after it had received input. */
+  #idleSince = 0;
 
   constructor(options: ChannelOptions) {
     const { target, authority = authorityOf(target), security, keepAlive } = options;
     this.#options = options;
     this.#target = parseTarget(target);
-    this.#heads = new RequestHeads(security !== undefined, authority);
-    this.#keepAliveMs = keepAlive?.intervalMs ?? Number.POSITIVE_INFINITY;
+    this.#headers = new RequestHeaders(security !== undefined, authority);
+    this.#keepAliveIntervalMs = keepAlive?.intervalMs ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Whether a call would be sent immediately. */
+  /** Whether the channel has a connection on which the server accepts calls. */
   get isReady(): boolean {
     return this.#state === "ready";
   }
 
-  /** Bytes that the current connection has received. */
+  /** How many bytes the current connection has received. */
   get receivedBytes(): number {
     return this.#connection?.receivedBytes ?? 0;
   }
 
-  /** Why the last attempt to connect has failed; undefined if it has not. */
+  /** Why the last attempt to connect has failed. Undefined if it has not failed. */
   get failure(): Error | undefined {
-    return this.#failure;
+    return this.#lastFailure;
   }
 
   /**
-   * Whether the target is empty, or TLS or a certificate is certainly set up wrongly. Never true
-   * after a connection has worked: a server whose certificates are being replaced is worth waiting
-   * for.
+   * Whether further attempts are pointless: the target is empty, or TLS or a certificate is
+   * certainly set up wrongly. It is never true after a connection has worked, because a server
+   * whose certificates are being replaced is worth waiting for.
    */
   get isRejected(): boolean {
-    if (this.#failure !== undefined && isEmptyTarget(this.#target)) return true;
-    return !this.#wasReady && this.#failure instanceof HandshakeError && this.#failure.isCertain;
+    const failure = this.#lastFailure;
+    if (failure !== undefined && isEmptyTarget(this.#target)) return true;
+    return !this.#hasEverBeenReady && failure instanceof HandshakeError && failure.isCertain;
   }
 
-  /** `host:port` of the proxy of the last attempt to connect; undefined if that was direct. */
+  /** `host:port` of the proxy of the last attempt to connect. Undefined if that was direct. */
   get proxy(): string | undefined {
-    return this.#proxy === undefined ? undefined : placeText(this.#proxy);
+    return this.#proxy === undefined ? undefined : hostPortText(this.#proxy);
   }
 
   /**
-   * Connects if necessary. Resolves when the server can be called; failed attempts are repeated
+   * Connects if necessary, and resolves when the server can be called. Failed attempts are repeated
    * until then.
    *
-   * @param deadline in monotonic milliseconds; Infinity for none
-   * @param signal ends the wait: it rejects with the signal's reason
+   * @param deadline in monotonic milliseconds, or Infinity for no deadline
+   * @param signal ends the wait, which then rejects with the signal's reason
    * @param onFailure called after each failed attempt
    * @throws GrpcError `DEADLINE_EXCEEDED`, whose `cause` is the failure of the last attempt;
-   *   `CANCELLED` after `close`; the error of `security`
+   *   `CANCELLED` after `close`; or the error of `options.security`
    */
   whenReady(deadline: number, signal?: AbortSignal, onFailure?: () => void): Promise<void> {
-    return this.#wait(deadline, signal, () => {
+    return this.#waitUntilReady(deadline, signal, () => {
       onFailure?.();
       return true;
     });
   }
 
   /**
-   * Like `whenReady`, but gives up when an attempt fails, or has just failed. @returns whether the
-   * channel is ready
+   * Like `whenReady`, but gives up when an attempt fails, or if an attempt has just failed. It
+   * returns whether the channel is ready, and never rejects.
    */
   async tryConnect(deadline: number, signal?: AbortSignal): Promise<boolean> {
-    if (this.#state !== "paused") {
-      await this.#wait(deadline, signal, () => false).catch(() => undefined);
+    if (this.#state !== "backingOff") {
+      // The result reports a failure, and the getter `failure` has the error of an attempt.
+      await this.#waitUntilReady(deadline, signal, () => false).catch(() => undefined);
     }
     return this.isReady;
   }
 
-  #wait(
-    deadline: number,
-    signal: AbortSignal | undefined,
-    isPatient: () => boolean,
-  ): Promise<void> {
-    if (this.#state === "ready") return Promise.resolve();
-    return new Promise((resolve, reject) => {
-      const left = deadline - monotonicNow();
-      const end = (): void => {
-        this.#waiters.delete(waiter);
-        stopTimer(timer);
-        signal?.removeEventListener("abort", onAbort);
-      };
-      // It also keeps the process alive during a pause.
-      const timer = startTimer(left, () => waiter.reject(deadlineExceeded(this.#failure)));
-      const waiter: Waiter = {
-        isPatient,
-        resolve: () => {
-          end();
-          resolve();
-        },
-        reject: (error) => {
-          end();
-          reject(error);
-        },
-      };
-      const onAbort = (): void => waiter.reject(signal!.reason as Error);
-      if (signal?.aborted === true) return onAbort();
-      if (this.#state === "closed") return waiter.reject(closedError());
-      signal?.addEventListener("abort", onAbort);
-      this.#waiters.add(waiter);
-      this.#connect();
-    });
-  }
-
   /**
-   * Sends a request and returns its call. Without a connection, it waits for the current or next
-   * attempt.
+   * Starts a unary call. Without a connection, the call waits for the result of the current or the
+   * next attempt to connect.
    */
-  call<Answer>(request: UnaryRequest<Answer>): UnaryCall<Answer> {
-    const call = new UnaryCall(request, (again) => this.#start(again));
-    this.#start(call);
+  call<Response>(request: UnaryRequest<Response>): UnaryCall<Response> {
+    const call = new UnaryCall(request, (refusedCall) => this.#startOrQueue(refusedCall));
+    this.#startOrQueue(call);
     return call;
   }
 
-  /** Starts a call with several messages. */
+  /** Starts a streaming call. It waits for a connection in the same way as a unary call. */
   stream(request: StreamRequest): StreamCall {
     const call = new StreamCall(request);
-    this.#start(call);
+    this.#startOrQueue(call);
     return call;
   }
 
-  /** Ends all calls with the status CANCELLED, and closes the connection. */
+  /** Ends all calls with the status CANCELLED, and closes all connections. */
   close(): void {
     if (this.#state === "closed") return;
     this.#state = "closed";
-    stopTimer(this.#timer);
+    stopTimer(this.#stateTimer);
     stopTimer(this.#idleTimer);
     this.#attempt?.abort(closedError());
-    for (const waiter of this.#waiters) waiter.reject(closedError());
-    this.#failQueue(closedError());
+    for (const waiter of this.#readyWaiters) waiter.reject(closedError());
+    this.#failQueuedCalls(closedError());
     this.#connection?.close(closedError());
-    for (const connection of this.#leaving) connection.close(closedError());
+    for (const connection of this.#drainingConnections) connection.close(closedError());
   }
 
-  #start(call: QueuedCall): void {
-    if (this.#state === "closed") return call.abort(closedError());
-    if (call.isOver) return; // its deadline had passed
-    if (this.#queue.size === 0 && this.#connection?.canOpen === true) {
-      return call.start(this.#connection, this.#heads);
+  // ---- Calls and callers that wait for a connection.
+
+  #startOrQueue(call: QueuedCall): void {
+    if (this.#state === "closed") {
+      call.abort(closedError());
+      return;
     }
-    this.#queue.push(call);
-    this.#connect();
+    // A call ends at its creation if its deadline has already passed.
+    if (call.hasEnded) return;
+
+    if (this.#queuedCalls.size === 0 && this.#connection?.canOpen === true) {
+      call.start(this.#connection, this.#headers);
+    } else {
+      this.#queuedCalls.push(call);
+      this.#connectIfIdle();
+    }
   }
 
-  #failQueue(error: Error): void {
-    const queue = this.#queue;
-    this.#queue = new Fifo();
-    while (queue.size > 0) queue.shift()!.abort(error);
+  #failQueuedCalls(error: Error): void {
+    const calls = this.#queuedCalls;
+    this.#queuedCalls = new Fifo();
+    while (calls.size > 0) calls.shift()!.abort(error);
   }
 
-  // ---- Connecting.
+  #waitUntilReady(
+    deadline: number,
+    signal: AbortSignal | undefined,
+    keepsWaiting: () => boolean,
+  ): Promise<void> {
+    if (this.#state === "ready") return Promise.resolve();
+    if (signal?.aborted === true) return Promise.reject(signal.reason as Error);
+    if (this.#state === "closed") return Promise.reject(closedError());
 
-  #connect(): void {
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    // This timer also keeps the process alive during a backoff, so it runs even without a deadline.
+    const deadlineTimer = startTimer(deadline - monotonicNow(), () => {
+      waiter.reject(deadlineExceededError(this.#lastFailure));
+    });
+    const onAbort = (): void => waiter.reject(signal!.reason as Error);
+    const removeWaiter = (): void => {
+      this.#readyWaiters.delete(waiter);
+      stopTimer(deadlineTimer);
+      signal?.removeEventListener("abort", onAbort);
+    };
+    const waiter: ReadyWaiter = {
+      keepsWaiting,
+      resolve: () => {
+        removeWaiter();
+        resolve();
+      },
+      reject: (error) => {
+        removeWaiter();
+        reject(error);
+      },
+    };
+
+    signal?.addEventListener("abort", onAbort);
+    this.#readyWaiters.add(waiter);
+    this.#connectIfIdle();
+    return promise;
+  }
+
+  get #isConnectionWanted(): boolean {
+    return this.#queuedCalls.size > 0 || this.#readyWaiters.size > 0;
+  }
+
+  // ---- Attempts to connect.
+
+  #connectIfIdle(): void {
     if (this.#state !== "idle") return;
     this.#state = "connecting";
     const attempt = new AbortController();
     this.#attempt = attempt;
-    const text = `no connection within ${ATTEMPT_MS_MAX / 1000} s`;
-    this.#timer = startTimer(ATTEMPT_MS_MAX, () => this.#endAttempt(new Error(text))).unref();
-    void this.#open(attempt);
+    this.#stateTimer = startTimer(ATTEMPT_MS_MAX, () => {
+      this.#failAttempt(new Error(`no connection within ${ATTEMPT_MS_MAX / 1000} s`));
+    }).unref();
+    void this.#openConnection(attempt.signal);
   }
 
-  async #open(attempt: AbortController): Promise<void> {
+  /** Prepares TLS and dials. The attempt succeeds only later, when `onCanOpen` is called. */
+  async #openConnection(signal: AbortSignal): Promise<void> {
     let security: Security | undefined;
     try {
       if (this.#options.security !== undefined) {
-        security = await (this.#security ??= this.#options.security());
+        this.#security ??= this.#options.security();
+        security = await this.#security;
       }
     } catch (error) {
-      return this.#refuse(error as Error);
+      this.#onSecurityFailed(error as Error);
+      return;
     }
     this.#ownCertificate = security?.ownCertificate;
+
     try {
       const target = this.#target;
       if (target.kind === "tcp") {
         this.#proxy = proxyFor(target, this.#options.proxyVariables ?? process.env);
       }
-      const socket = await dial(target, this.#proxy, security, attempt.signal);
-      if (attempt.signal.aborted) return void socket.destroy();
-      this.#connection = new Connection(socket, this.#keepAlive, this);
+      const socket = await dial(target, this.#proxy, security, signal);
+      if (signal.aborted) {
+        socket.destroy();
+        return;
+      }
+      const keepAlive: KeepAlive = {
+        intervalMs: this.#keepAliveIntervalMs,
+        timeoutMs: this.#options.keepAlive?.timeoutMs ?? KEEP_ALIVE_TIMEOUT_MS,
+      };
+      this.#connection = new Connection(socket, keepAlive, this);
     } catch (error) {
-      if (!attempt.signal.aborted) this.#endAttempt(error as Error);
+      if (!signal.aborted) this.#failAttempt(error as Error);
     }
   }
 
-  get #keepAlive(): KeepAlive {
-    return {
-      intervalMs: this.#keepAliveMs,
-      timeoutMs: this.#options.keepAlive?.timeoutMs ?? KEEP_ALIVE_TIMEOUT_MS,
-    };
-  }
-
-  /** The settings are unusable: no attempt can succeed. */
-  #refuse(error: Error): void {
+  /** Fails everything that waits, because no attempt can succeed with unusable TLS settings. */
+  #onSecurityFailed(error: Error): void {
     if (this.#state === "closed") return;
-    stopTimer(this.#timer);
+    stopTimer(this.#stateTimer);
     this.#state = "idle";
     this.#security = undefined;
-    for (const waiter of this.#waiters) waiter.reject(error);
-    this.#failQueue(error);
+    for (const waiter of this.#readyWaiters) waiter.reject(error);
+    this.#failQueuedCalls(error);
   }
 
-  /** An attempt has failed: pauses before the next one. */
-  #endAttempt(failure: Error): void {
+  /** Ends the current attempt, reports its failure, and starts the backoff. */
+  #failAttempt(failure: Error): void {
     if (this.#state !== "connecting") return;
-    this.#state = "paused";
-    this.#failure = failure;
-    stopTimer(this.#timer);
+    this.#state = "backingOff";
+    this.#lastFailure = failure;
+
+    stopTimer(this.#stateTimer);
     this.#attempt?.abort(failure);
     const connection = this.#connection;
     this.#connection = undefined;
     connection?.close(failure);
-    const via = this.proxy === undefined ? "" : ` through proxy ${this.proxy}`;
-    const text = `No connection established${via}. Last error: ${failure.message}`;
-    this.#failQueue(new GrpcError(GrpcStatus.unavailable, text, { cause: failure }));
-    for (const waiter of this.#waiters) if (!waiter.isPatient()) waiter.reject(failure);
-    const pause = this.#pauseMs * (1 + PAUSE_MS.spread * (Math.random() * 2 - 1));
-    this.#pauseMs = Math.min(this.#pauseMs * 2, PAUSE_MS.max);
-    this.#timer = startTimer(pause, () => {
+
+    const viaProxy = this.proxy === undefined ? "" : ` through proxy ${this.proxy}`;
+    const text = `No connection established${viaProxy}. Last error: ${failure.message}`;
+    this.#failQueuedCalls(new GrpcError(GrpcStatus.unavailable, text, { cause: failure }));
+    for (const waiter of this.#readyWaiters) {
+      if (!waiter.keepsWaiting()) waiter.reject(failure);
+    }
+
+    const backoffMs = this.#nextBackoffMs * (1 + BACKOFF.jitter * (Math.random() * 2 - 1));
+    this.#nextBackoffMs = Math.min(this.#nextBackoffMs * 2, BACKOFF.maxMs);
+    this.#stateTimer = startTimer(backoffMs, () => {
       this.#state = "idle";
-      if (this.#waiters.size > 0 || this.#queue.size > 0) this.#connect();
+      if (this.#isConnectionWanted) this.#connectIfIdle();
     }).unref();
   }
 
-  // ---- Events of connections.
+  /** Fails an attempt whose connection has ended before the server's SETTINGS, and explains why. */
+  async #failAttemptWithoutSettings(cause: Error): Promise<void> {
+    // With TLS 1.3, the rejection of the client's certificate shows only after the handshake.
+    if (this.#options.security !== undefined) {
+      this.#failAttempt(explainHandshake(cause, "complete", this.#ownCertificate?.()));
+      return;
+    }
+    if (this.#hasEverBeenReady) {
+      this.#failAttempt(cause);
+      return;
+    }
 
-  onRoom(connection: Connection): void {
+    // A port with TLS closes a plaintext connection silently, but so does a forwarded port without
+    // a server. A second connection tells these cases apart.
+    const { signal } = this.#attempt!;
+    const needsTls = await speaksTls(this.#target, this.#proxy, signal);
+    if (signal.aborted) return;
+    const failure = needsTls
+      ? new HandshakeError("needs-tls", "the server requires TLS on this port", { cause })
+      : cause;
+    this.#failAttempt(failure);
+  }
+
+  // ---- Events of connections. `ConnectionEvents` explains the public methods.
+
+  onCanOpen(connection: Connection): void {
     if (connection !== this.#connection) return;
     if (this.#state === "connecting") this.#becomeReady();
-    while (this.#queue.size > 0 && connection.canOpen) {
-      const call = this.#queue.shift()!;
-      if (!call.isOver) call.start(connection, this.#heads);
+    while (this.#queuedCalls.size > 0 && connection.canOpen) {
+      const call = this.#queuedCalls.shift()!;
+      if (!call.hasEnded) call.start(connection, this.#headers);
     }
-    if (!connection.hasCalls) this.#noteIdle();
+    if (!connection.hasCalls) this.#restartIdleTime();
   }
 
-  #becomeReady(): void {
-    this.#state = "ready";
-    this.#wasReady = true;
-    this.#failure = undefined;
-    this.#pauseMs = PAUSE_MS.first;
-    stopTimer(this.#timer);
-    for (const waiter of this.#waiters) waiter.resolve();
-  }
-
-  /** Running calls continue on the old connection. */
+  /** New calls get a new connection, and the running calls continue on the old connection. */
   onGoaway(connection: Connection, { code, text }: Goaway): void {
-    if (code === ErrorCode.enhanceYourCalm && text === "too_many_pings") this.#keepAliveMs *= 2;
+    const objectsToPings = code === ErrorCode.enhanceYourCalm && text === "too_many_pings";
+    if (objectsToPings) this.#keepAliveIntervalMs *= 2;
+
     if (connection !== this.#connection || this.#state !== "ready") return;
-    this.#leaving.add(connection);
+    this.#drainingConnections.add(connection);
     this.#becomeIdle();
   }
 
   onClosed(connection: Connection, cause: Error): void {
-    this.#leaving.delete(connection);
+    this.#drainingConnections.delete(connection);
     if (connection !== this.#connection) return;
-    if (this.#state === "connecting") void this.#endUnanswered(cause);
-    else if (this.#state !== "closed") this.#becomeIdle();
+    if (this.#state === "connecting") {
+      void this.#failAttemptWithoutSettings(cause);
+    } else if (this.#state !== "closed") {
+      this.#becomeIdle();
+    }
   }
 
-  /**
-   * The connection has ended before the server's SETTINGS. With TLS 1.3, a rejected certificate
-   * shows only now.
-   */
-  async #endUnanswered(cause: Error): Promise<void> {
-    if (this.#options.security !== undefined) {
-      return this.#endAttempt(explainHandshake(cause, "complete", this.#ownCertificate?.()));
-    }
-    if (this.#wasReady) return this.#endAttempt(cause);
-    // A port with TLS closes a plain connection without a word, and so does a forwarded port
-    // without a server.
-    const attempt = this.#attempt!;
-    const needsTls = await answersTls(this.#target, this.#proxy, attempt.signal);
-    if (attempt.signal.aborted) return;
-    this.#endAttempt(
-      needsTls
-        ? new HandshakeError("needs-tls", "the server requires TLS on this port", { cause })
-        : cause,
-    );
+  #becomeReady(): void {
+    this.#state = "ready";
+    this.#hasEverBeenReady = true;
+    this.#lastFailure = undefined;
+    this.#nextBackoffMs = BACKOFF.firstMs;
+    stopTimer(this.#stateTimer);
+    for (const waiter of this.#readyWaiters) waiter.resolve();
   }
 
   #becomeIdle(): void {
@@ -368,26 +431,32 @@ export class Channel {
     this.#connection = undefined;
     stopTimer(this.#idleTimer);
     this.#idleTimer = undefined;
-    if (this.#queue.size > 0 || this.#waiters.size > 0) this.#connect();
+    if (this.#isConnectionWanted) this.#connectIfIdle();
   }
 
-  /** Closes the connection when there was no call for a long time. */
-  #noteIdle(): void {
-    this.#usedAt = monotonicNow();
-    if (this.#idleTimer !== undefined) return;
-    const look = (): void => {
-      const left = this.#usedAt + IDLE_MS_MAX - monotonicNow();
-      const isBusy = this.#connection?.hasCalls === true;
-      if (left > 0 || isBusy) {
-        this.#idleTimer = startTimer(isBusy ? IDLE_MS_MAX : left, look).unref();
-      } else this.#connection?.close(new Error("the connection was idle"));
-    };
-    this.#idleTimer = startTimer(IDLE_MS_MAX, look).unref();
+  // ---- Closing an unused connection.
+
+  /** This may run after every call, so it only notes the time, and leaves a running timer alone. */
+  #restartIdleTime(): void {
+    this.#idleSince = monotonicNow();
+    if (this.#idleTimer === undefined) this.#checkIdleAfter(IDLE_MS_MAX);
+  }
+
+  #checkIdleAfter(delayMs: number): void {
+    this.#idleTimer = startTimer(delayMs, () => this.#closeConnectionIfIdle()).unref();
+  }
+
+  #closeConnectionIfIdle(): void {
+    const remainingMs = this.#idleSince + IDLE_MS_MAX - monotonicNow();
+    if (this.#connection?.hasCalls === true) {
+      this.#checkIdleAfter(IDLE_MS_MAX);
+    } else if (remainingMs > 0) {
+      this.#checkIdleAfter(remainingMs);
+    } else {
+      this.#connection?.close(new Error("the connection was idle"));
+    }
   }
 }
-
-/** The text of calls that `close` has ended, as in etcd's own client. */
-export const CLOSED_TEXT = "grpc: the client connection is closing";
 
 function closedError(): GrpcError {
   return new GrpcError(GrpcStatus.cancelled, CLOSED_TEXT);

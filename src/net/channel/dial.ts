@@ -1,6 +1,9 @@
 /**
- * Opens the socket of a connection: TCP with all addresses of a name, unix sockets, proxies, and
- * TLS.
+ * Opens the socket of a client's connection: over TCP to any address of a name, to a Unix socket,
+ * through a proxy, and with TLS.
+ *
+ * If only one side uses TLS, a server usually just closes the connection. So this file can also
+ * probe a port with a second connection, which lets an error name the real cause.
  */
 import { once } from "node:events";
 import { connect, isIP, type Socket } from "node:net";
@@ -9,9 +12,9 @@ import { connectToHost } from "../../base/platform/node/host-connection.ts";
 import {
   explainHandshake,
   type HandshakeStage,
-  hasNoTls,
-  isClosure,
+  isSilentClose,
   maybeAlert,
+  noTlsError,
   type OwnCertificate,
   SERVER_CLOSED,
   serverCertificateError,
@@ -20,32 +23,33 @@ import { connectThrough, type Proxy } from "./proxy.ts";
 import { realClock, startTimer, stopTimer, withNextTick } from "./real-time.ts";
 import { isEmptyTarget, type Target } from "./target.ts";
 
-/** How long a port that has closed a connection may take to show whether it uses TLS. */
+/** The timeout of a probe. */
 const PROBE_MS_MAX = 1_000;
 
-/** The preface of HTTP/2, and empty SETTINGS. */
-const PLAIN_HELLO = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
+/** The preface of HTTP/2, and an empty SETTINGS frame. */
+const HTTP2_GREETING = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 
-/** TLS of outgoing connections. */
+/** The TLS settings of outgoing connections. */
 export interface Security {
   readonly context: SecureContext;
   /**
-   * Why the server's certificate is rejected; undefined if it is valid. Nothing is sent before this
-   * check.
+   * Returns why the server's certificate is rejected, or undefined if it is valid. No data is sent
+   * before this check.
    */
   readonly rejectionReason: (socket: TLSSocket) => string | undefined;
-  /** Describes the client's certificate, to explain a rejection; undefined without one. */
+  /** Describes the client's certificate, to explain a rejection. Undefined without a certificate. */
   readonly ownCertificate?: (() => OwnCertificate) | undefined;
-  /** The name to request from the server (SNI), instead of the target's. */
+  /** The name to request from the server (SNI). The default is the target's name. */
   readonly serverName?: string;
-  /** The protocol to offer (ALPN), instead of `h2`. */
+  /** The protocol to offer (ALPN). The default is `h2`. */
   readonly protocol?: string;
 }
 
 /**
- * Resolves with a connected socket on which nothing was read; after an abort none is left open.
+ * Resolves with a connected socket, from which none of the server's data has been read. After an
+ * abort, no socket is left open.
  *
- * @throws Error with the cause: the system's, the proxy's, or a `HandshakeError`
+ * @throws Error of the system or of the proxy, or a `HandshakeError`
  */
 export async function dial(
   target: Target,
@@ -57,18 +61,20 @@ export async function dial(
   const socket = await openSocket(target, proxy, signal);
   const onAbort = (): void => void socket.destroy(signal.reason as Error);
   signal.addEventListener("abort", onAbort, { once: true });
+
   try {
     signal.throwIfAborted();
     if (target.kind === "tcp" && proxy !== undefined) {
       await withNextTick(() => connectThrough(socket, proxy, target));
     }
     if (security === undefined) return socket;
-    return await secure(socket, security, serverNameOf(target, security));
+    return await startTls(socket, security, target);
   } catch (error) {
     socket.destroy();
-    const isCut = security !== undefined && !signal.aborted && isClosure(error as Error);
-    if (isCut && (await answersHttp2(target, proxy, undefined, signal))) {
-      throw hasNoTls(error as Error);
+    // A server without TLS may close the connection when it gets a TLS hello.
+    const mayLackTls = security !== undefined && !signal.aborted && isSilentClose(error as Error);
+    if (mayLackTls && (await speaksHttp2(target, proxy, undefined, signal))) {
+      throw noTlsError(error as Error);
     }
     throw signal.aborted ? signal.reason : error;
   } finally {
@@ -76,90 +82,97 @@ export async function dial(
   }
 }
 
-function serverNameOf(target: Target, { serverName }: Security): string {
-  return serverName ?? (target.kind === "tcp" ? target.host : "localhost");
-}
-
 /**
- * Whether a port answers a TLS hello with TLS. Nothing follows the handshake, so the server is not
- * verified.
+ * Probes whether a port responds to a TLS hello with TLS. Nothing follows the handshake, so the
+ * server's certificate is not verified.
  */
-export async function answersTls(
+export async function speaksTls(
   target: Target,
   proxy: Proxy | undefined,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const context = (await import("node:tls")).createSecureContext({ ca: [] });
-  return probe(target, proxy, signal, (socket) =>
-    secure(
-      socket,
-      { context, rejectionReason: () => undefined },
-      target.kind === "tcp" ? target.host : "localhost",
-    ).then(
-      (secured) => {
-        secured.destroy();
-        return true;
-      },
-      ({ cause }: Error) => cause instanceof Error && maybeAlert(cause) !== undefined,
-    ),
-  );
+  const tls = await import("node:tls");
+  const context = tls.createSecureContext({ ca: [] });
+
+  return probe(target, proxy, signal, async (socket) => {
+    try {
+      const tlsSocket = await startTls(
+        socket,
+        { context, rejectionReason: () => undefined },
+        target,
+      );
+      tlsSocket.destroy();
+      return true;
+    } catch (error) {
+      // A server that rejects the handshake with an alert speaks TLS, too.
+      const { cause } = error as Error;
+      return cause instanceof Error && maybeAlert(cause) !== undefined;
+    }
+  });
 }
 
-/** Whether a port answers HTTP/2, with this TLS or without any. No request is sent. */
-export function answersHttp2(
+/** Probes whether a port speaks HTTP/2, with the given TLS or without TLS. No request is sent. */
+export function speaksHttp2(
   target: Target,
   proxy: Proxy | undefined,
   security: Security | undefined,
   signal: AbortSignal,
 ): Promise<boolean> {
-  return probe(target, proxy, signal, async (plain) => {
-    const socket =
-      security === undefined
-        ? plain
-        : await secure(plain, security, serverNameOf(target, security));
-    // The wait below gets the error, and a later one does not matter.
+  return probe(target, proxy, signal, async (plainSocket) => {
+    let socket = plainSocket;
+    if (security !== undefined) socket = await startTls(plainSocket, security, target);
+
+    // The wait below gets the first error, and later errors do not matter.
     socket.on("error", () => undefined);
-    socket.resume().write(PLAIN_HELLO);
-    const [first] = (await Promise.race([
-      once(socket, "data"),
-      once(socket, "close"),
-    ])) as unknown[];
-    return first instanceof Uint8Array && first[0] === 0 && first[3] === 4; // SETTINGS
+    socket.resume().write(HTTP2_GREETING);
+    const event: unknown[] = await Promise.race([once(socket, "data"), once(socket, "close")]);
+
+    // An HTTP/2 server begins with a short frame of type 4, which is SETTINGS.
+    const [firstBytes] = event;
+    return firstBytes instanceof Uint8Array && firstBytes[0] === 0 && firstBytes[3] === 4;
   });
 }
 
-/** Asks a question on a new connection. False if that fails or takes too long. */
+/**
+ * Runs `check` on a new connection without TLS, and then closes that connection. Returns false if
+ * anything fails or takes too long.
+ */
 async function probe(
   target: Target,
   proxy: Proxy | undefined,
   signal: AbortSignal,
-  ask: (socket: Socket) => Promise<boolean>,
+  check: (socket: Socket) => Promise<boolean>,
 ): Promise<boolean> {
   const ended = new AbortController();
-  const end = (): void => ended.abort();
-  const timer = startTimer(PROBE_MS_MAX, end).unref();
-  signal.addEventListener("abort", end);
+  const endProbe = (): void => ended.abort();
+  const timer = startTimer(PROBE_MS_MAX, endProbe).unref();
+  signal.addEventListener("abort", endProbe);
+
   try {
     signal.throwIfAborted();
     const socket = await dial(target, proxy, undefined, ended.signal);
-    socket.on("error", end);
+    socket.on("error", endProbe);
     ended.signal.addEventListener("abort", () => socket.destroy());
-    return await ask(socket);
+    return await check(socket);
   } catch {
+    // A probe only helps to explain another failure, so its own failure is not reported.
     return false;
   } finally {
     stopTimer(timer);
-    signal.removeEventListener("abort", end);
-    end();
+    signal.removeEventListener("abort", endProbe);
+    endProbe();
   }
 }
 
+/** Connects to the target, or to the proxy of a TCP target. */
 function openSocket(
   target: Target,
   proxy: Proxy | undefined,
   signal: AbortSignal,
 ): Promise<Socket> {
-  if (target.kind === "unix") return connected(withNextTick(() => connect({ path: target.path })));
+  if (target.kind === "unix") {
+    return whenConnected(withNextTick(() => connect({ path: target.path })));
+  }
   return connectToHost(proxy ?? target, signal, {
     clock: realClock,
     open: (host, port) =>
@@ -167,7 +180,7 @@ function openSocket(
   });
 }
 
-function connected(socket: Socket): Promise<Socket> {
+function whenConnected(socket: Socket): Promise<Socket> {
   return new Promise((resolve, reject) => {
     socket.once("error", reject);
     socket.once("connect", () => {
@@ -177,37 +190,48 @@ function connected(socket: Socket): Promise<Socket> {
   });
 }
 
-/** Performs the TLS handshake. */
-async function secure(socket: Socket, security: Security, name: string): Promise<Socket> {
+/** Does the TLS handshake on a connected socket, and checks the server's certificate. */
+async function startTls(socket: Socket, security: Security, target: Target): Promise<Socket> {
   const { context, rejectionReason, protocol = "h2" } = security;
+  const serverName = security.serverName ?? (target.kind === "tcp" ? target.host : "localhost");
   const tls = await import("node:tls");
+
   return new Promise((resolve, reject) => {
-    const secured = withNextTick(() =>
+    const tlsSocket = withNextTick(() =>
       tls.connect({
         socket,
         secureContext: context,
         ALPNProtocols: [protocol],
-        rejectUnauthorized: false, // verified below
-        ...(isIP(name) === 0 ? { servername: name } : {}),
+        // `rejectionReason` verifies the certificate below.
+        rejectUnauthorized: false,
+        // SNI does not allow IP addresses.
+        ...(isIP(serverName) === 0 ? { servername: serverName } : {}),
       }),
     );
+
+    // The meaning of a failure depends on how far the handshake has come.
     let stage: HandshakeStage = "hello";
+    tlsSocket.once("keylog", () => {
+      stage = "keys";
+    });
     const onError = (error: Error): void =>
       reject(explainHandshake(error, stage, security.ownCertificate?.()));
     const onClose = (): void => onError(new Error(`${SERVER_CLOSED} during the TLS handshake`));
-    secured.once("keylog", () => {
-      stage = "keys";
-    });
-    secured.once("error", onError).once("close", onClose);
-    secured.once("secureConnect", () => {
-      secured.off("error", onError).off("close", onClose);
-      // Deno can report the server's alert before the caller listens. That would end the process;
-      // this repeats it later.
-      secured.on("error", (error) => secured.destroy(error));
-      const reason = rejectionReason(secured);
-      if (reason === undefined) return resolve(secured);
-      secured.destroy();
-      reject(serverCertificateError(reason));
+    tlsSocket.once("error", onError).once("close", onClose);
+
+    tlsSocket.once("secureConnect", () => {
+      tlsSocket.off("error", onError).off("close", onClose);
+      // Deno can report the server's alert before the caller listens, which would end the process.
+      // This listener catches that error, and has it emitted again later.
+      tlsSocket.on("error", (error) => tlsSocket.destroy(error));
+
+      const reason = rejectionReason(tlsSocket);
+      if (reason === undefined) {
+        resolve(tlsSocket);
+      } else {
+        tlsSocket.destroy();
+        reject(serverCertificateError(reason));
+      }
     });
   });
 }

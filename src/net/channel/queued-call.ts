@@ -1,12 +1,12 @@
-/** A call that waits until a connection has room for it. */
+/** A unary or streaming call as its channel sees it, while it waits for a stream. */
 import type { Connection } from "./connection.ts";
-import type { RequestHeads } from "./request-heads.ts";
+import type { RequestHeaders } from "./request-headers.ts";
 
 export interface QueuedCall {
-  /** Whether it has ended already, for example because of its deadline. */
-  readonly isOver: boolean;
-  /** Opens its stream. Called while the connection has room. */
-  start(connection: Connection, heads: RequestHeads): void;
+  /** Whether the call has already ended, for example because its deadline has passed. */
+  readonly hasEnded: boolean;
+  /** Opens the call's stream. The channel calls it only while the connection can open a stream. */
+  start(connection: Connection, headers: RequestHeaders): void;
   /** Ends the call with an error. */
   abort(error: Error): void;
 }

@@ -1,4 +1,7 @@
-/** The client's timers, which keep working when a test replaces the global ones. */
+/**
+ * The client's timers. A program's tests may replace the global timers and `process.nextTick` with
+ * fakes. The client must keep working then, so it uses only the real functions, through this file.
+ */
 import process from "node:process";
 import { TIMER_MS_MAX } from "../../base/units.ts";
 import type { Clock, Timer } from "../../base/platform/clock.ts";
@@ -14,14 +17,15 @@ import {
 
 export { monotonicNow };
 
-const nextTick = currentNextTick();
+/** `process.nextTick` as it was when this module was loaded. */
+const realNextTick = currentNextTick();
 
-/** Calls `run` after the current turn of the event loop. */
-export const afterTurn: (run: () => void) => void = setImmediate;
+/** Calls `run` at the end of the current event loop iteration. */
+export const afterIteration: (run: () => void) => void = setImmediate;
 
 /**
- * Starts a timer that keeps the process alive. Negative delays, and longer ones than Node supports,
- * are cut.
+ * Starts a timer that keeps the process alive. A negative delay counts as 0, and a delay that is
+ * longer than Node supports is shortened to its maximum.
  */
 export function startTimer(delayMs: number, run: () => void): NodeJS.Timeout {
   return setTimeout(run, Math.min(Math.max(delayMs, 0), TIMER_MS_MAX));
@@ -29,7 +33,7 @@ export function startTimer(delayMs: number, run: () => void): NodeJS.Timeout {
 
 export const stopTimer: (timer: NodeJS.Timeout | undefined) => void = clearTimeout;
 
-/** The same as an interface, for code that is shared with the server. */
+/** The same timers as a `Clock`, for code that the client shares with the server. */
 export const realClock: Clock = {
   now: monotonicNow,
   wallNow,
@@ -46,13 +50,13 @@ export const realClock: Clock = {
 };
 
 /**
- * Runs `start` with Node's own `process.nextTick`. Sockets use it when they are opened and when
- * reading starts, and would wait forever for a replaced one.
+ * Runs `start` with Node's own `process.nextTick`. A socket uses that function when it is opened
+ * and when it starts reading, and would wait forever for a fake.
  */
 export function withNextTick<Result>(start: () => Result): Result {
   const current = currentNextTick();
-  if (current === nextTick) return start();
-  process.nextTick = nextTick;
+  if (current === realNextTick) return start();
+  process.nextTick = realNextTick;
   try {
     return start();
   } finally {
@@ -60,7 +64,7 @@ export function withNextTick<Result>(start: () => Result): Result {
   }
 }
 
-/** It does not use its `this`. */
+/** Returns the current `process.nextTick`. It may be unbound, since it does not use `this`. */
 function currentNextTick(): typeof process.nextTick {
   // oxlint-disable-next-line typescript/unbound-method
   return process.nextTick;

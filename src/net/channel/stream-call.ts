@@ -1,246 +1,300 @@
 /**
- * A call with any number of messages in both directions. Its answers are read by iterating over it.
+ * A client's call with any number of messages in both directions. Its user writes requests with
+ * `write`, and reads the responses by iterating over the call. Unlike a unary call, it is never
+ * sent again.
  *
  * Invariants:
  *
- * - The server can send only one message and a window of data that was not read
+ * - The server can be ahead of the reader by at most one message and one window
  *   (`HTTP2_CLIENT_LIMITS.streamWindowBytes`).
- * - All messages before an error are delivered, then the error once. After `cancel`, nothing else
- *   is delivered.
+ * - If the server or the connection ends the call, the reader gets all earlier messages, and then
+ *   the error once. After `cancel`, it gets no further messages.
  */
-import { Deframer, messagePrefix } from "../grpc/framing.ts";
-import { GrpcError, GrpcStatus } from "../grpc/status.ts";
+import { Deframer, messagePrefix, PayloadFormat } from "../grpc/framing.ts";
 import type { EarlyEnd } from "../http2/client-listener.ts";
 import type { FieldBlock } from "../http2/fields.ts";
 import { HTTP2_CLIENT_LIMITS } from "../http2/limits.ts";
-import type { Http2Stream } from "../http2/stream.ts";
-import { errorIn, errorWithoutTrailers, errorOf } from "./answer-status.ts";
-import type { Connection, StreamUser } from "./connection.ts";
+import type { ClientStream, Connection, StreamListener } from "./connection.ts";
 import type { QueuedCall } from "./queued-call.ts";
 import { monotonicNow, startTimer, stopTimer } from "./real-time.ts";
 import { decompress, keepMessage } from "./received-message.ts";
-import type { Metadata, RequestHeads } from "./request-heads.ts";
-import { deadlineExceeded } from "./unary-call.ts";
+import type { Metadata, RequestHeaders } from "./request-headers.ts";
+import {
+  canceledOnClientError,
+  deadlineExceededError,
+  earlyEndError,
+  maybeTrailersError,
+  missingTrailersError,
+} from "./response-status.ts";
 
+/** The client accepts every size that a message's prefix can hold. */
 const MESSAGE_BYTES_MAX = 0xffff_ffff;
 
 export interface StreamRequest {
+  /** The path of the method, such as `/etcdserverpb.Watch/Watch`. */
   readonly path: string;
   readonly metadata: Metadata;
-  /** In monotonic milliseconds; Infinity for none. */
+  /** In monotonic milliseconds, or Infinity for no deadline. */
   readonly deadline: number;
 }
 
-interface Received {
+type ReadResult = IteratorResult<Buffer, undefined>;
+
+/** A response that the call's user has not read yet. */
+interface UnreadMessage {
+  /** A promise if the message has to be decompressed. */
   readonly message: Buffer | Promise<Buffer>;
-  /** Its size on the connection. */
+  /** The size in which the message was received. */
   readonly bytes: number;
 }
 
-interface Reader {
-  readonly resolve: (
-    result: IteratorResult<Buffer, undefined> | Promise<IteratorResult<Buffer, undefined>>,
-  ) => void;
+/** A call of `next` that waits for a response. */
+interface PendingRead {
+  readonly resolve: (result: ReadResult | Promise<ReadResult>) => void;
   readonly reject: (error: Error) => void;
 }
 
 export class StreamCall
-  implements StreamUser, QueuedCall, AsyncIterableIterator<Buffer, undefined>
+  implements StreamListener, QueuedCall, AsyncIterableIterator<Buffer, undefined>
 {
   readonly #request: StreamRequest;
-  readonly #timer: NodeJS.Timeout | undefined;
+  readonly #deadlineTimer: NodeJS.Timeout | undefined;
+  /** Both are undefined until the channel starts the call. */
   #connection: Connection | undefined;
-  #stream: Http2Stream<StreamUser> | undefined;
-  /** Messages that were written before the stream was opened. */
-  #unsent: Uint8Array[] = [];
-  #unsentBytes = 0;
-  #isEnded = false;
-  /** Whether the queue for sending is full, and who waits for it. */
-  #isFull = false;
-  #waitsForRoom: (() => void)[] = [];
+  #stream: ClientStream | undefined;
 
+  /** The messages that were written before the stream was opened. */
+  #earlyMessages: Uint8Array[] = [];
+  #earlyMessageBytes = 0;
+  /** Whether the user has called `end`. */
+  #hasRequestEnded = false;
+  #isSendQueueFull = false;
+  /** The callers of `whenWritable`. */
+  #writableWaiters: (() => void)[] = [];
+
+  /** These three fields come from the response's headers. */
   #httpStatus = "";
   #contentType: string | undefined;
   #encoding: string | undefined;
   readonly #deframer = new Deframer(MESSAGE_BYTES_MAX, (message, format) =>
     this.#onMessage(message, format),
   );
-  #received: Received[] = [];
+  /** At most one of `#unreadMessages` and `#pendingReads` has elements. */
+  #unreadMessages: UnreadMessage[] = [];
   #unreadBytes = 0;
-  #readers: Reader[] = [];
-  #isOver = false;
-  /** Is thrown to the next reader after the last message. */
-  #error: Error | undefined;
+  readonly #pendingReads: PendingRead[] = [];
+
+  #hasEnded = false;
+  /** The error of the call, until a read after the last message has thrown it. */
+  #unreportedError: Error | undefined;
 
   constructor(request: StreamRequest) {
     this.#request = request;
     const { deadline } = request;
-    if (deadline !== Number.POSITIVE_INFINITY) {
-      const left = deadline - monotonicNow();
-      if (left <= 0) this.#finish(deadlineExceeded());
-      else this.#timer = startTimer(left, () => this.abort(deadlineExceeded()));
+    if (deadline === Number.POSITIVE_INFINITY) return;
+
+    const remainingMs = deadline - monotonicNow();
+    if (remainingMs <= 0) {
+      this.#finish(deadlineExceededError());
+    } else {
+      this.#deadlineTimer = startTimer(remainingMs, () => this.abort(deadlineExceededError()));
     }
   }
 
-  get isOver(): boolean {
-    return this.#isOver;
+  /** Whether the call has ended. Some responses may still be unread. */
+  get hasEnded(): boolean {
+    return this.#hasEnded;
   }
 
   // ---- Sending.
 
-  start(connection: Connection, heads: RequestHeads): void {
+  /** Opens the stream, and sends what the user has written so far. */
+  start(connection: Connection, headers: RequestHeaders): void {
     const { path, metadata, deadline } = this.#request;
     const timeoutMs = deadline === Number.POSITIVE_INFINITY ? deadline : deadline - monotonicNow();
     this.#connection = connection;
-    this.#stream = connection.open(this, heads.for(path, metadata, timeoutMs));
-    const unsent = this.#unsent;
-    this.#unsent = [];
-    this.#isFull = false;
-    for (const message of unsent) this.write(message);
-    if (!this.#isFull) this.onDrain();
-    if (this.#isEnded) connection.end(this.#stream);
+    this.#stream = connection.open(this, headers.fieldsFor(path, metadata, timeoutMs));
+
+    const earlyMessages = this.#earlyMessages;
+    this.#earlyMessages = [];
+    this.#isSendQueueFull = false;
+    for (const message of earlyMessages) this.write(message);
+    if (!this.#isSendQueueFull) this.onDrain();
+    if (this.#hasRequestEnded) connection.end(this.#stream);
   }
 
   /**
-   * Sends a message, which must not change. False if the queue is full: wait for `whenWritable`
-   * before the next one.
+   * Sends a message, which must not change afterwards. Returns false if the call has ended, or if
+   * its queue is full. The caller should then await `whenWritable` before the next message.
    */
   write(message: Uint8Array): boolean {
-    if (this.#isOver) return false;
+    if (this.#hasEnded) return false;
+
+    let hasSpace: boolean;
     if (this.#stream === undefined) {
-      this.#unsent.push(message);
-      this.#unsentBytes += message.length;
-      this.#isFull = this.#unsentBytes >= HTTP2_CLIENT_LIMITS.streamQueueMarkBytes;
-      return !this.#isFull;
+      this.#earlyMessages.push(message);
+      this.#earlyMessageBytes += message.length;
+      hasSpace = this.#earlyMessageBytes < HTTP2_CLIENT_LIMITS.streamQueueMarkBytes;
+    } else {
+      hasSpace = this.#connection!.send(this.#stream, messagePrefix(message.length), message);
     }
-    this.#isFull = !this.#connection!.send(this.#stream, messagePrefix(message.length), message);
-    return !this.#isFull;
+    this.#isSendQueueFull = !hasSpace;
+    return hasSpace;
   }
 
-  /** Resolves when messages can be written again, or the call has ended. */
+  /** Resolves when messages can be written again, or when the call has ended. */
   async whenWritable(): Promise<void> {
-    if (this.#isFull && !this.#isOver) {
-      await new Promise<void>((resolve) => void this.#waitsForRoom.push(resolve));
+    if (this.#isSendQueueFull && !this.#hasEnded) {
+      await new Promise<void>((resolve) => void this.#writableWaiters.push(resolve));
     }
   }
 
-  /** Ends the request; answers still arrive. */
+  /** Tells the server that no more messages follow. Responses still arrive. */
   end(): void {
-    if (this.#isEnded) return;
-    this.#isEnded = true;
+    if (this.#hasRequestEnded) return;
+    this.#hasRequestEnded = true;
     if (this.#stream !== undefined) this.#connection!.end(this.#stream);
   }
 
   onDrain(): void {
-    this.#isFull = false;
-    const waiting = this.#waitsForRoom;
-    this.#waitsForRoom = [];
-    for (const resume of waiting) resume();
+    this.#isSendQueueFull = false;
+    const waiters = this.#writableWaiters;
+    this.#writableWaiters = [];
+    for (const resolve of waiters) resolve();
   }
 
-  // ---- Receiving.
+  // ---- Events of the stream.
 
-  onAnswer(fields: FieldBlock, ended: boolean): void {
+  onResponseHeaders(fields: FieldBlock, ended: boolean): void {
+    // The first field of a response is always `:status`.
     this.#httpStatus = fields.values[0]!;
     this.#contentType = fields.get("content-type");
-    if (ended) return this.#finish(errorIn(fields, this.#httpStatus, this.#contentType));
-    this.#encoding = fields.get("grpc-encoding");
+    if (ended) {
+      this.onTrailers(fields);
+    } else {
+      this.#encoding = fields.get("grpc-encoding");
+    }
   }
 
   onData(bytes: Uint8Array, start: number, end: number, ended: boolean): void {
+    // With any other status, the content is an error page, which is ignored.
     if (this.#httpStatus === "200") this.#deframer.push(bytes, start, end);
-    this.#refill();
-    if (ended) this.#finish(errorWithoutTrailers(this.#httpStatus, this.#contentType));
-  }
-
-  /**
-   * Opens the window wide enough for the whole next message, which saves a round trip for each
-   * window.
-   */
-  #refill(): void {
-    this.#connection!.refill(
-      this.#stream!,
-      this.#unreadBytes > 0 ? this.#unreadBytes : -this.#deframer.missingBytes,
-    );
-  }
-
-  #onMessage(message: Uint8Array, format: number): void {
-    if (this.#isOver) return;
-    const kept = format === 1 ? decompress(message.slice(), this.#encoding) : keepMessage(message);
-    const reader = this.#readers.shift();
-    if (reader !== undefined) return reader.resolve(resultOf(kept));
-    if (kept instanceof Promise) kept.catch(() => undefined); // its reader gets the error
-    this.#received.push({ message: kept, bytes: message.length });
-    this.#unreadBytes += message.length;
+    this.#refillWindow();
+    if (ended) this.#finish(missingTrailersError(this.#httpStatus, this.#contentType));
   }
 
   onTrailers(fields: FieldBlock): void {
-    this.#finish(errorIn(fields, this.#httpStatus, this.#contentType));
+    this.#finish(maybeTrailersError(fields, this.#httpStatus, this.#contentType));
   }
 
   onEarlyEnd(end: EarlyEnd, cause: Error | undefined): void {
-    this.#finish(errorOf(end, cause));
+    this.#finish(earlyEndError(end, cause));
   }
 
-  #finish(error: Error | undefined): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
-    stopTimer(this.#timer);
-    this.#error = error;
-    this.onDrain();
-    for (const reader of this.#readers.splice(0)) this.#readEnd(reader);
+  /**
+   * Lets the server send more. If the reader has taken everything, the window opens wide enough for
+   * the whole current message, which saves a round trip for each window of a large message.
+   */
+  #refillWindow(): void {
+    const unreadBytes = this.#unreadBytes > 0 ? this.#unreadBytes : -this.#deframer.missingBytes;
+    this.#connection!.refillWindow(this.#stream!, unreadBytes);
   }
 
-  #readEnd(reader: Reader): void {
-    const error = this.#error;
-    this.#error = undefined;
-    if (error === undefined) reader.resolve({ done: true, value: undefined });
-    else reader.reject(error);
+  #onMessage(received: Uint8Array, format: number): void {
+    if (this.#hasEnded) return;
+    const message =
+      format === PayloadFormat.compressed
+        ? decompress(received.slice(), this.#encoding)
+        : keepMessage(received);
+
+    const read = this.#pendingReads.shift();
+    if (read !== undefined) {
+      read.resolve(readResultOf(message));
+      return;
+    }
+
+    // The later reader gets the error of a decompression. Until then, it must not count as
+    // unhandled.
+    if (message instanceof Promise) message.catch(() => undefined);
+    this.#unreadMessages.push({ message, bytes: received.length });
+    this.#unreadBytes += received.length;
   }
+
+  // ---- Reading.
 
   [Symbol.asyncIterator](): this {
     return this;
   }
 
-  /** The next answer. @throws GrpcError when the call has failed */
-  next(): Promise<IteratorResult<Buffer, undefined>> {
-    const received = this.#received.shift();
-    if (received !== undefined) {
-      this.#unreadBytes -= received.bytes;
-      if (this.#stream !== undefined) this.#refill();
-      return Promise.resolve(resultOf(received.message));
+  /**
+   * Reads the next response.
+   *
+   * @throws GrpcError once, if the call has failed and no response is left
+   */
+  next(): Promise<ReadResult> {
+    const unread = this.#unreadMessages.shift();
+    if (unread !== undefined) {
+      this.#unreadBytes -= unread.bytes;
+      if (this.#stream !== undefined) this.#refillWindow();
+      return Promise.resolve(readResultOf(unread.message));
     }
+
     return new Promise((resolve, reject) => {
-      const reader = { resolve, reject };
-      if (this.#isOver) this.#readEnd(reader);
-      else this.#readers.push(reader);
+      const read = { resolve, reject };
+      if (this.#hasEnded) {
+        this.#reportEnd(read);
+      } else {
+        this.#pendingReads.push(read);
+      }
     });
   }
 
-  /** Called when a loop over the answers is left. */
-  return(): Promise<IteratorResult<Buffer, undefined>> {
+  /** Cancels the call. A `for await` loop over the responses calls it when it is left early. */
+  return(): Promise<ReadResult> {
     this.cancel();
-    this.#error = undefined;
+    this.#unreportedError = undefined;
     return Promise.resolve({ done: true, value: undefined });
   }
 
+  // ---- The end of the call.
+
   /** Ends the call on both sides. A pending read is rejected with the status CANCELLED. */
   cancel(): void {
-    this.abort(new GrpcError(GrpcStatus.cancelled, "Cancelled on client"));
+    this.abort(canceledOnClientError());
   }
 
+  /** Drops the unread responses, and ends the call on both sides with an error. */
   abort(error: Error): void {
-    this.#received = [];
-    if (this.#isOver) return;
+    this.#unreadMessages = [];
+    if (this.#hasEnded) return;
     const stream = this.#stream;
     this.#finish(error);
     if (stream !== undefined) this.#connection!.cancel(stream);
   }
+
+  /** Ends the call, successfully if `error` is undefined, and wakes its writers and readers. */
+  #finish(error: Error | undefined): void {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
+    stopTimer(this.#deadlineTimer);
+    this.#unreportedError = error;
+    this.onDrain();
+    for (const read of this.#pendingReads.splice(0)) this.#reportEnd(read);
+  }
+
+  /** Settles a read after the last response. Only the first such read gets the call's error. */
+  #reportEnd(read: PendingRead): void {
+    const error = this.#unreportedError;
+    this.#unreportedError = undefined;
+    if (error === undefined) {
+      read.resolve({ done: true, value: undefined });
+    } else {
+      read.reject(error);
+    }
+  }
 }
 
-function resultOf(
-  message: Buffer | Promise<Buffer>,
-): IteratorResult<Buffer, undefined> | Promise<IteratorResult<Buffer>> {
+function readResultOf(message: Buffer | Promise<Buffer>): ReadResult | Promise<ReadResult> {
   if (message instanceof Promise) return message.then((value) => ({ done: false, value }));
   return { done: false, value: message };
 }

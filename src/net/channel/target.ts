@@ -1,33 +1,44 @@
-/** Where a channel connects to: `host`, `host:port`, `[IPv6]:port` or `unix:path`. */
+/** Parses the address of a channel's server: `host`, `host:port`, `[IPv6]:port` or `unix:path`. */
 
 export type Target =
   | { readonly kind: "tcp"; readonly host: string; readonly port: number }
   | { readonly kind: "unix"; readonly path: string };
 
-/** gRPC's port for targets without one. */
+/** gRPC's default for a target without a port. */
 const DEFAULT_PORT = 443;
 
-/** Parses a target. gRPC's prefix `dns:` is accepted. */
+const UNIX_PREFIX = "unix:";
+
+/** Parses a target. gRPC's prefix `dns:` is accepted and ignored. */
 export function parseTarget(text: string): Target {
-  if (text.startsWith("unix:")) {
-    return { kind: "unix", path: text.slice(5).replace(/^\/\/(?=\/)/, "") };
+  if (text.startsWith(UNIX_PREFIX)) {
+    // `unix:///path` means the same as `unix:/path`.
+    return { kind: "unix", path: text.slice(UNIX_PREFIX.length).replace(/^\/\/(?=\/)/, "") };
   }
-  const address = text.replace(/^dns:(\/\/[^/]*\/)?/, "");
-  const [, bracketed, plain, port] = /^(?:\[(.*)\]|([^:]*))(?::(\d+))?$/.exec(address) ?? [];
-  // Anything else is a name that cannot be resolved, or an IPv6 address without brackets.
+
+  // An address that does not match is used as the host. It is an IPv6 address without brackets, or
+  // a name that cannot be resolved.
+  const address = withoutDnsPrefix(text);
+  const [, bracketedHost, plainHost, port] =
+    /^(?:\[(.*)\]|([^:]*))(?::(\d+))?$/.exec(address) ?? [];
   return {
     kind: "tcp",
-    host: bracketed ?? plain ?? address,
+    host: bracketedHost ?? plainHost ?? address,
     port: port === undefined ? DEFAULT_PORT : Number(port),
   };
 }
 
-/** Whether a target names nothing to connect to, as `http://` or an empty variable does. */
+/** Whether a target names nothing to connect to, as with `http://` or an empty variable. */
 export function isEmptyTarget(target: Target): boolean {
   return (target.kind === "tcp" ? target.host : target.path) === "";
 }
 
-/** The name that the server's certificate must be for, and that is sent as `:authority`. */
+/** Returns the `:authority` for a target. The server's certificate must be for this name. */
 export function authorityOf(text: string): string {
-  return text.startsWith("unix:") ? "localhost" : text.replace(/^dns:(\/\/[^/]*\/)?/, "");
+  return text.startsWith(UNIX_PREFIX) ? "localhost" : withoutDnsPrefix(text);
+}
+
+/** Removes `dns:` or `dns://resolver/`. */
+function withoutDnsPrefix(text: string): string {
+  return text.replace(/^dns:(\/\/[^/]*\/)?/, "");
 }

@@ -1,240 +1,293 @@
-/** A call with one request and one answer. It ends once, at the latest when its deadline has passed. */
+/**
+ * A client's call with one request and one response. It ends once, at the latest when its deadline
+ * has passed.
+ *
+ * If the server refuses the call's stream, it has not processed the request, so the call sends the
+ * request again. The call never does so after any other failure.
+ *
+ * The response is normally assembled in memory, and decoded when the trailers report success. A
+ * caller can instead take a very large response as a stream of chunks (see `Oversize`).
+ */
 import { mebibytes } from "../../base/units.ts";
-import { Deframer, writePrefix, PREFIX_BYTES } from "../grpc/framing.ts";
+import { Deframer, PayloadFormat, PREFIX_BYTES, writePrefix } from "../grpc/framing.ts";
 import { GrpcError, GrpcStatus } from "../grpc/status.ts";
 import type { EarlyEnd } from "../http2/client-listener.ts";
 import type { FieldBlock } from "../http2/fields.ts";
-import type { Http2Stream } from "../http2/stream.ts";
-import {
-  errorIn,
-  errorWithoutTrailers,
-  errorOf,
-  noMessage,
-  tooManyResponses,
-} from "./answer-status.ts";
-import type { Connection, StreamUser } from "./connection.ts";
-import { OversizedAnswer } from "./oversized-answer.ts";
+import type { ClientStream, Connection, StreamListener } from "./connection.ts";
+import { OversizedResponse } from "./oversized-response.ts";
 import type { QueuedCall } from "./queued-call.ts";
 import { monotonicNow, startTimer, stopTimer } from "./real-time.ts";
 import { decompress, keepMessage } from "./received-message.ts";
-import type { Metadata, RequestHeads } from "./request-heads.ts";
+import type { Metadata, RequestHeaders } from "./request-headers.ts";
+import {
+  deadlineExceededError,
+  earlyEndError,
+  maybeTrailersError,
+  missingTrailersError,
+  noMessageError,
+  tooManyResponsesError,
+} from "./response-status.ts";
 
-/** How often a request is sent again that the server has not processed. */
+/** How often a request is sent again after the server has refused its stream. */
 const RESENDS_MAX = 3;
 
+/** The client accepts every size that a message's prefix can hold. */
 const MESSAGE_BYTES_MAX = 0xffff_ffff;
+
 /**
- * An answer up to this size is assembled without growing its buffer. A larger one gets its whole
- * buffer once this much has arrived.
+ * A response up to this size is assembled without growing its buffer. A larger response gets its
+ * whole buffer once this much has arrived.
  */
 const FIRST_BUFFER_BYTES = mebibytes(4);
 
-/** Shared by all calls, which is safe because it is copied into the output. */
-const prefix = new Uint8Array(PREFIX_BYTES);
+/** A scratch buffer for all calls. That is safe, because the connection copies a prefix at once. */
+const scratchPrefix = new Uint8Array(PREFIX_BYTES);
 
-/** How a caller takes an answer that may not fit into its memory. */
-export interface Oversize<Answer> {
-  /** Whether an answer of this size can be held. It is asked only above 4 MiB. */
+/** How a caller takes a response that may not fit into its memory. */
+export interface Oversize<Response> {
+  /** Whether a response of this size can be held. It is asked only above 4 MiB, without gzip. */
   readonly fits: (bytes: number) => boolean;
   /**
-   * Called as soon as an answer that does not fit begins, and may throw to refuse it. If the call
-   * fails later, the chunks throw its error.
+   * Called as soon as a response that does not fit begins. Its result becomes the call's response,
+   * and it may throw to reject the response. If the call fails later, the chunks throw its error.
    */
-  readonly take: (chunks: AsyncIterable<Uint8Array>, bytes: number) => Answer;
+  readonly take: (chunks: AsyncIterable<Uint8Array>, bytes: number) => Response;
 }
 
-export interface UnaryRequest<Answer> {
+export interface UnaryRequest<Response> {
+  /** The path of the method, such as `/etcdserverpb.KV/Put`. */
   readonly path: string;
   readonly metadata: Metadata;
-  /** Encoded; must not change. */
+  /** The encoded request. It must not change. */
   readonly message: Uint8Array;
-  /** Decodes the answer. */
-  readonly decode: (bytes: Buffer) => Answer;
-  /** Without it, an answer of any size is held. */
-  readonly oversize?: Oversize<Answer> | undefined;
-  /** In monotonic milliseconds; Infinity for none. */
+  /** Decodes the response. */
+  readonly decode: (bytes: Buffer) => Response;
+  /** Without it, a response of any size is held in memory. */
+  readonly oversize?: Oversize<Response> | undefined;
+  /** In monotonic milliseconds, or Infinity for no deadline. */
   readonly deadline: number;
 }
 
-export class UnaryCall<Answer> implements StreamUser, QueuedCall {
-  readonly answer: Promise<Answer>;
-  readonly #request: UnaryRequest<Answer>;
-  /** Sends the call again. */
-  readonly #resend: (call: QueuedCall) => void;
-  #resends = 0;
-  #resolve!: (answer: Answer) => void;
+export class UnaryCall<Response> implements StreamListener, QueuedCall {
+  /** Resolves with the decoded response, or rejects with the call's error. */
+  readonly response: Promise<Response>;
+  #resolve!: (response: Response) => void;
   #reject!: (error: Error) => void;
-  #isSettled = false;
+  #hasEnded = false;
+
+  readonly #request: UnaryRequest<Response>;
+  readonly #deadlineTimer: NodeJS.Timeout | undefined;
+  /** Hands the call back to its channel, which starts it again. */
+  readonly #resend: (call: QueuedCall) => void;
+  #resendCount = 0;
   #wasSent = false;
-  readonly #timer: NodeJS.Timeout | undefined;
   #connection: Connection | undefined;
-  #stream: Http2Stream<StreamUser> | undefined;
+  /** Undefined while the call is queued, and after its stream has ended early. */
+  #stream: ClientStream | undefined;
+
+  /** These three fields come from the response's headers. */
   #httpStatus = "";
   #contentType: string | undefined;
   #encoding: string | undefined;
   #deframer: Deframer | undefined;
+  /** The complete message of the response. It waits here for the trailers. */
   #message: Uint8Array | undefined;
-  #isCompressed = false;
-  /** Once it is set, it gets the data in place of the deframer, and `answer` is resolved. */
-  #oversized: OversizedAnswer | undefined;
+  #isMessageCompressed = false;
+  /** Once it is set, `response` is resolved, and this object gets the data and the call's end. */
+  #oversized: OversizedResponse | undefined;
 
-  constructor(request: UnaryRequest<Answer>, resend: (call: QueuedCall) => void) {
+  constructor(request: UnaryRequest<Response>, resend: (call: QueuedCall) => void) {
     this.#request = request;
     this.#resend = resend;
-    this.answer = new Promise((resolve, reject) => {
+    this.response = new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
     });
+
     const { deadline } = request;
-    if (deadline !== Number.POSITIVE_INFINITY) {
-      const left = deadline - monotonicNow();
-      if (left <= 0) this.#settle(deadlineExceeded());
-      else this.#timer = startTimer(left, () => this.abort(deadlineExceeded()));
+    if (deadline === Number.POSITIVE_INFINITY) return;
+    const remainingMs = deadline - monotonicNow();
+    if (remainingMs <= 0) {
+      this.#fail(deadlineExceededError());
+    } else {
+      this.#deadlineTimer = startTimer(remainingMs, () => this.abort(deadlineExceededError()));
     }
   }
 
-  get isOver(): boolean {
-    return this.#isSettled;
+  get hasEnded(): boolean {
+    return this.#hasEnded;
   }
 
   /**
-   * False if the server cannot have processed the request: it is still queued, or its stream was
-   * refused.
+   * Whether the server may have processed the request. It is false if the call has never left the
+   * channel's queue, or if the server has refused its stream.
    */
   get wasSent(): boolean {
     return this.#wasSent;
   }
 
-  start(connection: Connection, heads: RequestHeads): void {
+  start(connection: Connection, headers: RequestHeaders): void {
     const { path, metadata, deadline, message } = this.#request;
     const timeoutMs = deadline === Number.POSITIVE_INFINITY ? deadline : deadline - monotonicNow();
     this.#connection = connection;
     this.#wasSent = true;
-    writePrefix(prefix, message.length, false);
-    this.#stream = connection.request(this, heads.for(path, metadata, timeoutMs), prefix, message);
+    writePrefix(scratchPrefix, message.length, false);
+    const fields = headers.fieldsFor(path, metadata, timeoutMs);
+    this.#stream = connection.request(this, fields, scratchPrefix, message);
   }
 
-  /** Ends the call with an error; the server may process the request anyway. */
+  /** Ends the call with an error. The server may process the request anyway. */
   abort(error: Error): void {
-    if (this.#isSettled) return;
-    this.#settle(error);
+    if (this.#hasEnded) return;
+    this.#fail(error);
     if (this.#stream !== undefined) this.#connection!.cancel(this.#stream);
   }
 
-  onAnswer(fields: FieldBlock, ended: boolean): void {
+  // ---- Events of the stream.
+
+  onResponseHeaders(fields: FieldBlock, ended: boolean): void {
+    // The first field of a response is always `:status`.
     this.#httpStatus = fields.values[0]!;
     this.#contentType = fields.get("content-type");
-    if (ended) return this.#finish(fields);
-    this.#encoding = fields.get("grpc-encoding");
+    if (ended) {
+      this.onTrailers(fields);
+    } else {
+      this.#encoding = fields.get("grpc-encoding");
+    }
   }
 
   onData(bytes: Uint8Array, start: number, end: number, ended: boolean): void {
-    if (this.#oversized !== undefined) this.#oversized.push(bytes.subarray(start, end));
-    else if (this.#httpStatus === "200") this.#gather(bytes, start, end);
-    // The window opens wide enough for the whole message, unless its reader sets the pace.
-    this.#refill(this.#oversized?.chunks.readableLength ?? -(this.#deframer?.missingBytes ?? 0));
-    if (ended) this.#settle(errorWithoutTrailers(this.#httpStatus, this.#contentType));
+    // With a status other than 200, the content is an error page, which is ignored.
+    if (this.#oversized !== undefined) {
+      this.#oversized.push(bytes.subarray(start, end));
+    } else if (this.#httpStatus === "200") {
+      this.#assemble(bytes, start, end);
+    }
+
+    // The reader of an oversized response sets the pace. Otherwise the window opens wide enough for
+    // the whole message.
+    if (this.#oversized !== undefined) {
+      this.#refillWindow(this.#oversized.chunks.readableLength);
+    } else {
+      this.#refillWindow(-(this.#deframer?.missingBytes ?? 0));
+    }
+
+    if (ended) this.#fail(missingTrailersError(this.#httpStatus, this.#contentType));
   }
 
-  #refill(unreadBytes: number): void {
-    if (this.#stream !== undefined) this.#connection!.refill(this.#stream, unreadBytes);
+  onTrailers(trailers: FieldBlock): void {
+    const error = maybeTrailersError(trailers, this.#httpStatus, this.#contentType);
+    if (error !== undefined) {
+      this.#fail(error);
+    } else if (this.#oversized !== undefined) {
+      this.#markEnded();
+      this.#oversized.end();
+    } else if (this.#message === undefined) {
+      this.#fail(noMessageError());
+    } else if (this.#isMessageCompressed) {
+      decompress(this.#message, this.#encoding).then(
+        (bytes) => this.#decodeAndResolve(bytes),
+        (failure: unknown) => this.#fail(failure as Error),
+      );
+    } else {
+      this.#decodeAndResolve(keepMessage(this.#message));
+    }
   }
 
-  #gather(bytes: Uint8Array, start: number, end: number): void {
+  onEarlyEnd(end: EarlyEnd, cause: Error | undefined): void {
+    if (this.#hasEnded) return;
+    this.#stream = undefined;
+    const wasRefused = end.kind === "refused";
+    this.#wasSent = !wasRefused;
+
+    if (wasRefused && this.#resendCount < RESENDS_MAX) {
+      this.#resendCount++;
+      this.#resend(this);
+    } else {
+      this.#fail(earlyEndError(end, cause));
+    }
+  }
+
+  onDrain(): void {
+    // A unary call has no further message to send.
+  }
+
+  // ---- The response.
+
+  #refillWindow(unreadBytes: number): void {
+    if (this.#stream !== undefined) this.#connection!.refillWindow(this.#stream, unreadBytes);
+  }
+
+  /** Adds the content of a DATA frame to the response's message. */
+  #assemble(bytes: Uint8Array, start: number, end: number): void {
     this.#deframer ??= new Deframer(
       MESSAGE_BYTES_MAX,
       (message, format) => this.#onMessage(message, format),
       FIRST_BUFFER_BYTES,
     );
     const deframer = this.#deframer;
-    const hadPrefix = deframer.hasPrefix;
+    const wasSizeKnown = deframer.hasPrefix;
     deframer.push(bytes, start, end);
-    if (!hadPrefix && deframer.hasPrefix) this.#handOverIfOversized(deframer);
-    if (deframer.gatheredBytes >= FIRST_BUFFER_BYTES) deframer.reserve();
+    if (!wasSizeKnown && deframer.hasPrefix) this.#handOverIfOversized(deframer);
+    if (deframer.gatheredBytes >= FIRST_BUFFER_BYTES) deframer.allocateWholeMessage();
   }
 
+  /** If the caller cannot hold the message that has just begun, passes it on as chunks. */
   #handOverIfOversized(deframer: Deframer): void {
     const { oversize } = this.#request;
     const size = deframer.gatheredBytes + deframer.missingBytes;
-    if (oversize === undefined || size <= FIRST_BUFFER_BYTES || this.#message !== undefined) return;
-    if (deframer.isCompressed || oversize.fits(size)) return;
-    const oversized = new OversizedAnswer(size, {
-      refill: (unreadBytes) => this.#refill(unreadBytes),
+    if (oversize === undefined || size <= FIRST_BUFFER_BYTES) return;
+    const isSecondMessage = this.#message !== undefined;
+    if (isSecondMessage || deframer.isCompressed || oversize.fits(size)) return;
+
+    const oversized = new OversizedResponse(size, {
+      refillWindow: (unreadBytes) => this.#refillWindow(unreadBytes),
       abort: (error) => this.abort(error),
     });
     try {
       this.#resolve(oversize.take(oversized.chunks, size));
     } catch (error) {
-      return this.abort(error as Error);
+      this.abort(error as Error);
+      return;
     }
     this.#oversized = oversized;
-    oversized.push(deframer.gathered);
+    oversized.push(deframer.gatheredPart);
   }
 
   #onMessage(message: Uint8Array, format: number): void {
-    if (this.#message !== undefined) this.abort(tooManyResponses());
+    if (this.#message !== undefined) this.abort(tooManyResponsesError());
     this.#message = message;
-    this.#isCompressed = format === 1;
+    this.#isMessageCompressed = format === PayloadFormat.compressed;
   }
 
-  onTrailers(fields: FieldBlock): void {
-    this.#finish(fields);
-  }
-
-  onEarlyEnd(end: EarlyEnd, cause: Error | undefined): void {
-    if (this.#isSettled) return;
-    this.#stream = undefined;
-    this.#wasSent = end.kind !== "refused";
-    if (!this.#wasSent && this.#resends++ < RESENDS_MAX) return this.#resend(this);
-    this.#settle(errorOf(end, cause));
-  }
-
-  onDrain(): void {
-    // The only message was already sent.
-  }
-
-  #finish(trailers: FieldBlock): void {
-    const error = errorIn(trailers, this.#httpStatus, this.#contentType);
-    if (error !== undefined) return this.#settle(error);
-    if (this.#oversized !== undefined) {
-      this.#markSettled();
-      return this.#oversized.end();
-    }
-    const message = this.#message;
-    if (message === undefined) return this.#settle(noMessage());
-    if (!this.#isCompressed) return this.#decode(keepMessage(message));
-    decompress(message, this.#encoding).then(
-      (bytes) => this.#decode(bytes),
-      (failure: unknown) => this.#settle(failure as Error),
-    );
-  }
-
-  #decode(bytes: Buffer): void {
-    if (this.#isSettled) return;
-    let answer: Answer;
+  #decodeAndResolve(bytes: Buffer): void {
+    if (this.#hasEnded) return;
+    let response: Response;
     try {
-      answer = this.#request.decode(bytes);
+      response = this.#request.decode(bytes);
     } catch (error) {
-      const text = `Response message parsing error: ${error instanceof Error ? error.message : String(error)}`;
-      return this.#settle(new GrpcError(GrpcStatus.internal, text, { cause: error }));
+      const reason = error instanceof Error ? error.message : String(error);
+      const text = `Response message parsing error: ${reason}`;
+      this.#fail(new GrpcError(GrpcStatus.internal, text, { cause: error }));
+      return;
     }
-    this.#markSettled();
-    this.#resolve(answer);
+    this.#markEnded();
+    this.#resolve(response);
   }
 
-  #settle(error: Error): void {
-    if (this.#isSettled) return;
-    this.#markSettled();
-    if (this.#oversized === undefined) this.#reject(error);
-    else this.#oversized.fail(error);
+  /** Ends the call with an error, unless it has ended. Unlike `abort`, it leaves the stream alone. */
+  #fail(error: Error): void {
+    if (this.#hasEnded) return;
+    this.#markEnded();
+    if (this.#oversized === undefined) {
+      this.#reject(error);
+    } else {
+      this.#oversized.fail(error);
+    }
   }
 
-  #markSettled(): void {
-    this.#isSettled = true;
-    stopTimer(this.#timer);
+  #markEnded(): void {
+    this.#hasEnded = true;
+    stopTimer(this.#deadlineTimer);
   }
-}
-
-export function deadlineExceeded(cause?: Error): GrpcError {
-  return new GrpcError(GrpcStatus.deadlineExceeded, "context deadline exceeded", { cause });
 }

@@ -4,10 +4,10 @@
  * Invariant: it keeps at most `BUFFERS_MAX` buffers, none larger than `bytesMax`.
  */
 
-/** About the number of connections that write in one turn of the event loop. */
+/** This is about the number of connections that write in one event loop iteration. */
 const BUFFERS_MAX = 32;
 
-/** Buffer sizes are this times a power of two, so that they can be reused for other messages. */
+/** A buffer's size is this times a power of two, so that the buffer also fits other output. */
 const UNIT_BYTES = 4_096;
 
 export class BufferPool {
@@ -18,16 +18,16 @@ export class BufferPool {
     this.#bytesMax = bytesMax;
   }
 
-  /** Returns a buffer of at least this size. */
+  /** Returns a buffer of at least this size. A pooled buffer that is too small is discarded. */
   take(bytesMin: number): Uint8Array {
-    const kept = this.#buffers.pop();
-    if (kept !== undefined && kept.length >= bytesMin) return kept;
+    const pooled = this.#buffers.pop();
+    if (pooled !== undefined && pooled.length >= bytesMin) return pooled;
     let size = UNIT_BYTES;
     while (size < bytesMin) size *= 2;
     return new Uint8Array(size);
   }
 
-  /** Returns a buffer to the pool. `view` must start at its beginning. */
+  /** Returns a buffer to the pool. `view` must start at the beginning of that buffer. */
   give(view: Uint8Array): void {
     const { buffer } = view;
     if (this.#buffers.length >= BUFFERS_MAX || buffer.byteLength > this.#bytesMax) return;

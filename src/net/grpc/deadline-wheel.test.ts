@@ -61,7 +61,7 @@ test("every deadline fires, never early; canceled ones do not", async () => {
   );
 });
 
-test("a deadline fires within two grains of 50 ms", () => {
+test("a deadline fires within two ticks of 50 ms", () => {
   const clock = new ManualClock();
   const wheel = new DeadlineWheel(clock);
   for (let delay = 0; delay < 300; delay += 7) {

@@ -1,6 +1,6 @@
 /**
- * gRPC and HTTP/1.1 on one port, for any handlers. Independent of etcd. The public exports of
- * `walnut/grpc`.
+ * The public exports of `walnut/grpc`: a server for gRPC and HTTP/1.1 on one port. It serves any
+ * handlers, and is independent of etcd.
  */
 export {
   type Call,

@@ -39,7 +39,7 @@ test("messages are extracted correctly at every split", async () => {
           at += cut;
         }
         assert.deepEqual(seen, messages);
-        assert.equal(deframer.midMessage, false);
+        assert.equal(deframer.isMidMessage, false);
       },
     ),
   );
@@ -84,7 +84,7 @@ test("timeouts are parsed in all units; invalid ones are rejected with etcd's te
   ]);
 });
 
-test("unary calls can be answered immediately or later, and see the client's metadata", async (t) => {
+test("unary calls can respond immediately or later, and see the client's metadata", async (t) => {
   const calls: Call[] = [];
   const { unary } = await grpcFixture(t, {
     "/t.T/Echo": echo,
@@ -110,7 +110,7 @@ test("unary calls can be answered immediately or later, and see the client's met
   assert.equal(calls[0]!.path, "/t.T/Later");
 });
 
-test("a handler can answer through its call: immediately, later, or without effect after the deadline", async (t) => {
+test("a handler can respond through its call: immediately, later, or without effect after the deadline", async (t) => {
   const late: UnaryCall[] = [];
   const { unary, failure } = await grpcFixture(t, {
     "/t.T/Call": {
@@ -181,7 +181,7 @@ test("a request above the limit is rejected with both sizes, and the connection 
   assert.equal((await unary("/t.T/Echo", Buffer.alloc(100_000))).length, 100_000);
 });
 
-test("a stream of answers has flow control and arrives completely", async (t) => {
+test("a stream of responses has flow control and arrives completely", async (t) => {
   let made = 0;
   const { client } = await grpcFixture(t, {
     "/t.T/Many": {
@@ -204,7 +204,7 @@ test("a stream of answers has flow control and arrives completely", async (t) =>
   assert.equal(seen, 200);
 });
 
-test("a failing stream of answers ends with its status; a canceled one ends the handler", async (t) => {
+test("a failing stream of responses ends with its status; a canceled one ends the handler", async (t) => {
   const { promise: ended, resolve: returned } = Promise.withResolvers<void>();
   const { client } = await grpcFixture(t, {
     "/t.T/Fails": {

@@ -1,10 +1,11 @@
 /**
- * Logs that a limit holds a client back. Such a client only sees calls that wait or fail, so the
- * log must name the cause.
+ * Logs that a client has reached a limit. Such a client sees only that its calls wait or fail, so
+ * the server's log must name the cause. The warnings are rate-limited, since a client may reach a
+ * limit with every call.
  */
 import type { Log, LogFields } from "../../base/platform/log.ts";
 
-/** A message is logged once in this time for each client, and for at most so many clients. */
+/** In each interval, a message is logged once per client, and for at most `CLIENTS_MAX` clients. */
 const INTERVAL_MS = 60_000;
 const CLIENTS_MAX = 10;
 
@@ -23,28 +24,33 @@ const MESSAGES = {
   closed: "closed a client connection that exceeded a limit",
 } as const;
 
+/** The reason for a warning. */
 export type LimitKind = keyof typeof MESSAGES;
+
+/** The current interval of one message, and the clients for which it has been logged. */
+interface Interval {
+  readonly startedAt: number;
+  readonly clients: Set<string>;
+}
 
 export class LimitLog {
   readonly #log: Log;
-  readonly #logged = new Map<
-    LimitKind,
-    { readonly since: number; readonly clients: Set<string> }
-  >();
+  readonly #intervals = new Map<LimitKind, Interval>();
 
   constructor(log: Log) {
     this.#log = log;
   }
 
-  /** @param now monotonic milliseconds */
+  /** Logs a warning unless the rate limit suppresses it. `now` is in monotonic milliseconds. */
   report(kind: LimitKind, client: string, now: number, fields: LogFields): void {
-    let logged = this.#logged.get(kind);
-    if (logged === undefined || now - logged.since >= INTERVAL_MS) {
-      logged = { since: now, clients: new Set() };
-      this.#logged.set(kind, logged);
+    let interval = this.#intervals.get(kind);
+    if (interval === undefined || now - interval.startedAt >= INTERVAL_MS) {
+      interval = { startedAt: now, clients: new Set() };
+      this.#intervals.set(kind, interval);
     }
-    if (logged.clients.size >= CLIENTS_MAX || logged.clients.has(client)) return;
-    logged.clients.add(client);
+
+    if (interval.clients.size >= CLIENTS_MAX || interval.clients.has(client)) return;
+    interval.clients.add(client);
     this.#log.warn(MESSAGES[kind], { "remote-addr": client, ...fields });
   }
 }

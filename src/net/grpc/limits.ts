@@ -1,91 +1,98 @@
 /**
- * Timeouts in milliseconds and memory limits of a connection. `net/http2/limits.ts` has the limits
- * that need no clock.
+ * The timeouts, in milliseconds, and the memory limits of a client connection.
+ * `net/http2/limits.ts` has the limits that need no clock.
  *
- * Like etcd, no idle connection is closed: a client may keep one open for days, checked by
- * keepalive pings. All timeouts therefore apply to connections with something outstanding: the
- * greeting, the rest of a request, or unread answers.
+ * Like etcd, the server does not close a connection for being idle: a client may keep it open for
+ * days, and keepalive pings check that the client is alive. So each timeout applies only while the
+ * client owes something: its preface, the rest of a request, or the reading of a response.
  */
 import { SLICE_MS_MAX } from "../../base/limits.ts";
 import { kibibytes, mebibytes } from "../../base/units.ts";
 import { HTTP2_LIMITS, type Http2Limits } from "../http2/limits.ts";
 
 export interface GrpcLimits {
+  /** The limits of HTTP/2. `streamsMax` is an option of the server. */
   readonly http2: Omit<Http2Limits, "streamsMax">;
-  /** Interval of the checks of all connections. */
+  /** The interval between sweeps. A sweep checks the timeouts of all connections. */
   readonly sweepMs: number;
-  /** Until the first bytes, on a port that detects the protocol by them. */
+  /** The timeout for a connection's first bytes, from which the port detects the protocol. */
   readonly firstBytesMs: number;
   readonly tlsHandshakeMs: number;
-  /** Until the preface and SETTINGS. */
+  /** The timeout for the client's HTTP/2 preface and SETTINGS. */
   readonly greetingMs: number;
-  /** Until our SETTINGS are acknowledged. */
+  /** The timeout for the client to acknowledge the server's SETTINGS. */
   readonly settingsMs: number;
-  /** Until the first request: closing a connection that was never used does no harm. */
+  /** The timeout for the first request. Closing a connection that was never used does no harm. */
   readonly firstRequestMs: number;
-  /** Until a frame or field block is complete (slow drip attacks). */
+  /** The timeout for completing a frame or a field block. It ends slow drip attacks. */
   readonly frameMs: number;
-  /** Silence on a stream within a message, or before the single message of a call. */
+  /**
+   * How long a client may be silent in the middle of a message, or before the single request of a
+   * call.
+   */
   readonly requestStallMs: number;
-  /** A finished answer of which nothing is read. */
+  /** How long the stream of an ended call is kept while the client reads nothing of it. */
   readonly answerStallMs: number;
   /**
-   * More than `queuedBytesMax` wait for the connection's window without progress, or a write does
-   * not finish.
+   * How long a connection is kept while it makes no progress: more than `queuedBytesMax` wait for
+   * its window and no data is sent, or a write to its socket does not finish.
    */
   readonly connectionStallMs: number;
-  /** From our GOAWAY until the socket is destroyed. */
+  /** The time from the server's GOAWAY until the socket is destroyed. */
   readonly lingerMs: number;
-  /** From the end of a call until the stream of a client that keeps sending is reset. */
+  /** How long a client may keep sending after its call has ended, before the stream is reset. */
   readonly lateClientMs: number;
-  /**
-   * A stream above `unreadBytesMax` of which nothing is read, while other calls wait for its
-   * memory.
-   */
+  /** How long an unread stream above `unreadBytesMax` is kept while calls of its method wait. */
   readonly unreadStallMs: number;
   /**
-   * Queued answers of one connection, apart from unread streams: those whose window has stayed
-   * closed from one sweep to the next. Above it, no further requests are started, except of methods
-   * that have at most a sixteenth of it queued.
+   * The limit for the queued responses of one connection. Above it, a method's requests are not
+   * started unless that method has at most a sixteenth of the limit queued.
+   *
+   * Unread streams do not count. A stream is unread if its window has stayed closed from one sweep
+   * to the next.
    */
   readonly queuedBytesMax: number;
   /**
-   * Answers of one method on the unread streams of a connection, apart from the largest. Above it,
-   * the method's requests wait, and the streams are reset after a while (zero-window attacks).
+   * The limit for one method's responses on the unread streams of a connection. The largest stream
+   * does not count. Above the limit, the method's requests wait, and the streams are reset after a
+   * while. This ends zero-window attacks.
    */
   readonly unreadBytesMax: number;
   /**
-   * Messages of one connection that can be generated again. Above it, they are dropped until the
-   * client reads them.
+   * The limit for the queued messages of one connection that can be generated again. Above it, such
+   * messages are dropped from memory until the client reads them.
    */
   readonly repeatableBytesMax: number;
   /**
-   * Calls of one method with large answers that a connection runs at once. Further ones wait for
-   * their turn.
+   * How many calls of one method with large responses a connection runs at once. Further calls wait
+   * in order.
    */
   readonly runningCallsMax: number;
-  /** Partial large messages of one connection: each is granted as a whole, one after the other. */
+  /**
+   * The limit for the large messages that one connection is receiving. Each message is granted its
+   * memory as a whole, in the order of arrival.
+   */
   readonly gatheredBytesMax: number;
   /**
-   * All other requests of one connection that are incomplete or waiting. Above it, such calls are
-   * rejected.
+   * The limit for all other requests of one connection that are incomplete or wait to be run. A
+   * call that would exceed it is rejected.
    */
   readonly requestBytesMax: number;
   /**
-   * Large metadata of all connections together. Above it, calls are rejected with a code that
-   * clients retry.
+   * The limit for the large metadata of all connections together. A call that would exceed it is
+   * rejected with a code that clients retry.
    */
   readonly fieldBytesMax: number;
   /**
-   * Time for reading input and sending queued answers in one turn of the event loop, over all
-   * connections, before other work such as heartbeats runs.
+   * The time slice that all connections share in one event loop iteration, for reading input and
+   * sending queued responses. After it, other work runs, such as heartbeats.
    */
   readonly turnMs: number;
-  /** Written buffers up to this size are reused, by any connection. */
+  /** The largest output buffer that is kept after its write, for reuse by any connection. */
   readonly spareBytesMax: number;
 }
 
-/** The time that Go's gRPC server gives a new connection. */
+/** The time that grpc-go's server gives a new connection. */
 const CONNECTING_MS = 120_000;
 
 export const GRPC_LIMITS: GrpcLimits = {
@@ -110,6 +117,7 @@ export const GRPC_LIMITS: GrpcLimits = {
   gatheredBytesMax: mebibytes(16),
   requestBytesMax: mebibytes(256),
   fieldBytesMax: mebibytes(32),
-  turnMs: SLICE_MS_MAX / 2, // applying entries and collecting garbage may follow in the same turn
+  // Applying entries and collecting garbage may follow in the same iteration.
+  turnMs: SLICE_MS_MAX / 2,
   spareBytesMax: kibibytes(256),
 };

@@ -86,7 +86,7 @@ async function connect(
 
 const large: Handler = { kind: "unary", handle: () => new Uint8Array(100_000) };
 
-test("unread answers hold back neither other calls of their method nor the connection", async (t) => {
+test("unread responses hold back neither other calls of their method nor the connection", async (t) => {
   const client = await connect(t, large, { queuedBytesMax: 250_000 });
   await client.send(...idsOf(4).map(request), windowUpdate(7, 100_000));
   client.clock.advance(2 * GRPC_LIMITS.sweepMs);
@@ -97,7 +97,7 @@ test("unread answers hold back neither other calls of their method nor the conne
   assert.deepEqual(client.warnings, []);
 });
 
-test("unread answers above their limit are reset for a call that waits, except for the largest", async (t) => {
+test("unread responses above their limit are reset for a call that waits, except for the largest", async (t) => {
   const client = await connect(t, large, { unreadBytesMax: 150_000 });
   await client.send(...idsOf(4).map(request));
   client.clock.advance(GRPC_LIMITS.unreadStallMs + 2_000);
@@ -115,7 +115,7 @@ test("unread answers above their limit are reset for a call that waits, except f
   );
 });
 
-test("an answer that is read slowly is not dropped", async (t) => {
+test("a response that is read slowly is not dropped", async (t) => {
   const client = await connect(t, large, {});
   await client.send(request(1));
   for (let i = 1; i <= 4; i++) {
@@ -126,7 +126,7 @@ test("an answer that is read slowly is not dropped", async (t) => {
   assert.equal(await client.raw.status(1), "0");
 });
 
-test("calls with large answers take turns, however many streams the client opens", async (t) => {
+test("calls with large responses wait in order, however many streams the client opens", async (t) => {
   const calls: UnaryCall[] = [];
   const handler: Handler = {
     kind: "unary",
@@ -145,7 +145,7 @@ test("calls with large answers take turns, however many streams the client opens
   }
 });
 
-test("incomplete requests above their limit are refused, and their memory is released", async (t) => {
+test("incomplete requests above their limit are rejected, and their memory is released", async (t) => {
   const client = await connect(t, echo, { requestBytesMax: 1_000 });
   const begin = (id: number): Uint8Array =>
     joined(headers(id), data(id, joined(messagePrefix(500), new Uint8Array(400)), 0));
@@ -179,7 +179,7 @@ test("a client that reaches the limit of streams is logged once a minute", async
   assert.equal(client.warnings.length, 2);
 });
 
-test("the calls of a client that leaves end over several turns", async (t) => {
+test("the calls of a client that leaves end over several iterations", async (t) => {
   let endedInTurn = 0;
   let endedInTurnMax = 0;
   const { promise: allEnded, resolve } = Promise.withResolvers<void>();

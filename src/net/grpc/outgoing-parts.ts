@@ -1,6 +1,9 @@
 /**
- * Follows a message in parts on its way to the client: for its room, which needs progress, and for
- * the record of the call.
+ * Wraps a message in parts while it is sent, and observes how far the client has read. gRPC calls
+ * and the JSON gateway both use it, for two purposes:
+ *
+ * - The message's reservation must be told of each progress, or the budget revokes it.
+ * - The call must learn how the sending has ended and how much was sent, for its meter.
  */
 import { PROGRESS_BYTES } from "../../base/platform/byte-budget.ts";
 import type { MessageInParts } from "./handler.ts";
@@ -9,31 +12,41 @@ import { GrpcStatus } from "./status.ts";
 const NO_BYTES = new Uint8Array(0);
 const DONE = { done: true, value: undefined } as const;
 
-/** The call that sends a message. */
+/**
+ * Parts are cut to this size. A part may have megabytes, and a slow client would seem to make no
+ * progress while it reads so much.
+ */
+const PART_BYTES_MAX = 2 * PROGRESS_BYTES;
+
+/** The call that sends a message in parts. */
 export interface PartsSender {
-  /** The client does not read, and other calls need the room: end the stream. */
+  /**
+   * Called after `onEnded` if the client does not read, and other calls need the message's memory.
+   * The call must then end its stream.
+   */
   onStalled(): void;
-  /** The next part could not be generated. */
+  /** Called before `onEnded` if the next part could not be generated. */
   onFailed?(error: unknown): void;
-  /** Called once. @param status `OK` if all parts were sent */
+  /** Called once, when the sending has ended. `status` is `OK` if all parts were sent. */
   onEnded(status: number, sentBytes: number): void;
 }
 
-/** Whoever reads it must call `return` at the end, also after the last part. */
+/** An iterator over the parts. Its reader must call `return` at the end, even after the last part. */
 export class OutgoingParts implements MessageInParts, IterableIterator<Uint8Array> {
   readonly size: number;
-  readonly #room: MessageInParts["room"];
+  readonly #reservation: MessageInParts["room"];
   readonly #sender: PartsSender;
-  /** Undefined after the end. */
-  #parts: Iterator<Uint8Array> | undefined;
-  #rest: Uint8Array = NO_BYTES;
+  /** The iterator of the wrapped message. Undefined after the end. */
+  #source: Iterator<Uint8Array> | undefined;
+  /** What is left of the source's current part. */
+  #restOfPart: Uint8Array = NO_BYTES;
   #sentBytes = 0;
 
   constructor(message: MessageInParts, sender: PartsSender) {
     this.size = message.size;
-    this.#room = message.room;
+    this.#reservation = message.room;
     this.#sender = sender;
-    this.#parts = message.parts()[Symbol.iterator]();
+    this.#source = message.parts()[Symbol.iterator]();
     message.room?.watchClient(() => {
       this.#end(GrpcStatus.resourceExhausted);
       sender.onStalled();
@@ -49,30 +62,37 @@ export class OutgoingParts implements MessageInParts, IterableIterator<Uint8Arra
   }
 
   next(): IteratorResult<Uint8Array> {
-    if (this.#rest.length === 0) {
-      const next = this.#nextPart();
+    if (this.#restOfPart.length === 0) {
+      const next = this.#readSource();
       if (next.done === true) return DONE;
-      this.#rest = next.value;
+      this.#restOfPart = next.value;
     }
-    // A part may have megabytes, in which a slow client would seem to make no progress.
-    const isWhole = this.#rest.length <= 2 * PROGRESS_BYTES;
-    const value = isWhole ? this.#rest : this.#rest.subarray(0, 2 * PROGRESS_BYTES);
-    this.#rest = isWhole ? NO_BYTES : this.#rest.subarray(value.length);
+
+    let value = this.#restOfPart;
+    if (value.length <= PART_BYTES_MAX) {
+      this.#restOfPart = NO_BYTES;
+    } else {
+      this.#restOfPart = value.subarray(PART_BYTES_MAX);
+      value = value.subarray(0, PART_BYTES_MAX);
+    }
+
     this.#sentBytes += value.length;
-    this.#room?.onProgress(value.length);
+    this.#reservation?.onProgress(value.length);
     return { done: false, value };
   }
 
+  /** Ends the sending. It counts as canceled unless all bytes have been taken. */
   return(): IteratorResult<Uint8Array> {
     const isComplete = this.#sentBytes === this.size;
-    if (isComplete) this.#parts?.next(); // lets the source use its last buffer again
+    // Asking for one more part lets the source reuse its last buffer.
+    if (isComplete) this.#source?.next();
     this.#end(isComplete ? GrpcStatus.ok : GrpcStatus.cancelled);
     return DONE;
   }
 
-  #nextPart(): IteratorResult<Uint8Array> {
+  #readSource(): IteratorResult<Uint8Array> {
     try {
-      return this.#parts?.next() ?? DONE;
+      return this.#source?.next() ?? DONE;
     } catch (error) {
       this.#sender.onFailed?.(error);
       this.#end(GrpcStatus.internal);
@@ -81,10 +101,10 @@ export class OutgoingParts implements MessageInParts, IterableIterator<Uint8Arra
   }
 
   #end(status: number): void {
-    if (this.#parts === undefined) return;
-    this.#parts = undefined;
-    this.#rest = NO_BYTES;
-    this.#room?.unwatchClient();
+    if (this.#source === undefined) return;
+    this.#source = undefined;
+    this.#restOfPart = NO_BYTES;
+    this.#reservation?.unwatchClient();
     this.#sender.onEnded(status, this.#sentBytes);
   }
 }

@@ -1,26 +1,41 @@
 /**
- * A gRPC server with its own HTTP/2 implementation (`src/net/http2/`): accepts sockets, finds the
- * handler of each call, and transfers messages and statuses.
+ * A gRPC server on Walnut's own HTTP/2 (`src/net/http2/`). It is given sockets, finds the handler
+ * of each call, and carries messages and statuses between the clients and the handlers.
  *
- * An empty call with `node:http2` needs several times the processor time, and its texts, limits and
- * memory use cannot be controlled (docs/decisions/grpc-transport.md). Unknown methods and messages
- * above the limit are rejected with grpc-go's texts, which clients of etcd expect.
+ * It does not use `node:http2`, which needs several times the processor time for an empty call, and
+ * whose texts, limits and memory use cannot be controlled (docs/decisions/grpc-transport.md).
+ * Unknown methods and messages above the size limit are rejected with grpc-go's texts, which
+ * clients of etcd expect.
  *
- * A server has two timers, whatever the number of connections and calls: for deadlines and for the
- * periodic checks.
+ * The server shares its thread with raft, and its memory with all clients. So no client may take
+ * much of either:
+ *
+ * - All connections share one time slice in each event loop iteration. When it is over, they pause
+ *   until a later iteration, and heartbeats can run.
+ * - The memory for a connection's requests and responses is limited (`limits.ts`). A call that
+ *   would exceed a limit waits or is rejected, and a client that stalls is disconnected.
+ *
+ * The server has two timers, however many connections and calls there are: one for all deadlines
+ * (`deadline-wheel.ts`), and one for the sweep, which checks the timeouts of all connections.
+ *
+ * A request passes through `port.ts`, `connection/connection.ts` and `calls/call.ts`, and reaches a
+ * handler of `handler.ts`.
  */
-import { requireFields } from "../../base/input/required-fields.ts";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { remoteText } from "../../base/addresses/addresses.ts";
 import { HeaderMemory } from "../../base/header-memory.ts";
-import { HTTP2_LIMITS } from "../http2/limits.ts";
+import { requireFields } from "../../base/input/required-fields.ts";
 import type { Clock, Timer } from "../../base/platform/clock.ts";
 import { type Log, silentLog } from "../../base/platform/log.ts";
 import { setImmediate } from "../../base/platform/node/real-time.ts";
+import type { WorkMemory } from "../../base/platform/work-memory.ts";
+import { HTTP2_LIMITS } from "../http2/limits.ts";
 import { BufferPool } from "./buffer-pool.ts";
-import { type ConnectionHost, GrpcConnection } from "./connection.ts";
-import type { HttpCallService } from "./connection-settings.ts";
+import { RepeatableMemory } from "./calls/repeatable-messages.ts";
+import type { HttpCallService } from "./connection/connection-settings.ts";
+import { type ConnectionHost, GrpcConnection } from "./connection/connection.ts";
+import { PausedConnections } from "./connection/paused-connections.ts";
 import { DeadlineWheel } from "./deadline-wheel.ts";
 import type {
   CallObserver,
@@ -32,39 +47,35 @@ import type {
 } from "./handler.ts";
 import { LimitLog } from "./limit-log.ts";
 import { GRPC_LIMITS, type GrpcLimits } from "./limits.ts";
-import { PausedConnections } from "./paused-connections.ts";
 import { Router } from "./route.ts";
-import type { WorkMemory } from "../../base/platform/work-memory.ts";
-import { RepeatableMemory } from "./repeatable-messages.ts";
 
 /**
- * The windows under a memory limit, where all that a waiting request has sent counts towards
- * `waitingBytesMax`.
+ * The flow-control windows under a memory limit. They are small, because everything that a waiting
+ * request has sent counts towards `WorkMemory.waitingBytesMax`.
  */
 const LIMITED_WINDOWS = { streamWindowBytes: 32 * 1024, connectionWindowBytes: 4 * 1024 * 1024 };
 
 /** Options of a server. Times are in milliseconds. */
 export interface GrpcServerOptions {
-  /** Largest request in bytes. */
+  /** The size of the largest request that is accepted, in bytes. */
   readonly messageBytesMax: number;
-  /** Maximum number of concurrent calls on a connection. */
+  /** The maximum number of concurrent calls on a connection. */
   readonly streamsMax: number;
   /**
-   * Minimum interval between pings of a client with running calls (etcd: 5 s). Clients that ping
-   * more often are disconnected.
+   * The minimum interval between the pings of a client that has running calls (etcd: 5 s). A client
+   * that pings more often is disconnected.
    */
   readonly pingGapMsMin: number;
-  /**
-   * Idle time before a keepalive ping is sent (etcd: 2 h), and the timeout of its answer (20 s),
-   * after which the connection is closed.
-   */
+  /** The idle time before the server sends a keepalive ping (etcd: 2 h). */
   readonly keepAliveMs: number;
+  /** How long a client may stay silent after that ping before it is disconnected (etcd: 20 s). */
   readonly keepAliveTimeoutMs: number;
   /**
-   * Whether gzip-compressed messages are accepted, and answered with compressed ones. Default:
-   * true, as in etcd.
+   * Whether a call may compress its messages with gzip. Its responses are then compressed, too. The
+   * default is true, as in etcd.
    */
   readonly gzip?: boolean | undefined;
+  /** Replaces the default timeouts and memory limits. */
   readonly limits?: GrpcLimits | undefined;
 }
 
@@ -84,7 +95,7 @@ const REQUIRED_OPTIONS = [
   "keepAliveTimeoutMs",
 ] as const;
 
-/** The handlers of a server, and what it reports to. */
+/** The handlers of a server, and the objects that it reports to. */
 export interface GrpcServerDependencies {
   readonly clock: Clock;
   readonly handlers: HandlerTable;
@@ -93,46 +104,45 @@ export interface GrpcServerDependencies {
   readonly meters?: Meters | undefined;
   /** Limits the memory of large calls over all connections. */
   readonly memory?: WorkMemory | undefined;
-  /** For warnings about clients that reach a limit. */
+  /** Receives warnings about clients that reach a limit. */
   readonly log?: Log | undefined;
-  /** Handles HTTP/2 requests other than gRPC: an `HttpServer`. Without it they are rejected. */
+  /** An `HttpServer` for the HTTP/2 requests that are not gRPC. Without it, they are rejected. */
   readonly plain?: HttpCallService | undefined;
 }
 
 /** Serves gRPC on the connections that are passed to `accept`. */
 export class GrpcServer {
+  /** The total size of the messages of all connections. */
+  readonly traffic: Traffic = { receivedBytes: 0, sentBytes: 0 };
+
   readonly #clock: Clock;
   readonly #wheel: DeadlineWheel;
+  /** The server as its connections see it. */
   readonly #host: ConnectionHost;
   readonly #connections = new Set<GrpcConnection>();
-  /** Total size of messages, over all connections. */
-  readonly traffic: Traffic = { receivedBytes: 0, sentBytes: 0 };
-  /** Connections with output to write at the end of the turn. */
-  #toFlush: GrpcConnection[] = [];
-  #turnEnds = false;
-  /** When the first input of this turn was received. */
-  #turnBegan: number | undefined;
-  /** Connections that are paused until the next turn. */
-  readonly #paused = new PausedConnections();
-  #sweeper: Timer | undefined;
-  #stopping = false;
+  /** Runs the sweep. Undefined while there is no connection. */
+  #sweepTimer: Timer | undefined;
+
+  /** The connections that write their output at the end of this event loop iteration. */
+  #connectionsToFlush: GrpcConnection[] = [];
+  #isFlushScheduled = false;
+
+  /** When the current time slice began. Undefined until a connection asks in this iteration. */
+  #sliceStartedAt: number | undefined;
+  readonly #pausedConnections = new PausedConnections();
+
+  #isStopping = false;
+  /** Wakes `stop` when the last connection has closed. */
   #onAllClosed: (() => void) | undefined;
 
   constructor(options: GrpcServerOptions, dependencies: GrpcServerDependencies) {
     requireFields("GrpcServer: the options (see GRPC_SERVER_DEFAULTS)", options, REQUIRED_OPTIONS);
     requireFields("GrpcServer: the dependencies", dependencies, ["clock", "handlers", "mapError"]);
-    const {
-      clock,
-      handlers,
-      mapError,
-      observer,
-      meters,
-      memory,
-      log = silentLog,
-      plain,
-    } = dependencies;
+    const { clock, handlers, mapError, observer, meters, memory, plain } = dependencies;
+    const { log = silentLog } = dependencies;
     const { streamsMax, messageBytesMax, pingGapMsMin, keepAliveMs, keepAliveTimeoutMs } = options;
     const { gzip = true, limits = GRPC_LIMITS } = options;
+
     observer?.serves?.(handlers);
     this.#clock = clock;
     this.#wheel = new DeadlineWheel(clock);
@@ -153,97 +163,94 @@ export class GrpcServer {
       wheel: this.#wheel,
       buffers: new BufferPool(limits.spareBytesMax),
       fieldMemory: new HeaderMemory(limits.fieldBytesMax),
-      plain: plain && {
+      httpService: plain && {
         bodyBytesMax: plain.bodyBytesMax,
         answer: async (...request) => plain.answer(...request),
       },
       now: () => clock.now(),
       traffic: this.traffic,
       flushLater: (connection) => this.#flushLater(connection),
-      isTurnOver: (now) => this.#isTurnOver(now),
-      resumeLater: (connection) => this.#paused.add(connection),
+      isSliceOver: (now) => this.#isSliceOver(now),
+      resumeLater: (connection) => this.#pausedConnections.add(connection),
       onClosed: (connection) => this.#onClosed(connection),
     };
   }
 
   /**
-   * Serves a connection that starts with HTTP/2's preface. Bytes that were already read must have
-   * been put back.
+   * Serves a connection that starts with HTTP/2's preface. If the caller has already read bytes
+   * from the connection, it must have put them back.
    */
   accept(connection: Duplex, security?: ClientSecurity): void {
-    if (this.#stopping) {
+    if (this.#isStopping) {
       connection.destroy();
       return;
     }
-    this.#connections.add(
-      new GrpcConnection(
-        this.#host,
-        connection,
-        remoteText(connection as Partial<Socket>),
-        security,
-      ),
-    );
-    this.#sweeper ??= this.#clock.every(this.#host.limits.sweepMs, () => this.#sweep());
+    const peer = remoteText(connection as Partial<Socket>);
+    this.#connections.add(new GrpcConnection(this.#host, connection, peer, security));
+    this.#sweepTimer ??= this.#clock.every(this.#host.limits.sweepMs, () => this.#sweep());
   }
 
-  /** The limits of connections, also used by the port. */
+  /** The limits of this server's connections. The port takes its own timeouts from them. */
   get limits(): GrpcLimits {
     return this.#host.limits;
   }
 
-  /** Number of running calls. */
+  /** The number of calls whose streams are open. */
   get callCount(): number {
     let count = 0;
     for (const connection of this.#connections) count += connection.callCount;
     return count;
   }
 
-  /** Accepts no more calls, lets running ones finish, and aborts them after `graceMs`. */
+  /** Stops accepting calls, lets the running calls finish, and aborts them after `graceMs`. */
   async stop(graceMs: number): Promise<void> {
-    this.#stopping = true;
+    this.#isStopping = true;
     for (const connection of this.#connections) connection.shutDown();
+
     if (this.#connections.size > 0) {
       const allClosed = Promise.withResolvers<void>();
       this.#onAllClosed = allClosed.resolve;
-      const timer = this.#clock.after(graceMs, () => this.destroy());
+      const graceTimer = this.#clock.after(graceMs, () => this.destroy());
       await allClosed.promise;
-      timer.cancel();
+      graceTimer.cancel();
     }
     this.#wheel.stop();
   }
 
-  /** Closes everything immediately; running calls are aborted. */
+  /** Closes all connections immediately, and aborts their calls. */
   destroy(): void {
-    this.#stopping = true;
+    this.#isStopping = true;
     for (const connection of this.#connections) connection.destroy();
     this.#wheel.stop();
   }
 
   #flushLater(connection: GrpcConnection): void {
-    this.#toFlush.push(connection);
-    if (this.#turnEnds) return;
-    this.#turnEnds = true;
+    this.#connectionsToFlush.push(connection);
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
     setImmediate(() => this.#flushAll());
   }
 
   #flushAll(): void {
-    this.#turnEnds = false;
-    const connections = this.#toFlush;
-    this.#toFlush = [];
+    this.#isFlushScheduled = false;
+    const connections = this.#connectionsToFlush;
+    this.#connectionsToFlush = [];
     for (const connection of connections) connection.flush();
   }
 
-  #isTurnOver(now: number): boolean {
-    if (this.#turnBegan === undefined) {
-      this.#turnBegan = now;
-      setImmediate(() => this.#beginTurn());
+  /** Whether the time slice of this iteration is used up. The first call starts the slice. */
+  #isSliceOver(now: number): boolean {
+    if (this.#sliceStartedAt === undefined) {
+      this.#sliceStartedAt = now;
+      setImmediate(() => this.#renewSlice());
     }
-    return now - this.#turnBegan >= this.#host.limits.turnMs;
+    return now - this.#sliceStartedAt >= this.#host.limits.turnMs;
   }
 
-  #beginTurn(): void {
-    this.#turnBegan = undefined;
-    this.#paused.resumeUntil(() => this.#isTurnOver(this.#clock.now()));
+  /** Ends the current time slice. Paused connections are the first to use the next slice. */
+  #renewSlice(): void {
+    this.#sliceStartedAt = undefined;
+    this.#pausedConnections.resumeUntil(() => this.#isSliceOver(this.#clock.now()));
   }
 
   #sweep(): void {
@@ -255,8 +262,8 @@ export class GrpcServer {
   #onClosed(connection: GrpcConnection): void {
     this.#connections.delete(connection);
     if (this.#connections.size > 0) return;
-    this.#sweeper?.cancel();
-    this.#sweeper = undefined;
+    this.#sweepTimer?.cancel();
+    this.#sweepTimer = undefined;
     this.#onAllClosed?.();
   }
 }

@@ -1,4 +1,4 @@
-/** gRPC's status codes, and an error that has one. */
+/** gRPC's status codes, and the error that carries a status. */
 
 /** The status codes of gRPC. */
 export const GrpcStatus = {
@@ -22,7 +22,7 @@ export const GrpcStatus = {
 } as const;
 export type GrpcStatus = (typeof GrpcStatus)[keyof typeof GrpcStatus];
 
-/** Names of the codes in grpc-go, for metrics and error texts. */
+/** The names that grpc-go gives the status codes, indexed by code. Metrics and errors show them. */
 export const GRPC_STATUS_NAMES: readonly string[] = [
   "OK",
   "Canceled",
@@ -48,7 +48,7 @@ export class GrpcError extends Error {
   override readonly name = "GrpcError";
   readonly status: GrpcStatus;
   readonly text: string;
-  /** Metadata to send with the status, by lower-case name; names of binary values end in `-bin`. */
+  /** Metadata to send with the status, by lower-case name. A binary value's name ends in `-bin`. */
   readonly metadata: Readonly<Record<string, string | Uint8Array>>;
 
   constructor(
@@ -66,7 +66,7 @@ export class GrpcError extends Error {
 }
 
 /**
- * The text of `unavailable` after which etcd's Go client sends even a write to another endpoint:
- * the call was not executed.
+ * With the status `unavailable`, this text tells etcd's Go client that its call was not executed.
+ * The client then retries even a write on another endpoint.
  */
 export const NO_CONNECTION_TEXT = "there is no connection available";

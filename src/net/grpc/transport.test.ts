@@ -150,7 +150,7 @@ test("a message in parts arrives completely, and each part is generated when the
   assert.ok(whole.equals(answer!), "also when compressed");
 });
 
-test("a message above 2 GiB is refused before a part of it is generated", async (t) => {
+test("a message above 2 GiB is rejected before a part of it is generated", async (t) => {
   const size = 2 ** 32 + 5;
   const piece = new Uint8Array(2 ** 20);
   const pieces = Array.from({ length: 4096 }, () => piece);
@@ -357,7 +357,7 @@ test("a request that ends within a message, or without one, is rejected with a s
   assert.equal(await raw.status(5), "0", "trailers end a request, too");
 });
 
-test("a message that arrives byte by byte is answered normally", async (t) => {
+test("a message that arrives byte by byte is served normally", async (t) => {
   const { port } = await grpcFixture(t, { "/t.T/Echo": echo });
   const raw = await RawClient.connect(t, port);
   raw.send(headers(1));
@@ -389,7 +389,7 @@ test("the stream of a client that keeps sending after its status is reset", asyn
   );
 });
 
-test("some errors have an HTTP status, too, as in etcd; the answer repeats the request's format", async (t) => {
+test("some errors have an HTTP status, too, as in etcd; the response repeats the request's format", async (t) => {
   const { port } = await grpcFixture(t, { "/t.T/Echo": echo });
   const raw = await RawClient.connect(t, port);
   const ask = async (
@@ -647,7 +647,7 @@ test("zero windows: above the budget, requests wait and are not rejected", async
   assert.equal(calls, 100);
 });
 
-test("large answers of one method do not hold back other methods, up to their share of the budget", async (t) => {
+test("large responses of one method do not hold back other methods, up to their share of the budget", async (t) => {
   const calls = { large: 0, small: 0 };
   const counting = (name: keyof typeof calls, size: number): Handler => ({
     kind: "unary",
@@ -691,7 +691,7 @@ test("large answers of one method do not hold back other methods, up to their sh
   raw.send(rstStream(1));
 });
 
-test("other work runs while a large answer is sent to a fast reader", async (t) => {
+test("other work runs while a large response is sent to a fast reader", async (t) => {
   const part = new Uint8Array(GRPC_LIMITS.http2.outputMarkBytes);
   const partCount = 16;
   let partsInTurn = 0;
@@ -750,7 +750,7 @@ test("rapid reset: handlers of reset streams count towards the limit", async (t)
 
 const ping = frame(FrameType.ping, 0, 0, new Uint8Array(8));
 
-test("pings: the third one that is too early ends the connection; an answer resets the count", async (t) => {
+test("pings: the third one that is too early ends the connection; a response resets the count", async (t) => {
   const slow = new Slow();
   const { raw, clock } = await timed(t, { "/t.T/Echo": echo, "/t.T/Slow": slow.handler });
   const pings = (): number => raw.answers.filter(({ kind }) => kind === "ping").length;
@@ -895,7 +895,7 @@ test("a pause within a request ends the call; an idle stream stays open", async 
   raw.send(rstStream(5));
 });
 
-test("an unread answer is dropped after a timeout; a connection whose own window stays closed is closed", async (t) => {
+test("an unread response is dropped after a timeout; a connection whose own window stays closed is closed", async (t) => {
   const { raw, clock, fixture } = await timed(
     t,
     { "/t.T/Echo": echo },
@@ -920,7 +920,7 @@ test("an unread answer is dropped after a timeout; a connection whose own window
   assert.equal((await raw.end())?.code, ErrorCode.enhanceYourCalm);
 });
 
-test("keepalive: an idle connection is pinged, and closed without an answer", async (t) => {
+test("keepalive: an idle connection is pinged, and closed without a response", async (t) => {
   const options = { keepAliveMs: 60_000, keepAliveTimeoutMs: 5_000 };
   const { raw, clock } = await timed(t, { "/t.T/Echo": echo }, { options });
   raw.send(headers(1), data(1, frameMessage(new Uint8Array(1))));
@@ -1025,7 +1025,7 @@ test("HTTP over HTTP/2: known and unknown paths, bodies and their limit", async 
   assert.equal(await ask("POST", "/body", new Uint8Array(1_001)), "500|Internal Server Error\n|");
 });
 
-test("a turn of the event loop processes a limited part of the input; the rest follows in later turns, in order", async (t) => {
+test("an event loop iteration processes a limited part of the input; the rest follows in later iterations, in order", async (t) => {
   const calls = 200;
   const served: string[] = [];
   /**

@@ -17,7 +17,7 @@ import {
 } from "../http2/test-support/peer.ts";
 import { frameMessage, messagePrefix } from "./framing.ts";
 import type { Handler } from "./handler.ts";
-import type { HttpCallHandler } from "./http-call.ts";
+import type { HttpCallHandler } from "./calls/http-call.ts";
 import { GRPC_LIMITS } from "./limits.ts";
 import { GRPC_SERVER_DEFAULTS, GrpcServer } from "./server.ts";
 import { echo } from "./test-support/fixture.ts";

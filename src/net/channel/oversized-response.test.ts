@@ -11,14 +11,14 @@ import { GrpcStatus } from "../grpc/status.ts";
 import { Channel } from "./channel.ts";
 import { monotonicNow } from "./real-time.ts";
 
-const ANSWER = Buffer.alloc(mebibytes(20), "an answer");
-const HALF = ANSWER.subarray(0, ANSWER.length / 2);
+const RESPONSE = Buffer.alloc(mebibytes(20), "an answer");
+const HALF = RESPONSE.subarray(0, RESPONSE.length / 2);
 
 type Chunks = AsyncIterable<Uint8Array>;
 
 /**
- * Makes a call whose answer does not fit, and returns both of its ends. The server has announced
- * `ANSWER`, and sent nothing of it.
+ * Makes a call whose response does not fit, and returns both of its ends. The server has announced
+ * `RESPONSE`, and sent nothing of it.
  */
 async function begin(
   t: TestContext,
@@ -34,7 +34,7 @@ async function begin(
         stream.sendTrailers({ "grpc-status": isFirst ? status : "0" }),
       );
       stream.on("error", () => undefined); // some tests reset it
-      stream.resume().write(messagePrefix(isFirst ? ANSWER.length : 0));
+      stream.resume().write(messagePrefix(isFirst ? RESPONSE.length : 0));
       if (!isFirst) stream.end();
     },
   );
@@ -57,22 +57,22 @@ function call(channel: Channel): Promise<Chunks | "held"> {
     deadline: monotonicNow() + HANG_MS,
     decode: () => "held",
     oversize: { fits: () => false, take: (chunks) => chunks },
-  }).answer;
+  }).response;
 }
 
-test("an answer that does not fit arrives whole, and only as fast as it is read", async (t) => {
+test("a response that does not fit arrives whole, and only as fast as it is read", async (t) => {
   const { chunks, stream, channel } = await begin(t);
-  stream.end(ANSWER);
+  stream.end(RESPONSE);
   // Each of these round trips would let the server send another window.
   for (let trip = 0; trip < 40; trip++) assert.equal(await call(channel), "held");
   const sent = stream.session!.socket.bytesWritten;
   assert.ok(sent < mebibytes(3), `${sent} bytes were sent`);
-  assert.ok(ANSWER.equals(await buffer(chunks)));
+  assert.ok(RESPONSE.equals(await buffer(chunks)));
 });
 
 test("its chunks fail if the call fails after the whole message", async (t) => {
   const { chunks, stream } = await begin(t, String(GrpcStatus.unavailable));
-  stream.end(ANSWER);
+  stream.end(RESPONSE);
   await assert.rejects(buffer(chunks), { status: GrpcStatus.unavailable });
 });
 
@@ -81,7 +81,7 @@ test("its chunks fail if the message is shorter or longer than its prefix says",
   short.stream.end(HALF);
   await assert.rejects(buffer(short.chunks), { text: "No message received" });
   const long = await begin(t);
-  long.stream.end(Buffer.concat([ANSWER, messagePrefix(0)]));
+  long.stream.end(Buffer.concat([RESPONSE, messagePrefix(0)]));
   await assert.rejects(buffer(long.chunks), { text: "Too many responses received" });
 });
 

@@ -1,0 +1,47 @@
+/**
+ * Lets connections that arrive in quick succession start together.
+ *
+ * Node accepts one connection in each event loop iteration. Some proxies open a connection for each
+ * request. If those connections were served one by one, their writes would never share a sync or a
+ * message to a peer. So a new connection waits as long as each iteration brings another.
+ */
+import { SLICE_MS_MAX } from "../../../base/limits.ts";
+import type { Clock } from "../../../base/platform/clock.ts";
+
+/** A batch ends at either of these limits. */
+const BATCH_CONNECTIONS_MAX = 16;
+const BATCH_MS_MAX = SLICE_MS_MAX / 2;
+
+export class AcceptBatch {
+  readonly #clock: Pick<Clock, "now" | "yield">;
+  /** For each connection of the batch, the function that starts to serve it. */
+  readonly #starts: (() => void)[] = [];
+
+  constructor(clock: Pick<Clock, "now" | "yield">) {
+    this.#clock = clock;
+  }
+
+  /**
+   * Adds a connection to the batch. `serve` is called after the first iteration without a new
+   * connection, or when the batch has reached a limit.
+   */
+  add(serve: () => void): void {
+    this.#starts.push(serve);
+    if (this.#starts.length === 1) void this.#collectAndServe();
+  }
+
+  async #collectAndServe(): Promise<void> {
+    const deadline = this.#clock.now() + BATCH_MS_MAX;
+    let previousCount = 0;
+    await this.#clock.yield();
+    while (this.#starts.length > previousCount && this.#isWithinLimits(deadline)) {
+      previousCount = this.#starts.length;
+      await this.#clock.yield();
+    }
+    for (const serve of this.#starts.splice(0)) serve();
+  }
+
+  #isWithinLimits(deadline: number): boolean {
+    return this.#starts.length < BATCH_CONNECTIONS_MAX && this.#clock.now() < deadline;
+  }
+}

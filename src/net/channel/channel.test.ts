@@ -269,7 +269,7 @@ test("a server that responds to no pings is given up while a call is running", a
   const server = await rawServer(t, (_connection, _stream, _count, socket) => void socket.pause());
   const channel = open(t, server.target, { keepAlive: { intervalMs: 20, timeoutMs: 20 } });
   await assert.rejects(ask(channel, "/t.T/Silent"), (error: Error) => {
-    assert.match((error.cause as Error).message, /does not answer pings/);
+    assert.match((error.cause as Error).message, /does not respond to pings/);
     return failsWith(GrpcStatus.unavailable, "Connection dropped")(error);
   });
 });
@@ -359,7 +359,7 @@ test("a proxy connects with the server, or says why not", async (t) => {
   const refused = open(t, "etcd.invalid:2379");
   await assert.rejects(
     ask(refused, PATHS.echo),
-    failsWith(GrpcStatus.unavailable, /refused .* 403 Forbidden/),
+    failsWith(GrpcStatus.unavailable, /rejected .* 403 Forbidden/),
   );
 });
 

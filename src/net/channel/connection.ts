@@ -285,7 +285,7 @@ export class Connection implements Http2ClientListener<StreamListener> {
     this.#setKeepAliveTimer(timeoutMs, () => {
       const isSilentSincePing = this.#silentSince < now;
       if (isSilentSincePing) {
-        this.close(new Error("the server does not answer pings"));
+        this.close(new Error("the server does not respond to pings"));
       } else {
         this.#pingIfSilent();
       }

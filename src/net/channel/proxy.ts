@@ -76,14 +76,14 @@ export function connectThrough(socket: Socket, proxy: Proxy, target: HostAndPort
       const headEnd = received.indexOf(END_OF_HEAD);
       if (headEnd === -1) {
         if (received.length > RESPONSE_HEAD_BYTES_MAX) {
-          finish(new Error("the proxy does not answer in HTTP"));
+          finish(new Error("the proxy does not respond in HTTP"));
         }
         return;
       }
 
       const [statusLine = ""] = received.toString("latin1", 0, headEnd).split("\r\n");
       if (!/^HTTP\/1\.[01] 2\d\d/.test(statusLine)) {
-        finish(new Error(`the proxy refused ${authority}: ${statusLine}`));
+        finish(new Error(`the proxy rejected ${authority}: ${statusLine}`));
         return;
       }
 

@@ -31,7 +31,7 @@ export async function decompress(
   if (encoding !== "gzip") {
     throw new GrpcError(
       GrpcStatus.unimplemented,
-      `the answer is compressed with ${encoding ?? "an unnamed method"}`,
+      `the response is compressed with ${encoding ?? "an unnamed method"}`,
     );
   }
 

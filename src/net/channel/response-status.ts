@@ -58,7 +58,7 @@ export function missingTrailersError(
 ): GrpcError {
   if (httpStatus !== "200") return httpError(httpStatus);
   if (beganAsGrpc(httpStatus, contentType)) return cutShortError();
-  return new GrpcError(GrpcStatus.internal, "the answer has no trailers");
+  return new GrpcError(GrpcStatus.internal, "the response has no trailers");
 }
 
 /**
@@ -75,7 +75,10 @@ export function earlyEndError(end: EarlyEnd, cause: Error | undefined): GrpcErro
       if (cause instanceof GrpcError) return cause;
       return new GrpcError(GrpcStatus.unavailable, connectionLossText(cause), { cause });
     case "invalid":
-      return new GrpcError(GrpcStatus.internal, `the server's answer violates HTTP/2: ${end.text}`);
+      return new GrpcError(
+        GrpcStatus.internal,
+        `the server's response violates HTTP/2: ${end.text}`,
+      );
     case "reset":
       return resetError(end.code);
   }

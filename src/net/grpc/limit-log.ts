@@ -14,7 +14,7 @@ const MESSAGES = {
     "client has reached the limit of concurrent streams; its further calls wait until one ends",
   requests:
     "rejected a call, because too many requests of its connection are incomplete or waiting",
-  metadata: "refused a call, because running calls have too much metadata",
+  metadata: "rejected a call, because running calls have too much metadata",
   unread: "reset streams whose responses the client does not read, to free memory",
   waiting:
     "rejected a call, because too many large requests wait for memory; the client may send it again",

@@ -60,7 +60,7 @@ export class Timeouts {
       this.#dataFramesAtLastProgress = dataFrames;
       this.#lastProgressAt = now;
     } else if (now - this.#lastProgressAt >= this.#limits.connectionStallMs) {
-      this.#http2.fail(ErrorCode.enhanceYourCalm, "answers are not being read");
+      this.#http2.fail(ErrorCode.enhanceYourCalm, "responses are not being read");
     }
   }
 

@@ -396,3 +396,16 @@ test("a large response is not copied again each time that its size doubles", asy
     `${largest} bytes were copied at once`,
   );
 });
+
+test("a deadline beyond the range of grpc-timeout is sent as the longest timeout", async (t) => {
+  const { channel } = await serve(t, {
+    [PATHS.describe]: {
+      kind: "unary",
+      handle: (_request, call) => bytesOf(call.metadata("grpc-timeout")!),
+    },
+  });
+  for (const timeoutMs of [4.22e14, 4.27e14, Number.MAX_SAFE_INTEGER, Number.MAX_VALUE]) {
+    const deadline = monotonicNow() + timeoutMs;
+    assert.equal(text(await ask(channel, PATHS.describe, NONE, { deadline })), "99999999H");
+  }
+});

@@ -20,6 +20,9 @@ interface CachedHeaders {
 /** The cache is cleared when it has this many methods. */
 const CACHED_METHODS_MAX = 64;
 
+/** The number in `grpc-timeout` has at most 8 digits. */
+const TIMEOUT_COUNT_MAX = 99_999_999;
+
 /** The units of `grpc-timeout` that the client uses, finest first. */
 const TIMEOUT_UNITS: readonly (readonly [unit: string, milliseconds: number])[] = [
   ["m", 1],
@@ -79,10 +82,10 @@ function timeoutText(timeoutMs: number): string {
   const precisionMs = 10 ** Math.max(0, Math.floor(Math.log10(positiveMs)) - 2);
   const roundedMs = Math.ceil(positiveMs / precisionMs) * precisionMs;
 
-  // The header has at most 8 digits, so a long timeout needs a coarser unit.
-  const [unit, unitMs] = TIMEOUT_UNITS.find(([, ms]) => roundedMs / ms < 1e8) ?? [
-    "H",
-    roundedMs / 99_999_999,
-  ];
-  return `${Math.ceil(roundedMs / unitMs)}${unit}`;
+  // A long timeout needs a coarser unit. If even hours do not fit, the longest timeout is sent.
+  for (const [unit, unitMs] of TIMEOUT_UNITS) {
+    const count = Math.ceil(roundedMs / unitMs);
+    if (count <= TIMEOUT_COUNT_MAX) return `${count}${unit}`;
+  }
+  return `${TIMEOUT_COUNT_MAX}H`;
 }

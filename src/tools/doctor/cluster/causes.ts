@@ -1,74 +1,113 @@
 /**
- * Which finding explains which. A report has a cause above its symptoms, so that its first step is
- * the one that cures.
+ * Knows which finding explains which other finding.
+ *
+ * One fault usually shows in several checks. For example, an expired certificate also stops the
+ * elections. An operator takes the first step of a report, so a cause must stand above its
+ * symptoms.
  */
 import type { Problem } from "./finding.ts";
 
-/** The waits of autopilot that show another cause for a missing leader than lost members. */
+/** Matches the waits of autopilot that explain a missing leader, although no member may be lost. */
 export const BLOCKING_WAITS: string =
   "peer-tls|no-election|unreached|two-clusters|duplicate|other-name|forked|replaced|behind-backup|backup-unread";
 
+/** Matches the findings that say only that the cluster, or a member, does not serve. */
 const NO_SERVICE = "no-answer|no-election|no-leader|member-waits";
 
-/**
- * Patterns for the codes of causes and of their symptoms. Some hold only for the `own` members of
- * the cause, or if it is `critical`.
- */
-const CAUSES: readonly (readonly [causes: string, symptoms: string, only?: "own" | "critical"])[] =
-  [
-    ["certificate-(expired|not-yet-valid)", "no-answer|no-election|autopilot-peer-tls", "critical"],
-    [
-      "endpoint-foreign",
-      "quorum-lost|member-(down|not-started)|autopilot-two-clusters|backup-other-cluster",
-    ],
-    [
-      "autopilot-(forked|replaced)",
-      "several-leaders|members-differ|endpoint-foreign|backup-(lags|other-cluster)",
-    ],
-    [
-      `autopilot-(${BLOCKING_WAITS}|backup-unusable|other-cluster|would-lose|state-existing|files-.*)`,
-      NO_SERVICE,
-    ],
-    ["autopilot-(two-clusters|forked|replaced)", "member-not-started"],
-    ["autopilot-(two-clusters|forked|replaced)|several-leaders|members-differ", "peers-rejected"],
-    ["quorum-(lost|unknown)|no-election", "no-leader|autopilot-no-quorum|writes-fail"],
-    ["member-cut-off", "member-lags|writes-fail|autopilot-unreached", "own"],
-    ["disk-stalled", "member-lags|stalls|writes-fail|disk-slow", "own"],
-    ["lost-write|db-damaged", "member-(down|unreachable|lags|not-started|waits)|members-differ"],
-    ["members-differ", "alarm-corrupt"],
-    ["alarm-corrupt|autopilot-disk-full|disk-full", "alarm-nospace"],
-    ["alarm-nospace", "near-quota"],
-    [
-      "backup-(other-cluster|unreachable|denied|full|.*-failed)",
-      "autopilot-backup-rejected|backup-(lags|.*-overdue)",
-    ],
-  ];
-
-/** Whether the whole code matches. */
-export const isAmong = (pattern: string, code: string): boolean =>
-  new RegExp(`^(${pattern})$`).test(code);
-
-export function explains(cause: Problem, { code, members }: Problem): boolean {
-  const holds = {
-    own: members.every((id) => cause.members.includes(id)),
-    critical: cause.severity === "critical",
-  };
-  const rows = CAUSES.filter(
-    ([causes, symptoms]) => isAmong(causes, cause.code) && isAmong(symptoms, code),
-  );
-  return rows.some(([, , only]) => only === undefined || holds[only]);
+/** Says that some findings explain others. Both patterns must match a whole code. */
+interface Explanation {
+  readonly causes: string;
+  readonly symptoms: string;
+  /** Limits the rule to symptoms on the members of the cause, or to a cause that is critical. */
+  readonly only?: "same-members" | "critical";
 }
 
-/** The most severe first, each after its causes. Warnings about the past follow the other warnings. */
+const EXPLANATIONS: readonly Explanation[] = [
+  {
+    causes: "certificate-(expired|not-yet-valid)",
+    symptoms: "no-answer|no-election|autopilot-peer-tls",
+    only: "critical",
+  },
+  {
+    causes: "endpoint-foreign",
+    symptoms: "quorum-lost|member-(down|not-started)|autopilot-two-clusters|backup-other-cluster",
+  },
+  {
+    causes: "autopilot-(forked|replaced)",
+    symptoms: "several-leaders|members-differ|endpoint-foreign|backup-(lags|other-cluster)",
+  },
+  {
+    causes: `autopilot-(${BLOCKING_WAITS}|backup-unusable|other-cluster|would-lose|state-existing|files-.*)`,
+    symptoms: NO_SERVICE,
+  },
+  { causes: "autopilot-(two-clusters|forked|replaced)", symptoms: "member-not-started" },
+  {
+    causes: "autopilot-(two-clusters|forked|replaced)|several-leaders|members-differ",
+    symptoms: "peers-rejected",
+  },
+  {
+    causes: "quorum-(lost|unknown)|no-election",
+    symptoms: "no-leader|autopilot-no-quorum|writes-fail",
+  },
+  {
+    causes: "member-cut-off",
+    symptoms: "member-lags|writes-fail|autopilot-unreached",
+    only: "same-members",
+  },
+  {
+    causes: "disk-stalled",
+    symptoms: "member-lags|stalls|writes-fail|disk-slow",
+    only: "same-members",
+  },
+  {
+    causes: "lost-write|db-damaged",
+    symptoms: "member-(down|unreachable|lags|not-started|waits)|members-differ",
+  },
+  { causes: "members-differ", symptoms: "alarm-corrupt" },
+  { causes: "alarm-corrupt|autopilot-disk-full|disk-full", symptoms: "alarm-nospace" },
+  { causes: "alarm-nospace", symptoms: "near-quota" },
+  {
+    causes: "backup-(other-cluster|unreachable|denied|full|.*-failed)",
+    symptoms: "autopilot-backup-rejected|backup-(lags|.*-overdue)",
+  },
+];
+
+/** Whether a regular expression matches the whole code. */
+export function isAmong(pattern: string, code: string): boolean {
+  return new RegExp(`^(${pattern})$`).test(code);
+}
+
+/** Whether `symptom` is a known effect of `cause`. */
+export function explains(cause: Problem, symptom: Problem): boolean {
+  return EXPLANATIONS.some(({ causes, symptoms, only }) => {
+    if (!isAmong(causes, cause.code) || !isAmong(symptoms, symptom.code)) return false;
+    if (only === "same-members") return symptom.members.every((id) => cause.members.includes(id));
+    if (only === "critical") return cause.severity === "critical";
+    return true;
+  });
+}
+
+/** Sorts findings with the most severe first, and then moves each cause above its symptoms. */
 export function causesFirst<Found extends Problem & { readonly check: string }>(
   findings: readonly Found[],
 ): Found[] {
-  const rankOf = ({ check, severity }: Found): number =>
-    ({ critical: 0, warning: check === "incidents" ? 2 : 1, note: 3 })[severity];
-  const sorted = findings.toSorted((a, b) => rankOf(a) - rankOf(b));
-  const withCauses = (each: Found): Found[] => [
-    ...sorted.filter((by) => explains(by, each)).flatMap(withCauses),
-    each,
+  const bySeverity = findings.toSorted((a, b) => rankOf(a) - rankOf(b));
+  const withCauses = (finding: Found): Found[] => [
+    ...bySeverity.filter((cause) => explains(cause, finding)).flatMap(withCauses),
+    finding,
   ];
-  return [...new Set(sorted.flatMap(withCauses))];
+  // The set keeps the first position of each finding.
+  return [...new Set(bySeverity.flatMap(withCauses))];
+}
+
+/** A lower rank comes first. Warnings about past incidents follow the warnings about the present. */
+function rankOf({ check, severity }: Problem & { readonly check: string }): number {
+  switch (severity) {
+    case "critical":
+      return 0;
+    case "warning":
+      return check === "incidents" ? 2 : 1;
+    case "note":
+      return 3;
+  }
 }

@@ -1,12 +1,17 @@
 /**
- * The facts of a cluster as all checks need them: who answers, who leads, and the steps that
- * several findings share.
+ * The view of a cluster's facts that all checks share: who responds, who leads, who is down. It
+ * also builds the commands and steps that several findings need.
+ *
+ * A member that does not respond is called "silent". Silence alone proves little, because only this
+ * machine may be unable to reach the member. So the view also asks what the other members, and the
+ * member's autopilot, have reported about it.
  */
 import { majorityOf } from "../../../base/majority.ts";
-import { MEMBER_CERTIFICATE_MS } from "../../../base/reports/security-page.ts";
+import { MEMBER_CERTIFICATE_MS, type PortSecurity } from "../../../base/reports/security-page.ts";
 import { commandLine, type CommandOptions, type Connection } from "./command-lines.ts";
 import {
   type Alarm,
+  type CertificateFacts,
   type ClusterFacts,
   isKnown,
   isUnasked,
@@ -17,18 +22,19 @@ import {
 } from "./facts.ts";
 import { type Step, step } from "./finding.ts";
 
-const CLOCK_OFF_MS = 60_000;
+/** A member's clock counts as wrong if it differs from this machine's clock by more than this. */
+const CLOCK_OFFSET_MS_MAX = 60_000;
 
-/** A member that has answered. */
+/** A member that has responded, so that its state is known. */
 export interface Answering extends MemberFacts {
   readonly state: MemberState;
 }
 
-/** Answers questions on the facts. */
 export class ClusterView {
   readonly facts: ClusterFacts;
+  /** The members that have responded. */
   readonly answering: readonly Answering[];
-  /** The members without an answer, including those that were not asked. */
+  /** The members that have not responded, including the members that were not asked. */
   readonly silent: readonly MemberFacts[];
   readonly voters: readonly MemberFacts[];
   readonly #connection: Connection;
@@ -41,11 +47,13 @@ export class ClusterView {
     this.#connection = connection;
   }
 
+  // The members that respond.
+
   get answeringVoters(): Answering[] {
     return this.answering.filter(({ isLearner }) => !isLearner);
   }
 
-  /** The members that answer, and are not known to be Walnut. */
+  /** The responding members that are not known to be Walnut. */
   get etcdMembers(): Answering[] {
     return this.answering.filter(({ state }) => state.walnutVersion === null);
   }
@@ -54,13 +62,7 @@ export class ClusterView {
     return this.voters.length < this.facts.members.length;
   }
 
-  /** False if a member has shown that authentication is disabled. */
-  get mayHaveAuth(): boolean {
-    return !this.answering.some(
-      ({ state }) => state.servesAnybody || state.security?.isAuthEnabled === false,
-    );
-  }
-
+  /** The member that claims to lead. If several do, a representative of the cluster is preferred. */
   get leader(): Answering | undefined {
     return (
       this.current.find(({ state }) => state.isLeader) ??
@@ -68,128 +70,74 @@ export class ClusterView {
     );
   }
 
-  /** The number of voters that make a quorum. Too low if the member list is unknown. */
+  /** The number of voters that make a quorum. It may be too low if the member list is unknown. */
   get majority(): number {
     return majorityOf(this.voters.length);
   }
 
-  /** The members through which a quorum has confirmed a read. */
+  /** The members that have served a linearizable read. Each of them proves that there is a quorum. */
   get serving(): Answering[] {
     return this.answering.filter(({ state: { read } }) => isKnown(read) && read.failure === null);
   }
 
   /**
-   * The members that speak for the cluster: those that serve and can write, or else all that
-   * answer.
+   * The members whose reports stand for the cluster. These are the members that serve, have a
+   * leader and can write to their disks. If there are none, all responding members count.
    */
   get current(): readonly Answering[] {
-    const sound = this.serving.filter(({ state }) => state.hasLeader && !state.isStalled);
-    return sound.length > 0 ? sound : this.answering;
+    const working = this.serving.filter(({ state }) => state.hasLeader && !state.isStalled);
+    return working.length > 0 ? working : this.answering;
   }
 
   /**
-   * Whether the member has no leader while others serve. What it says about the cluster is out of
-   * date.
+   * Whether the member has no leader while other members serve. What such a member reports about
+   * the cluster is out of date.
    */
   isCutOff(member: Answering): boolean {
     return !member.state.hasLeader && !this.current.includes(member);
   }
 
   /**
-   * Whether the cluster uses a cluster directory; undefined if no member has reported that, as for
-   * a user other than root.
+   * The alarms that the members report, with repetitions. Members that are cut off are ignored,
+   * because they may still have an alarm that was cleared.
    */
-  get hasClusterDir(): boolean | undefined {
-    const pages = this.answering.flatMap(({ state }) => state.security ?? []);
-    if (this.facts.folder !== undefined) return true;
-    return pages.length === 0 ? undefined : pages.some(({ folder }) => folder !== undefined);
-  }
-
-  /**
-   * Whose clock is far off: `this machine` if it differs from all members. Null if none is, and
-   * undefined if no member has told its time.
-   */
-  get wrongClock(): string | null | undefined {
-    const aheadMs = ({ state: { events } }: Answering): number | undefined =>
-      events !== null && isKnown(events) ? events.aheadMs : undefined;
-    const late = this.silent.filter((member) => this.hasLateClock(member));
-    if (late.length > 0) return namesOf(late);
-    const told = this.answering.filter((member) => aheadMs(member) !== undefined);
-    const off = told.filter((member) => Math.abs(aheadMs(member)!) > CLOCK_OFF_MS);
-    if (off.length === 0) return told.length === 0 ? undefined : null;
-    if (told.length === 1) return `this machine or ${namesOf(off)}`;
-    return off.length === told.length ? "this machine" : namesOf(off);
-  }
-
-  /**
-   * A member dates its own certificate. It has the bare lifetime only if the member's clock is
-   * before the start of its authority.
-   */
-  hasLateClock({ clientUrls, state }: MemberFacts): boolean {
-    const sent = this.facts.certificates.find(({ place }) => clientUrls.includes(place))?.validity;
-    if (isKnown(state) || state.connection !== "tls" || sent === undefined || !isKnown(sent)) {
-      return false;
-    }
-    const signers = this.answering.flatMap(({ state }) => state.security?.client.authorities ?? []);
-    if (
-      this.etcdMembers.length > 0 ||
-      !signers.some(({ notBefore }) => notBefore === sent.notBefore)
-    ) {
-      return false;
-    }
-    const lifeMs = Date.parse(sent.notAfter) - Date.parse(sent.notBefore);
-    return lifeMs === MEMBER_CERTIFICATE_MS || sent.notAfter < this.facts.time;
-  }
-
-  /**
-   * The authority of the certificate that a silent member has sent, if the members that answer sign
-   * theirs with another one.
-   */
-  maybeOtherAuthority({ clientUrls, state }: MemberFacts): string | undefined {
-    if (isKnown(state) || state.connection !== "tls") return undefined;
-    const issuer = this.facts.certificates.find(({ place }) => clientUrls.includes(place))?.issuer;
-    const authorities = this.answering.flatMap(
-      ({ state }) => state.security?.client.authorities ?? [],
-    );
-    const signers = authorities.filter(({ isSigner }) => isSigner);
-    return signers.length === 0 || signers.some(({ subject }) => subject === issuer)
-      ? undefined
-      : issuer;
-  }
-
-  /** A member that is cut off may still have an alarm that was cleared. */
   get alarms(): Alarm[] {
     return this.answering
       .filter((member) => !this.isCutOff(member))
       .flatMap(({ state: { alarms } }) => (isKnown(alarms) ? alarms : []));
   }
 
-  /** Whether another member has a connection to it, so that its process exists. */
+  hasAlarm(type: string): boolean {
+    return this.alarms.some((alarm) => alarm.type === type);
+  }
+
+  // The silent members.
+
+  /** Whether a responding member has a connection to this member, which proves that it runs. */
   isConnected({ id }: MemberFacts): boolean {
     return this.answering.some(({ state }) => state.connectedPeers.includes(id));
   }
 
   /**
-   * Whether the member was not asked, and no other member has shown that it lacks a connection to
-   * it.
+   * Whether the member was not asked, and nothing suggests that it is down. It would count as down
+   * if the metrics of other members were read, and showed no connection to it.
    */
   isUnchecked(member: MemberFacts): boolean {
     const hasWitness = this.answering.some(({ state }) => state.pagesProblem === null);
     return isUnasked(member) && (this.isConnected(member) || !hasWitness);
   }
 
-  /** The voters without an answer that may be a part of a quorum. */
+  /** The silent voters that may still be part of a quorum. */
   get doubtfulVoters(): MemberFacts[] {
     return this.silent.filter(
-      (each) => !each.isLearner && (this.isConnected(each) || this.isUnchecked(each)),
+      (member) => !member.isLearner && (this.isConnected(member) || this.isUnchecked(member)),
     );
   }
 
-  pilotOf({ id }: MemberFacts): PilotFacts | undefined {
-    return this.facts.autopilot.find(({ memberId }) => memberId === id);
-  }
-
-  /** Whether its process runs, and does not serve. On old data, it waits under its former ID. */
+  /**
+   * Whether the member's process runs with autopilot, but does not serve. A process with old data
+   * waits under its former member ID, so it is recognized by its URL, too.
+   */
   isWaiting(member: MemberFacts): boolean {
     const waiting = this.facts.autopilot.filter(({ isServing }) => !isServing);
     const urls = isUnasked(member) ? [] : member.clientUrls;
@@ -199,26 +147,118 @@ export class ClusterView {
   }
 
   /**
-   * The voters that have run before, and show no sign of a process: their names, or without a
-   * member list their endpoints.
+   * The names of the voters that have run before, and of which no process can be seen now. Without
+   * a member list, the result has the endpoints at which no process responds.
    */
   get absent(): string[] {
-    const { listProblem, strayEndpoints: strays, autopilot } = this.facts;
-    const gone = this.silent.filter(
-      (each) => !each.isLearner && !this.isWaiting(each) && !this.isConnected(each),
-    );
-    const down = gone.flatMap(({ name }) => name || []);
-    if (listProblem === null) {
-      return down.filter((name) => !strays.some(({ leftOverName }) => leftOverName === name));
+    const { listProblem, strayEndpoints, autopilot } = this.facts;
+    if (listProblem !== null) {
+      return strayEndpoints
+        .filter(({ answer }) => !isKnown(answer))
+        .map(({ endpoint }) => endpoint)
+        .filter((url) => !autopilot.some(({ endpoint }) => endpoint === url));
     }
-    const silent = strays.filter(({ answer }) => !isKnown(answer)).map(({ endpoint }) => endpoint);
-    return silent.filter((url) => !autopilot.some(({ endpoint }) => endpoint === url));
+    return this.silent
+      .filter((member) => !member.isLearner && !this.isWaiting(member) && !this.isConnected(member))
+      .map(({ name }) => name)
+      .filter((name) => name !== "")
+      .filter((name) => !strayEndpoints.some(({ leftOverName }) => leftOverName === name));
   }
 
-  /** The names on autopilot's list from which it gets no answer. They need not be members. */
+  // Authentication, certificates and clocks.
+
+  /** This is false if a member has shown that authentication is disabled. */
+  get mayHaveAuth(): boolean {
+    return !this.answering.some(
+      ({ state }) => state.servesAnybody || state.security?.isAuthEnabled === false,
+    );
+  }
+
+  /**
+   * Whether the cluster uses a cluster directory. It is undefined if the user has none, and no
+   * member has sent its security page, which only root gets.
+   */
+  get hasClusterDir(): boolean | undefined {
+    if (this.facts.folder !== undefined) return true;
+    const pages = this.answering.flatMap(({ state }) => state.security ?? []);
+    return pages.length === 0 ? undefined : pages.some(({ folder }) => folder !== undefined);
+  }
+
+  /**
+   * Words that say whose clock is far off, such as `m2`, or `this machine` if its clock differs
+   * from those of all members. It is null if the clocks agree, and undefined if no member has
+   * reported its time.
+   */
+  get wrongClock(): string | null | undefined {
+    const lateMembers = this.silent.filter((member) => this.hasLateClock(member));
+    if (lateMembers.length > 0) return namesOf(lateMembers);
+
+    const reporting = this.answering.filter((member) => clockAheadMs(member) !== undefined);
+    if (reporting.length === 0) return undefined;
+
+    const differing = reporting.filter(
+      (member) => Math.abs(clockAheadMs(member)!) > CLOCK_OFFSET_MS_MAX,
+    );
+    if (differing.length === 0) return null;
+    if (reporting.length === 1) return `this machine or ${namesOf(differing)}`;
+    return differing.length === reporting.length ? "this machine" : namesOf(differing);
+  }
+
+  /**
+   * Whether the certificate of a member with which TLS fails shows that its clock is behind.
+   *
+   * A member that issues its own certificate lets it begin together with its authority, and
+   * computes its end from its own clock. So the clock is behind if the certificate has expired
+   * already. It is also behind if the certificate has exactly the standard lifetime, which happens
+   * only while the member's clock is before the start of the authority.
+   */
+  hasLateClock(member: MemberFacts): boolean {
+    const validity = this.#certificateOfFailedTls(member)?.validity;
+    if (validity === undefined || !isKnown(validity)) return false;
+
+    const isIssuedByMember =
+      this.etcdMembers.length === 0 &&
+      this.#clientAuthorities.some(({ notBefore }) => notBefore === validity.notBefore);
+    if (!isIssuedByMember) return false;
+
+    const lifetimeMs = Date.parse(validity.notAfter) - Date.parse(validity.notBefore);
+    return lifetimeMs === MEMBER_CERTIFICATE_MS || validity.notAfter < this.facts.time;
+  }
+
+  /**
+   * Returns the issuer of the certificate of a member with which TLS fails, if the responding
+   * members sign their certificates with a different authority.
+   */
+  maybeOtherAuthority(member: MemberFacts): string | undefined {
+    const issuer = this.#certificateOfFailedTls(member)?.issuer;
+    const signers = this.#clientAuthorities.filter(({ isSigner }) => isSigner);
+    const isForeign = signers.length > 0 && !signers.some(({ subject }) => subject === issuer);
+    return isForeign ? issuer : undefined;
+  }
+
+  /** Returns the certificate that a silent member has sent, if TLS is the reason for its silence. */
+  #certificateOfFailedTls({ clientUrls, state }: MemberFacts): CertificateFacts | undefined {
+    if (isKnown(state) || state.connection !== "tls") return undefined;
+    return this.facts.certificates.find(({ place }) => clientUrls.includes(place));
+  }
+
+  get #clientAuthorities(): PortSecurity["authorities"] {
+    return this.answering.flatMap(({ state }) => state.security?.client.authorities ?? []);
+  }
+
+  // Autopilot.
+
+  pilotOf({ id }: MemberFacts): PilotFacts | undefined {
+    return this.facts.autopilot.find(({ memberId }) => memberId === id);
+  }
+
+  /**
+   * The names on autopilot's list of members that it cannot reach, as one text. The names need not
+   * be in the cluster's member list.
+   */
   get unreached(): string | undefined {
-    return this.facts.autopilot.flatMap(({ waits }) => waits).find(({ unreached }) => unreached)
-      ?.unreached?.names;
+    const waits = this.facts.autopilot.flatMap((autopilot) => autopilot.waits);
+    return waits.find(({ unreached }) => unreached)?.unreached?.names;
   }
 
   /** Whether a member runs this part of autopilot. */
@@ -227,120 +267,145 @@ export class ClusterView {
   }
 
   /**
-   * Whether members are added and promoted by autopilot. One voter with it is enough: it asks for
-   * the leadership.
+   * Whether autopilot adds and promotes members. One voter with that part is enough, because such a
+   * voter asks for the leadership.
    */
   get managesMembers(): boolean {
     return this.answeringVoters.some((member) => this.hasAutopilot(member, "members"));
   }
 
   /**
-   * Whether a person must choose between two histories. Who gets the backup follows from that
-   * decision.
+   * Whether a person must choose between two histories of the cluster. That choice also decides
+   * which side gets the backup.
    */
   get hasHistoryChoice(): boolean {
-    const waits = this.facts.autopilot.flatMap((pilot) => pilot.waits);
+    const waits = this.facts.autopilot.flatMap((autopilot) => autopilot.waits);
     return waits.some(
       ({ name, needsPerson }) => needsPerson && (name === "forked" || name === "replaced"),
     );
   }
 
-  hasAlarm(type: string): boolean {
-    return this.alarms.some((alarm) => alarm.type === type);
-  }
+  // What a check could not see.
 
   /**
-   * What a check of every member lacks: those that do not answer, and those of which the fact is
-   * unknown.
+   * Returns the gaps of a check that needs a fact from each member, such as `m2 and m3: no answer`.
+   * There is one gap for each reason, and one more if the member list is unknown.
+   *
+   * @param factOf selects the fact. Without it, only the silent members are missing.
+   * @param members the members from which the check needs the fact
    */
-  gaps(factOf?: (state: MemberState) => object | Unknown, among = this.facts.members): string[] {
-    const byReason = new Map<string, MemberFacts[]>();
-    for (const member of among) {
-      const silence = isUnasked(member) ? member.state : { unknown: "no answer" };
-      const fact = isKnown(member.state) ? (factOf?.(member.state) ?? {}) : silence;
-      if (isKnown(fact)) continue;
-      const { unknown } = fact as Unknown;
-      byReason.getOrInsert(unknown, []).push(member);
+  gaps(factOf?: (state: MemberState) => object | Unknown, members = this.facts.members): string[] {
+    const membersByReason = new Map<string, MemberFacts[]>();
+    for (const member of members) {
+      const reason = whyFactIsMissing(member, factOf);
+      if (reason !== undefined) membersByReason.getOrInsert(reason, []).push(member);
     }
-    const gaps = [...byReason].map(([reason, members]) => `${namesOf(members)}: ${reason}`);
-    return this.facts.listProblem === null
-      ? gaps
-      : [...gaps, "members that are not in --endpoints: no member list"];
+
+    const gaps = [...membersByReason].map(([reason, group]) => `${namesOf(group)}: ${reason}`);
+    if (this.facts.listProblem !== null) {
+      gaps.push("members that are not in --endpoints: no member list");
+    }
+    return gaps;
   }
 
-  /** What a check lacks that needs only the members that run: those of them that were not asked. */
+  /** The gaps of a check that needs only the running members. An unasked member may be running. */
   get unaskedGaps(): string[] {
     const unasked = this.silent.filter(isUnasked);
     return unasked.length === 0 ? [] : this.gaps(undefined, unasked);
   }
 
-  /** A command for these members. */
-  command(words: readonly string[], at: readonly Answering[], options?: CommandOptions): string {
-    const endpoints = at.map(({ state }) => state.endpoint);
+  // Commands and steps.
+
+  /** Returns a `walnut` command that connects to these members, with the user's connection flags. */
+  command(
+    words: readonly string[],
+    members: readonly Answering[],
+    options?: CommandOptions,
+  ): string {
+    const endpoints = members.map(({ state }) => state.endpoint);
     return commandLine(this.#connection, words, endpoints, options);
   }
 
-  /** A command for these URLs, which need not be those of members. */
+  /** Returns a `walnut` command that connects to these URLs, which need not belong to members. */
   commandAt(words: readonly string[], endpoints: readonly string[]): string {
     return commandLine(this.#connection, words, endpoints);
   }
 
   /**
-   * Where to send a request for the whole cluster: the members that serve, but for those that the
-   * steps take away.
+   * Returns the voters to which a request for the whole cluster is sent, preferably working voters.
+   *
+   * @param except the members that the finding's steps remove or stop
    */
   contacts(except: readonly MemberFacts[] = []): Answering[] {
-    const remaining = (members: readonly Answering[]): Answering[] =>
-      members.filter((each) => !except.includes(each));
-    const best = remaining(this.current).filter(({ isLearner }) => !isLearner);
-    return best.length > 0 ? best : remaining(this.answeringVoters);
+    const candidates = this.answeringVoters.filter((member) => !except.includes(member));
+    const preferred = candidates.filter((member) => this.current.includes(member));
+    return preferred.length > 0 ? preferred : candidates;
   }
 
-  /** A step that ends with this same check. */
+  /** Returns a step whose command runs `walnut doctor` again, as the user has run it. */
   checkAgain(title: string): Step {
     const { endpoints, skipped } = this.facts;
     const flags = skipped.length === 0 ? {} : { skip: skipped.join(",") };
     return step(title, commandLine(this.#connection, ["doctor"], endpoints, { flags }));
   }
 
-  /** The step for members that show no sign of a process. */
+  /**
+   * Returns the step that starts members which are down.
+   *
+   * @param remark words that follow the names directly, with their own space or comma
+   */
   start(names: readonly string[] = this.absent, remark = ""): Step {
-    const who = names.join(" and ") || "the members that are down";
+    const members = names.join(" and ") || "the members that are down";
     return this.checkAgain(
-      `Start ${who}${remark}. If a start fails, see its log and \`walnut doctor DIR\`. Then check again`,
+      `Start ${members}${remark}. If a start fails, see its log and \`walnut doctor DIR\`. Then check again`,
     );
   }
 
   /**
-   * Adds a member that was removed. As a learner: a voter that then does not start could cost the
-   * quorum.
+   * Returns the step that adds a removed member again. It is added as a learner, because a voter
+   * that then fails to start could cost the quorum.
    */
-  addAgain(member: MemberFacts, at: readonly Answering[]): Step {
+  addAgain(member: MemberFacts, contacts: readonly Answering[]): Step {
     const flags = { learner: "", "peer-urls": member.peerUrls.join(",") };
     return step(
       `Add ${nameOf(member)} again, as a learner; on another machine, change the peer URL. Start it with an empty data directory and the settings that this prints`,
-      this.command(["member", "add", nameOf(member)], at, { flags }),
+      this.command(["member", "add", nameOf(member)], contacts, { flags }),
     );
   }
 }
 
-/** The name of a member, or else its endpoint or its ID. */
-export function nameOf({ name, id, state }: MemberFacts): string {
-  return name || (isKnown(state) ? state.endpoint : id);
+/** Returns how far the member's clock is ahead of this machine's, if it has reported its time. */
+function clockAheadMs({ state: { events } }: Answering): number | undefined {
+  return events !== null && isKnown(events) ? events.aheadMs : undefined;
 }
 
-/** The name of a process with autopilot, or else its endpoint. */
+function whyFactIsMissing(
+  { state }: MemberFacts,
+  factOf: ((state: MemberState) => object | Unknown) | undefined,
+): string | undefined {
+  if (!isKnown(state)) return state.isUnasked === true ? state.unknown : "no answer";
+  const fact = factOf?.(state) ?? {};
+  return isKnown(fact) ? undefined : (fact as Unknown).unknown;
+}
+
+/** Returns the name of a member. Without a name, it returns its endpoint, or else its ID. */
+export function nameOf({ name, id, state }: MemberFacts): string {
+  if (name !== "") return name;
+  return isKnown(state) ? state.endpoint : id;
+}
+
+/** Returns the member name of a process that runs autopilot, or else its endpoint. */
 export function pilotName({ name, endpoint }: PilotFacts): string {
   return name ?? endpoint;
 }
 
-/** For example `m1, m2 and m3`. */
+/** Lists the names of members for a sentence, for example as `m1, m2 and m3`. */
 export function namesOf(members: readonly MemberFacts[]): string {
   const names = members.map(nameOf);
   return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
 }
 
-/** For `members` of a finding. */
+/** Returns the IDs of members, for the field `members` of a finding. */
 export function idsOf(members: readonly MemberFacts[]): string[] {
   return members.map(({ id }) => id);
 }

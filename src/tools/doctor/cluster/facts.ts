@@ -1,9 +1,12 @@
 /**
- * What was seen of a running cluster: the input of `judgeCluster`, as plain values that survive
- * JSON. IDs are hexadecimal, as etcd prints them.
+ * What was seen of a running cluster. `gather/` reads these facts, and `judgeCluster` judges them.
+ * They are plain values that survive JSON. IDs are hexadecimal, as etcd prints them.
  *
- * Invariant: what could not be read is an `Unknown` with the reason, never a default value that
+ * A fact that could not be read is an `Unknown` with the reason. It is never a default value that
  * would look healthy.
+ *
+ * Besides etcd's API and `/metrics`, Walnut serves "pages": JSON documents under `/walnut/` on its
+ * client port. etcd has none of them, and an earlier release of Walnut may lack some.
  */
 import type { Rejection } from "../../../base/reports/backup-rejection.ts";
 import type { HostPage } from "../../../base/reports/host-page.ts";
@@ -14,16 +17,16 @@ import type { WaitBrief } from "../../../base/wait-brief.ts";
 
 /** Takes the place of a fact that could not be read. */
 export interface Unknown {
-  /** Why, for example `etcdserver: permission denied`. */
+  /** The reason, for example `etcdserver: permission denied`. */
   readonly unknown: string;
   /**
-   * Why no connection was made, if that shows whether a process runs: the port is closed, TLS
-   * fails, or it has another protocol.
+   * How the connection has failed, if that shows whether a process runs: the port is closed, TLS
+   * fails, or the port speaks another protocol.
    */
   readonly connection?: "refused" | "tls" | "other-protocol" | undefined;
   /**
-   * Set for a member that was not asked, because no URL is known to lead to it. Its silence proves
-   * nothing.
+   * Set for a member that was not asked, because no URL is known to lead to it. The silence of such
+   * a member proves nothing.
    */
   readonly isUnasked?: boolean | undefined;
 }
@@ -61,123 +64,137 @@ export const CHECK_NAMES = [
 
 export type CheckName = (typeof CHECK_NAMES)[number];
 
-/** A cluster at one moment. */
+/** The state of a cluster at one point in time. */
 export interface ClusterFacts {
   /** When the facts were gathered, in ISO 8601. */
   readonly time: string;
   /** The endpoints that the user has named. */
   readonly endpoints: readonly string[];
+  /** The checks that the user has turned off with `--skip`. */
   readonly skipped: readonly CheckName[];
+  /** Null if no member has reported the ID. */
   readonly clusterId: string | null;
   /**
-   * Why the user could not log in, which needs a quorum. The facts were then gathered without the
-   * user.
+   * Why the user could not log in, or null. A login needs a quorum. If it fails, the facts are
+   * gathered without the user.
    */
   readonly loginProblem: string | null;
   /**
-   * Why the member list could not be read. `members` then has only those that answer at
-   * `endpoints`.
+   * Why the member list could not be read, or null. Without the list, `members` has only the
+   * members that respond at `endpoints`.
    */
   readonly listProblem: string | null;
   readonly members: readonly MemberFacts[];
-  /** Those of `endpoints` that belong to none of `members`. */
+  /** The items of `endpoints` that belong to none of `members`. */
   readonly strayEndpoints: readonly StrayEndpoint[];
   /**
-   * The highest commit index before the states of `members` were read, so that writes in between do
-   * not look like lag.
+   * The highest commit index that any member had before the states of `members` were read. Lag is
+   * measured against it, so that writes during the check do not look like lag.
    */
   readonly committedBefore: number;
   readonly certificates: readonly CertificateFacts[];
-  /** One for each process with autopilot that has answered, whether its member serves or not. */
+  /** The report of each process that runs autopilot, whether its member serves or not. */
   readonly autopilot: readonly PilotFacts[];
-  /** The user's own cluster directory. */
+  /** The user's own cluster directory, if the check runs with `--cluster-dir`. */
   readonly folder?: OwnFolder | undefined;
 }
 
 /** The cluster directory of the user who runs the check. */
 export interface OwnFolder {
-  /** Absolute. */
+  /** The absolute path of the directory. */
   readonly path: string;
   readonly files: readonly ClusterDirFile[];
-  /** The serial numbers in its revocation list. */
+  /** The serial numbers in the directory's revocation list. */
   readonly revoked?: readonly string[] | undefined;
-  /** The lines of its file `members`; empty if that file is invalid. */
+  /** The lines of the directory's file `members`. The list is empty if that file is invalid. */
   readonly members: readonly Pick<MemberFacts, "name" | "peerUrls">[];
 }
 
-/** An action of autopilot, or a wait. */
+/** An action that autopilot has taken, or a wait: something that keeps it from acting. */
 export interface JournalRow {
-  /** When it began, in ISO 8601. */
+  /** When the action or the wait began, in ISO 8601. */
   readonly at: string;
+  /** The part of autopilot that acts or waits. */
   readonly part: string;
-  /** The action, or the cause of the wait. */
+  /** The code of the action, or of the cause of the wait. */
   readonly name: string;
-  /** Null for a client that may not read the member list. */
+  /** The explanation in words. It is null for a client that may not read the member list. */
   readonly reason: string | null;
   /**
-   * The `reason` of a wait without its choices. Releases before 0.3 send neither this nor
-   * `unreached`.
+   * The `reason` of a wait without the text of its choices. Releases before 0.3 send neither this
+   * field nor `unreached`.
    */
   readonly situation?: string;
-  /** The members that do not answer, and what `reason` says after their names. */
+  /** The names of the members that do not respond, and what `reason` says after those names. */
   readonly unreached?: { readonly names: string; readonly rest: string };
 }
 
-/** What autopilot tells about itself. */
-export interface Journal {
-  /** The member's name; null for a client that may not read the member list. */
-  readonly name: string | null;
-  readonly parts: readonly string[];
-  readonly isServing: boolean;
-  /** The newest last. */
-  readonly actions: readonly JournalRow[];
-  readonly waits: readonly (JournalRow & {
-    readonly needsPerson: boolean;
-    readonly choices?: readonly PilotChoice[];
-    /**
-     * The parts of `situation`. Releases before 0.7 send neither this nor `when` and `loses` of a
-     * choice.
-     */
-    readonly brief?: WaitBrief;
-  })[];
+/** A wait of autopilot, with what a person can do about it. */
+export interface JournalWait extends JournalRow {
+  /** Whether the wait lasts until a person acts. */
+  readonly needsPerson: boolean;
+  readonly choices?: readonly PilotChoice[];
+  /**
+   * The parts of `situation`. Releases before 0.7 send neither this field, nor `when` and `loses`
+   * of a choice.
+   */
+  readonly brief?: WaitBrief;
 }
 
-/** A journal, and where it was read. */
+/** What autopilot reports about itself on the page `/walnut/autopilot`. */
+export interface Journal {
+  /** The member's name. It is null for a client that may not read the member list. */
+  readonly name: string | null;
+  /** The parts of autopilot that are enabled. */
+  readonly parts: readonly string[];
+  readonly isServing: boolean;
+  /** The recent actions, with the newest last. */
+  readonly actions: readonly JournalRow[];
+  readonly waits: readonly JournalWait[];
+}
+
+/** The journal of one process that runs autopilot, and where it was read. */
 export interface PilotFacts extends Journal {
   readonly endpoint: string;
-  /** The member that answers there, or else the one that has advertised this URL; null without one. */
+  /**
+   * The member that responds at the endpoint, or else the silent member that the endpoint stands
+   * for. It is null if there is no such member.
+   */
   readonly memberId: string | null;
 }
 
 /** A command that a waiting member offers. Its texts are null for a client that may not read them. */
 export interface PilotChoice {
-  /** `continue` or `set-aside`. */
+  /** The subcommand of `walnut autopilot`: `continue` or `set-aside`. */
   readonly kind: string;
   readonly command: string | null;
+  /** What the command does, as the rest of a sentence that begins with "It". */
   readonly effect: string | null;
-  /** When it is right, and what it loses. */
+  /** When this choice is the right choice. */
   readonly when?: string;
+  /** What this choice loses. */
   readonly loses?: string;
-  /** Set if the member vouches that it loses no client's write. */
+  /** Set if the member guarantees that the choice loses no write of a client. */
   readonly losesNothing?: true;
 }
 
-/** A member, whether it answers or not. */
+/** A member, whether it responds or not. */
 export interface MemberFacts {
   readonly id: string;
-  /** Empty if it was added and has not started yet, or if the member list is unknown. */
+  /** The name is empty if the member was added and has not started, or without a member list. */
   readonly name: string;
   readonly peerUrls: readonly string[];
-  /** Empty until it has started. */
+  /** The list is empty until the member's first start. */
   readonly clientUrls: readonly string[];
   readonly isLearner: boolean;
   readonly state: MemberState | Unknown;
 }
 
-/** What a member says about itself. */
+/** What a member reports about itself. */
 export interface MemberState {
-  /** Where it has answered. */
+  /** The URL at which the member has responded. */
   readonly endpoint: string;
+  /** The version of etcd that the member runs, or acts as. */
   readonly version: string;
   /** Null for etcd, and for a member whose metrics cannot be read. */
   readonly walnutVersion: string | null;
@@ -187,132 +204,143 @@ export interface MemberState {
   readonly appliedIndex: number;
   readonly revision: number;
   /**
-   * Whether it had applied everything, and was at the same index and revision, both times that it
-   * was asked.
+   * Whether the member was idle: it had applied all committed entries, and its index and revision
+   * were the same both times that it was asked. The revision then belongs to that exact index.
    */
   readonly isSteady: boolean;
-  /** A linearizable read, which succeeds only if a quorum confirms the leader. */
+  /** The result of a linearizable read, which succeeds only if a quorum confirms the leader. */
   readonly read: { readonly failure: string | null } | Unknown;
   readonly dbBytes: number;
   readonly dbBytesInUse: number;
-  /** `bytes` is 0 if there is no quota. */
+  /** The quota of `db`. `bytes` is 0 if there is no quota. */
   readonly quota: { readonly bytes: number } | Unknown;
+  /** Null if the metrics do not show the revision of the last compaction. */
   readonly compactRevision: number | null;
   readonly alarms: readonly Alarm[] | Unknown;
   /** Whether Walnut reports that a write to its disk hangs. */
   readonly isStalled: boolean;
   /**
-   * How long its entries have not reached the others, and when it last stepped down for that, in
-   * seconds since 1970. 0 for neither, and for etcd.
+   * For how long the member, as the leader, has failed to replicate its entries, and when it last
+   * stepped down for that reason, in seconds since 1970. Each is 0 if that has not happened, and
+   * for etcd.
    */
   readonly replication: { readonly stuckSeconds: number; readonly steppedDownAt: number };
   /**
-   * Why its metrics could not be read, or null. Its other pages are then missing too, and it may be
-   * etcd or Walnut.
+   * Why the member's metrics could not be read, or null. Its pages are then missing too, and it may
+   * be either etcd or Walnut.
    */
   readonly pagesProblem: string | null;
-  /** The members to which it has a connection; empty without metrics. */
+  /** The IDs of the members to which this member is connected. The list is empty without metrics. */
   readonly connectedPeers: readonly string[];
-  /** The durations of the last 15 minutes if `isRecent`, or else those since its start. */
+  /**
+   * The durations of the log's syncs and of the commits of `db`. They cover the last 15 minutes if
+   * `isRecent` is set, and otherwise the time since the member's start.
+   */
   readonly disk:
     | { readonly logSyncs: Histogram; readonly commits: Histogram; readonly isRecent?: boolean }
     | Unknown;
   readonly load: Load | Unknown;
-  /** Null for etcd, for an earlier release, and without metrics. */
+  /** Raft's timeouts. They are null for etcd, for an earlier release, and without metrics. */
   readonly timeouts: { readonly electionMs: number; readonly heartbeatMs: number } | null;
-  /** The certificates in its metrics, which include some that no handshake shows. */
+  /** The certificates in the member's metrics. No TLS handshake shows some of them. */
   readonly certificates: readonly OwnCertificate[];
-  /** The prefix quotas in its metrics, which any user may read, by their line in the file. */
+  /**
+   * The prefix quotas in the member's metrics. Any user may read the metrics, so they name each
+   * quota only by its line in the quota file.
+   */
   readonly quotaLines: readonly {
     readonly line: number;
     readonly usedBytes: number;
     readonly limitBytes: number;
   }[];
   readonly hash: KeysHash | Unknown;
-  /** Null without `--backup-url`. */
+  /** The page on the backup. It is null for a member without `--backup-url`. */
   readonly backup: BackupPage | null | Unknown;
-  /** Null for etcd, for an earlier release, and for a user other than root. */
+  /** The security page. It is null for etcd, for an earlier release, and unless the user is root. */
   readonly security: SecurityPage | null;
-  /** Null for etcd, and for an earlier release. */
+  /** The page on the member's machine. It is null for etcd, and for an earlier release. */
   readonly host: HostPage | null | Unknown;
-  /** Null without a file of quotas, and for a user other than root. */
+  /** The page on prefix quotas. It is null without a quota file, and unless the user is root. */
   readonly quotas: QuotaPage | null;
   /**
-   * Its recent events, by the clock of `ClusterFacts.time`, and how far its own clock is ahead.
-   * Null for etcd, and for an earlier release.
+   * The member's recent events, converted to the clock of `ClusterFacts.time`. `aheadMs` says how
+   * far the member's own clock is ahead. It is null for etcd, and for an earlier release.
    */
   readonly events: (EventRecord & { readonly aheadMs?: number }) | null | Unknown;
   /**
-   * From the metrics: when its process started, in milliseconds since 1970, and how many leaders it
-   * has seen since.
+   * When the member's process started, in milliseconds since 1970, and how many leaders it has seen
+   * since then. It is null if the metrics do not show both.
    */
   readonly run: { readonly startedAt: number; readonly leaders: number } | null;
-  /** Whether it has served a read without a certificate and without a user. */
+  /** Whether the member has served a read without a certificate and without a user. */
   readonly servesAnybody: boolean;
-  /** Requests for keys of the v2 API since etcd was started; 0 without metrics. */
+  /** The number of requests for keys of the v2 API since etcd's start. It is 0 without metrics. */
   readonly v2Requests: number;
   /** The codes of `SWITCH_WARNINGS` that Walnut has logged since its start. */
   readonly switchWarnings: readonly string[];
 }
 
-/** Signs of overload in the metrics of a member. */
+/** The metrics that show whether a member is overloaded. */
 export interface Load {
-  /** Proposals that have timed out since its start. */
+  /** The number of proposals that have timed out since the member's start. */
   readonly failedWrites: number;
   /**
-   * In how many of the last 15 minutes a proposal failed, and the event loop lagged. Null for etcd,
-   * which does not remember that.
+   * In how many of the last 15 minutes a proposal failed, and in how many the event loop lagged. It
+   * is null for etcd, which does not record that.
    */
   readonly recent: { readonly failingMinutes: number; readonly laggingMinutes: number } | null;
-  /** File descriptors; null for a member without the metrics of its process. */
+  /** The file descriptors. It is null if the member does not report the metrics of its process. */
   readonly files: { readonly open: number; readonly max: number } | null;
 }
 
-/** A certificate that a member uses. Times are in ISO 8601. */
+/** A certificate that a member uses, according to its metrics. Times are in ISO 8601. */
 export interface OwnCertificate {
-  /** `client` or `peer`. */
+  /** The port that uses the certificate: `client` or `peer`. */
   readonly port: string;
-  /** `server`, `client` or `authority`. */
+  /** The certificate's role at that port: `server`, `client` or `authority`. */
   readonly use: string;
   readonly notBefore: string;
   readonly notAfter: string;
 }
 
-/** Whether no URL is known to lead to the member, so that it was not asked. */
+/** Whether the member was not asked, because no URL is known to lead to it. */
 export function isUnasked({ state }: MemberFacts): boolean {
   return !isKnown(state) && state.isUnasked === true;
 }
 
-/** Undefined if the member has not sent this page. */
+/** Returns the member's page on its machine, or undefined if it has not sent that page. */
 export function hostOf({ state }: MemberFacts): HostPage | undefined {
-  return isKnown(state) && state.host !== null && isKnown(state.host) ? state.host : undefined;
+  if (!isKnown(state) || state.host === null) return undefined;
+  return isKnown(state.host) ? state.host : undefined;
 }
 
-/** The member's security page; undefined if the member has not sent it. */
+/** Returns the member's security page, or undefined if it has not sent that page. */
 export function securityOf({ state }: MemberFacts): SecurityPage | undefined {
-  return (isKnown(state) && state.security) || undefined;
+  if (!isKnown(state)) return undefined;
+  return state.security ?? undefined;
 }
 
 /**
- * What a member tells about its backup. Ages are null if it knows of no such event, as on a
- * follower.
+ * What a member reports about its continuous backup. The age of an event is null if the member
+ * knows of no such event, as on a follower.
  */
 export interface BackupPage {
-  /** Null for a client that may not read the member list, as is a `reason`. */
+  /** The backup's URL. It is null for a client that may not read the member list. */
   readonly url: string | null;
-  /** `leader`, `stand-in` or `none`. */
+  /** Why the member uploads: as the `leader`, or as a `stand-in` without a leader. Else `none`. */
   readonly duty: string;
-  /** Null until the store has answered. */
+  /** Whether the backup storage supports conditional writes. It is null until that is known. */
   readonly isConditional: boolean | null;
-  /**
-   * Null for a member of an earlier release. The fingerprint of the recipients is also null without
-   * encryption.
-   */
+  /** Null for a member of an earlier release. */
   readonly isEncrypted: boolean | null;
+  /**
+   * A fingerprint of the keys for which the backup is encrypted. It is null without encryption, and
+   * for a member of an earlier release.
+   */
   readonly recipientsId: string | null;
   /**
-   * An automatic restore of the last day: its time, and the time and the last entry of its state.
-   * Milliseconds since 1970.
+   * An automatic restore within the last day: when it took place, and the time and the last entry
+   * of the restored state. Times are in milliseconds since 1970.
    */
   readonly restore: {
     readonly at: number;
@@ -321,16 +349,18 @@ export interface BackupPage {
   } | null;
   readonly timeline: number;
   readonly lastIndex: number;
+  /** For how long the backup has lacked writes of the cluster. */
   readonly lagSeconds: number;
   readonly uploadAgeSeconds: number | null;
   readonly snapshotAgeSeconds: number | null;
+  /** The age of the last rehearsal, in which the leader tries whether the backup can be restored. */
   readonly rehearsalAgeSeconds: number | null;
-  /** `restored`, `checked` or `failed`. */
+  /** How the last rehearsal has ended: `restored`, `checked` or `failed`. */
   readonly rehearsalOutcome: string | null;
   readonly rehearsalOverdueSeconds: number;
-  /** Since this process last found that entries were deleted before their upload. */
+  /** The time since this process last found that entries were deleted before their upload. */
   readonly gapAgeSeconds?: number | null;
-  /** The backup's end when the member last looked it up in the store. */
+  /** Where the backup ended when the member last read that from the backup storage. */
   readonly seen?: Readonly<{
     timeline: number;
     timelineId: string;
@@ -338,46 +368,49 @@ export interface BackupPage {
     ageSeconds: number;
   }> | null;
   /**
-   * Whether a leader has just found its newest state in the store: `yes`, `no` or `unknown`. Null
-   * for a member of an earlier release.
+   * Whether a leader has just found its newest upload in the backup storage: `yes`, `no` or
+   * `unknown`. It is null for a member of an earlier release.
    */
   readonly stored?: string | null;
   readonly problems: readonly BackupProblem[];
 }
 
+/** A task of the backup that currently fails. */
 export interface BackupProblem {
   readonly task: string;
+  /** The code of the error, such as `BACKUP_UNREACHABLE`. */
   readonly code: string;
+  /** The error in words. It is null for a client that may not read the member list. */
   readonly reason: string | null;
-  /** For `BACKUP_OTHER_CLUSTER`. */
+  /** Why the backup rejects this cluster, if the code is `BACKUP_OTHER_CLUSTER`. */
   readonly rejection?: Rejection<string>;
 }
 
-/** Undefined if the member has no backup, or that is unknown. */
+/** Returns the member's page on its backup, or undefined if it has none, or that is unknown. */
 export function backupOf({ state }: MemberFacts): BackupPage | undefined {
-  return isKnown(state) && state.backup !== null && isKnown(state.backup)
-    ? state.backup
-    : undefined;
+  if (!isKnown(state) || state.backup === null) return undefined;
+  return isKnown(state.backup) ? state.backup : undefined;
 }
 
 /** An alarm of the cluster. */
 export interface Alarm {
-  /** `NOSPACE` or `CORRUPT`. */
+  /** The type is `NOSPACE` or `CORRUPT`. */
   readonly type: string;
-  /** The member for which it was raised; null if that is not known. */
+  /** The ID of the member for which the alarm was raised, or null if that is unknown. */
   readonly member: string | null;
 }
 
-/** Durations, counted by their length. */
+/** A histogram of durations. */
 export interface Histogram {
+  /** The number of all durations. */
   readonly count: number;
-  /** In ascending order; each counts the durations up to its bound. */
+  /** The buckets in ascending order. As in Prometheus, each counts all durations up to its bound. */
   readonly buckets: readonly { readonly upToMs: number; readonly count: number }[];
 }
 
 /**
- * The hash of all versions of keys from `compactRevision` to `revision`. Only hashes with the same
- * two revisions can be compared.
+ * The result of etcd's `HashKV`: a hash of all versions of keys from `compactRevision` to
+ * `revision`. Only hashes with the same two revisions can be compared.
  */
 export interface KeysHash {
   readonly value: number;
@@ -385,35 +418,49 @@ export interface KeysHash {
   readonly compactRevision: number;
 }
 
-/** An endpoint that does not answer, or answers as a member that is not in the member list. */
+/** An endpoint that stands for no listed member. It is silent, or responds as another member. */
 export interface StrayEndpoint {
   readonly endpoint: string;
+  /** The member that has responded at the endpoint. */
   readonly answer: { readonly id: string; readonly clusterId: string | null } | Unknown;
-  /** Its name, if it has no leader, and has the peer URL of a member in the list. */
+  /**
+   * The name of that member, if it is left over from a former cluster: it has no leader, and has
+   * the peer URL of a listed member.
+   */
   readonly leftOverName?: string | undefined;
 }
 
-/** A certificate that a port has sent, or that is in a file of the client's flags. */
+/** What a certificate is used for. */
+export type CertificateUse =
+  /** A member presents it at a client URL. */
+  | "server"
+  /** A member presents it at a peer URL. */
+  | "peer"
+  /** A member connects to its peers with it. */
+  | "outgoing"
+  /** It is in the user's `--cert`. */
+  | "client"
+  /** It is an authority in the user's `--cacert`, or an authority of a member. */
+  | "authority"
+  /** A member has seen a client use it. */
+  | "seen";
+
+/** A certificate that a port has sent, that a member reports, or that the user's flags name. */
 export interface CertificateFacts {
-  /**
-   * `server` is that of a client URL, `peer` that of a peer URL, `outgoing` that with which a
-   * member connects to peers, `client` that of `--cert`, `authority` one of `--cacert` or of a
-   * member, `seen` that of a client which a member has seen.
-   */
-  readonly use: "server" | "peer" | "outgoing" | "client" | "authority" | "seen";
-  /** The URL, or the flag. */
+  readonly use: CertificateUse;
+  /** Where the certificate was found: a URL, a flag, or a description in words. */
   readonly place: string;
-  /** Set for the certificate of a member or client that is an authority itself. */
+  /** Set for the certificate of a member or a client that could sign other certificates. */
   readonly canSign?: boolean;
-  /** The authority that has signed it; set for the first certificate of a chain. */
+  /** The authority that has signed the certificate. It is set for the first of a chain. */
   readonly issuer?: string;
-  /** Times are in ISO 8601. */
+  /** The subject and the period of validity, with times in ISO 8601. */
   readonly validity:
     | { readonly subject: string; readonly notBefore: string; readonly notAfter: string }
     | Unknown;
 }
 
-/** The version of etcd that a member is or acts as, and that of Walnut. */
+/** Describes the version of etcd that a member runs or acts as, and its release of Walnut. */
 export function versionText({
   version,
   walnutVersion,

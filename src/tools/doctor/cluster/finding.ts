@@ -1,76 +1,87 @@
-/** What a check finds. Plain values, which `--json` prints as they are. */
+/** The results of the checks. They are plain values, and `--json` prints a finding as it is. */
 import type { WaitBrief } from "../../../base/wait-brief.ts";
 import type { CheckName } from "./facts.ts";
 
-/** `critical`: requests fail, or data is at risk. `warning`: act soon. `note`: may be intended. */
-export type Severity = "note" | "warning" | "critical";
+export type Severity =
+  /** The state may be intended. */
+  | "note"
+  /** Somebody should act soon. */
+  | "warning"
+  /** Requests fail, or data is at risk. */
+  | "critical";
 
-/** Something to do. The commands work exactly as printed, where the check has run. */
+/** Something for the user to do. */
 export interface Step {
-  /** Sentences, without the last full stop. */
+  /** The instruction, in sentences without the last full stop. */
   readonly title: string;
-  /** What is lost by this step; null for nothing. */
+  /** What this step loses, or null if it loses nothing. */
   readonly loses: string | null;
+  /** Commands that work exactly as printed, in the shell in which the check has run. */
   readonly commands: readonly string[];
   /**
-   * Lines for a shell that need what no request tells: the machine on which to run them, how the
-   * member is started, or its data directory. Comments say what they assume, and what to replace.
-   * They come before `commands`.
+   * Shell lines that depend on what no request can tell: the machine on which to run them, how the
+   * member is started, or its data directory. Their comments say what they assume, and what to
+   * replace. They are run before `commands`.
    */
   readonly template?: readonly string[];
-  /** Set for a choice that a waiting member offers: the parts of the step, for a short layout. */
+  /** The parts of a step that a waiting member offers as a choice, for a shorter layout. */
   readonly choice?: Readonly<Record<"member" | "when" | "effect" | "loses" | "command", string>>;
 }
 
-/** A problem of a cluster. */
+/** A problem of a cluster, with the check that has found it and the steps that fix it. */
 export interface Finding<Name = CheckName> {
   readonly check: Name;
   /** Names the kind of problem for programs, for example `quorum-lost`. */
   readonly code: string;
   readonly severity: Severity;
-  /** IDs of the members that it is about. */
+  /** The IDs of the members that the finding is about. */
   readonly members: readonly string[];
   /** What is wrong, in sentences. */
   readonly summary: string;
   /** The parts of `summary`, for a wait of autopilot that may have choices. */
   readonly brief?: WaitBrief;
   /**
-   * In the order in which to take them. An alternative begins another way; the way that loses least
-   * comes first.
+   * The steps in the order in which to take them. They may form several alternatives (see
+   * `isAlternative`), and then the alternative that loses least comes first.
    */
   readonly steps: readonly Step[];
 }
 
-/** A finding as its check returns it. */
+/** A finding as its check returns it. `reportOf` adds the name of the check. */
 export type Problem = Omit<Finding, "check">;
 
 /** The result of one check. */
 export interface Outcome {
-  /** What was seen, in a few words; empty if nothing was. */
+  /** What the check has seen, in a few words. It is empty if the check has seen nothing. */
   readonly seen: string;
   readonly findings?: readonly Problem[];
-  /** What could not be checked, each with the reason. */
+  /** What could not be checked this time, each with the reason. A gap makes a result incomplete. */
   readonly gaps?: readonly string[];
   /**
-   * What no run of the check can see on these members, such as the free disk space of etcd. It is
-   * listed, and leaves the result as it is.
+   * What no run of the check can see on these members, such as the free disk space of etcd. A limit
+   * is listed in the report, but does not change the result.
    */
   readonly limits?: readonly string[];
 }
 
-/** A step that loses nothing. */
+/** The result of a part of a check, which the check merges into its `Outcome`. */
+export type PartialOutcome = Required<Omit<Outcome, "seen">>;
+
+/** Returns a step that loses nothing. */
 export function step(title: string, ...commands: readonly string[]): Step {
   return { title, loses: null, commands };
 }
 
 /**
- * Whether the step is taken instead of all before it. The steps up to the next alternative belong
- * to it.
+ * Whether the step begins an alternative, which is taken instead of all steps before it. The steps
+ * up to the next such step belong to the alternative.
  */
-export const isAlternative = ({ title }: Step): boolean => title.startsWith("Or, ");
+export function isAlternative({ title }: Step): boolean {
+  return title.startsWith("Or, ");
+}
 
-/** The same step as an alternative. */
-export const or = (way: Step): Step => ({
-  ...way,
-  title: `Or, ${way.title[0]!.toLowerCase()}${way.title.slice(1)}`,
-});
+/** Returns the same step as the beginning of an alternative. */
+export function or(original: Step): Step {
+  const { title } = original;
+  return { ...original, title: `Or, ${title[0]!.toLowerCase()}${title.slice(1)}` };
+}

@@ -1,6 +1,6 @@
 /**
- * Shortens a report for the terminal and the page: each fault once, and what repeats in one
- * sentence. Pipes and JSON have everything.
+ * Shortens a report for the terminal and for the page of `walnut open`. Each fault is shown once,
+ * and what repeats is "folded" into one sentence. The complete report is in the JSON output.
  */
 import type { Incident } from "../../../base/incidents/incidents.ts";
 import { groupsOf } from "../../../base/majority.ts";
@@ -10,95 +10,110 @@ import type { ClusterFacts } from "./facts.ts";
 import type { Finding } from "./finding.ts";
 
 /**
- * The symptoms that add nothing to their cause. Any other may have a fact that changes the next
- * step, and stays.
+ * Matches the symptoms that add nothing to their cause. Any other symptom stays in the report,
+ * because it may have a fact that changes the next step.
  */
-const FOLDED =
+const REDUNDANT_SYMPTOMS =
   "no-leader|writes-fail|member-(lags|waits)|stalls|disk-slow|autopilot-(unreached|backup-rejected)";
 
 /**
- * Findings that are merged across members: on similar machines they often occur together, and have
- * the same remedy.
+ * The findings that are merged across members. On similar machines they often occur together, and
+ * they have the same remedy.
  */
-const SHARED = ["too-little-cpu", "disk-slow", "writes-fail", "many-open-files"];
+const MERGED_CODES = ["too-little-cpu", "disk-slow", "writes-fail", "many-open-files"];
 
-/** Leaves out the effects of other findings, and reports a shared problem once. */
+/** Leaves out redundant symptoms of other findings, and reports a shared problem only once. */
 export function foldFindings(facts: ClusterFacts, findings: readonly Finding[]): Finding[] {
-  const causes = findings.filter(
-    (each) => !isAmong(FOLDED, each.code) || !findings.some((by) => explains(by, each)),
-  );
-  return causes.flatMap((finding) => {
-    const alike = SHARED.includes(finding.code)
-      ? causes.filter(({ code }) => code === finding.code)
-      : [finding];
-    if (alike[0] !== finding) return [];
-    const ids = alike
-      .flatMap(({ members }) => members)
-      .filter((id) => !finding.members.includes(id));
-    const others = namesOf(facts.members.filter(({ id }) => ids.includes(id)));
-    return others === ""
-      ? finding
-      : { ...finding, summary: `${finding.summary} The problem is also on ${others}.` };
+  const isRedundant = (finding: Finding): boolean =>
+    isAmong(REDUNDANT_SYMPTOMS, finding.code) && findings.some((cause) => explains(cause, finding));
+  const kept = findings.filter((finding) => !isRedundant(finding));
+
+  return kept.flatMap((finding) => {
+    if (!MERGED_CODES.includes(finding.code)) return [finding];
+    const group = kept.filter(({ code }) => code === finding.code);
+    return group[0] === finding ? [mergeFindings(facts, group)] : [];
   });
 }
 
-/** A wait that offers choices, and how the other findings relate to it. */
+/** Returns the first finding of a group, with a sentence that names the members of the rest. */
+function mergeFindings(facts: ClusterFacts, group: readonly Finding[]): Finding {
+  const first = group[0]!;
+  const otherIds = group
+    .flatMap(({ members }) => members)
+    .filter((id) => !first.members.includes(id));
+  const otherNames = namesOf(facts.members.filter(({ id }) => otherIds.includes(id)));
+  if (otherNames === "") return first;
+  return { ...first, summary: `${first.summary} The problem is also on ${otherNames}.` };
+}
+
+/** A wait of autopilot that offers choices to a person, and how the other findings relate to it. */
 export interface Decision {
   readonly wait: Finding;
   /** The same wait on other members. */
   readonly alike: readonly Finding[];
+  /** The findings that the wait explains. */
   readonly symptoms: readonly Finding[];
+  /** All remaining findings. */
   readonly others: readonly Finding[];
 }
 
-/** The commands in their order, without the data directories, and what each loses. */
-const lossesOf = ({ steps }: Finding): string =>
-  steps
-    .flatMap(({ choice }) => (choice ? [...choice.command.split(" ", 3), choice.loses] : []))
-    .join("\n");
-
 /**
- * Undefined unless a person's choice is the first thing to do, and one member's choices stand for
- * those of all that have its wait.
+ * Returns the decision to which a report can be reduced. There is none unless a person's choice is
+ * the first thing to do, and all members with that wait offer the same choices.
  */
 export function maybeDecision(findings: readonly Finding[]): Decision | undefined {
   const wait = findings.find(
     ({ brief, steps }) => brief !== undefined && steps.some(({ choice }) => choice),
   );
   if (wait === undefined) return undefined;
-  const alike = findings.filter((each) => each !== wait && each.code === wait.code);
-  if (alike.some((each) => lossesOf(each) !== lossesOf(wait))) return undefined;
+
+  const alike = findings.filter((finding) => finding !== wait && finding.code === wait.code);
+  if (alike.some((finding) => choicesKey(finding) !== choicesKey(wait))) return undefined;
+
   const symptoms = findings.filter(
-    (each) => explains(wait, each) || isAmong("no-answer|no-election", each.code),
+    (finding) => explains(wait, finding) || isAmong("no-answer|no-election", finding.code),
   );
   const others = findings.filter(
-    (each) => each !== wait && !alike.includes(each) && !symptoms.includes(each),
+    (finding) => finding !== wait && !alike.includes(finding) && !symptoms.includes(finding),
   );
-  return others.some((each) => findings.indexOf(each) < findings.indexOf(wait))
-    ? undefined
-    : { wait, alike, symptoms, others };
+  const isWaitFirst = others.every((finding) => findings.indexOf(finding) > findings.indexOf(wait));
+  return isWaitFirst ? { wait, alike, symptoms, others } : undefined;
 }
 
 /**
- * Merges incidents of the same kind, member and cause, dated by the last. Orderly starts and
- * autopilot's actions are left out.
+ * Returns a text that is equal for findings with the same choices. It has what each choice loses,
+ * and the first three words of its command, which leaves out the member's data directory.
+ */
+function choicesKey({ steps }: Finding): string {
+  return steps
+    .flatMap(({ choice }) => (choice ? [...choice.command.split(" ", 3), choice.loses] : []))
+    .join("\n");
+}
+
+/**
+ * Merges the incidents that have the same kind, cause and member, and alarms that have the same
+ * text. It leaves out orderly starts and the actions of autopilot.
  */
 export function foldIncidents(incidents: readonly Incident[]): Incident[] {
-  const notable = incidents.filter(
-    ({ kind, cause }) => kind !== "autopilot" && (kind !== "start" || cause !== null),
-  );
-  return groupsOf(notable, ({ kind, member, cause, sentence }) =>
+  const notable = incidents.filter(({ kind, cause }) => {
+    const isOrderlyStart = kind === "start" && cause === null;
+    return kind !== "autopilot" && !isOrderlyStart;
+  });
+  const groups = groupsOf(notable, ({ kind, member, cause, sentence }) =>
     kind === "alarm" ? sentence : `${kind} ${cause} ${member}`,
-  )
-    .map((alike) => {
-      const last = alike.at(-1)!;
-      if (alike.length === 1) return last;
-      const isTimed = last.kind !== "election" && last.ms !== undefined;
-      const { sentence } = isTimed ? alike.toSorted((a, b) => b.ms! - a.ms!)[0]! : last;
-      return {
-        ...last,
-        sentence: `${alike.length} times, the ${isTimed ? "longest" : "last"}: ${sentence}`,
-      };
-    })
-    .sort((a, b) => a.time - b.time);
+  );
+  return groups.map(mergeIncidents).sort((a, b) => a.time - b.time);
+}
+
+/** Returns one incident that counts a group. It has the time of the group's last incident. */
+function mergeIncidents(group: readonly Incident[]): Incident {
+  const last = group.at(-1)!;
+  if (group.length === 1) return last;
+
+  const showsLongest = last.kind !== "election" && last.ms !== undefined;
+  if (!showsLongest) {
+    return { ...last, sentence: `${group.length} times, the last: ${last.sentence}` };
+  }
+  const longest = group.toSorted((a, b) => b.ms! - a.ms!)[0]!;
+  return { ...last, sentence: `${group.length} times, the longest: ${longest.sentence}` };
 }

@@ -1,9 +1,21 @@
 /**
- * Judges the facts of a running cluster (docs/operate/doctor-endpoints.md). Pure: `gather/` reads
- * the facts.
+ * Judges a running cluster of etcd or Walnut, for `walnut doctor --endpoints`
+ * (docs/operate/doctor-endpoints.md).
  *
- * To add a check, name it in `CHECK_NAMES`, and write a function from a `ClusterView` to an
- * `Outcome` in `checks/`.
+ * `gather/` first reads the facts from the members. Everything else here only computes: each check
+ * in `checks/` is a function from those facts to an `Outcome`, and this file combines the outcomes
+ * into a report. `doctor` never changes the cluster. It only prints the commands that would.
+ *
+ * The report guards against two dangers:
+ *
+ * - A check that has seen nothing wrong may have seen nothing at all. So a check returns not only
+ *   its findings, but also its "gaps": what it could not read, and why. A cluster without findings
+ *   but with gaps is `incomplete`, never `healthy`.
+ * - An operator takes the first step of the report. So each cause stands above its symptoms
+ *   (`causes.ts`), and a step that loses data says so.
+ *
+ * To add a check, name it in `CHECK_NAMES`, write its function in `checks/`, and list it in
+ * `CHECKS`.
  */
 import { isCopyId } from "../../../base/reports/copy-id.ts";
 import type { Incident } from "../../../base/incidents/incidents.ts";
@@ -17,7 +29,8 @@ import { checkFolder, showsFolder } from "./checks/folder.ts";
 import { checkHashes } from "./checks/hashes.ts";
 import { checkIncidents, incidentsIn } from "./checks/incidents.ts";
 import { checkLoad, showsLoad } from "./checks/load.ts";
-import { checkLearners, checkMembers } from "./checks/members.ts";
+import { checkLearners } from "./checks/learners.ts";
+import { checkMembers } from "./checks/members.ts";
 import { checkPermissions, deniedBy } from "./checks/permissions.ts";
 import { checkQuorum } from "./checks/quorum.ts";
 import { checkQuotas, showsQuotas } from "./checks/quotas.ts";
@@ -56,122 +69,155 @@ const CHECKS: Readonly<Record<CheckName, (cluster: ClusterView) => Outcome>> = {
   backup: checkBackup,
 };
 
-/** `incomplete`: no problem was found, but something could not be checked. */
+/** The checks that run even if no member responds. An expired certificate may be the reason. */
+const CHECKS_WITHOUT_MEMBERS: readonly CheckName[] = ["quorum", "certificates", "autopilot"];
+
+/** `incomplete` means that no problem was found, but that something could not be checked. */
 export type ClusterVerdict = "healthy" | "incomplete" | "warning" | "critical";
 
-/** How one check has ended. */
+/** How one check has ended, as the report shows it. */
 export interface CheckResult<Name = CheckName> {
   readonly check: Name;
   readonly result: ClusterVerdict | "skipped";
-  /** What was seen, in a few words; empty if nothing was. */
+  /** What the check has seen, in a few words. It is empty if the check has seen nothing. */
   readonly seen: string;
-  /** What could not be checked, each with the reason. */
+  /** The check's gaps: what could not be checked this time, each with the reason. */
   readonly notChecked: readonly string[];
-  /** What no run of the check can see on these members. It does not make the result `incomplete`. */
+  /** The check's limits: what no run can see on these members. They do not change the result. */
   readonly notCovered: readonly string[];
 }
 
-/** The judgement on a cluster. */
+/** The results of a list of checks. */
 export interface ClusterReport<Name = CheckName> {
-  /** The worst result of a check. */
+  /** The worst result of any check. */
   readonly verdict: ClusterVerdict;
   readonly checks: readonly CheckResult<Name>[];
-  /** The most severe first, each after the findings that explain it. */
+  /** The findings with the most severe first, but each after the findings that explain it. */
   readonly findings: readonly Finding<Name>[];
 }
 
-/** The judgement on a running cluster, with its past. */
+/** The report on a running cluster, with its recent past. */
 export interface JudgedCluster extends ClusterReport {
-  /** The incidents of the last hour, the oldest first. */
+  /** The incidents of the last hour, oldest first. */
   readonly incidents: readonly Incident[];
 }
 
-/** @param connection for the commands of the findings */
+/**
+ * Runs all checks that apply to the cluster.
+ *
+ * @param connection the user's connection flags, which the commands of the findings repeat
+ */
 export function judgeCluster(facts: ClusterFacts, connection: Connection): JudgedCluster {
   const cluster = new ClusterView(facts, connection);
-  const applies: Partial<Record<CheckName, boolean>> = {
-    authorities: facts.members.some(issuesCertificates),
-    folder: facts.members.some(showsFolder),
-    quotas: facts.members.some(showsQuotas),
-    permissions: facts.members.some((member) => deniedBy(member).length > 0),
-    load: facts.members.some(showsLoad),
-    timeouts: facts.members.filter(showsTimeouts).length > 1,
-    autopilot: facts.autopilot.length > 0,
-    backup:
-      facts.members.some(backupOf) ||
-      cluster.answering.some(hasLateBackupPage) ||
-      isCopyId(facts.clusterId ?? ""),
-  };
-  // Only a member's pages show whether these checks apply. Without them, a failing backup would
-  // look like no backup.
-  const hidden = cluster.answering.filter(({ state }) => state.pagesProblem !== null);
-  const unread = {
+
+  // Only a member's pages and metrics show whether an optional check applies. If they cannot be
+  // read, a failing backup would look like no backup. So each such check then reports a gap.
+  const unreadable = cluster.answering.filter(({ state }) => state.pagesProblem !== null);
+  const unreadableOutcome = {
     seen: "",
-    gaps: cluster.gaps(({ pagesProblem }) => ({ unknown: pagesProblem }), hidden),
+    gaps: cluster.gaps(({ pagesProblem }) => ({ unknown: pagesProblem }), unreadable),
   };
-  const names = CHECK_NAMES.filter((check) => (applies[check] ?? true) || hidden.length > 0);
-  const resultOf = (check: CheckName): Outcome | "skipped" => {
-    if (facts.skipped.includes(check)) return "skipped";
-    return applies[check] === false ? unread : outcomeOf(check, cluster);
-  };
+
+  const outcomes: [CheckName, Outcome | "skipped"][] = [];
+  for (const check of CHECK_NAMES) {
+    const isApplicable = applies(check, cluster);
+    if (!isApplicable && unreadable.length === 0) continue;
+
+    if (facts.skipped.includes(check)) {
+      outcomes.push([check, "skipped"]);
+    } else {
+      outcomes.push([check, isApplicable ? runCheck(check, cluster) : unreadableOutcome]);
+    }
+  }
   return {
-    ...reportOf(names.map((check) => [check, resultOf(check)])),
+    ...reportOf(outcomes),
     incidents: facts.skipped.includes("incidents") ? [] : incidentsIn(cluster),
   };
 }
 
-/** A leader's page waits for its store, so it can time out while the member's other pages do not. */
-const hasLateBackupPage = ({ state }: Answering): boolean =>
-  state.pagesProblem === null && state.backup !== null && !isKnown(state.backup);
-
-/** Sums up the outcomes of checks. */
-export function reportOf<Name extends string>(
-  outcomes: readonly (readonly [Name, Outcome | "skipped"])[],
-): ClusterReport<Name> {
-  const findings: Finding<Name>[] = [];
-  const checks = outcomes.map(([check, outcome]): CheckResult<Name> => {
-    if (outcome === "skipped") {
-      return { check, result: "skipped", seen: "", notChecked: [], notCovered: [] };
-    }
-    const { seen, findings: found = [], gaps = [], limits: notCovered = [] } = outcome;
-    findings.push(...found.map((finding) => ({ check, ...finding })));
-    const notChecked = [...new Set(gaps.map(withoutWaitReason))];
-    return { check, result: verdictOf(found, gaps.length > 0), seen, notChecked, notCovered };
-  });
-  const hasGaps = checks.some(({ notChecked }) => notChecked.length > 0);
-  return { verdict: verdictOf(findings, hasGaps), checks, findings: causesFirst(findings) };
+/** Whether the facts show that the cluster has what a check examines. Most checks always apply. */
+function applies(check: CheckName, cluster: ClusterView): boolean {
+  const { members, autopilot, clusterId } = cluster.facts;
+  const optionalChecks: Partial<Record<CheckName, () => boolean>> = {
+    authorities: () => members.some(issuesCertificates),
+    folder: () => members.some(showsFolder),
+    quotas: () => members.some(showsQuotas),
+    permissions: () => members.some((member) => deniedBy(member).length > 0),
+    load: () => members.some(showsLoad),
+    timeouts: () => members.filter(showsTimeouts).length > 1,
+    autopilot: () => autopilot.length > 0,
+    backup: () =>
+      members.some(backupOf) ||
+      cluster.answering.some(lacksOnlyBackupPage) ||
+      isCopyId(clusterId ?? ""),
+  };
+  return optionalChecks[check]?.() ?? true;
 }
 
 /**
- * What was not checked, with the names of the checks. One line for each reason, since a silent
- * member is missing from most checks.
+ * Whether the member's backup page could not be read, although its metrics could. A leader's page
+ * waits for the backup storage, so it can time out while the other pages do not.
  */
-export function uncheckedIn(checks: readonly CheckResult<string>[]): string[] {
-  const reasonsOf = ({ result, notChecked, notCovered }: CheckResult<string>): readonly string[] =>
-    result === "skipped" ? ["skipped"] : [...notChecked, ...notCovered];
-  return [...new Set(checks.flatMap(reasonsOf))].map((reason) => {
-    const names = checks
-      .filter((each) => reasonsOf(each).includes(reason))
-      .map(({ check }) => check);
-    return `${reason} (${names.join(", ")})`;
-  });
+function lacksOnlyBackupPage({ state }: Answering): boolean {
+  return state.pagesProblem === null && state.backup !== null && !isKnown(state.backup);
 }
 
-function outcomeOf(check: CheckName, cluster: ClusterView): Outcome {
-  // An expired certificate may be the reason why no member answers.
-  const needsMember = check !== "quorum" && check !== "certificates" && check !== "autopilot";
-  if (needsMember && cluster.answering.length === 0) {
+function runCheck(check: CheckName, cluster: ClusterView): Outcome {
+  if (cluster.answering.length === 0 && !CHECKS_WITHOUT_MEMBERS.includes(check)) {
     return { seen: "", gaps: ["no member answers"] };
   }
   return CHECKS[check](cluster);
 }
 
+/** Combines the outcomes of checks into a report. */
+export function reportOf<Name extends string>(
+  outcomes: readonly (readonly [Name, Outcome | "skipped"])[],
+): ClusterReport<Name> {
+  const checks: CheckResult<Name>[] = [];
+  const findings: Finding<Name>[] = [];
+  for (const [check, outcome] of outcomes) {
+    if (outcome === "skipped") {
+      checks.push({ check, result: "skipped", seen: "", notChecked: [], notCovered: [] });
+      continue;
+    }
+    const { seen, findings: problems = [], gaps = [], limits = [] } = outcome;
+    findings.push(...problems.map((problem) => ({ check, ...problem })));
+    checks.push({
+      check,
+      result: verdictOf(problems, gaps.length > 0),
+      seen,
+      notChecked: [...new Set(gaps.map(withoutWaitReason))],
+      notCovered: limits,
+    });
+  }
+
+  const hasGaps = checks.some(({ notChecked }) => notChecked.length > 0);
+  return { verdict: verdictOf(findings, hasGaps), checks, findings: causesFirst(findings) };
+}
+
 /**
- * A waiting member gives its reason with each rejection. The report has it once, among the
- * findings.
+ * Lists what was not checked, with the names of the affected checks. There is one line for each
+ * reason rather than for each check, because a silent member is missing from most checks.
  */
-const withoutWaitReason = (gap: string): string =>
-  gap.replace(/(the member waits \([a-z-]+\)): .*/, "$1");
+export function uncheckedIn(checks: readonly CheckResult<string>[]): string[] {
+  const reasonsOf = ({ result, notChecked, notCovered }: CheckResult<string>): readonly string[] =>
+    result === "skipped" ? ["skipped"] : [...notChecked, ...notCovered];
+
+  return [...new Set(checks.flatMap(reasonsOf))].map((reason) => {
+    const names = checks
+      .filter((result) => reasonsOf(result).includes(reason))
+      .map(({ check }) => check);
+    return `${reason} (${names.join(", ")})`;
+  });
+}
+
+/**
+ * Removes the reason of a wait from a gap. A waiting member gives that reason with each request
+ * that it rejects, but the report needs it only once, among the findings.
+ */
+function withoutWaitReason(gap: string): string {
+  return gap.replace(/(the member waits \([a-z-]+\)): .*/, "$1");
+}
 
 function verdictOf(
   findings: readonly Pick<Finding, "severity">[],

@@ -1,31 +1,26 @@
 /**
- * Turns the rows of autopilot's journal into sentences. A row has a code, and a reason only for
- * clients that may read the member list.
+ * Turns the rows of autopilot's journal into sentences. Each row has a code. It also has a reason
+ * in words, but only for clients that may read the member list.
  */
 import { AUTOPILOT_ACTIONS, AUTOPILOT_WAITS } from "../../../base/reports/autopilot-codes.ts";
 import { type ClusterFacts, isKnown, type JournalRow, type PilotFacts } from "./facts.ts";
 
-/**
- * `lead` says what a member did or waits for. With `rest` appended, it is one or more whole
- * sentences.
- */
+/** One or more whole sentences, in two parts that can be shown differently. */
 export interface PilotSentence {
+  /** The opening words, which say what a member did, or what it waits for. */
   readonly lead: string;
+  /** The text that follows `lead` directly, up to the last full stop. */
   readonly rest: string;
 }
 
 type Row = Pick<JournalRow, "name" | "reason" | "unreached">;
-type Predicates = Readonly<Record<string, string>>;
 
-/**
- * For example `m2 promoted a learner to a voter: m3 keeps up with the log.` A member of another
- * release may have a code that is unknown here.
- */
+/** Describes an action, for example as `m2 promoted a learner to a voter: m3 keeps up …`. */
 export function actionSentence(member: string, row: Row): PilotSentence {
   return sentenceOf(member, row, AUTOPILOT_ACTIONS, `took the action "${row.name}"`);
 }
 
-/** For example `m3 cannot reach m1.` */
+/** Describes a wait, for example as `m3 cannot reach m1.` */
 export function waitSentence(member: string, row: Row): PilotSentence {
   if (row.unreached) {
     return {
@@ -36,13 +31,19 @@ export function waitSentence(member: string, row: Row): PilotSentence {
   return sentenceOf(member, row, AUTOPILOT_WAITS, `waits because of "${row.name}"`);
 }
 
+/**
+ * Builds the sentence for a row from the words for its code.
+ *
+ * @param predicates the words that follow the member's name, by code
+ * @param fallback the words for an unknown code, which a member of another release may send
+ */
 function sentenceOf(
   member: string,
   { name, reason }: Row,
-  predicates: Predicates,
-  otherwise: string,
+  predicates: Readonly<Record<string, string>>,
+  fallback: string,
 ): PilotSentence {
-  const predicate = Object.hasOwn(predicates, name) ? predicates[name] : otherwise;
+  const predicate = Object.hasOwn(predicates, name) ? predicates[name] : fallback;
   return {
     lead: `${member} ${predicate}`,
     rest: reason === null ? "." : `: ${reason.replace(/\.$/, "")}.`,
@@ -50,17 +51,18 @@ function sentenceOf(
 }
 
 /**
- * The waits that need no person, and so are not findings. Advice about a stopped peer is left out
- * if all members answer.
+ * Returns the waits of one process that need no person, and so are not findings. If all members
+ * respond, the advice about a stopped peer is removed from them.
  */
 export function plainWaits(
   { members }: ClusterFacts,
   { waits, isServing }: PilotFacts,
 ): JournalRow[] {
-  const allRun = isServing && members.every(({ state }) => isKnown(state));
+  const areAllRunning = isServing && members.every(({ state }) => isKnown(state));
   return waits
     .filter(({ needsPerson }) => !needsPerson)
-    .map((wait) =>
-      allRun && wait.unreached ? { ...wait, unreached: { ...wait.unreached, rest: "" } } : wait,
-    );
+    .map((wait) => {
+      if (!areAllRunning || !wait.unreached) return wait;
+      return { ...wait, unreached: { ...wait.unreached, rest: "" } };
+    });
 }

@@ -1,7 +1,9 @@
 /**
- * What each file of a log is for: the table of `walnut wal verify`. It has no rules of its own. The
- * snapshot is that of `planStart`, the segments are those that `openWal` chooses for it, and
- * `retention.ts` says which ones a purge removes.
+ * Finds the role of each file of a log, and of each snapshot, for the table of `walnut wal verify`.
+ *
+ * This file has no rules of its own, so that the table cannot disagree with the server. `planStart`
+ * chooses the snapshot, the segments are those that `openWal` opens for that snapshot, and
+ * `retention.ts` says which segments a purge removes.
  */
 import type { Disk } from "../../../base/platform/disk.ts";
 import { joinPath } from "../../../base/platform/paths.ts";
@@ -20,55 +22,56 @@ import { isPipelineFile } from "../../../storage/wal/writing/segment-pipeline.ts
 import type { SegmentSummary } from "../../../storage/wal/history/segment-summary.ts";
 import type { PlannedStart } from "./log-verdict.ts";
 
-/**
- * - `replayed` a start uses entries of this segment
- * - `opened` a start needs the segment, but it has no valid entry after the snapshot
- * - `held` a start does not need it, but the running member has not released it
- * - `kept` it is released, and stays because of `--max-wals`
- * - `purgeable` the next purge removes it
- * - `unknown` a segment of a log whose start is unknown, or fails
- * - `reserved` space for the next segment; `broken` a copy from before a repair; `other` no file of
- *   the log
- */
+/** What a file in the directory of the log is for. */
 export type FileRole =
+  /** A start uses entries of this segment. */
   | "replayed"
+  /** A start needs the segment, but it has no valid entry after the snapshot. */
   | "opened"
+  /** A start does not need the segment, but the running member has not released it. */
   | "held"
+  /** The segment is released, and stays because of `--max-wals`. */
   | "kept"
+  /** The next purge removes the segment. */
   | "purgeable"
+  /** The file is a segment of a log whose start fails, or cannot be predicted. */
   | "unknown"
+  /** The file reserves space for the next segment. */
   | "reserved"
+  /** The file is a copy of a segment from before a repair. */
   | "broken"
+  /** The file does not belong to the log. */
   | "other";
 
-/** A file in the folder of the log. */
+/** A file in the directory of the log. */
 export interface LogFile {
   readonly name: string;
   readonly bytes: number;
   readonly role: FileRole;
   /**
-   * Undefined for a file that is no segment, or that lies before a missing one: a start does not
-   * read those.
+   * What the segment contains. It is undefined for a file that is not a segment, and for a segment
+   * before a missing segment, because a start reads neither.
    */
   readonly content: SegmentSummary | undefined;
-  /** The entries that a start takes from it. */
+  /** The entries that a start takes from the file. */
   readonly replayed: IndexRange | undefined;
 }
 
-/**
- * - `used` a start loads it; `older` a later one is used
- * - `unusable` it is ahead of `db`, or the log lacks entries after it
- * - `unrecorded` the log has no committed record of it; `damaged` a start cannot read it, and sets
- *   it aside
- * - `unused` a database from a leader that `db` has overtaken
- */
+/** What a start does with a snapshot file. */
 export type SnapshotRole =
+  /** A start loads the file. */
   | "used"
+  /** A start uses a later snapshot. */
   | "older"
+  /** The snapshot is ahead of `db`, or the log lacks entries after it. */
   | "unusable"
+  /** The log has no committed record of the snapshot. */
   | "unrecorded"
+  /** A start cannot read the file, and moves it aside. */
   | "damaged"
+  /** The file is a database from a leader, and `db` has overtaken it. */
   | "unused"
+  /** The start fails, or cannot be predicted. */
   | "unknown";
 
 /** A `.snap` file, or a `.snap.db` file, which has no term. */
@@ -83,19 +86,20 @@ export interface SnapshotFile {
 export interface RoleFacts {
   readonly log: LogHistory;
   readonly summaries: readonly SegmentSummary[];
+  /** Undefined if the start fails, or cannot be predicted. */
   readonly start: PlannedStart | undefined;
   /** Whether a server uses the directory. */
   readonly isRunning: boolean;
-  /** The member's `--max-wals`; 0 keeps all. */
+  /** The member's `--max-wals`. The value 0 keeps all segments. */
   readonly segmentsKept: number;
 }
 
-/** The index of the snapshot after which a start replays the log; 0 for its beginning. */
+/** Returns the index after which a start replays the log, or 0 if it replays the whole log. */
 export function replayedAfter({ plan }: PlannedStart): number {
   return (plan.snapshot ?? plan.record)?.index ?? 0;
 }
 
-/** The files in the folder of the log, by name. */
+/** Lists the files in the directory of the log by their names, with the reserved files last. */
 export async function listLogFiles(
   disk: Disk,
   { walDir }: Layout,
@@ -103,41 +107,44 @@ export async function listLogFiles(
 ): Promise<LogFile[]> {
   const roles = segmentRoles(walDir, facts);
   const summaries = new Map(facts.summaries.map((summary) => [summary.name, summary]));
+
   const files: LogFile[] = [];
   for (const { name } of await disk.list(walDir)) {
-    const found = await disk.stat(joinPath(walDir, name));
-    if (found?.kind !== "file") continue; // a running server may have purged it
+    // A running server may have purged the file since the listing.
+    const status = await disk.stat(joinPath(walDir, name));
+    if (status?.kind !== "file") continue;
+
     const content = summaries.get(name);
-    const given = roles.get(name) ?? roleByName(name);
+    let role = roles.get(name) ?? roleByName(name);
     const replayed =
-      given === "opened" ? validAfter(content, replayedAfter(facts.start!)) : undefined;
-    files.push({
-      name,
-      bytes: found.size,
-      role: replayed === undefined ? given : "replayed",
-      content,
-      replayed,
-    });
+      role === "opened" ? validEntriesAfter(content, replayedAfter(facts.start!)) : undefined;
+    if (replayed !== undefined) role = "replayed";
+    files.push({ name, bytes: status.size, role, content, replayed });
   }
-  // A reserved file is the newest one, although its name sorts before some segments.
+
+  // A reserved file is the newest file, although its name sorts before some segments.
   return files.sort((a, b) => Number(a.role === "reserved") - Number(b.role === "reserved"));
 }
 
+/** Returns the role of each segment by its name. `opened` also stands for `replayed` here. */
 function segmentRoles(
   walDir: string,
   { log, start, isRunning, segmentsKept }: RoleFacts,
 ): Map<string, FileRole> {
   const roles = new Map<string, FileRole>();
   if (start === undefined) return roles;
-  const all = log.allSegments;
-  const index = replayedAfter(start);
-  const opened = segmentsFrom(walDir, all, index);
-  // A start holds what it opens. A snapshot that a running member takes can leave it one segment
-  // more.
-  const afterRelease = log.segments[countReleased(log.segments, index)]!;
-  const oldestHeld = isRunning ? afterRelease : opened[0]!;
-  const purgeable = segmentsKept === 0 ? [] : purgeableAmong(all, oldestHeld, segmentsKept);
-  for (const { name, sequence } of all) {
+
+  const { allSegments } = log;
+  const snapshotIndex = replayedAfter(start);
+  const opened = segmentsFrom(walDir, allSegments, snapshotIndex);
+
+  // A start holds the segments that it opens. A running member that has taken the snapshot itself
+  // can hold one segment more.
+  const oldestAfterRelease = log.segments[countReleased(log.segments, snapshotIndex)]!;
+  const oldestHeld = isRunning ? oldestAfterRelease : opened[0]!;
+  const purgeable = segmentsKept === 0 ? [] : purgeableAmong(allSegments, oldestHeld, segmentsKept);
+
+  for (const { name, sequence } of allSegments) {
     roles.set(name, sequence < oldestHeld.sequence ? "kept" : "held");
   }
   for (const { name } of purgeable) roles.set(name, "purgeable");
@@ -151,43 +158,49 @@ function roleByName(name: string): FileRole {
   return isPipelineFile(name) ? "reserved" : "other";
 }
 
-function validAfter(content: SegmentSummary | undefined, index: number): IndexRange | undefined {
-  const later = content?.valid.filter(({ high }) => high > index) ?? [];
-  return later.length === 0
-    ? undefined
-    : { low: Math.max(later[0]!.low, index + 1), high: later.at(-1)!.high };
+/** Returns the range of a segment's valid entries after `index`, or undefined if it has none. */
+function validEntriesAfter(
+  content: SegmentSummary | undefined,
+  index: number,
+): IndexRange | undefined {
+  const laterRanges = content?.valid.filter(({ high }) => high > index) ?? [];
+  if (laterRanges.length === 0) return undefined;
+  return { low: Math.max(laterRanges[0]!.low, index + 1), high: laterRanges.at(-1)!.high };
 }
 
-/** The snapshots beside the log, oldest first. */
+/** Lists the snapshot files that belong to the log, oldest first. */
 export async function listSnapshotFiles(
   disk: Disk,
   { snapDir }: Layout,
   facts: RoleFacts,
 ): Promise<SnapshotFile[]> {
   if ((await disk.stat(snapDir))?.kind !== "folder") return [];
+
   const files = (await disk.list(snapDir)).flatMap(({ name }): SnapshotFile[] => {
     const snapshot = parseSnapshotName(name);
     if (snapshot !== undefined) return [{ ...snapshot, role: snapshotRole(snapshot, facts) }];
+
     const index = parseDatabaseName(name);
-    return index === undefined
-      ? []
-      : [{ name, index, term: undefined, role: receivedRole(index, facts) }];
+    if (index === undefined) return [];
+    return [{ name, index, term: undefined, role: receivedDatabaseRole(index, facts) }];
   });
   return files.sort((a, b) => a.index - b.index);
 }
 
+/** Returns the role of a `.snap` file. */
 function snapshotRole(
   file: { name: string; index: number; term: number },
   { log, start }: RoleFacts,
 ): SnapshotRole {
-  if (start?.gathered.damaged.some(({ name }) => name === file.name) === true) return "damaged";
   if (start === undefined) return "unknown";
+  if (start.gathered.damaged.some(({ name }) => name === file.name)) return "damaged";
   if (!isRecorded(log, file)) return "unrecorded";
   if (file.index === start.plan.snapshot?.index) return "used";
   return file.index < replayedAfter(start) ? "older" : "unusable";
 }
 
-function receivedRole(index: number, { start }: RoleFacts): SnapshotRole {
+/** Returns the role of a `.snap.db` file, which is a database that a leader has sent. */
+function receivedDatabaseRole(index: number, { start }: RoleFacts): SnapshotRole {
   if (start === undefined) return "unknown";
   const isInstalled =
     start.plan.database === "received" && start.gathered.facts.received?.snapshotIndex === index;

@@ -1,4 +1,10 @@
-/** What a start does with a log and the `db` beside it: for `walnut wal verify` and `wal repair`. */
+/**
+ * Predicts what a start does with a log, for `walnut wal verify` and `walnut wal repair`.
+ *
+ * The log alone cannot show whether its damaged end is harmless, because `db` may have applied
+ * entries that the log has lost. So this file also reads the `db` beside the log, and asks
+ * `planStart`, as the server does.
+ */
 import { CodedError, describeError } from "../../../base/errors.ts";
 import {
   type DatabaseFacts,
@@ -20,7 +26,7 @@ import { planStart, type StartPlan } from "../../../server/member/start/plan/sta
 import { unlessRejected } from "../../../server/member/start/unless-rejected.ts";
 import type { Refusal } from "../../../recovery/verdict/refusal.ts";
 
-/** The decision of a start, and what it has read for it. */
+/** The plan of a start, and the facts that were read to make it. */
 export interface PlannedStart {
   readonly gathered: GatheredFacts;
   readonly plan: StartPlan;
@@ -29,101 +35,112 @@ export interface PlannedStart {
 /** The part of `planStart`'s decision that concerns the log. */
 export interface LogVerdict {
   /**
-   * `refused`: the start fails, with `refusal`. `repaired`: a torn end was cut off already. The
-   * others are those of `EndVerdict`.
+   * How the log ends. `refused` means that the start fails, and `repaired` that a torn end has been
+   * cut off already. The other values are those of `EndVerdict`.
    */
   readonly end: "whole" | "torn" | "repaired" | "fetch" | "refused";
+  /** The error with which `planStart` rejects the directory, if it does. */
   readonly refusal: Refusal | undefined;
-  /** Undefined without a readable `db`. */
+  /** The consistent index of `db`, or undefined if `db` cannot be read. */
   readonly consistentIndex: number | undefined;
   /**
-   * Why the log was judged alone, as a clause: there is no `db` beside it, a server has it open, or
-   * it is damaged.
+   * A clause that says why the log was not compared with `db`: the file is missing, a server has it
+   * open, or it is damaged. It is undefined if the two were compared.
    */
   readonly notCompared: string | undefined;
-  /** Undefined if the start fails, or if the files do not show how it would begin. */
+  /** The start. It is undefined if it fails, or if the files do not show how it would begin. */
   readonly start: PlannedStart | undefined;
-  /** The command that says more. */
+  /** The `walnut doctor` command that examines the whole directory. */
   readonly doctor: string;
 }
 
-/** The `db` beside a log. `why` is a clause. */
+/** What is known of the `db` beside a log. `why` is a clause that says why it was not read. */
 export type DatabaseBeside =
   | { readonly kind: "read"; readonly facts: DatabaseFacts }
   /**
-   * Its facts are those of a moment ago: they show where a start would begin, but cannot be
-   * compared with the end of the log.
+   * A server has the file open. The `recent` facts show where a start would begin, but may be out
+   * of date already, so they cannot be compared with the end of the log.
    */
   | { readonly kind: "running"; readonly recent: DatabaseFacts | undefined; readonly why: string }
-  /** The directory has its folder, so a start would make it again. */
+  /** The file is missing or empty. The directory `snap` exists, so a start would create it again. */
   | { readonly kind: "missing"; readonly why: string }
+  /** The file is damaged, or there is no directory `snap`. */
   | { readonly kind: "unknown"; readonly why: string };
 
 type VerdictPlatform = Pick<Platform, "disk" | "clock">;
 
 /**
- * Reads what a start needs to know of `db`. @param readRunning reads a file that a server has
- * locked
+ * Reads what a start needs to know of `db`.
+ *
+ * @param readRunning reads the facts of a file that a server has locked
  */
 export async function readDatabaseBeside(
   { disk, clock }: VerdictPlatform,
   { dbPath, snapDir }: Layout,
   readRunning?: (path: string) => Promise<DatabaseFacts>,
 ): Promise<DatabaseBeside> {
-  const found = await disk.stat(dbPath);
-  if (found?.kind !== "file" || found.size === 0) {
-    return {
-      kind: (await disk.stat(snapDir)) === undefined ? "unknown" : "missing",
-      why: `there is no ${dbPath}`,
-    };
+  const status = await disk.stat(dbPath);
+  if (status?.kind !== "file" || status.size === 0) {
+    const hasSnapDir = (await disk.stat(snapDir)) !== undefined;
+    return { kind: hasSnapDir ? "missing" : "unknown", why: `there is no ${dbPath}` };
   }
+
   try {
     return { kind: "read", facts: await readDatabaseFacts({ disk, clock }, dbPath) };
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
     if (error.code !== "BOLT_LOCKED") return { kind: "unknown", why: describeError(error) };
-    const recent = readRunning && (await unlessRejected(() => readRunning(dbPath)));
+    const recent =
+      readRunning === undefined ? undefined : await unlessRejected(() => readRunning(dbPath));
     return { kind: "running", recent, why: "a server has it open" };
   }
 }
 
-/** @param log the strictly read log of this layout */
+/**
+ * Judges the end of a log, and plans the start that would follow.
+ *
+ * @param log the log of `layout`, as the strict reader has read it
+ */
 export async function judgeLog(
   { disk, clock }: VerdictPlatform,
   layout: Layout,
   log: LogHistory,
   database: DatabaseBeside,
 ): Promise<LogVerdict> {
-  const facts = factsOf(database);
-  const doctor = doctorCommand({ dataDir: layout.dataDir });
-  const common = {
-    consistentIndex: facts?.consistentIndex,
+  const databaseFacts = maybeFactsOf(database);
+  const defaults = {
+    consistentIndex: databaseFacts?.consistentIndex,
     refusal: undefined,
     notCompared: undefined,
-    doctor,
+    doctor: doctorCommand({ dataDir: layout.dataDir }),
   };
   const tornEnd = (await wasRepaired(disk, layout, log)) ? "repaired" : "torn";
   const gather = (): Promise<GatheredFacts> =>
-    gatherStartFacts({ disk, clock, log: silentLog }, layout, log, facts);
+    gatherStartFacts({ disk, clock, log: silentLog }, layout, log, databaseFacts);
+
+  // Without a `db` to compare with, the end of the log is judged alone.
   if (database.kind !== "read") {
-    const mayStart = facts !== undefined || database.kind === "missing";
-    const start = mayStart ? await unlessRejected(async () => planned(await gather())) : undefined;
+    const canPlanStart = databaseFacts !== undefined || database.kind === "missing";
+    const start = canPlanStart
+      ? await unlessRejected(async () => plannedStartOf(await gather()))
+      : undefined;
     return {
-      ...common,
+      ...defaults,
       end: log.damagedTail === undefined ? "whole" : tornEnd,
       notCompared: database.why,
       start,
     };
   }
+
   const gathered = await gather();
   try {
-    const start = planned(gathered);
+    const start = plannedStartOf(gathered);
     const ends = { whole: "whole", torn: tornEnd, fetch: "fetch", lost: "refused" } as const;
-    return { ...common, end: ends[start.plan.end], start };
+    return { ...defaults, end: ends[start.plan.end], start };
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
     return {
-      ...common,
+      ...defaults,
       end: "refused",
       refusal: { code: String(error.code), detail: error.detail },
       start: undefined,
@@ -131,19 +148,19 @@ export async function judgeLog(
   }
 }
 
-function factsOf(database: DatabaseBeside): DatabaseFacts | undefined {
+function maybeFactsOf(database: DatabaseBeside): DatabaseFacts | undefined {
   if (database.kind === "running") return database.recent;
   return database.kind === "read" ? database.facts : undefined;
 }
 
-const planned = (gathered: GatheredFacts): PlannedStart => ({
-  gathered,
-  plan: planStart(gathered.facts),
-});
+function plannedStartOf(gathered: GatheredFacts): PlannedStart {
+  return { gathered, plan: planStart(gathered.facts) };
+}
 
 /**
- * A repair leaves no zeros after the last record, so that the next start still learns of the loss.
- * Its copy has the bytes that were cut off.
+ * Whether the log's torn end has been cut off already. Such a log still reads as torn: a repair
+ * leaves no zeros after the last record, so that the next start learns of the loss. The repair's
+ * copy of the segment gives it away, because the copy still has the bytes that were cut off.
  */
 async function wasRepaired(
   disk: Disk,

@@ -1,9 +1,19 @@
 /**
- * The ways out of a verdict, with commands for a shell. Pure.
+ * Turns the verdict on a data directory into advice for a person. `recovery/verdict` decides what
+ * is wrong with the files. This module lists the "ways out": the alternative procedures that lead
+ * to a serving member again, each with its shell commands and with what it loses.
  *
- * The commands work exactly as printed, for root and for the user of the server: names, URLs and
- * IDs come from the directory, paths are quoted, and new files get the right owner. What needs
- * values from the user is a `template`.
+ * The danger is an operator who, in an incident, pastes a command that destroys the last copy of
+ * some writes. So each way states its loss, the way that loses least comes first, and old files are
+ * moved aside when new files take their place. Only `fix.ts` changes a directory. The rest of the
+ * module reads files, or only computes text.
+ *
+ * The commands work exactly as printed, both for root and for the user of the server: names, URLs
+ * and IDs come from the directory, paths are quoted, and new files get the right owner. Commands
+ * that need values from the user are given as a `template` instead.
+ *
+ * This file chooses the ways for one directory, and `ways/` and `salvage/` build them.
+ * `ways/new-cluster.ts` chooses the ways for several directories that have lost their majority.
  */
 import { shellPath } from "../../../base/display/shell-word.ts";
 import type { Member } from "../../../storage/membership/member.ts";
@@ -32,16 +42,19 @@ import { byLoss, LOSES_NOTHING, stateLoss, type WayOut } from "./ways/way-out.ts
 
 export { describeLoss, type WayOut } from "./ways/way-out.ts";
 
-const FOR_LEARNERS =
+/** Ends the title of a lossy repair of an only voter, whose learners may have the lost entries. */
+const LEARNER_CAVEAT =
   ". Do that only if walnut doctor shows no later entries on a learner, and replace the learners afterwards";
 
 /**
- * The way that loses least comes first. Empty when a start succeeds and needs no help.
+ * Returns the ways out of a verdict, with the way that loses least first. The list is empty if the
+ * member needs no help, if a server is running, or if no way is safe to advise.
  *
- * Only the next obstacle is treated: nothing works on a full disk, and an alarm can be cleared only
- * when the member runs.
+ * Only the next obstacle is treated. For example, no repair works on a full disk, and an alarm can
+ * be cleared only when the member runs.
  *
- * @param inferred the member of a directory that does not name it, from `inferOwner`
+ * @param inferred the directory's member according to `inferOwner`, if its files do not name it
+ * @param backup the continuous backup of the cluster, if `doctor` has found one
  */
 export function waysOut(
   facts: DirectoryFacts,
@@ -51,10 +64,12 @@ export function waysOut(
 ): WayOut[] {
   const { refusal, conditions } = verdict;
   if (refusal?.code === "DATA_DIR_LOCKED") return [];
+
+  // 1. Obstacles outside the content of the files: a wrong path, version or owner, or a full disk.
   if (facts.elsewhere !== undefined) {
-    return facts.elsewhere.map((place) => ({
+    return facts.elsewhere.map((location) => ({
       action: "use-found-files",
-      ...adviceFor(facts.layout, place),
+      ...adviceFor(facts.layout, location),
       ...LOSES_NOTHING,
     }));
   }
@@ -65,60 +80,79 @@ export function waysOut(
   if (refusal?.code === "DATA_DIR_UNUSABLE" || conditionOf(conditions, "owner")) {
     return [ownerWay(facts)];
   }
-  const full = conditionOf(conditions, "disk-full");
-  if (full !== undefined) return spaceWays(facts, verdict, full.folder);
+  const fullDisk = conditionOf(conditions, "disk-full");
+  if (fullDisk !== undefined) return spaceWays(facts, verdict, fullDisk.folder);
+
+  // 2. Damage to the files.
   const ways = damageWays(facts, verdict, inferred, backup);
+
+  // 3. An alarm, if the files are intact and the cluster has the quorum to clear it.
   const alarm = conditionOf(conditions, "alarm");
   const isAlarmNext =
     alarm !== undefined && verdict.kind === "blocked" && !conditionOf(conditions, "no-quorum");
-  return withOtherSalvage(
-    byLoss(isAlarmNext ? [...ways, ...alarmWays(facts, alarm)] : ways),
-    facts,
-    inferred,
-    backup,
-  );
+  if (isAlarmNext) ways.push(...alarmWays(facts, alarm));
+
+  return withOtherSalvage(byLoss(ways), facts, inferred, backup);
 }
 
+/** Returns the ways out of damaged, lost or diverged files, not yet sorted by their loss. */
 function damageWays(
   facts: DirectoryFacts,
   verdict: Verdict,
   inferred: Member | undefined,
-  backup?: KnownBackup,
+  backup: KnownBackup | undefined,
 ): WayOut[] {
   const { starts, kind, memberCount, conditions } = verdict;
-  // Replacing the wrong member would lose the right content.
+
+  // Nothing shows which member is right, and replacing that member would lose the right content.
   if (conditionOf(conditions, "diverged")?.isDecided === false) return [];
+
   const hasQuorum = conditionOf(conditions, "no-quorum") === undefined;
-  const isUnplaced = isSalvageUnplaced(facts, verdict);
-  const repairs = isUnplaced
+  const isIndexUnknown = isSalvageUnplaced(facts, verdict);
+  const repairs = isIndexUnknown
     ? [unplacedWay(facts)]
     : repairWays(facts, verdict, hasQuorum && memberCount > 1 && mayRunWithout(facts));
-  if (starts && kind !== "lossy" && kind !== "diverged") return repairs;
+
+  const startsWithAllData = starts && kind !== "lossy" && kind !== "diverged";
+  if (startsWithAllData) return repairs;
+
   const replacements = hasQuorum ? [replaceWay(facts, inferred)] : [];
-  const isInDoubt = isUnplaced
+  const isMembershipInDoubt = isIndexUnknown
     ? memberCount === 0
     : verdict.recovery === undefined && areMembersInDoubt(facts);
-  if (memberCount > 1 && !isInDoubt) {
+
+  // A member of a larger cluster can get its data back from the other members.
+  if (memberCount > 1 && !isMembershipInDoubt) {
     const start = kind === "lossy" ? startWays(verdict) : [];
     return [...repairs, ...replacements, ...start, ...newClusterWays(facts, verdict)];
   }
-  const own = [
+
+  // A single member has only its own files and its backups.
+  let singleMemberWays = [
     ...repairs,
     ...startWays(verdict),
     ...laterWritesWays(facts, verdict),
     ...restoreWays(facts, verdict),
   ];
-  const ways = backup === undefined ? own : withBackupWays(facts, verdict, own, backup);
-  if (!isInDoubt) return ways;
+  if (backup !== undefined) {
+    singleMemberWays = withBackupWays(facts, verdict, singleMemberWays, backup);
+  }
+  if (!isMembershipInDoubt) return singleMemberWays;
+
+  // The files do not show which of these two cases holds, so the user must choose.
   return [
     ...replacements,
-    ...ways.map((way) => ({ ...way, title: `Only if no other member is left: ${way.title}` })),
+    ...singleMemberWays.map((way) => ({
+      ...way,
+      title: `Only if no other member is left: ${way.title}`,
+    })),
   ];
 }
 
 /**
- * After a wrong sum, the salvage that was not preferred is offered as well: only the user knows how
- * many keys there were.
+ * Adds the second salvage of a `db` whose page checksum is wrong. Such a file can be salvaged from
+ * its tree, or from all its pages. The verdict prefers one basis, but only the user knows how many
+ * keys there were. So the other salvage is offered directly after the preferred salvage.
  */
 function withOtherSalvage(
   ways: WayOut[],
@@ -128,20 +162,28 @@ function withOtherSalvage(
 ): WayOut[] {
   const { other, sources = [] } = facts.salvage ?? {};
   if (other === undefined) return ways;
+
   const otherFacts = { ...facts, salvage: { ...other, sources } };
-  const isSalvageOf = (each: DirectoryFacts, { title }: WayOut): boolean =>
-    basisClause(each) !== "" && title.includes(basisClause(each));
-  const found = damageWays(otherFacts, judge(otherFacts), inferred, backup).find((each) =>
-    isSalvageOf(otherFacts, each),
-  );
-  if (found === undefined) return ways;
-  const action = other.report.basis === "tree" ? "keep-db" : "all-pages";
-  const way: WayOut = found.action === "fix" ? { ...found, action } : found;
-  const at = ways.findIndex((each) => isSalvageOf(facts, each));
-  return at < 0 ? byLoss([...ways, way]) : ways.toSpliced(at + 1, 0, way);
+  const otherWays = damageWays(otherFacts, judge(otherFacts), inferred, backup);
+  let otherSalvage = otherWays.find((way) => isSalvageOf(otherFacts, way));
+  if (otherSalvage === undefined) return ways;
+  if (otherSalvage.action === "fix") {
+    const action = other.report.basis === "tree" ? "keep-db" : "all-pages";
+    otherSalvage = { ...otherSalvage, action };
+  }
+
+  const preferredPosition = ways.findIndex((way) => isSalvageOf(facts, way));
+  if (preferredPosition < 0) return byLoss([...ways, otherSalvage]);
+  return ways.toSpliced(preferredPosition + 1, 0, otherSalvage);
 }
 
-/** Where a start succeeds although something may be lost, it keeps all that the files have. */
+/** Whether a way uses the salvage in `facts`. The title of such a way names the salvage's basis. */
+function isSalvageOf(facts: DirectoryFacts, { title }: WayOut): boolean {
+  const clause = basisClause(facts);
+  return clause !== "" && title.includes(clause);
+}
+
+/** Offers a plain start, if it succeeds. Even after a loss, it keeps all that the files have. */
 function startWays({ plan, lost }: Verdict): WayOut[] {
   if (plan === undefined) return [];
   return [
@@ -149,45 +191,58 @@ function startWays({ plan, lost }: Verdict): WayOut[] {
   ];
 }
 
-/** @param mayHaveLeader whether the other members may be running with a leader */
-function repairWays(
-  facts: DirectoryFacts,
-  { recovery, plan, lost }: Verdict,
-  mayHaveLeader: boolean,
-): WayOut[] {
-  // After `--fix`, only the file `damaged-end` still shows that the leader remembers entries which
-  // this member lacks.
-  const isBehind =
-    recovery === undefined
-      ? plan !== undefined && (plan.damagedEnd !== undefined || facts.awaitsEntries)
-      : recovery.healedAt !== undefined || facts.awaitsEntries;
-  if (recovery === undefined) return isBehind && mayHaveLeader ? [changeLeaderWay(facts, [])] : [];
-  const { source } = recovery;
-  const check =
-    source === undefined
-      ? checkCommand(facts)
-      : `walnut doctor ${source.compared.map(shellPath).join(" ")}${searchFlag(facts)}`;
-  const isSalvage = recovery.from === "salvage";
-  const keys = isSalvage ? facts.salvage!.report.loss : null;
-  const fix = ` --fix${lost === null ? "" : " --accept-loss"}`;
-  const commands = [check + (isSalvage ? fromFlags(facts) + fix + basisFlag(facts) : fix)];
-  const title = titleOf(recovery) + (isSalvage ? basisClause(facts) : "");
-  const way = {
-    action: "fix",
-    title:
-      title +
-      (lost !== null && isOnlyVoter(facts) && membersOf(facts).length > 1 ? FOR_LEARNERS : ""),
-    ...(keys === null ? stateLoss(lost) : salvageLoss(facts, keys, recovery.reach)),
-    commands,
-  } as const;
-  if (!isBehind || !mayHaveLeader) return [way];
+/**
+ * Offers `--fix`, if the verdict has a repair. A member that may lack entries which it has
+ * acknowledged also needs a change of the leader: see `changeLeaderWay`.
+ *
+ * @param mayHaveLeader whether the other members may be running with a leader
+ */
+function repairWays(facts: DirectoryFacts, verdict: Verdict, mayHaveLeader: boolean): WayOut[] {
+  const { recovery } = verdict;
+  const needsNewLeader = mayHaveLeader && mayLackAcknowledgedEntries(facts, verdict);
+  if (recovery === undefined) return needsNewLeader ? [changeLeaderWay(facts, [])] : [];
+
+  const fix = fixWay(facts, verdict, recovery);
+  if (!needsNewLeader) return [fix];
   return [
-    changeLeaderWay(facts, commands),
-    { ...way, title: `${way.title}, while the other members are stopped` },
+    changeLeaderWay(facts, fix.commands),
+    { ...fix, title: `${fix.title}, while the other members are stopped` },
   ];
 }
 
-function titleOf({ from, keepsLog, source }: Recovery): string {
+/**
+ * Whether a leader may remember entries that this member no longer has. After `--fix`, only the
+ * marker file `damaged-end` still shows that, as the fact `awaitsEntries`.
+ */
+function mayLackAcknowledgedEntries(facts: DirectoryFacts, { recovery, plan }: Verdict): boolean {
+  if (recovery !== undefined) return recovery.healedAt !== undefined || facts.awaitsEntries;
+  return plan !== undefined && (plan.damagedEnd !== undefined || facts.awaitsEntries);
+}
+
+/** Returns the way that carries out `recovery` with `walnut doctor --fix`. */
+function fixWay(facts: DirectoryFacts, { lost }: Verdict, recovery: Recovery): WayOut {
+  const { source } = recovery;
+  const isSalvage = recovery.from === "salvage";
+
+  // To copy the `db` of another member, `doctor` must compare the same directories again.
+  const doctor =
+    source === undefined
+      ? checkCommand(facts)
+      : `walnut doctor ${source.compared.map(shellPath).join(" ")}${searchFlag(facts)}`;
+  const fixFlags = lost === null ? " --fix" : " --fix --accept-loss";
+  const flags = isSalvage ? fromFlags(facts) + fixFlags + basisFlag(facts) : fixFlags;
+
+  let title = repairTitle(recovery);
+  if (isSalvage) title += basisClause(facts);
+  const mayLearnersHaveMore = lost !== null && isOnlyVoter(facts) && membersOf(facts).length > 1;
+  if (mayLearnersHaveMore) title += LEARNER_CAVEAT;
+
+  const lostKeys = isSalvage ? facts.salvage!.report.loss : null;
+  const loss = lostKeys === null ? stateLoss(lost) : salvageLoss(facts, lostKeys, recovery.reach);
+  return { action: "fix", title, ...loss, commands: [doctor + flags] };
+}
+
+function repairTitle({ from, keepsLog, source }: Recovery): string {
   switch (from) {
     case "previous":
       return "Set db back to its previous transaction: the next start applies the later entries from the log";

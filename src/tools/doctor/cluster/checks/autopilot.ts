@@ -1,17 +1,29 @@
-/** What autopilot cannot settle without a person. */
+/**
+ * The check `autopilot`: the waits that autopilot cannot end without a person.
+ *
+ * A waiting member offers commands as choices, but it judges only from what it can see itself.
+ * `doctor` also sees the other members. So it withholds a choice that would split a cluster which
+ * has a leader, and puts a step that loses nothing before the choices that lose writes.
+ */
 import { counted } from "../../../../base/display/counted.ts";
 import { groupsOf } from "../../../../base/majority.ts";
 import { type ClusterView, pilotName } from "../cluster-view.ts";
-import type { PilotChoice, PilotFacts } from "../facts.ts";
+import type { JournalWait, PilotChoice, PilotFacts } from "../facts.ts";
 import { or, type Outcome, type Problem, type Step, step } from "../finding.ts";
 import { waitSentence } from "../pilot-sentences.ts";
 
-/** For a wait of which the report knows no more. */
+/** A wait, with the process that has reported it. */
+interface ReportedWait extends JournalWait {
+  readonly autopilot: PilotFacts;
+}
+
+/** The step for a wait whose reason the report does not have. */
 export const READ_WAIT: Step = step(
   'The reason and any way out are in the log there, at "autopilot waits"',
 );
 
-const KEEP_THIS_SIDE: Step = {
+/** The step that settles a conflict of two histories in favour of the members that wait. */
+const KEEP_WAITING_SIDE: Step = {
   title:
     "If the members that wait have the right data, stop the members that serve, run this on each of their machines, and start them again",
   loses: "writes that only the serving members have; their files are kept",
@@ -19,121 +31,161 @@ const KEEP_THIS_SIDE: Step = {
   commands: [],
 };
 
-const STAY = "Do not continue: the cluster has a leader";
-const DROP_FORCE = step(
-  `${STAY}, and would be split. Restart the waiting member without --force-new-cluster, which drops the order, and repair its network`,
+const DO_NOT_CONTINUE = "Do not continue: the cluster has a leader";
+const DROP_FORCE_FLAG = step(
+  `${DO_NOT_CONTINUE}, and would be split. Restart the waiting member without --force-new-cluster, which drops the order, and repair its network`,
 );
-const REJOIN = step(
-  `${STAY}. Repair the network of the waiting member, which then catches up by itself`,
+const REPAIR_NETWORK = step(
+  `${DO_NOT_CONTINUE}. Repair the network of the waiting member, which then catches up by itself`,
 );
 const REPAIR_BACKUP = step("Read the backup's error in the member's log, and repair that");
 
-/**
- * The waits that report a missing leader. They may be wrong: a member cannot tell a cluster without
- * a leader from its own isolation.
- */
-const LEADERLESS = ["no-quorum", "no-election"];
+/** The waits in which a member reports that the cluster has no leader. */
+const LEADERLESS_WAITS = ["no-quorum", "no-election"];
 
-/** Members that wait for the same reason share a finding. */
+/** Reports the waits that need a person. Members that wait for the same reason share a finding. */
 export function checkAutopilot(cluster: ClusterView): Outcome {
-  const pilots = cluster.facts.autopilot;
-  const waits = pilots.flatMap((pilot) => pilot.waits.map((wait) => ({ pilot, ...wait })));
-  const isRefuted = (name: string): boolean =>
-    cluster.serving.length > 0 && LEADERLESS.includes(name);
-  const asking = waits.filter(({ needsPerson, name, pilot }) => {
-    if (name === "backup-rejected" && cluster.hasHistoryChoice) return false;
-    // If the member answers, the check of the leader tells whether it is still cut off.
-    return (
-      needsPerson && !(isRefuted(name) && cluster.answering.some(({ id }) => id === pilot.memberId))
-    );
-  });
-  const findings = groupsOf(asking, ({ reason, name }) => reason ?? name).map((same): Problem => {
-    const { name, situation, brief, pilot: first } = same[0]!;
-    const steps = isRefuted(name) ? [REJOIN] : stepsOf(cluster, first, same[0]!);
-    // The commands are steps of their own. The check of the backup has the reason of a rejection,
-    // and chooses its ways out.
-    const told = name === "backup-rejected" ? null : (situation ?? same[0]!.reason);
-    const reason = isRefuted(name) ? "it finds no leader, although other members have one" : told;
-    const waiting: PilotFacts[] = same.map(({ pilot }) => pilot);
-    const start = `Autopilot on ${waiting.map(pilotName).join(", ")} waits for a person`;
-    return {
-      code: `autopilot-${name}`,
-      severity: "warning",
-      members: waiting.flatMap(({ memberId }) => memberId ?? []),
-      summary:
-        reason === null
-          ? `${start}: ${waitSentence(waiting.length === 1 ? "the member" : "each member", same[0]!).lead}.`
-          : `${start}: ${reason}.`,
-      ...(brief &&
-        !isRefuted(name) && { brief: { ...brief, finding: `${start}: ${brief.finding}` } }),
-      steps: same[0]!.reason === null && !isRefuted(name) ? [READ_WAIT, ...steps] : steps,
-    };
-  });
+  const autopilots = cluster.facts.autopilot;
+  const waits = autopilots.flatMap((autopilot) =>
+    autopilot.waits.map((wait) => ({ autopilot, ...wait })),
+  );
+
+  const reportedWaits = waits.filter((wait) => needsFinding(cluster, wait));
+  const findings = groupsOf(reportedWaits, ({ reason, name }) => reason ?? name).map((group) =>
+    waitProblem(cluster, group),
+  );
+  // The findings that have steps come first.
   findings.sort((a, b) => Number(a.steps.length === 0) - Number(b.steps.length === 0));
-  const state = waits.length === 0 ? "nothing to do" : counted(waits.length, "wait");
-  return { seen: `on ${counted(pilots.length, "member")}, ${state}`, findings };
+
+  const activity = waits.length === 0 ? "nothing to do" : counted(waits.length, "wait");
+  return { seen: `on ${counted(autopilots.length, "member")}, ${activity}`, findings };
 }
 
-function stepsOf(
-  cluster: ClusterView,
-  pilot: PilotFacts,
-  { name, brief, choices = [] }: PilotFacts["waits"][number],
-): Step[] {
-  const hasLeader = cluster.leader !== undefined || cluster.serving.length > 0;
-  const offered = choices.map((choice) => choiceStep(pilot, choice));
-  if (name === "peer-tls") return [cluster.checkAgain(`${tlsRemedy(cluster)}. Then check again`)];
-  if (hasLeader && name === "backup-unread") return [DROP_FORCE];
-  if (hasLeader && name === "behind-backup") {
-    return [REJOIN, ...offered.filter((_, i) => choices[i]!.kind !== "continue").map(or)];
+function needsFinding(cluster: ClusterView, wait: ReportedWait): boolean {
+  if (!wait.needsPerson) return false;
+
+  // The choice between two histories also decides which of them gets the backup.
+  if (wait.name === "backup-rejected" && cluster.hasHistoryChoice) return false;
+
+  // If the member responds, the check `leader` reports whether it is still cut off.
+  const isResponding = cluster.answering.some(({ id }) => id === wait.autopilot.memberId);
+  return !(isResponding && isRefuted(cluster, wait));
+}
+
+/**
+ * Whether a member waits for a leader although other members serve. It cannot tell its own
+ * isolation from a cluster without a leader.
+ */
+function isRefuted(cluster: ClusterView, { name }: JournalWait): boolean {
+  return cluster.serving.length > 0 && LEADERLESS_WAITS.includes(name);
+}
+
+/** Returns the finding for a group of waits that have the same reason. */
+function waitProblem(cluster: ClusterView, group: readonly ReportedWait[]): Problem {
+  const wait = group[0]!;
+  const waiting = group.map(({ autopilot }) => autopilot);
+  const opening = `Autopilot on ${waiting.map(pilotName).join(", ")} waits for a person`;
+  const problem = {
+    code: `autopilot-${wait.name}`,
+    severity: "warning",
+    members: waiting.flatMap(({ memberId }) => memberId ?? []),
+  } as const;
+
+  if (isRefuted(cluster, wait)) {
+    const summary = `${opening}: it finds no leader, although other members have one.`;
+    return { ...problem, summary, steps: [REPAIR_NETWORK] };
   }
-  // After a lost quorum, only the check of the quorum sees enough to advise a command.
+
+  // `situation` leaves out the commands, which become steps. For a rejection by the backup, the
+  // check `backup` reports the reason, and chooses the steps.
+  const reason = wait.name === "backup-rejected" ? null : (wait.situation ?? wait.reason);
+  const subject = waiting.length === 1 ? "the member" : "each member";
+  const steps = waitSteps(cluster, wait);
+  const { brief } = wait;
+  return {
+    ...problem,
+    summary: `${opening}: ${reason ?? waitSentence(subject, wait).lead}.`,
+    ...(brief && { brief: { ...brief, finding: `${opening}: ${brief.finding}` } }),
+    steps: wait.reason === null ? [READ_WAIT, ...steps] : steps,
+  };
+}
+
+/** Returns the ways out of a wait. Each step after the first is an alternative. */
+function waitSteps(cluster: ClusterView, wait: ReportedWait): Step[] {
+  const { autopilot, name, brief, choices = [] } = wait;
+  const hasLeader = cluster.leader !== undefined || cluster.serving.length > 0;
+
+  // 1. The cases in which `doctor` knows better than the waiting member.
+  if (name === "peer-tls") return [cluster.checkAgain(`${tlsRemedy(cluster)}. Then check again`)];
+  if (hasLeader && name === "backup-unread") return [DROP_FORCE_FLAG];
+  if (hasLeader && name === "behind-backup") {
+    const safeChoices = choices.filter(({ kind }) => kind !== "continue");
+    return [REPAIR_NETWORK, ...safeChoices.map((choice) => or(choiceStep(autopilot, choice)))];
+  }
+  // After a lost quorum, only the check `quorum` sees enough to advise a command.
   if (name === "no-quorum" && cluster.answering.length > 0) return [];
-  // A member that is down may have the writes that a choice would give up.
-  const mayReturn =
-    !hasLeader && cluster.absent.length > 0 && (choices.length > 0 || name === "two-clusters");
-  const needsBackupRepair = name === "backup-unread" || name === "backup-unusable";
-  const ways = [
-    ...(brief?.cure === undefined ? [] : [{ ...step(brief.advice ?? ""), template: [brief.cure] }]),
-    ...(needsBackupRepair ? [REPAIR_BACKUP] : []),
-    ...(!needsBackupRepair && mayReturn ? [cluster.start()] : []),
-    ...(name === "forked" && choices.length === 1 ? [KEEP_THIS_SIDE, ...offered] : offered),
-    ...((name === "two-clusters" || name === "replaced") && choices.length === 1
-      ? [KEEP_THIS_SIDE]
-      : []),
-  ];
+
+  // 2. The remedies that lose nothing. A member that is down may have the writes that a choice
+  //    would give up.
+  const ways: Step[] = [];
+  if (brief?.cure !== undefined) ways.push({ ...step(brief.advice ?? ""), template: [brief.cure] });
+  const mayGiveUpWrites = choices.length > 0 || name === "two-clusters";
+  if (name === "backup-unread" || name === "backup-unusable") {
+    ways.push(REPAIR_BACKUP);
+  } else if (mayGiveUpWrites && !hasLeader && cluster.absent.length > 0) {
+    ways.push(cluster.start());
+  }
+
+  // 3. The member's choices. If it offers only one side of a conflict, add the opposite side.
+  const offersOneSide = choices.length === 1;
+  if (offersOneSide && name === "forked") ways.push(KEEP_WAITING_SIDE);
+  ways.push(...choices.map((choice) => choiceStep(autopilot, choice)));
+  if (offersOneSide && (name === "two-clusters" || name === "replaced"))
+    ways.push(KEEP_WAITING_SIDE);
+
   return ways.map((way, i) => (i === 0 ? way : or(way)));
 }
 
+/** Says what to do about a rejected peer certificate, as far as the facts show the cause. */
 function tlsRemedy({ wrongClock, hasClusterDir, silent }: ClusterView): string {
   if (wrongClock && wrongClock !== "this machine") return `Correct the clock of ${wrongClock}`;
-  if (wrongClock === undefined || silent.length > 0 || hasClusterDir === undefined) {
-    return 'Read the logs of both sides, at "rejected connection"';
-  }
+
+  const lacksFacts = wrongClock === undefined || silent.length > 0 || hasClusterDir === undefined;
+  if (lacksFacts) return 'Read the logs of both sides, at "rejected connection"';
+
   if (hasClusterDir) return "Give all machines a current copy of the same cluster directory";
   return "Renew or correct the files of --peer-cert-file, --peer-key-file and --peer-trusted-ca-file on both sides";
 }
 
-/** The step for a command that a member offers. */
+/**
+ * Returns the step for a command that a waiting member offers. If the user may not read the
+ * choice's texts, general words and a placeholder take their place.
+ */
 export function choiceStep(
-  pilot: PilotFacts,
-  { kind, command, effect, when, loses: told, losesNothing }: PilotChoice,
+  autopilot: PilotFacts,
+  { kind, command, effect, when, loses, losesNothing }: PilotChoice,
 ): Step {
+  const member = pilotName(autopilot);
   const isContinue = kind === "continue";
   const aim = isContinue ? "To continue from the data of" : "To go on without the data of";
-  const loses = isContinue
+  const generalLoss = isContinue
     ? "writes that this member lacks and cannot take from a backup"
     : "writes that only this member has; its files are kept";
-  return {
-    title: `${aim} ${pilotName(pilot)}, run this once on its machine. It shows what would be lost, and asks${effect === null ? "" : `. It ${effect}`}`,
-    loses: losesNothing ? null : (told ?? loses),
-    template: [
-      "# In Kubernetes, put `kubectl exec -it POD --` before it.",
-      ...(command === null ? ["# Replace DIR with the member's --data-dir."] : []),
-      command ?? `walnut autopilot ${isContinue ? "continue" : "set-aside"} DIR`,
-    ],
+
+  const template = ["# In Kubernetes, put `kubectl exec -it POD --` before it."];
+  if (command === null) {
+    template.push("# Replace DIR with the member's --data-dir.");
+    template.push(`walnut autopilot ${isContinue ? "continue" : "set-aside"} DIR`);
+  } else {
+    template.push(command);
+  }
+
+  const plainStep = {
+    title: `${aim} ${member}, run this once on its machine. It shows what would be lost, and asks${effect === null ? "" : `. It ${effect}`}`,
+    loses: losesNothing ? null : (loses ?? generalLoss),
+    template,
     commands: [],
-    ...(when && told && effect && command
-      ? { choice: { member: pilotName(pilot), when, effect, loses: told, command } }
-      : {}),
   };
+  if (!when || !loses || !effect || !command) return plainStep;
+  return { ...plainStep, choice: { member, when, effect, loses, command } };
 }

@@ -1,6 +1,6 @@
 /**
- * What can go wrong when Walnut runs beside members of etcd, or takes their place. `doctor` and
- * `check switch` both report it.
+ * Finds what can go wrong when Walnut runs beside members of etcd, or takes their place. Both the
+ * check `versions` and `walnut check switch` report these problems.
  */
 import { isOlderVersion } from "../../../../base/versions/compare.ts";
 import { applyDifferences } from "../../../../base/versions/mixed-cluster.ts";
@@ -9,16 +9,17 @@ import { SWITCH_WARNINGS } from "../../../../base/versions/switch-warnings.ts";
 import { type Answering, type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
 import { type Problem, step } from "../finding.ts";
 
-/** Entries that these members of etcd would apply differently from Walnut. */
+/** Reports the kinds of entries that these members of etcd would apply differently from Walnut. */
 export function applyProblems(
-  members: readonly Answering[],
+  etcdMembers: readonly Answering[],
   cluster: ClusterView,
   hasAuth: boolean,
 ): Problem[] {
   // The cluster has the version of its oldest member.
-  const clusterVersion = cluster.answering
-    .map(({ state }) => state.version)
-    .find((version, _, all) => !all.some((other) => isOlderVersion(other, version)));
+  const versions = cluster.answering.map(({ state }) => state.version);
+  const clusterVersion = versions.find(
+    (version) => !versions.some((other) => isOlderVersion(other, version)),
+  );
   const facts = {
     hasAuth,
     hasNoSpace: cluster.hasAlarm("NOSPACE"),
@@ -26,28 +27,30 @@ export function applyProblems(
     hasLearner: cluster.hasLearner,
     clusterVersion,
   };
-  const withReleases = members.map((member) => ({ ...member, release: member.state.version }));
-  return applyDifferences(withReleases, facts, releasesOf).map(
-    ({ code, severity, members: some, summary, advice }) => ({
+
+  const withReleases = etcdMembers.map((member) => ({ ...member, release: member.state.version }));
+  return applyDifferences(withReleases, facts, describeReleases).map(
+    ({ code, severity, members, summary, advice }) => ({
       code,
       severity,
-      members: idsOf(some),
+      members: idsOf(members),
       summary,
       steps: [step(advice)],
     }),
   );
 }
 
-/** Clients that work with these members of etcd, and would not with Walnut. */
-export function clientProblems(members: readonly Answering[], hasAuth: boolean): Problem[] {
+/** Reports clients that may work with these members of etcd, but would not work with Walnut. */
+export function clientProblems(etcdMembers: readonly Answering[], hasAuth: boolean): Problem[] {
   const problems: Problem[] = [];
-  const open = members.filter(({ state }) => listsMembersForAnybody(state.version));
-  if (hasAuth && open.length > 0) {
+
+  const withPublicList = etcdMembers.filter(({ state }) => listsMembersForAnybody(state.version));
+  if (hasAuth && withPublicList.length > 0) {
     problems.push({
       code: "member-list-needs-login",
       severity: "warning",
-      members: idsOf(open),
-      summary: `${releasesOf(open)} lists the members without a login. Walnut requires one, as newer releases of etcd do, so a client that asks before it logs in stops working.`,
+      members: idsOf(withPublicList),
+      summary: `${describeReleases(withPublicList)} lists the members without a login. Walnut requires one, as newer releases of etcd do, so a client that asks before it logs in stops working.`,
       steps: [
         step(SWITCH_WARNINGS["member-list-needs-login"].advice),
         step(
@@ -56,13 +59,14 @@ export function clientProblems(members: readonly Answering[], hasAuth: boolean):
       ],
     });
   }
-  const used = members.filter(({ state }) => state.v2Requests > 0);
-  if (used.length > 0) {
+
+  const withV2Clients = etcdMembers.filter(({ state }) => state.v2Requests > 0);
+  if (withV2Clients.length > 0) {
     problems.push({
       code: "v2-clients",
       severity: "warning",
-      members: idsOf(used),
-      summary: `Clients have used the v2 API of ${namesOf(used)} since etcd was started. Walnut does not serve that API.`,
+      members: idsOf(withV2Clients),
+      summary: `Clients have used the v2 API of ${namesOf(withV2Clients)} since etcd was started. Walnut does not serve that API.`,
       steps: [
         step(
           "Move these clients to the v3 API. etcd's metric etcd_http_received_total counts their requests",
@@ -74,19 +78,20 @@ export function clientProblems(members: readonly Answering[], hasAuth: boolean):
 }
 
 /**
- * What members of Walnut have warned of since their start. They are notes, because the cause may be
- * gone.
+ * Reports the warnings about a switch from etcd that members of Walnut have logged since their
+ * start. They are only notes, because their cause may be gone by now.
  */
 export function loggedProblems(members: readonly Answering[]): Problem[] {
-  return Object.entries(SWITCH_WARNINGS).flatMap(([code, { message, advice }]) => {
+  return Object.entries(SWITCH_WARNINGS).flatMap(([code, { message, advice }]): Problem[] => {
     const warned = members.filter(({ state }) => state.switchWarnings.includes(code));
+    if (warned.length === 0) return [];
     const summary = `On ${namesOf(warned)}, ${message}.`;
-    return warned.length === 0
-      ? []
-      : { code, severity: "note", members: idsOf(warned), summary, steps: [step(advice)] };
+    return [{ code, severity: "note", members: idsOf(warned), summary, steps: [step(advice)] }];
   });
 }
 
-function releasesOf(members: readonly Answering[]): string {
-  return `etcd ${[...new Set(members.map(({ state }) => state.version))].join(" or ")} on ${namesOf(members)}`;
+/** Describes members of etcd, for example as `etcd 3.5.9 or 3.5.12 on m1 and m2`. */
+function describeReleases(members: readonly Answering[]): string {
+  const versions = new Set(members.map(({ state }) => state.version));
+  return `etcd ${[...versions].join(" or ")} on ${namesOf(members)}`;
 }

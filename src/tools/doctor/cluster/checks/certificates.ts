@@ -1,24 +1,35 @@
 /**
- * Whether certificates are valid now and for long enough, whether they can sign others, and which
- * ports have no protection.
+ * The checks `certificates` and `peer-certificates`: whether each certificate is valid now and for
+ * long enough, and whether it could sign other certificates. These checks also report unprotected
+ * ports (`open-ports.ts`) and missing revocations (`revocations.ts`).
  */
 import { counted } from "../../../../base/display/counted.ts";
 import { DAY_MS } from "../../../../base/units.ts";
-import { type ClusterView, nameOf } from "../cluster-view.ts";
-import { type CertificateFacts, isKnown, securityOf, type Unknown } from "../facts.ts";
-import type { Outcome, Problem } from "../finding.ts";
+import { type Answering, type ClusterView, idsOf, nameOf } from "../cluster-view.ts";
+import {
+  type CertificateFacts,
+  type CertificateUse,
+  isKnown,
+  type MemberFacts,
+  type OwnCertificate,
+  securityOf,
+  type Unknown,
+} from "../facts.ts";
+import type { Outcome, Problem, Severity } from "../finding.ts";
 import { clientsInUse } from "./authorities.ts";
 import { unfinishedMoveProblems, openPortProblems } from "./open-ports.ts";
 import { revocationProblems } from "./revocations.ts";
 
+/** A certificate is reported this long before it expires. */
 const NOTICE_MS = 30 * DAY_MS;
 /**
- * A short-lived certificate is reported only in this last part of its life: a program renews it
- * before.
+ * A short-lived certificate is reported only in this last share of its life, because a program
+ * normally renews it earlier.
  */
 const NOTICE_SHARE = 0.2;
 
-const RENEWALS: Readonly<Record<CertificateFacts["use"], string>> = {
+/** How to renew a certificate, by its use. */
+const RENEWALS: Readonly<Record<CertificateUse, string>> = {
   server:
     "Replace the member's files of --cert-file and --key-file; it reads them at the next connection",
   peer: "Replace the member's files of --peer-cert-file and --peer-key-file; it reads them at the next connection",
@@ -30,12 +41,14 @@ const RENEWALS: Readonly<Record<CertificateFacts["use"], string>> = {
     "Issue a new certificate for the authority, give it to all members and clients, and restart the members one at a time",
 };
 
-const RENEWALS_IN_FOLDER: Partial<typeof RENEWALS> = {
+/** The renewals that are different in a cluster that has a cluster directory. */
+const RENEWALS_WITH_CLUSTER_DIR: Partial<typeof RENEWALS> = {
   seen: "Give that client a new certificate; `walnut certificate NAME --force` writes one",
   authority:
     "Replace the authorities of the cluster directory; `walnut authority --help` has the steps",
 };
 
+type Port = "client" | "peer";
 type Validity = Exclude<CertificateFacts["validity"], Unknown>;
 
 /**
@@ -43,170 +56,175 @@ type Validity = Exclude<CertificateFacts["validity"], Unknown>;
  * clients that the members have seen.
  */
 export function checkCertificates(cluster: ClusterView): Outcome {
-  const outcome = judge(cluster, "client");
-  if (cluster.facts.listProblem !== null) return withUnlisted(cluster, outcome);
+  const outcome = checkPort(cluster, "client");
+  if (cluster.facts.listProblem !== null) return withGaps(outcome, missingListGaps(cluster));
+
   const hasTls = cluster.facts.certificates.some(({ use }) => use === "server");
-  return hasTls ? { ...outcome, gaps: [...(outcome.gaps ?? []), ...cluster.unaskedGaps] } : outcome;
+  return hasTls ? withGaps(outcome, cluster.unaskedGaps) : outcome;
 }
 
 /**
- * Checks the certificates of the peer URLs. It is a separate check, because a firewall often hides
- * these ports.
+ * Checks the certificates of the peer URLs. This is a check of its own, so that it can be skipped
+ * where a firewall hides the peer ports.
  */
 export function checkPeerCertificates(cluster: ClusterView): Outcome {
-  if (cluster.facts.listProblem !== null) return withUnlisted(cluster, { seen: "" });
-  return judge(cluster, "peer");
+  if (cluster.facts.listProblem !== null) return { seen: "", gaps: missingListGaps(cluster) };
+  return checkPort(cluster, "peer");
 }
 
-function withUnlisted(cluster: ClusterView, outcome: Outcome): Outcome {
-  const unlisted =
-    cluster.answering.length === 0 ? ["no member answers"] : cluster.gaps(undefined, []);
-  return { ...outcome, gaps: [...(outcome.gaps ?? []), ...unlisted] };
+function withGaps(outcome: Outcome, gaps: readonly string[]): Outcome {
+  return { ...outcome, gaps: [...(outcome.gaps ?? []), ...gaps] };
 }
 
-function judge(cluster: ClusterView, port: "client" | "peer"): Outcome {
-  const certificates = certificatesOf(cluster, port);
-  const open = [
-    ...openPortProblems(cluster, port),
-    ...(port === "client" ? unfinishedMoveProblems(cluster) : []),
-  ];
-  if (certificates.length === 0) return { seen: "no TLS", findings: open };
-  const ends = certificates
-    .flatMap(({ validity }) => (isKnown(validity) ? [validity.notAfter] : []))
-    .sort();
-  return {
-    seen: ends.length === 0 ? "" : `the first ends on ${ends[0]!.slice(0, 10)}`,
-    findings: [
-      ...certificates.flatMap((each) =>
-        isKnown(each.validity) ? (problemOf(cluster, each, each.validity) ?? []) : [],
-      ),
-      ...open,
-      ...(port === "client" ? revocationProblems(cluster) : []),
-    ],
-    gaps: certificates.flatMap(({ validity }) => (isKnown(validity) ? [] : [validity.unknown])),
-  };
+/** Returns the gap for the URLs that are unknown because the member list could not be read. */
+function missingListGaps(cluster: ClusterView): string[] {
+  return cluster.answering.length === 0 ? ["no member answers"] : cluster.gaps(undefined, []);
+}
+
+function checkPort(cluster: ClusterView, port: Port): Outcome {
+  const protectionProblems = openPortProblems(cluster, port);
+  if (port === "client") protectionProblems.push(...unfinishedMoveProblems(cluster));
+
+  const certificates = collectCertificates(cluster, port);
+  if (certificates.length === 0) return { seen: "no TLS", findings: protectionProblems };
+
+  const findings: Problem[] = [];
+  const gaps: string[] = [];
+  const expiryTimes: string[] = [];
+  for (const certificate of certificates) {
+    const { validity } = certificate;
+    if (!isKnown(validity)) {
+      gaps.push(validity.unknown);
+      continue;
+    }
+    expiryTimes.push(validity.notAfter);
+    const problem = maybeCertificateProblem(cluster, certificate, validity);
+    if (problem !== undefined) findings.push(problem);
+  }
+  findings.push(...protectionProblems);
+  if (port === "client") findings.push(...revocationProblems(cluster));
+
+  const [firstExpiry] = expiryTimes.sort();
+  const seen = firstExpiry === undefined ? "" : `the first ends on ${firstExpiry.slice(0, 10)}`;
+  return { seen, findings, gaps };
 }
 
 /**
- * The certificates that were read or that members report. A member's certificate that renews itself
- * is represented by its authority.
+ * Collects the certificates of a port from all sources. A member that issues its own certificate
+ * also renews it, so its authority is checked in the place of that certificate while it is valid.
  */
-function certificatesOf(
-  { facts, answering }: ClusterView,
-  port: "client" | "peer",
-): CertificateFacts[] {
+function collectCertificates(cluster: ClusterView, port: Port): CertificateFacts[] {
+  const { facts } = cluster;
   const signers = facts.members.flatMap((member) =>
     (securityOf(member)?.[port].authorities ?? [])
       .filter(({ isSigner }) => isSigner)
-      .map((validity) => ({ member, validity })),
+      .map((authority) => ({ member, authority })),
   );
-  const renewed = signers.flatMap(({ member }) => [...member.peerUrls, ...member.clientUrls]);
-  const isRenewed = ({ place, validity }: CertificateFacts): boolean =>
-    renewed.includes(place) &&
+
+  // 1. Take the certificates from the handshakes and from the user's flags.
+  const selfRenewingUrls = signers.flatMap(({ member }) => [
+    ...member.peerUrls,
+    ...member.clientUrls,
+  ]);
+  const renewsItself = ({ place, validity }: CertificateFacts): boolean =>
+    selfRenewingUrls.includes(place) &&
     isKnown(validity) &&
     validity.notBefore < facts.time &&
     facts.time < validity.notAfter;
-  const all = facts.certificates.filter(
-    (each) => (each.use === "peer") === (port === "peer") && !isRenewed(each),
-  );
-  const add = (
-    use: CertificateFacts["use"],
+  const certificates = facts.certificates.filter((certificate) => {
+    const ownPort = certificate.use === "peer" ? "peer" : "client";
+    return ownPort === port && !renewsItself(certificate);
+  });
+  const hasMatch = (matches: (validity: Validity) => boolean): boolean =>
+    certificates.some(({ validity }) => isKnown(validity) && matches(validity));
+
+  // 2. Add the authorities and the clients from the members' security pages.
+  const addUnlessListed = (
+    use: CertificateUse,
     place: string,
     validity: Validity,
-    canSign = false,
+    canSign: boolean,
   ): void => {
-    const isListed = all.some(
-      ({ validity: other }) =>
-        isKnown(other) &&
-        other.subject === validity.subject &&
-        other.notAfter === validity.notAfter,
+    const isListed = hasMatch(
+      ({ subject, notAfter }) => subject === validity.subject && notAfter === validity.notAfter,
     );
-    if (!isListed) all.push({ use, place, validity, canSign });
+    if (!isListed) certificates.push({ use, place, validity, canSign });
   };
-  for (const { validity } of signers) add("authority", `the ${port} port`, validity);
-  for (const used of port === "client" ? clientsInUse(facts.members) : []) {
-    add("seen", `the client at ${used.address || "a unix socket"}`, used, used.canSign);
+  for (const { authority } of signers) {
+    addUnlessListed("authority", `the ${port} port`, authority, false);
   }
-  for (const member of answering) {
-    for (const { use, notBefore, notAfter } of member.state.certificates.filter(
-      (each) => each.port === port,
-    )) {
-      // The metrics have no subject.
-      if (
-        all.some(
-          ({ validity }) =>
-            isKnown(validity) && Date.parse(validity.notAfter) === Date.parse(notAfter),
-        )
-      ) {
+  const clients = port === "client" ? clientsInUse(facts.members) : [];
+  for (const client of clients) {
+    addUnlessListed(
+      "seen",
+      `the client at ${client.address || "a unix socket"}`,
+      client,
+      client.canSign,
+    );
+  }
+
+  // 3. Add the certificates from the members' metrics. These have no subject, so only the time of
+  //    expiry shows whether a certificate is listed already.
+  for (const member of cluster.answering) {
+    for (const reported of member.state.certificates) {
+      if (reported.port !== port) continue;
+      if (hasMatch(({ notAfter }) => Date.parse(notAfter) === Date.parse(reported.notAfter)))
         continue;
-      }
-      const place = `the ${port} port of ${nameOf(member)}`;
-      const validity = { subject: "", notBefore, notAfter };
-      if (use === "authority") {
-        all.push({ use, place: `the authority that ${place} trusts`, validity });
-      } else if (use === "server") {
-        all.push({ use: port === "peer" ? "peer" : "server", place, validity });
-      } else if (port === "peer") {
-        all.push({
-          use: "outgoing",
-          place: `${nameOf(member)} for connections to peers`,
-          validity,
-        });
-      }
+      const certificate = maybeCertificateFromMetrics(member, port, reported);
+      if (certificate !== undefined) certificates.push(certificate);
     }
   }
-  return all;
+  return certificates;
 }
 
-function problemOf(
+/** Describes a certificate from a member's metrics. The client port's own `client` is ignored. */
+function maybeCertificateFromMetrics(
+  member: Answering,
+  port: Port,
+  { use, notBefore, notAfter }: OwnCertificate,
+): CertificateFacts | undefined {
+  const place = `the ${port} port of ${nameOf(member)}`;
+  const validity = { subject: "", notBefore, notAfter };
+  if (use === "authority") return { use, place: `the authority that ${place} trusts`, validity };
+  if (use === "server") return { use: port === "peer" ? "peer" : "server", place, validity };
+  if (port === "client") return undefined;
+  return { use: "outgoing", place: `${nameOf(member)} for connections to peers`, validity };
+}
+
+/** Returns the most urgent problem of one certificate, if it has any. */
+function maybeCertificateProblem(
   cluster: ClusterView,
   { use, place, canSign }: CertificateFacts,
-  validity: Validity,
+  { subject, notBefore, notAfter }: Validity,
 ): Problem | undefined {
-  const { subject, notBefore, notAfter } = validity;
-  const [now, from, until] = [cluster.facts.time, notBefore, notAfter].map(Date.parse) as [
-    number,
-    number,
-    number,
-  ];
-  const owners = cluster.facts.members.filter(
-    ({ peerUrls, clientUrls, state }) =>
-      [...peerUrls, ...clientUrls].includes(place) || (isKnown(state) && state.endpoint === place),
-  );
+  const now = Date.parse(cluster.facts.time);
+  const validFrom = Date.parse(notBefore);
+  const validUntil = Date.parse(notAfter);
+  const owners = cluster.facts.members.filter((member) => hasUrl(member, place));
+  const renewal = renewalAdvice(cluster, use, owners);
   const problem = (
     code: string,
-    severity: Problem["severity"],
-    what: string,
+    severity: Severity,
+    predicate: string,
     remedy: string,
   ): Problem => ({
     code,
     severity,
-    members: owners.map(({ id }) => id),
-    summary: `The certificate ${subject === "" ? "" : `${subject} `}of ${place} ${what}.`,
+    members: idsOf(owners),
+    summary: `The certificate ${subject === "" ? "" : `${subject} `}of ${place} ${predicate}.`,
     steps: [cluster.checkAgain(`${remedy}. Then check again`)],
   });
-  const replacement =
-    (cluster.hasClusterDir === true ? RENEWALS_IN_FOLDER[use] : undefined) ?? RENEWALS[use];
-  const late = owners.find((owner) => cluster.hasLateClock(owner));
-  const renewal =
-    late === undefined ? replacement : `Correct the clock of ${nameOf(late)}, which has dated it`;
-  const isValidForMembers = cluster.answering.some(
-    ({ state: { events } }) =>
-      events !== null && isKnown(events) && now + (events.aheadMs ?? 0) <= until,
-  );
-  if (now > until) {
-    return problem(
-      "certificate-expired",
-      use === "seen" ? "warning" : "critical",
-      `expired at ${notAfter}`,
-      cluster.wrongClock === "this machine" && isValidForMembers
-        ? "Correct the clock of this machine"
-        : renewal,
-    );
+
+  if (now > validUntil) {
+    const isOwnClockAhead =
+      cluster.wrongClock === "this machine" && isAnyMemberClockBefore(cluster, validUntil);
+    const remedy = isOwnClockAhead ? "Correct the clock of this machine" : renewal;
+    const severity = use === "seen" ? "warning" : "critical";
+    return problem("certificate-expired", severity, `expired at ${notAfter}`, remedy);
   }
-  if (now < from) {
-    const { wrongClock = "this machine, or of the one that issued the certificate" } = cluster;
-    const remedy = `Correct the clock of ${wrongClock ?? "the machine that issued the certificate"}`;
+
+  if (now < validFrom) {
+    const remedy = `Correct the clock of ${suspectedClock(cluster)}`;
     return problem(
       "certificate-not-yet-valid",
       "critical",
@@ -214,14 +232,60 @@ function problemOf(
       remedy,
     );
   }
-  const left = until - now;
-  if (left > Math.min(NOTICE_MS, (until - from) * NOTICE_SHARE)) {
-    const what =
+
+  const remainingMs = validUntil - now;
+  const noticeMs = Math.min(NOTICE_MS, (validUntil - validFrom) * NOTICE_SHARE);
+  if (remainingMs > noticeMs) {
+    if (canSign !== true) return undefined;
+    const predicate =
       "can sign other certificates (CA:TRUE), so whoever has its key may be able to make one for root or for a member";
-    return canSign === true
-      ? problem("certificate-can-sign", "warning", what, `Issue it with CA:FALSE. ${renewal}`)
-      : undefined;
+    return problem(
+      "certificate-can-sign",
+      "warning",
+      predicate,
+      `Issue it with CA:FALSE. ${renewal}`,
+    );
   }
-  const span = left < DAY_MS ? "less than a day" : counted(Math.floor(left / DAY_MS), "day");
-  return problem("certificate-expires", "warning", `expires in ${span}, at ${notAfter}`, renewal);
+
+  const remaining =
+    remainingMs < DAY_MS ? "less than a day" : counted(Math.floor(remainingMs / DAY_MS), "day");
+  return problem(
+    "certificate-expires",
+    "warning",
+    `expires in ${remaining}, at ${notAfter}`,
+    renewal,
+  );
+}
+
+function hasUrl({ peerUrls, clientUrls, state }: MemberFacts, url: string): boolean {
+  if (peerUrls.includes(url) || clientUrls.includes(url)) return true;
+  return isKnown(state) && state.endpoint === url;
+}
+
+/** Says how to get a valid certificate. `owners` are the members whose ports present it. */
+function renewalAdvice(
+  cluster: ClusterView,
+  use: CertificateUse,
+  owners: readonly MemberFacts[],
+): string {
+  const lateOwner = owners.find((owner) => cluster.hasLateClock(owner));
+  if (lateOwner !== undefined)
+    return `Correct the clock of ${nameOf(lateOwner)}, which has dated it`;
+  if (cluster.hasClusterDir === true) return RENEWALS_WITH_CLUSTER_DIR[use] ?? RENEWALS[use];
+  return RENEWALS[use];
+}
+
+/** Whether the clock of any member has not passed `time` yet. */
+function isAnyMemberClockBefore(cluster: ClusterView, time: number): boolean {
+  const now = Date.parse(cluster.facts.time);
+  return cluster.answering.some(
+    ({ state: { events } }) =>
+      events !== null && isKnown(events) && now + (events.aheadMs ?? 0) <= time,
+  );
+}
+
+/** Names the machine whose clock is likely to be wrong if a certificate is not valid yet. */
+function suspectedClock({ wrongClock }: ClusterView): string {
+  if (wrongClock === undefined) return "this machine, or of the one that issued the certificate";
+  return wrongClock ?? "the machine that issued the certificate";
 }

@@ -1,6 +1,6 @@
 /**
- * Whether the file systems of the members have room for the log and for `db`. A member whose write
- * fails for lack of space stops.
+ * The part of the check `size` that asks whether the members' file systems have enough free space
+ * for the log and for `db`. A member stops if a write fails for lack of space.
  */
 import type { PartSpace } from "../../../../base/reports/host-page.ts";
 import { isDiskBelowQuota, SMALL_DISK_ADVICE } from "../../../../base/disk-space.ts";
@@ -8,60 +8,76 @@ import { SEGMENT_BYTES } from "../../../../base/limits.ts";
 import { humanBytes } from "../../../../base/display/human-bytes.ts";
 import { type Answering, type ClusterView, nameOf, namesOf } from "../cluster-view.ts";
 import { hostOf, isKnown, type MemberState } from "../facts.ts";
-import type { Outcome, Problem } from "../finding.ts";
+import type { PartialOutcome, Problem } from "../finding.ts";
 
-/** With less, even a snapshot file or a small growth of `db` may fail. */
+/** A disk with less free space counts as full: even a snapshot file or a small write may fail. */
 const FREE_BYTES_MIN = 1_000_000;
 
-export function checkDiskSpace(cluster: ClusterView): Required<Omit<Outcome, "seen">> {
-  const untold = cluster.answering.filter(
+export function checkDiskSpace(cluster: ClusterView): PartialOutcome {
+  const notReporting = cluster.answering.filter(
     (member) => member.state.host === null || hostOf(member)?.space.length === 0,
   );
   return {
     findings: cluster.answering.flatMap(
-      (member) => maybeShortage(cluster, member) ?? maybeBelowQuota(cluster, member) ?? [],
+      (member) => maybeShortage(cluster, member) ?? maybeDiskBelowQuota(cluster, member) ?? [],
     ),
     gaps: cluster.gaps(({ host }) => host ?? {}),
-    limits: untold.length === 0 ? [] : [`${namesOf(untold)}: the free disk space is not reported`],
+    limits:
+      notReporting.length === 0
+        ? []
+        : [`${namesOf(notReporting)}: the free disk space is not reported`],
   };
 }
 
-/** Infinity if the member has no quota, or has not told it. */
-export const quotaOf = ({ quota }: MemberState): number =>
-  isKnown(quota) && quota.bytes > 0 ? quota.bytes : Infinity;
+/** Returns the quota of `db` in bytes. It is Infinity if there is none, or if it is unknown. */
+export function quotaOf({ quota }: MemberState): number {
+  return isKnown(quota) && quota.bytes > 0 ? quota.bytes : Infinity;
+}
 
-const isFull = ({ freeBytes, canCreateFiles }: PartSpace): boolean =>
-  freeBytes < FREE_BYTES_MIN || !canCreateFiles;
-const isShort = (space: PartSpace): boolean => isFull(space) || space.freeBytes < space.neededBytes;
+/** Whether the member has reported too little free space for its log or for `db`. */
+export function lacksSpace(member: Answering): boolean {
+  return hostOf(member)?.space.some(isTooSmallToGrow) === true;
+}
 
-/** Whether the member has reported too little free space. */
-export const lacksSpace = (member: Answering): boolean =>
-  hostOf(member)?.space.some(isShort) === true;
+function isFull({ freeBytes, canCreateFiles }: PartSpace): boolean {
+  return freeBytes < FREE_BYTES_MIN || !canCreateFiles;
+}
 
+function isTooSmallToGrow(space: PartSpace): boolean {
+  return isFull(space) || space.freeBytes < space.neededBytes;
+}
+
+/** Reports a disk that is full, or on which the next growth of the log or of `db` will fail. */
 function maybeShortage(cluster: ClusterView, member: Answering): Problem | undefined {
-  const { space = [] } = hostOf(member) ?? {};
-  const worst = space.find(isFull) ?? space.find(isShort);
+  const spaces = hostOf(member)?.space ?? [];
+  const worst = spaces.find(isFull) ?? spaces.find(isTooSmallToGrow);
   if (worst === undefined) return undefined;
-  const [name, part] = [nameOf(member), worst.part === "log" ? "the log" : worst.part];
-  const lack = worst.canCreateFiles
+
+  const name = nameOf(member);
+  const part = worst.part === "log" ? "the log" : worst.part;
+  const shortage = worst.canCreateFiles
     ? `has ${humanBytes(worst.freeBytes)} free, and ${part} grows by ${humanBytes(worst.neededBytes)} at a time`
     : "has no inode left for a new file";
-  const advice = `Enlarge that disk, or remove other data from it. Do not delete files of the data directory. Then check again`;
+  const advice =
+    "Enlarge that disk, or remove other data from it. Do not delete files of the data directory. Then check again";
   return {
     code: isFull(worst) ? "disk-full" : "disk-nearly-full",
     severity: isFull(worst) ? "critical" : "warning",
     members: [member.id],
-    summary: `The disk with ${part} of ${name} ${lack}. ${name} stops when a write finds no room.`,
+    summary: `The disk with ${part} of ${name} ${shortage}. ${name} stops when a write finds no room.`,
     steps: [cluster.checkAgain(advice)],
   };
 }
 
-function maybeBelowQuota(cluster: ClusterView, member: Answering): Problem | undefined {
-  const { freeBytes = Infinity } = hostOf(member)?.space.find(({ part }) => part === "db") ?? {};
-  const [quotaBytes, fileBytes] = [quotaOf(member.state), member.state.dbBytes];
+/** Reports a disk that will be full before `db` reaches its quota, and raises the alarm NOSPACE. */
+function maybeDiskBelowQuota(cluster: ClusterView, member: Answering): Problem | undefined {
+  const freeBytes = hostOf(member)?.space.find(({ part }) => part === "db")?.freeBytes ?? Infinity;
+  const quotaBytes = quotaOf(member.state);
+  const fileBytes = member.state.dbBytes;
   if (!isDiskBelowQuota({ quotaBytes, fileBytes, freeBytes, segmentBytes: SEGMENT_BYTES })) {
     return undefined;
   }
+
   const name = nameOf(member);
   return {
     code: "disk-below-quota",

@@ -1,137 +1,145 @@
 /**
- * Whether the disks keep up, by the durations that each member has measured in the last 15 minutes,
- * or that etcd has measured since its start.
+ * The check `disks`: whether a disk has lost a write, hangs now, or is often slow.
+ *
+ * It judges speed by the durations that each member has measured itself. Walnut reports those of
+ * the last 15 minutes, and etcd those since its start.
  */
 import { RECENT_MINUTES } from "../../../../base/limits.ts";
 import { type Answering, type ClusterView, nameOf } from "../cluster-view.ts";
 import { type Histogram, isKnown } from "../facts.ts";
-import { type Outcome, type Problem, step } from "../finding.ts";
+import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 import { lacksSpace } from "./disk-space.ts";
 import { recentStalls, totalMs } from "./incidents.ts";
 import { findLostWrites } from "./lost-write.ts";
 
-/** Bounds of etcd's buckets. A sync that takes longer delays the heartbeats, which are 100 ms apart. */
+/**
+ * A longer sync or commit counts as slow. Both limits are bounds of etcd's histogram buckets. A
+ * longer sync delays the heartbeats, which are 100 ms apart.
+ */
 const LOG_SYNC_MS_MAX = 128;
 const COMMIT_MS_MAX = 256;
+
+/** A disk is slow if more than this share of its syncs or commits is slow. */
 const SLOW_SHARE_MAX = 0.01;
-/** A few slow writes, as at a start, say nothing about a disk. */
+/** Fewer slow writes than this, as at a start, say nothing about a disk. */
 const SLOW_COUNT_MIN = 10;
 
-/** Disks that have lost a write, that hang now, or that are often slow. */
 export function checkDisks(cluster: ClusterView): Outcome {
+  const logSyncs = cluster.answering.flatMap(({ state: { disk } }) =>
+    isKnown(disk) ? [disk.logSyncs] : [],
+  );
   return {
-    seen: seenOf(
-      cluster.answering.flatMap(({ state: { disk } }) => (isKnown(disk) ? [disk.logSyncs] : [])),
-    ),
+    seen: describeSyncs(logSyncs),
     findings: [
       ...findLostWrites(cluster),
-      ...cluster.answering.flatMap((member) => problemOf(cluster, member) ?? []),
+      ...cluster.answering.flatMap((member) => maybeSpeedProblem(cluster, member) ?? []),
     ],
     gaps: cluster.gaps(({ disk }) => disk),
   };
 }
 
-function seenOf(syncs: readonly Histogram[]): string {
-  if (syncs.length === 0) return "";
-  if (syncs.every(({ count }) => count === 0)) return "no recent log syncs";
-  const worst = Math.max(...syncs.map(usualMs));
-  const seen = `99 % of log syncs ${worst === Infinity ? "include some of many seconds" : `take at most ${worst} ms`}`;
-  const areFew = syncs.every((each) => slowerThan(each, LOG_SYNC_MS_MAX) < SLOW_COUNT_MIN);
-  return worst > LOG_SYNC_MS_MAX && areFew ? `${seen}; too few were slow to judge` : seen;
+/** Describes the log syncs of the slowest member. */
+function describeSyncs(histograms: readonly Histogram[]): string {
+  if (histograms.length === 0) return "";
+  if (histograms.every(({ count }) => count === 0)) return "no recent log syncs";
+
+  const worstMs = Math.max(...histograms.map(usualMs));
+  const text = `99 % of log syncs ${worstMs === Infinity ? "include some of many seconds" : `take at most ${worstMs} ms`}`;
+  const areFewSlow = histograms.every(
+    (histogram) => countSlowerThan(histogram, LOG_SYNC_MS_MAX) < SLOW_COUNT_MIN,
+  );
+  return worstMs > LOG_SYNC_MS_MAX && areFewSlow ? `${text}; too few were slow to judge` : text;
 }
 
-/** The time within which 99 % have ended; Infinity if that is beyond the last bucket. */
+/** Returns the bound of the bucket with the 99th percentile, or Infinity if it is beyond the last. */
 export function usualMs({ count, buckets }: Histogram): number {
   return buckets.find((bucket) => bucket.count >= count * (1 - SLOW_SHARE_MAX))?.upToMs ?? Infinity;
 }
 
-function slowerThan({ count, buckets }: Histogram, limitMs: number): number {
+function countSlowerThan({ count, buckets }: Histogram, limitMs: number): number {
   return count - (buckets.findLast(({ upToMs }) => upToMs <= limitMs)?.count ?? 0);
 }
 
-/** What is slow, as clauses. */
-function slownessOf({ state: { disk } }: Answering): string[] {
+/** Returns a clause for each kind of write that is too often slow on the member's disk. */
+function slownessClauses({ state: { disk } }: Answering): string[] {
   if (!isKnown(disk)) return [];
-  const clause = (histogram: Histogram, limitMs: number, what: string): string[] => {
-    const [slow, count] = [slowerThan(histogram, limitMs), histogram.count];
-    const isSlow = slow >= SLOW_COUNT_MIN && slow > count * SLOW_SHARE_MAX;
-    return isSlow ? [`${slow} of ${count} ${what} took more than ${limitMs} ms`] : [];
+  const clausesFor = (histogram: Histogram, limitMs: number, writes: string): string[] => {
+    const slowCount = countSlowerThan(histogram, limitMs);
+    const isSlow = slowCount >= SLOW_COUNT_MIN && slowCount > histogram.count * SLOW_SHARE_MAX;
+    return isSlow
+      ? [`${slowCount} of ${histogram.count} ${writes} took more than ${limitMs} ms`]
+      : [];
   };
   return [
-    ...clause(disk.logSyncs, LOG_SYNC_MS_MAX, "log syncs"),
-    ...clause(disk.commits, COMMIT_MS_MAX, "commits of db"),
+    ...clausesFor(disk.logSyncs, LOG_SYNC_MS_MAX, "log syncs"),
+    ...clausesFor(disk.commits, COMMIT_MS_MAX, "commits of db"),
   ];
+}
+
+/** Reports a disk that hangs or is slow, or the lack of CPU time that makes it seem slow. */
+function maybeSpeedProblem(cluster: ClusterView, member: Answering): Problem | undefined {
+  const { isStalled, disk } = member.state;
+  const name = nameOf(member);
+  const members = [member.id];
+  const inspectDisk = step(
+    `On the machine of ${name}, look for errors of the disk and for other programs that use it. Use a local SSD, or give the log its own disk with --wal-dir`,
+  );
+
+  // A leader whose disk hangs hands over by itself, so a command for that would come too late.
+  if (isStalled) {
+    const summary = `A write to the disk of ${name} hangs.`;
+    return { code: "disk-stalled", severity: "critical", members, summary, steps: [inspectDisk] };
+  }
+
+  const slowness = slownessClauses(member).join(", and ");
+  if (slowness === "") return undefined;
+
+  if (lacksCpu(cluster, member)) {
+    const summary = `${name} has lacked CPU time, which also delays its syncs: ${slowness}.`;
+    const advice = `Raise the CPU limit of ${name}, or move other programs off its machine. If the syncs stay slow, look at its disk`;
+    return { code: "too-little-cpu", severity: "warning", members, summary, steps: [step(advice)] };
+  }
+
+  const isRecent = isKnown(disk) && disk.isRecent === true;
+  const period = isRecent ? `in the last ${RECENT_MINUTES} minutes` : "since its start";
+  return {
+    code: "disk-slow",
+    severity: "warning",
+    members,
+    summary: `The disk of ${name} is slow: ${period}, ${slowness}.`,
+    steps: [...moveLeaderSteps(cluster, member), inspectDisk],
+  };
 }
 
 /**
- * Whether a lasting lack of CPU time explains the slow syncs: Walnut sees the end of a sync only
- * when its thread runs again.
+ * Whether a lasting lack of CPU time explains the member's slow syncs. Walnut sees the end of a
+ * sync only when its thread runs again, so waiting for the CPU makes the disk seem slow.
  */
 function lacksCpu(cluster: ClusterView, member: Answering): boolean {
   const stalls = recentStalls(cluster, member);
-  const ofCpu = stalls.filter(
+  const cpuStalls = stalls.filter(
     ({ cause, lackedCpu }) => lackedCpu ?? (cause === "cpu-limit" || cause === "cpu-busy"),
   );
-  const diskMs = totalMs(stalls.filter(({ cause }) => cause === "disk"));
+  const diskStalls = stalls.filter(({ cause }) => cause === "disk");
+
   const { load } = member.state;
-  const isLasting = ofCpu.length > 2 || (isKnown(load) && (load.recent?.laggingMinutes ?? 0) > 1);
-  return isLasting && totalMs(ofCpu) >= diskMs;
+  const laggingMinutes = isKnown(load) ? (load.recent?.laggingMinutes ?? 0) : 0;
+  const isLasting = cpuStalls.length > 2 || laggingMinutes > 1;
+  return isLasting && totalMs(cpuStalls) >= totalMs(diskStalls);
 }
 
-/** Whether the member has been seen to sync its log, and in time. */
-function keepsUp(member: Answering): boolean {
+/** Advises a leader with a slow disk to hand over, if the disk of another member keeps up. */
+function moveLeaderSteps(cluster: ClusterView, member: Answering): Step[] {
+  const successor = cluster.serving.find(hasWorkingDisk);
+  if (member !== cluster.leader || successor === undefined) return [];
+
+  const command = cluster.command(["move-leader", successor.id], [member]);
+  return [step(`Move the leadership to ${nameOf(successor)}, whose disk keeps up`, command)];
+}
+
+/** Whether the member is known to sync its log in time, and does not lack free space. */
+function hasWorkingDisk(member: Answering): boolean {
   const { disk, isStalled } = member.state;
   const hasSynced = isKnown(disk) && disk.logSyncs.count > 0;
-  return hasSynced && !isStalled && slownessOf(member).length === 0 && !lacksSpace(member);
-}
-
-function problemOf(cluster: ClusterView, member: Answering): Problem | undefined {
-  const name = nameOf(member);
-  const slowness = slownessOf(member);
-  if (!member.state.isStalled && slowness.length === 0) return undefined;
-  if (!member.state.isStalled && lacksCpu(cluster, member)) {
-    const summary = `${name} has lacked CPU time, which also delays its syncs: ${slowness.join(", and ")}.`;
-    const advice = `Raise the CPU limit of ${name}, or move other programs off its machine. If the syncs stay slow, look at its disk`;
-    return {
-      code: "too-little-cpu",
-      severity: "warning",
-      members: [member.id],
-      summary,
-      steps: [step(advice)],
-    };
-  }
-  const successor = cluster.serving.find(keepsUp);
-  // A leader whose disk hangs hands over by itself, so the command would come too late.
-  const handOver =
-    member === cluster.leader && !member.state.isStalled && successor !== undefined
-      ? [
-          step(
-            `Move the leadership to ${nameOf(successor)}, whose disk keeps up`,
-            cluster.command(["move-leader", successor.id], [member]),
-          ),
-        ]
-      : [];
-  const steps = [
-    ...handOver,
-    step(
-      `On the machine of ${name}, look for errors of the disk and for other programs that use it. Use a local SSD, or give the log its own disk with --wal-dir`,
-    ),
-  ];
-  const members = [member.id];
-  if (member.state.isStalled) {
-    return {
-      code: "disk-stalled",
-      severity: "critical",
-      members,
-      summary: `A write to the disk of ${name} hangs.`,
-      steps,
-    };
-  }
-  const { disk } = member.state;
-  const period =
-    isKnown(disk) && disk.isRecent === true
-      ? `in the last ${RECENT_MINUTES} minutes`
-      : "since its start";
-  const summary = `The disk of ${name} is slow: ${period}, ${slowness.join(", and ")}.`;
-  return { code: "disk-slow", severity: "warning", members, summary, steps };
+  return hasSynced && !isStalled && slownessClauses(member).length === 0 && !lacksSpace(member);
 }

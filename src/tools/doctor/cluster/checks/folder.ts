@@ -1,186 +1,236 @@
 /**
- * Whether the members' cluster directories are the same as the user's, and whether the members run
- * with what is in them.
+ * The check `folder`: whether each member's copy of the cluster directory equals the user's copy,
+ * and whether the members run with what their copies contain.
+ *
+ * A cluster directory has the member list, the authorities and the secrets of a cluster, and is
+ * copied to each machine by hand. A wrong copy may show only at the member's next start. The
+ * members report a fingerprint of each file, so no secret is sent.
  */
 import { groupsOf } from "../../../../base/majority.ts";
 import type { ClusterDirFile } from "../../../../base/reports/security-page.ts";
 import { shellWord } from "../../../../base/display/shell-word.ts";
 import { type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.ts";
-import { type MemberFacts, securityOf } from "../facts.ts";
+import { type MemberFacts, type OwnFolder, securityOf } from "../facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 
-type Folder = readonly ClusterDirFile[];
+/** The files of one copy of the cluster directory. */
+type Files = readonly ClusterDirFile[];
 
-const MEMBERS = "members";
-const ROOT_PASSWORD = "root-password";
+/** A line of the file `members`. */
+type MemberLine = OwnFolder["members"][number];
 
-const folderOf = (member: MemberFacts): Folder | undefined => securityOf(member)?.folder;
+const MEMBERS_FILE = "members";
+const ROOT_PASSWORD_FILE = "root-password";
 
-/** Whether the check applies. */
-export const showsFolder = (member: MemberFacts): boolean => folderOf(member) !== undefined;
+/** Whether the member has reported a cluster directory. The check applies if any member has. */
+export function showsFolder(member: MemberFacts): boolean {
+  return filesOf(member) !== undefined;
+}
 
 export function checkFolder(cluster: ClusterView): Outcome {
   const members = cluster.facts.members.filter(showsFolder);
-  const own = cluster.facts.folder?.files;
-  const [reference, whose] =
-    own === undefined ? [folderOf(members[0]!)!, `that of ${nameOf(members[0]!)}`] : [own, "yours"];
-  /** Members with the same files share a finding. */
-  const problems = (
-    code: string,
-    applies: (file: ClusterDirFile, folder: Folder, member: MemberFacts) => boolean,
-    describe: (names: string, files: string) => Pick<Problem, "summary" | "steps">,
-  ): Problem[] => {
-    const filesOf = (member: MemberFacts): string =>
-      folderOf(member)!
-        .flatMap((file) => (applies(file, folderOf(member)!, member) ? [file.name] : []))
-        .join(", ");
-    const affected = members.filter((member) => filesOf(member) !== "");
-    return groupsOf(affected, filesOf).map((group) => ({
-      code,
-      severity: "warning",
-      members: idsOf(group),
-      ...describe(namesOf(group), filesOf(group[0]!)),
-    }));
-  };
-  const mislisted = listProblems(cluster);
+  const lineProblems = cluster.facts.members.flatMap(
+    (member) => maybeLineProblem(cluster, member) ?? [],
+  );
   const findings = [
-    ...mislisted,
-    ...problems(
-      "folder-invalid",
-      ({ fingerprint }) => fingerprint === null,
-      (names, files) => ({
-        summary: `The cluster directory of ${names} lacks a valid copy of ${files}, so a restart may fail.`,
-        steps: [
-          cluster.checkAgain(`Copy a complete cluster directory to ${names}. Then check again`),
-        ],
-      }),
-    ),
-    ...problems(
-      "folder-differs",
-      (file, folder) => differs(file, folder, reference),
-      (names, files) => ({
-        summary: `The cluster directory of ${names} differs from ${whose} in ${files}.`,
-        steps: [
-          step(
-            "Find out which copy is the right one. Before you overwrite a copy, save it: the backup may need its key",
-          ),
-          cluster.checkAgain(
-            "Copy the right one to all machines, and to your copy off the machines. Then check again",
-          ),
-        ],
-      }),
-    ),
-    ...problems(
-      "folder-awaits-restart",
-      ({ name, awaitsRestart }, _folder, { id }) =>
-        awaitsRestart === true &&
-        !(name === MEMBERS && mislisted.some((problem) => problem.members.includes(id))),
-      (names, files) => ({
-        summary: `A change of ${files} waits for a restart of ${names}.`,
-        steps: [
-          step(
-            `If the change is intended, restart ${names}, one member at a time. Otherwise undo it`,
-          ),
-        ],
-      }),
-    ),
+    ...lineProblems,
+    ...invalidFileProblems(cluster, members),
+    ...differentFileProblems(cluster, members),
+    ...pendingRestartProblems(members, lineProblems),
     ...passwordProblems(cluster, members),
   ];
-  const same = own === undefined ? "the same" : "the same as yours";
+
+  const agreement = cluster.facts.folder === undefined ? "the same" : "the same as yours";
   return {
-    seen: findings.length === 0 ? `${same} on ${namesOf(members)}` : "",
+    seen: findings.length === 0 ? `${agreement} on ${namesOf(members)}` : "",
     findings,
     gaps: cluster.gaps(),
   };
 }
 
-/** The member's copy of a file, if it is the same as the user's. */
-function maybeSameFile(
-  { facts }: ClusterView,
-  member: MemberFacts,
-  name: string,
-): ClusterDirFile | undefined {
-  const [own, theirs] = [facts.folder?.files, folderOf(member)].map((files) =>
-    files?.find((file) => file.name === name),
+function invalidFileProblems(cluster: ClusterView, members: readonly MemberFacts[]): Problem[] {
+  const groups = groupByAffectedFiles(members, ({ fingerprint }) => fingerprint === null);
+  return groups.map(({ ids, names, fileNames }) => ({
+    code: "folder-invalid",
+    severity: "warning",
+    members: ids,
+    summary: `The cluster directory of ${names} lacks a valid copy of ${fileNames}, so a restart may fail.`,
+    steps: [cluster.checkAgain(`Copy a complete cluster directory to ${names}. Then check again`)],
+  }));
+}
+
+/** Compares each member's copy with the user's copy, or else with that of the first member. */
+function differentFileProblems(cluster: ClusterView, members: readonly MemberFacts[]): Problem[] {
+  const ownFiles = cluster.facts.folder?.files;
+  const reference = ownFiles ?? filesOf(members[0]!)!;
+  const referenceName = ownFiles === undefined ? `that of ${nameOf(members[0]!)}` : "yours";
+
+  const groups = groupByAffectedFiles(members, (file, member) =>
+    differsFromReference(file, filesOf(member)!, reference),
   );
-  return own?.fingerprint === theirs?.fingerprint ? theirs : undefined;
-}
-
-/**
- * Lines of the user's file `members` that give a member another name or peer URL than the cluster
- * knows. A plain restart may then fail.
- */
-function listProblems(cluster: ClusterView): Problem[] {
-  const { folder, members } = cluster.facts;
-  const lines = folder?.members ?? [];
-  // During a move to TLS, the cluster still has the URLs with http.
-  const addressOf = ({ peerUrls }: Pick<MemberFacts, "peerUrls">): string =>
-    peerUrls
-      .map((url) => url.replace(/^https?:/, ""))
-      .sort()
-      .join();
-  return members.flatMap((member): Problem[] => {
-    const { name, peerUrls } = member;
-    // Flags may override the line of a member that has started with this very file.
-    if (
-      name === "" ||
-      peerUrls.length === 0 ||
-      maybeSameFile(cluster, member, MEMBERS)?.awaitsRestart === false
-    ) {
-      return [];
-    }
-    const line =
-      lines.find((each) => addressOf(each) === addressOf(member)) ??
-      lines.find((each) => each.name === name);
-    if (line === undefined || (line.name === name && addressOf(line) === addressOf(member))) {
-      return [];
-    }
-    const finding = { severity: "warning", members: [member.id] } as const;
-    const [listed, known] = [line.peerUrls.join(), peerUrls.join()];
-    const undo = (value: string): Step =>
+  return groups.map(({ ids, names, fileNames }) => ({
+    code: "folder-differs",
+    severity: "warning",
+    members: ids,
+    summary: `The cluster directory of ${names} differs from ${referenceName} in ${fileNames}.`,
+    steps: [
+      step(
+        "Find out which copy is the right one. Before you overwrite a copy, save it: the backup may need its key",
+      ),
       cluster.checkAgain(
-        `If that is a mistake, write ${value} in that line again, in each copy of the file. Then check again`,
-      );
-    if (line.name === name) {
-      const summary = `Your file members gives ${name} the peer URL ${listed}, but the cluster knows ${name} at ${known}.`;
-      const move = `Or, to move ${name}, copy the file to all machines, make sure that the port is free and that the others can reach it, and restart ${name}`;
-      return [
-        {
-          ...finding,
-          code: "folder-moves-member",
-          summary,
-          steps: [undo(`the host and port of ${known}`), step(move)],
-        },
-      ];
-    }
-    const summary = `Your file members has the name ${line.name} for the member at ${known}, but the cluster knows it as ${name}. With that file, ${name} cannot start as before.`;
-    const rename = `Or, to rename ${name}, copy the file to all machines, and restart ${name} with --name ${line.name} and its present data directory`;
-    const isTaken = members.some((other) => other.name === line.name);
-    return [
-      {
-        ...finding,
-        code: "folder-renames-member",
-        summary,
-        steps: [undo(name), ...(isTaken ? [] : [step(rename)])],
-      },
-    ];
-  });
+        "Copy the right one to all machines, and to your copy off the machines. Then check again",
+      ),
+    ],
+  }));
+}
+
+/** Whether a valid file of the copy `files` is known to differ from the same file of `reference`. */
+function differsFromReference(file: ClusterDirFile, files: Files, reference: Files): boolean {
+  const { name, fingerprint, keyedWith } = file;
+  if (fingerprint === null || findFile(reference, name) === undefined) return false;
+
+  // A fingerprint that includes the secret of another file is comparable only if that file is
+  // equal.
+  const isComparable =
+    keyedWith === undefined ||
+    fingerprintOf(files, keyedWith) === fingerprintOf(reference, keyedWith);
+  return isComparable && fingerprint !== fingerprintOf(reference, name);
 }
 
 /**
- * It waits until all copies of the file agree, because the command would set a former password from
- * an outdated one.
+ * Reports changed files that a member reads only at its start. A restart may fail for a member
+ * whose line is wrong, so its file `members` is left to `lineProblems`.
+ */
+function pendingRestartProblems(
+  members: readonly MemberFacts[],
+  lineProblems: readonly Problem[],
+): Problem[] {
+  const groups = groupByAffectedFiles(members, ({ name, awaitsRestart }, { id }) => {
+    const isReported =
+      name === MEMBERS_FILE && lineProblems.some((problem) => problem.members.includes(id));
+    return awaitsRestart === true && !isReported;
+  });
+  return groups.map(({ ids, names, fileNames }) => ({
+    code: "folder-awaits-restart",
+    severity: "warning",
+    members: ids,
+    summary: `A change of ${fileNames} waits for a restart of ${names}.`,
+    steps: [
+      step(`If the change is intended, restart ${names}, one member at a time. Otherwise undo it`),
+    ],
+  }));
+}
+
+/** Members that have a problem with the same files, and so share a finding. */
+interface AffectedGroup {
+  readonly ids: readonly string[];
+  /** The names of the members, as one text. */
+  readonly names: string;
+  /** The names of the files, as one text. */
+  readonly fileNames: string;
+}
+
+function groupByAffectedFiles(
+  members: readonly MemberFacts[],
+  isAffected: (file: ClusterDirFile, member: MemberFacts) => boolean,
+): AffectedGroup[] {
+  const fileNamesOf = (member: MemberFacts): string =>
+    filesOf(member)!
+      .filter((file) => isAffected(file, member))
+      .map(({ name }) => name)
+      .join(", ");
+  const affected = members.filter((member) => fileNamesOf(member) !== "");
+  return groupsOf(affected, fileNamesOf).map((group) => ({
+    ids: idsOf(group),
+    names: namesOf(group),
+    fileNames: fileNamesOf(group[0]!),
+  }));
+}
+
+/**
+ * Reports a line of the user's file `members` that gives a member another name or peer URL than the
+ * cluster's member list has. With that file, a plain restart of the member may fail.
+ */
+function maybeLineProblem(cluster: ClusterView, member: MemberFacts): Problem | undefined {
+  if (member.name === "" || member.peerUrls.length === 0) return undefined;
+
+  // If the member has started with this very file, its flags may override its line.
+  const hasStartedWithFile = maybeSameFile(cluster, member, MEMBERS_FILE)?.awaitsRestart === false;
+  if (hasStartedWithFile) return undefined;
+
+  const lines = cluster.facts.folder?.members ?? [];
+  const lineByAddress = lines.find((line) => addressOf(line) === addressOf(member));
+  if (lineByAddress !== undefined) {
+    if (lineByAddress.name === member.name) return undefined;
+    return renamedMemberProblem(cluster, member, lineByAddress);
+  }
+
+  const lineByName = lines.find((line) => line.name === member.name);
+  return lineByName === undefined ? undefined : movedMemberProblem(cluster, member, lineByName);
+}
+
+/** Joins peer URLs without their schemes. During a move to TLS, the cluster still has `http`. */
+function addressOf({ peerUrls }: MemberLine): string {
+  return peerUrls
+    .map((url) => url.replace(/^https?:/, ""))
+    .sort()
+    .join();
+}
+
+function movedMemberProblem(cluster: ClusterView, member: MemberFacts, line: MemberLine): Problem {
+  const { name } = member;
+  const knownUrls = member.peerUrls.join();
+  const move = `Or, to move ${name}, copy the file to all machines, make sure that the port is free and that the others can reach it, and restart ${name}`;
+  return {
+    severity: "warning",
+    members: [member.id],
+    code: "folder-moves-member",
+    summary: `Your file members gives ${name} the peer URL ${line.peerUrls.join()}, but the cluster knows ${name} at ${knownUrls}.`,
+    steps: [undoLineStep(cluster, `the host and port of ${knownUrls}`), step(move)],
+  };
+}
+
+function renamedMemberProblem(
+  cluster: ClusterView,
+  member: MemberFacts,
+  line: MemberLine,
+): Problem {
+  const { name } = member;
+  const steps = [undoLineStep(cluster, name)];
+  const isNameTaken = cluster.facts.members.some((other) => other.name === line.name);
+  if (!isNameTaken) {
+    const rename = `Or, to rename ${name}, copy the file to all machines, and restart ${name} with --name ${line.name} and its present data directory`;
+    steps.push(step(rename));
+  }
+  return {
+    severity: "warning",
+    members: [member.id],
+    code: "folder-renames-member",
+    summary: `Your file members has the name ${line.name} for the member at ${member.peerUrls.join()}, but the cluster knows it as ${name}. With that file, ${name} cannot start as before.`,
+    steps,
+  };
+}
+
+function undoLineStep(cluster: ClusterView, formerValue: string): Step {
+  return cluster.checkAgain(
+    `If that is a mistake, write ${formerValue} in that line again, in each copy of the file. Then check again`,
+  );
+}
+
+/**
+ * Reports that root's password is not the password in the cluster directory. It does so only once
+ * all copies of that file agree, because the command would otherwise set a former password from an
+ * outdated copy.
  */
 function passwordProblems(cluster: ClusterView, members: readonly MemberFacts[]): Problem[] {
-  const { folder } = cluster.facts;
-  if (
-    folder === undefined ||
-    !members.every((member) => maybeSameFile(cluster, member, ROOT_PASSWORD)?.isNotInUse)
-  ) {
-    return [];
-  }
-  const path = `${folder.path}/${ROOT_PASSWORD}`;
-  const passwd = cluster.command(["user", "passwd", "root"], cluster.contacts(), {
+  const ownDirectory = cluster.facts.folder;
+  const isUnusedEverywhere = members.every(
+    (member) => maybeSameFile(cluster, member, ROOT_PASSWORD_FILE)?.isNotInUse,
+  );
+  if (ownDirectory === undefined || !isUnusedEverywhere) return [];
+
+  const path = `${ownDirectory.path}/${ROOT_PASSWORD_FILE}`;
+  const setPassword = cluster.command(["user", "passwd", "root"], cluster.contacts(), {
     flags: { interactive: "false" },
   });
   return [
@@ -192,7 +242,7 @@ function passwordProblems(cluster: ClusterView, members: readonly MemberFacts[])
       steps: [
         step(
           "If the file has the password that root should have, set it",
-          `${passwd} < ${shellWord(path)}`,
+          `${setPassword} < ${shellWord(path)}`,
         ),
         step(
           "Or, if you have changed root's password on purpose, write the new one to that file, and copy the cluster directory to all machines",
@@ -202,16 +252,25 @@ function passwordProblems(cluster: ClusterView, members: readonly MemberFacts[])
   ];
 }
 
-function differs(
-  { name, fingerprint, keyedWith }: ClusterDirFile,
-  folder: Folder,
-  reference: Folder,
-): boolean {
-  const find = (files: Folder, wanted: string): string | null =>
-    files.find((file) => file.name === wanted)?.fingerprint ?? null;
-  if (fingerprint === null || !reference.some((file) => file.name === name)) return false;
-  if (keyedWith !== undefined && find(folder, keyedWith) !== find(reference, keyedWith)) {
-    return false;
-  }
-  return fingerprint !== find(reference, name);
+/** Returns the member's copy of a file, if it is the same as the user's copy. */
+function maybeSameFile(
+  { facts }: ClusterView,
+  member: MemberFacts,
+  name: string,
+): ClusterDirFile | undefined {
+  const ownFile = findFile(facts.folder?.files, name);
+  const memberFile = findFile(filesOf(member), name);
+  return ownFile?.fingerprint === memberFile?.fingerprint ? memberFile : undefined;
+}
+
+function filesOf(member: MemberFacts): Files | undefined {
+  return securityOf(member)?.folder;
+}
+
+function findFile(files: Files | undefined, name: string): ClusterDirFile | undefined {
+  return files?.find((file) => file.name === name);
+}
+
+function fingerprintOf(files: Files, name: string): string | null {
+  return findFile(files, name)?.fingerprint ?? null;
 }

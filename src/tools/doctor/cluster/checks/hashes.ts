@@ -1,4 +1,10 @@
-/** Whether the voters have the same keys. A learner does not serve its hash. */
+/**
+ * The check `hashes`: whether the members have the same data.
+ *
+ * It compares the voters' hashes at one revision, as etcd's own corruption check does. A learner
+ * does not serve its hash. The check also compares the revisions of idle members at one applied
+ * index. It advises replacing a member only if a majority of all voters agrees on other data.
+ */
 import { counted } from "../../../../base/display/counted.ts";
 import { groupsOf, maybeMajority } from "../../../../base/majority.ts";
 import { type Answering, type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.ts";
@@ -8,32 +14,31 @@ import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 import { retire } from "../machine-lines.ts";
 import { isDamaged } from "./lost-write.ts";
 
-/** Members that should be equal and are not. */
+/** A difference between members that should be equal. */
 interface Difference {
-  /** Those in a group are equal; the largest group first. */
+  /** The groups of members that are equal to each other, with the largest group first. */
   readonly groups: readonly (readonly Answering[])[];
-  /** What differs, as a clause. */
-  readonly what: string;
+  /** A clause that says what differs. */
+  readonly description: string;
 }
 
-/** Compares the hashes at one revision, and the revisions at one applied index. */
 export function checkHashes(cluster: ClusterView): Outcome {
   if (cluster.facts.listProblem === null && cluster.voters.length === 1) {
     return { seen: "one voter, nothing to compare" };
   }
-  const compared = comparable(cluster);
-  const apart = cluster.answeringVoters.filter(
+
+  const compared = comparableVoters(cluster);
+  const gaps = cluster.gaps(({ hash }) => hash, cluster.voters);
+  const incomparable = cluster.answeringVoters.filter(
     (member) => isKnown(member.state.hash) && !compared.includes(member),
   );
-  const gaps = [
-    ...cluster.gaps(({ hash }) => hash, cluster.voters),
-    ...(apart.length === 0
-      ? []
-      : [`${namesOf(apart)}: no other member has a hash of the same revisions`]),
-  ];
-  const difference = differenceIn(cluster);
+  if (incomparable.length > 0) {
+    gaps.push(`${namesOf(incomparable)}: no other member has a hash of the same revisions`);
+  }
+
+  const difference = maybeDifference(cluster);
   if (difference !== undefined) {
-    return { seen: "differ", gaps, findings: [diverged(cluster, difference)] };
+    return { seen: "differ", gaps, findings: [divergenceProblem(cluster, difference)] };
   }
   if (compared.length === 0) return { seen: "", gaps };
   return {
@@ -42,95 +47,119 @@ export function checkHashes(cluster: ClusterView): Outcome {
   };
 }
 
-/** The members that a majority contradicts, or that the alarm CORRUPT names. */
+/**
+ * Returns the members whose data may be corrupt: a larger group of members contradicts them, or the
+ * alarm CORRUPT names them.
+ */
 export function suspects(cluster: ClusterView): Answering[] {
-  const [largest = [], ...others] = differenceIn(cluster)?.groups ?? [];
-  const outvoted = largest.length > (others[0]?.length ?? 0) ? others.flat() : [];
-  const named = cluster.alarms.filter(({ type }) => type === "CORRUPT").map(({ member }) => member);
+  const [largest = [], ...smaller] = maybeDifference(cluster)?.groups ?? [];
+  const isTie = largest.length === smaller[0]?.length;
+  const outvoted = isTie ? [] : smaller.flat();
+  const alarmedIds = cluster.alarms
+    .filter(({ type }) => type === "CORRUPT")
+    .map(({ member }) => member);
   return cluster.answering.filter(
-    (member) => outvoted.includes(member) || named.includes(member.id),
+    (member) => outvoted.includes(member) || alarmedIds.includes(member.id),
   );
 }
 
-const hashOf = ({ state }: Answering): KeysHash => state.hash as KeysHash;
+/** Returns the hash of a member whose hash is known. */
+function hashOf({ state }: Answering): KeysHash {
+  return state.hash as KeysHash;
+}
 
-/** The most voters, at least two, whose hashes cover the same revisions. */
-function comparable(cluster: ClusterView): readonly Answering[] {
+/** Returns the largest group of voters whose hashes cover the same revisions, if it has two or more. */
+function comparableVoters(cluster: ClusterView): readonly Answering[] {
   const hashed = cluster.answeringVoters.filter(({ state }) => isKnown(state.hash));
-  const [most = []] = groupsOf(
+  const [largest = []] = groupsOf(
     hashed,
     (member) => `${hashOf(member).compactRevision}-${hashOf(member).revision}`,
   );
-  return most.length < 2 ? [] : most;
+  return largest.length < 2 ? [] : largest;
 }
 
-function differenceIn(cluster: ClusterView): Difference | undefined {
-  const byHash = groupsOf(comparable(cluster), (member) => hashOf(member).value);
-  if (byHash.length > 1) {
-    const hashes = byHash.map((group) => `${hashOf(group[0]!).value} on ${namesOf(group)}`);
-    return {
-      groups: byHash,
-      what: `at revision ${hashOf(byHash[0]![0]!).revision}, the hash is ${hashes.join("; ")}`,
-    };
-  }
-  // A member that has missed the last writes has the same hash up to its own revision.
+function maybeDifference(cluster: ClusterView): Difference | undefined {
+  return maybeHashDifference(cluster) ?? maybeRevisionDifference(cluster);
+}
+
+function maybeHashDifference(cluster: ClusterView): Difference | undefined {
+  const groups = groupsOf(comparableVoters(cluster), (member) => hashOf(member).value);
+  if (groups.length < 2) return undefined;
+
+  const { revision } = hashOf(groups[0]![0]!);
+  const hashes = groups.map((group) => `${hashOf(group[0]!).value} on ${namesOf(group)}`);
+  return { groups, description: `at revision ${revision}, the hash is ${hashes.join("; ")}` };
+}
+
+/**
+ * Compares the revisions of the idle members that have applied the same entries. This finds a
+ * member that has missed the last writes, although its hash up to its own revision is right.
+ */
+function maybeRevisionDifference(cluster: ClusterView): Difference | undefined {
   const steady = cluster.answering.filter(({ state }) => state.isSteady);
-  const [level = []] = groupsOf(steady, ({ state }) => state.appliedIndex);
-  const byRevision = groupsOf(level, ({ state }) => state.revision);
-  if (byRevision.length < 2) return undefined;
-  const revisions = byRevision.map((group) => `${group[0]!.state.revision} on ${namesOf(group)}`);
+  const [atSameIndex = []] = groupsOf(steady, ({ state }) => state.appliedIndex);
+  const groups = groupsOf(atSameIndex, ({ state }) => state.revision);
+  if (groups.length < 2) return undefined;
+
+  const { appliedIndex } = atSameIndex[0]!.state;
+  const revisions = groups.map((group) => `${group[0]!.state.revision} on ${namesOf(group)}`);
   return {
-    groups: byRevision,
-    what: `after entry ${level[0]!.state.appliedIndex}, the revision is ${revisions.join("; ")}`,
+    groups,
+    description: `after entry ${appliedIndex}, the revision is ${revisions.join("; ")}`,
   };
 }
 
-function diverged(cluster: ClusterView, { groups, what }: Difference): Problem {
-  const [good, ...others] = groups as [readonly Answering[], ...(readonly Answering[])[]];
-  const odd = others.flat();
-  const diffs = others.map(([other]) =>
-    cluster.command(["diff", good[0]!.state.endpoint, other!.state.endpoint], []),
+function divergenceProblem(cluster: ClusterView, { groups, description }: Difference): Problem {
+  const largest = groups[0]!;
+  const smaller = groups.slice(1);
+  const diffCommands = smaller.map((group) =>
+    cluster.command(["diff", largest[0]!.state.endpoint, group[0]!.state.endpoint], []),
   );
-  const compare = step("See which keys differ", ...diffs);
-  const common = { code: "members-differ", severity: "critical" } as const;
-  const start = `The members have different data: ${what}.`;
-  const agreeing = good.filter(({ isLearner }) => !isLearner);
-  if (
-    cluster.facts.listProblem !== null ||
-    maybeMajority([agreeing], cluster.voters.length) === undefined
-  ) {
-    const damaged = groups.flat().filter(isDamaged);
-    if (groups.filter((group) => !group.every(isDamaged)).length === 1) {
-      const summary = `${start} The damaged db of ${namesOf(damaged)} explains that.`;
-      return { ...common, members: idsOf(damaged), summary, steps: [compare] };
-    }
-    const summary = `${start} No majority of the voters is known to agree.`;
-    const decide = step(
-      "Decide whose data is right, and replace the other members; or restore a backup",
-    );
-    return { ...common, members: idsOf(groups.flat()), summary, steps: [compare, decide] };
+  const compare = step("See which keys differ", ...diffCommands);
+  const problem = { code: "members-differ", severity: "critical" } as const;
+  const opening = `The members have different data: ${description}.`;
+
+  // If a majority of all voters agrees, the remaining members are wrong.
+  const agreeingVoters = largest.filter(({ isLearner }) => !isLearner);
+  const hasMajority =
+    cluster.facts.listProblem === null &&
+    maybeMajority([agreeingVoters], cluster.voters.length) !== undefined;
+  if (hasMajority) {
+    const outvoted = smaller.flat();
+    const rightMember =
+      agreeingVoters.find((member) => cluster.current.includes(member)) ?? agreeingVoters[0]!;
+    const steps = outvoted.some(({ isLearner }) => isLearner) ? [] : [compare];
+    steps.push(...replaceSteps(cluster, outvoted[0]!, rightMember, cluster.contacts(outvoted)));
+    const summary = `${opening} A majority agrees, so replace ${namesOf(outvoted)}.`;
+    return { ...problem, members: idsOf(outvoted), summary, steps };
   }
-  return {
-    ...common,
-    members: idsOf(odd),
-    summary: `${start} A majority agrees, so replace ${namesOf(odd)}.`,
-    steps: [
-      ...(odd.some(({ isLearner }) => isLearner) ? [] : [compare]),
-      ...replace(
-        cluster,
-        odd[0]!,
-        agreeing.find((each) => cluster.current.includes(each)) ?? agreeing[0]!,
-        cluster.contacts(odd),
-      ),
-    ],
-  };
+
+  // Otherwise the members that have found their own `db` damaged may explain the difference.
+  const intactGroups = groups.filter((group) => !group.every(isDamaged));
+  if (intactGroups.length === 1) {
+    const damaged = groups.flat().filter(isDamaged);
+    const summary = `${opening} The damaged db of ${namesOf(damaged)} explains that.`;
+    return { ...problem, members: idsOf(damaged), summary, steps: [compare] };
+  }
+
+  const summary = `${opening} No majority of the voters is known to agree.`;
+  const decide = step(
+    "Decide whose data is right, and replace the other members; or restore a backup",
+  );
+  return { ...problem, members: idsOf(groups.flat()), summary, steps: [compare, decide] };
 }
 
-/** One member at a time: a cluster accepts only one learner. */
-function replace(
+/**
+ * Returns the steps that replace one member with wrong data. Further members must wait for the next
+ * run of the check, because a cluster accepts only one learner at a time.
+ *
+ * @param rightMember a voter of the majority, which gives the backup and takes the leadership
+ * @param contacts the members that receive the changes of the membership
+ */
+function replaceSteps(
   cluster: ClusterView,
   member: Answering,
-  good: Answering,
+  rightMember: Answering,
   contacts: readonly Answering[],
 ): Step[] {
   const name = nameOf(member);
@@ -141,17 +170,18 @@ function replace(
       ),
     ];
   }
+
   const file = `before-replacing-${member.id}.db`;
-  const handOver = step(
+  const moveLeader = step(
     "Move the leadership away from it",
-    cluster.command(["move-leader", good.id], [member]),
+    cluster.command(["move-leader", rightMember.id], [member]),
   );
   return [
     step(
-      `Save a backup of ${nameOf(good)}`,
-      cluster.command(["snapshot", "save", file], [good], LONG_COMMAND),
+      `Save a backup of ${nameOf(rightMember)}`,
+      cluster.command(["snapshot", "save", file], [rightMember], LONG_COMMAND),
     ),
-    ...(member.state.isLeader ? [handOver] : []),
+    ...(member.state.isLeader ? [moveLeader] : []),
     step(`Remove ${name}`, cluster.command(["member", "remove", member.id], contacts)),
     {
       ...step(`Stop ${name}, and move its data aside`),

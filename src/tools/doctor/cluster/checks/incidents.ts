@@ -1,6 +1,9 @@
 /**
- * What has happened lately, from the events of Walnut's members and the metrics of etcd's
+ * The check `incidents`: whether elections, crashes or stalls have been frequent lately
  * (docs/operate/incidents.md).
+ *
+ * Members of Walnut record events, from which `base/incidents` builds incidents with their causes.
+ * etcd records none, so for etcd only a few counters in its metrics are left.
  */
 import { secondsText } from "../../../../base/display/durations.ts";
 import { counted } from "../../../../base/display/counted.ts";
@@ -14,169 +17,196 @@ import { isKnown } from "../facts.ts";
 import { type Outcome, type Problem, step } from "../finding.ts";
 
 /**
- * The same thresholds as in the alerts: the number of elections and of crashes, and the total time
- * of stalls, within `RECENT_MS`.
+ * The thresholds are the same as in the alerts. They limit the number of elections, the number of a
+ * member's crashes, and the total time of its stalls, each within `RECENT_MS`.
  */
 const RECENT_MS = 15 * 60_000;
 const ELECTIONS_MAX = 3;
 const CRASHES_MAX = 2;
 const STALLED_MS_MAX = 10_000;
-/** A sync that takes longer costs etcd its leadership. */
+
+/** A sync that takes longer than this costs etcd its leadership. */
 const LONG_SYNC_MS = 1_024;
 
-const recordOf = ({ state: { events } }: Answering): EventRecord | undefined =>
-  events !== null && isKnown(events) ? events : undefined;
-
-/** The incidents of the last hour, the oldest first. */
+/** Returns the incidents of the last hour, oldest first. */
 export function incidentsIn(cluster: ClusterView): Incident[] {
-  const records = cluster.answering.flatMap((member) => recordOf(member) ?? []);
-  return incidentsOf(records, Date.parse(cluster.facts.time) - REPORTED_MS, (id, around) =>
-    maybeRemark(cluster, id, around),
-  );
+  const records = cluster.answering.flatMap((member) => eventRecordOf(member) ?? []);
+  const since = Date.parse(cluster.facts.time) - REPORTED_MS;
+  return incidentsOf(records, since, (id, period) => maybeRemarkFromMetrics(cluster, id, period));
 }
 
-/** Elections that nobody asked for, crashes and stalls. */
 export function checkIncidents(cluster: ClusterView): Outcome {
   const since = Date.parse(cluster.facts.time) - RECENT_MS;
   const gaps = [
     ...cluster.gaps(({ events }) => events ?? {}, cluster.answering),
     ...cluster.unaskedGaps,
   ];
-  if (!cluster.answering.some(recordOf)) return { ...outcomeOfMetrics(cluster, since), gaps };
+  if (!cluster.answering.some(eventRecordOf))
+    return { ...checkLeaderChanges(cluster, since), gaps };
+
   const recent = incidentsIn(cluster).filter(({ time, ms = 0 }) => time + ms >= since);
   const elections = recent.filter(({ kind, cause }) => kind === "election" && !isOrderly(cause));
   const stalls = recent.filter(({ kind }) => kind === "stall");
   return {
     seen: `${counted(elections.length, "unplanned election")} and ${counted(stalls.length, "other stall")} in 15 minutes`,
     findings: [
-      ...(elections.length > ELECTIONS_MAX ? [frequentElections(cluster, elections)] : []),
-      ...cluster.answering.flatMap((member) => maybeCrashes(member, since) ?? []),
-      ...cluster.answering.flatMap((member) => maybeStalls(cluster, member, recent) ?? []),
+      ...(elections.length > ELECTIONS_MAX ? [electionsProblem(cluster, elections)] : []),
+      ...cluster.answering.flatMap((member) => maybeCrashesProblem(member, since) ?? []),
+      ...cluster.answering.flatMap((member) => maybeStallsProblem(cluster, member, recent) ?? []),
     ],
     gaps,
   };
 }
 
-function frequentElections({ facts }: ClusterView, elections: readonly Incident[]): Problem {
-  const byCause = groupsOf(elections, ({ cause }) => cause);
+/** Returns the stalls that the member has recorded in the last 15 minutes. */
+export function recentStalls({ facts }: ClusterView, member: Answering): MemberEvent<"stall">[] {
+  const since = Date.parse(facts.time) - RECENT_MS;
+  return eventsOf(eventRecordOf(member), "stall").filter(({ at, ms }) => at + ms >= since);
+}
+
+/** Adds up the durations of several periods. */
+export function totalMs(periods: readonly Pick<Period, "ms">[]): number {
+  return periods.reduce((total, { ms }) => total + ms, 0);
+}
+
+function eventRecordOf({ state: { events } }: Answering): EventRecord | undefined {
+  return events !== null && isKnown(events) ? events : undefined;
+}
+
+/** Reports frequent unplanned elections. Its steps describe the last election of each cause. */
+function electionsProblem({ facts }: ClusterView, elections: readonly Incident[]): Problem {
+  const involved = facts.members.filter((member) =>
+    elections.some((election) => election.member === nameOf(member)),
+  );
   return {
     code: "frequent-elections",
     severity: "warning",
-    members: idsOf(
-      facts.members.filter((each) => elections.some(({ member }) => member === nameOf(each))),
-    ),
+    members: idsOf(involved),
     summary: `There were ${elections.length} unplanned elections in the last 15 minutes. Writes wait during each one.`,
-    steps: byCause.map((alike) =>
-      step(`${alike.length} like this one: ${alike.at(-1)!.sentence.replace(/\.$/, "")}`),
+    steps: groupsOf(elections, ({ cause }) => cause).map((group) =>
+      step(`${group.length} like this one: ${withoutFullStop(group.at(-1)!.sentence)}`),
     ),
   };
 }
 
-/** The stalls that the member has recorded in the last 15 minutes. */
-export function recentStalls({ facts }: ClusterView, member: Answering): MemberEvent<"stall">[] {
-  return eventsOf(recordOf(member), "stall").filter(
-    ({ at, ms }) => at + ms >= Date.parse(facts.time) - RECENT_MS,
-  );
-}
-
-export const totalMs = (spans: readonly Pick<Period, "ms">[]): number =>
-  spans.reduce((sum, { ms }) => sum + ms, 0);
-
 /**
- * A partition counts as a stall, since the member served no writes. The check of the leader reports
- * a partition that still lasts.
+ * Reports a member that was stalled for too long. A network partition counts as a stall, because
+ * the member served no writes. The check `leader` reports a partition that has not ended yet.
  */
-function maybeStalls(
+function maybeStallsProblem(
   cluster: ClusterView,
   member: Answering,
-  recent: readonly Incident[],
+  recentIncidents: readonly Incident[],
 ): Problem | undefined {
   const name = nameOf(member);
-  const partitions = recent.filter(
-    (each) => each.member === name && (each.cause === "network" || each.cause === "dns"),
-  );
-  const own = recentStalls(cluster, member).map((stall) => ({
+  const ownStalls = recentStalls(cluster, member).map((stall) => ({
     ms: stall.ms,
     text: reasonOfStall(name, stall).text,
   }));
-  const cutOff = (member.state.hasLeader ? partitions : []).map(({ ms = 0, sentence }) => ({
-    ms,
-    text: sentence,
-  }));
-  const stalls = totalMs(cutOff) > totalMs(own) ? cutOff : own; // no sum, because they may overlap
+  const partitions = recentIncidents
+    .filter((incident) => member.state.hasLeader && incident.member === name)
+    .filter(({ cause }) => cause === "network" || cause === "dns")
+    .map(({ ms = 0, sentence }) => ({ ms, text: sentence }));
+
+  // The two kinds may overlap, so their times are not added. Only the longer kind counts.
+  const stalls = totalMs(partitions) > totalMs(ownStalls) ? partitions : ownStalls;
   if (totalMs(stalls) <= STALLED_MS_MAX) return undefined;
+
   const longest = stalls.toSorted((a, b) => b.ms - a.ms)[0]!;
   return {
     code: "stalls",
     severity: "warning",
     members: [member.id],
     summary: `${name} was stalled for ${secondsText(totalMs(stalls))} in the last 15 minutes. It responds now.`,
-    steps: [step(`The longest stall: ${longest.text.replace(/\.$/, "")}`)],
+    steps: [step(`The longest stall: ${withoutFullStop(longest.text)}`)],
   };
 }
 
-function maybeCrashes(member: Answering, since: number): Problem | undefined {
-  const [name, record] = [nameOf(member), recordOf(member)];
-  const starts = eventsOf(record, "start").filter(({ at, isUnclean }) => isUnclean && at >= since);
-  if (record === undefined || starts.length <= CRASHES_MAX) return undefined;
-  const { text } = reasonOfEnd(
-    name,
-    new Records([record]).endBefore(record.memberId, starts.at(-1)!),
+/** Reports a member that has too often started without an orderly stop before. */
+function maybeCrashesProblem(member: Answering, since: number): Problem | undefined {
+  const record = eventRecordOf(member);
+  if (record === undefined) return undefined;
+  const uncleanStarts = eventsOf(record, "start").filter(
+    ({ at, isUnclean }) => isUnclean && at >= since,
   );
+  if (uncleanStarts.length <= CRASHES_MAX) return undefined;
+
+  const name = nameOf(member);
+  const lastEnd = new Records([record]).endBefore(record.memberId, uncleanStarts.at(-1)!);
   return {
     code: "frequent-crashes",
     severity: "warning",
     members: [member.id],
-    summary: `${name} started ${starts.length} times in the last 15 minutes without an orderly stop before.`,
-    steps: [step(`The last time, ${text.replace(/\.$/, "")}`)],
+    summary: `${name} started ${uncleanStarts.length} times in the last 15 minutes without an orderly stop before.`,
+    steps: [step(`The last time, ${withoutFullStop(reasonOfEnd(name, lastEnd).text)}`)],
   };
 }
 
-/** etcd counts its leaders only since its start, and does not tell when or why they changed. */
-function outcomeOfMetrics(cluster: ClusterView, since: number): Outcome {
-  const runs = cluster.answering.flatMap((member) =>
-    member.state.run === null ? [] : [{ member, ...member.state.run }],
-  );
+/**
+ * Judges a cluster without events by etcd's counter of leaders. That counter begins at a member's
+ * start, and does not tell when or why the leader changed. So it shows frequent elections only on a
+ * member that has started after `since`.
+ */
+function checkLeaderChanges(cluster: ClusterView, since: number): Outcome {
+  // The first leader that a member sees is not a change.
+  const runs = cluster.answering.flatMap((member) => {
+    const { run } = member.state;
+    return run === null ? [] : [{ member, startedAt: run.startedAt, changes: run.leaders - 1 }];
+  });
   if (runs.length === 0) return { seen: "" };
-  const seen = `at most ${counted(Math.max(0, ...runs.map(({ leaders }) => leaders - 1)), "leader change")} since a member started`;
-  const flapping = runs.find(
-    ({ startedAt, leaders }) => startedAt >= since && leaders - 1 > ELECTIONS_MAX,
+
+  const mostChanges = Math.max(0, ...runs.map(({ changes }) => changes));
+  const seen = `at most ${counted(mostChanges, "leader change")} since a member started`;
+  const unstable = runs.find(
+    ({ startedAt, changes }) => startedAt >= since && changes > ELECTIONS_MAX,
   );
-  if (flapping === undefined) return { seen };
-  const remarks = cluster.answering.flatMap((member) => maybeLongSyncs(member) ?? []);
-  const summary = `${nameOf(flapping.member)} has seen ${flapping.leaders - 1} leader changes in the last 15 minutes. The cause is unknown.`;
-  const members = [flapping.member.id];
+  if (unstable === undefined) return { seen };
+
+  const sentences = [
+    `${nameOf(unstable.member)} has seen ${unstable.changes} leader changes in the last 15 minutes. The cause is unknown.`,
+    ...cluster.answering.flatMap((member) => maybeLongSyncsSentence(member) ?? []),
+  ];
   return {
     seen,
     findings: [
       {
         code: "frequent-elections",
         severity: "warning",
-        members,
-        summary: [summary, ...remarks].join(" "),
+        members: [unstable.member.id],
+        summary: sentences.join(" "),
         steps: [],
       },
     ],
   };
 }
 
-/** What the metrics show of a former leader without events. */
-function maybeRemark(cluster: ClusterView, id: string, { at }: Period): string | undefined {
-  const member = cluster.answering.find((each) => each.id === id);
+/** Says what the metrics show about a former leader that records no events, such as etcd. */
+function maybeRemarkFromMetrics(
+  cluster: ClusterView,
+  memberId: string,
+  { at }: Period,
+): string | undefined {
+  const member = cluster.answering.find(({ id }) => id === memberId);
   if (member === undefined || member.state.events !== null) return undefined;
-  const startedAt = member.state.run?.startedAt ?? 0;
-  const seen =
-    startedAt >= at
-      ? "Its process was started again later."
-      : (maybeLongSyncs(member) ?? "Its metrics show no long sync.");
-  return `The cause is unknown, because ${nameOf(member)} records no events. ${seen}`;
+
+  const hasRestartedSince = (member.state.run?.startedAt ?? 0) >= at;
+  const evidence = hasRestartedSince
+    ? "Its process was started again later."
+    : (maybeLongSyncsSentence(member) ?? "Its metrics show no long sync.");
+  return `The cause is unknown, because ${nameOf(member)} records no events. ${evidence}`;
 }
 
-function maybeLongSyncs(member: Answering): string | undefined {
+function maybeLongSyncsSentence(member: Answering): string | undefined {
   const { disk } = member.state;
   if (!isKnown(disk)) return undefined;
+
   const { count, buckets } = disk.logSyncs;
-  const long = count - (buckets.findLast(({ upToMs }) => upToMs <= LONG_SYNC_MS)?.count ?? count);
-  if (long === 0) return undefined;
-  return `Since its start, ${nameOf(member)} has had ${counted(long, "log sync")} of more than a second.`;
+  const shortCount = buckets.findLast(({ upToMs }) => upToMs <= LONG_SYNC_MS)?.count ?? count;
+  const longCount = count - shortCount;
+  if (longCount === 0) return undefined;
+  return `Since its start, ${nameOf(member)} has had ${counted(longCount, "log sync")} of more than a second.`;
+}
+
+function withoutFullStop(sentence: string): string {
+  return sentence.replace(/\.$/, "");
 }

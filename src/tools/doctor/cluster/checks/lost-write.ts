@@ -1,48 +1,49 @@
 /**
- * Whether a running member has found damage in its `db`: in a defragmentation, or after another
- * member had rejected its snapshot.
+ * The part of the check `disks` that reports running members which have found their own `db`
+ * damaged. A member finds that in a defragmentation, or after another member has rejected its
+ * snapshot.
  */
 import { type Answering, type ClusterView, nameOf } from "../cluster-view.ts";
 import { hostOf } from "../facts.ts";
-import { type Problem, step } from "../finding.ts";
+import { type Problem, type Step, step } from "../finding.ts";
 
-const hasWrongSum = (member: Answering): boolean => hostOf(member)?.hasWrongSum === true;
-/** Whether the member itself has found that its `db` is damaged. */
-export const isDamaged = (member: Answering): boolean =>
-  hasWrongSum(member) || hostOf(member)?.hasDamagedPage === true;
-
-export function findLostWrites(cluster: ClusterView): Problem[] {
-  return cluster.answering.filter(isDamaged).map((member) => lostWrite(cluster, member));
+/** Whether the member has found a wrong page checksum or a malformed page in its `db`. */
+export function isDamaged(member: Answering): boolean {
+  return hasWrongPageChecksum(member) || hostOf(member)?.hasDamagedPage === true;
 }
 
-function lostWrite(cluster: ClusterView, member: Answering): Problem {
+/** Returns a finding for each member whose `db` is damaged. */
+export function findLostWrites(cluster: ClusterView): Problem[] {
+  return cluster.answering.filter(isDamaged).map((member) => damageProblem(cluster, member));
+}
+
+function hasWrongPageChecksum(member: Answering): boolean {
+  return hostOf(member)?.hasWrongSum === true;
+}
+
+function damageProblem(cluster: ClusterView, member: Answering): Problem {
   const name = nameOf(member);
-  const successor = cluster.serving.find((each) => !each.isLearner && !isDamaged(each));
-  const handOver =
-    member === cluster.leader && successor !== undefined
-      ? [
-          step(
-            `Move the leadership to ${nameOf(successor)}`,
-            cluster.command(["move-leader", successor.id], [member]),
-          ),
-        ]
-      : [];
-  const examine = {
+  const steps: Step[] = [];
+
+  const successor = cluster.serving.find((other) => !other.isLearner && !isDamaged(other));
+  if (member === cluster.leader && successor !== undefined) {
+    const command = cluster.command(["move-leader", successor.id], [member]);
+    steps.push(step(`Move the leadership to ${nameOf(successor)}`, command));
+  }
+  steps.push({
     ...step(`Stop ${name}, and check its data directory. That prints the ways to repair it`),
     template: [
       `# On the machine of ${name}. Replace DATA_DIR with its data directory.`,
       "walnut doctor DATA_DIR",
     ],
-  };
-  const seen = hasWrongSum(member)
-    ? `The disk of ${name} has lost a write to db (BOLT_PAGE_SUM), so any key, lease, user or role on it may be missing or out of date. ` +
-      `Other members reject its snapshots, and ${name} does not start again without a repair.`
-    : `The db of ${name} has a damaged page, so other members reject its snapshots. Its log names the page.`;
-  return {
-    code: hasWrongSum(member) ? "lost-write" : "db-damaged",
-    severity: "critical",
-    members: [member.id],
-    summary: seen,
-    steps: [...handOver, examine],
-  };
+  });
+
+  if (hasWrongPageChecksum(member)) {
+    const summary =
+      `The disk of ${name} has lost a write to db (BOLT_PAGE_SUM), so any key, lease, user or role on it may be missing or out of date. ` +
+      `Other members reject its snapshots, and ${name} does not start again without a repair.`;
+    return { code: "lost-write", severity: "critical", members: [member.id], summary, steps };
+  }
+  const summary = `The db of ${name} has a damaged page, so other members reject its snapshots. Its log names the page.`;
+  return { code: "db-damaged", severity: "critical", members: [member.id], summary, steps };
 }

@@ -1,6 +1,12 @@
-/** Whether every member of the list runs, and whether learners wait for their promotion. */
-import { counted } from "../../../../base/display/counted.ts";
-import { type Answering, type ClusterView, nameOf, namesOf, pilotName } from "../cluster-view.ts";
+/**
+ * The check `members`: whether every listed member runs, and every endpoint belongs to a member. It
+ * also reports calls from another cluster (`rejected-peers.ts`) and wrong peer URLs
+ * (`peer-urls.ts`).
+ *
+ * The removal of a member is offered only as an alternative to starting it, and never for a member
+ * that is known to run.
+ */
+import { type ClusterView, nameOf, pilotName } from "../cluster-view.ts";
 import {
   isKnown,
   isUnasked,
@@ -13,115 +19,146 @@ import { READ_WAIT } from "./autopilot.ts";
 import { isDamaged } from "./lost-write.ts";
 import { checkPeerUrls } from "./peer-urls.ts";
 import { checkRejectedPeers } from "./rejected-peers.ts";
-import { entriesBehind, LAG_ENTRIES_MAX } from "./replication.ts";
 
-/**
- * Members that do not answer, endpoints that belong to no member, calls from another cluster, and
- * wrong peer URLs.
- */
+/** The title of the step that follows the addition of a learner. Its command is `walnut doctor`. */
+export const PROMOTE = "When it runs, promote it with the command that this prints";
+
+/** With autopilot, a member leaves the cluster when it is no longer on autopilot's list. */
+const TAKE_OFF_LIST = step("Or, if it is to leave the cluster, take it off the list of members");
+
 export function checkMembers(cluster: ClusterView): Outcome {
-  const { facts, answering, silent } = cluster;
+  const { facts } = cluster;
   const peerUrls = checkPeerUrls(cluster);
-  const rejected = checkRejectedPeers(cluster);
-  const checked = silent.filter(
+  const rejectedPeers = checkRejectedPeers(cluster);
+
+  // A member that could not be asked is only a gap, unless something shows that it does not serve.
+  const notServing = cluster.silent.filter(
     (member) => !cluster.isUnchecked(member) || cluster.isWaiting(member),
   );
-  const found = [
-    ...checked.map((member) => isSilent(cluster, member)),
-    ...facts.strayEndpoints.map((stray) => isStray(cluster, stray)),
-    ...rejected.findings,
+  const problems = [
+    ...notServing.map((member) => silentMemberProblem(cluster, member)),
+    ...facts.strayEndpoints.map((stray) => strayEndpointProblem(cluster, stray)),
+    ...rejectedPeers.findings,
     ...peerUrls.findings,
   ];
-  const findings = found.filter(
-    ({ summary }, at) => found.findIndex((each) => each.summary === summary) === at,
+  // A waiting process may have been found both as a member and at a stray endpoint.
+  const findings = problems.filter(
+    ({ summary }, i) => problems.findIndex((problem) => problem.summary === summary) === i,
   );
-  const gaps = [
-    ...(facts.loginProblem === null
-      ? []
-      : [`as the user, who could not log in: ${facts.loginProblem}`]),
-    ...(facts.listProblem === null ? [] : [`the member list: ${facts.listProblem}`]),
-    ...cluster.unaskedGaps,
-    ...rejected.gaps,
-    ...peerUrls.gaps,
-  ];
-  const seen =
-    facts.listProblem === null ? `${answering.length} of ${facts.members.length} answer` : "";
-  const limits = [...rejected.limits, ...peerUrls.limits];
-  return { seen: silent.length === 0 && seen !== "" ? "all answer" : seen, findings, gaps, limits };
+
+  const gaps: string[] = [];
+  if (facts.loginProblem !== null) {
+    gaps.push(`as the user, who could not log in: ${facts.loginProblem}`);
+  }
+  if (facts.listProblem !== null) gaps.push(`the member list: ${facts.listProblem}`);
+  gaps.push(...cluster.unaskedGaps, ...rejectedPeers.gaps, ...peerUrls.gaps);
+
+  const limits = [...rejectedPeers.limits, ...peerUrls.limits];
+  return { seen: describeResponses(cluster), findings, gaps, limits };
 }
 
-function isSilent(cluster: ClusterView, member: MemberFacts): Problem {
-  const [name, { unknown }] = [nameOf(member), member.state as Unknown];
-  // A client's error ends with a guess, which would contradict a known cause.
-  const hasCause =
-    cluster.hasLateClock(member) || cluster.maybeOtherAuthority(member) !== undefined;
-  const why = hasCause ? unknown.split(/[.,] /)[0] : unknown;
-  const hasQuorum = cluster.serving.length > 0;
-  const common = { severity: "warning", members: [member.id] } as const;
-  if (cluster.isWaiting(member)) return waits(name, [member.id]);
-  if (member.clientUrls.length === 0) return neverStarted(cluster, member);
-  // It may be a part of the quorum, so its removal is not offered.
+function describeResponses(cluster: ClusterView): string {
+  if (cluster.facts.listProblem !== null) return "";
+  if (cluster.silent.length === 0) return "all answer";
+  return `${cluster.answering.length} of ${cluster.facts.members.length} answer`;
+}
+
+function silentMemberProblem(cluster: ClusterView, member: MemberFacts): Problem {
+  const name = nameOf(member);
+  if (cluster.isWaiting(member)) return waitingProblem(name, [member.id]);
+  if (member.clientUrls.length === 0) return neverStartedProblem(cluster, member);
+
+  const reason = reasonOfSilence(cluster, member);
+  const warning = { severity: "warning", members: [member.id] } as const;
+
+  // A connected member may be part of the quorum, so its removal is not offered.
   if (cluster.isConnected(member)) {
-    const summary = `${name} is connected to other members, but does not answer: ${why}.`;
-    return { code: "member-unreachable", ...common, summary, steps: [revive(cluster, member)] };
+    const summary = `${name} is connected to other members, but does not answer: ${reason}.`;
+    return { code: "member-unreachable", ...warning, summary, steps: [revive(cluster, member)] };
   }
+
+  let summary = isUnasked(member)
+    ? `No member that answers has a connection to ${name}.`
+    : `${name} does not answer: ${reason}.`;
+
+  // Without a quorum the membership cannot be changed, and the check `quorum` has the steps.
+  const hasQuorum = cluster.serving.length > 0;
+  if (!hasQuorum) return { code: "member-down", ...warning, summary, steps: [] };
+
+  if (!member.isLearner && hasNoSpareVoter(cluster)) {
+    summary += " If one more voter fails, the quorum is lost.";
+  }
+  const steps = [revive(cluster, member), ...replaceSteps(cluster, member)];
+  return { code: "member-down", ...warning, summary, steps };
+}
+
+/** Returns the client's error for a silent member. Its closing guess is cut if the cause is known. */
+function reasonOfSilence(cluster: ClusterView, member: MemberFacts): string {
+  const { unknown: error } = member.state as Unknown;
+  const isCauseKnown =
+    cluster.hasLateClock(member) || cluster.maybeOtherAuthority(member) !== undefined;
+  return isCauseKnown ? error.split(/[.,] /)[0]! : error;
+}
+
+/** Whether the working voters are just a majority, and no silent voter may be working as well. */
+function hasNoSpareVoter(cluster: ClusterView): boolean {
   const working = cluster.answeringVoters.filter(
     ({ state }) => state.hasLeader && !state.isStalled,
   );
-  const isLast =
-    hasQuorum &&
-    working.length === cluster.majority &&
-    cluster.doubtfulVoters.length === 0 &&
-    !member.isLearner;
-  const seen = isUnasked(member)
-    ? `No member that answers has a connection to ${name}`
-    : `${name} does not answer: ${why}`;
-  const summary = `${seen}.${isLast ? " If one more voter fails, the quorum is lost." : ""}`;
-  // Without a quorum the members cannot be changed, and the finding on the quorum has the steps.
-  const steps = hasQuorum ? [revive(cluster, member), ...replace(cluster, member)] : [];
-  return { code: "member-down", ...common, summary, steps };
+  return working.length === cluster.majority && cluster.doubtfulVoters.length === 0;
 }
 
-function waits(name: string, members: readonly string[]): Problem {
+function waitingProblem(name: string, memberIds: readonly string[]): Problem {
   const summary = `${name} runs with autopilot, but does not serve yet.`;
-  return { code: "member-waits", severity: "warning", members, summary, steps: [READ_WAIT] };
+  return {
+    code: "member-waits",
+    severity: "warning",
+    members: memberIds,
+    summary,
+    steps: [READ_WAIT],
+  };
 }
 
-/** The step for a silent member, by what its port has shown. */
+/** Returns the step that brings a silent member back, according to what its port has shown. */
 export function revive(cluster: ClusterView, member: MemberFacts): Step {
-  const [name, urls, { connection }] = [
-    nameOf(member),
-    member.clientUrls.join(", "),
-    member.state as Unknown,
-  ];
+  const name = nameOf(member);
+  const urls = member.clientUrls.join(", ");
+  const { connection } = member.state as Unknown;
   const advise = (title: string): Step => cluster.checkAgain(`${title}. Then check again`);
+
+  // TLS fails, and the member's certificate shows why.
   if (cluster.hasLateClock(member)) {
     return advise(`Correct the clock of ${name}: its certificate shows that it is behind`);
   }
   const authority = cluster.maybeOtherAuthority(member);
   if (authority !== undefined) {
     const files = cluster.hasClusterDir === true ? "cluster directory" : "authorities";
-    const seen = `its certificate is from ${authority}, and the other members use another authority`;
-    return advise(`Copy the current ${files} to ${name}: ${seen}`);
+    const evidence = `its certificate is from ${authority}, and the other members use another authority`;
+    return advise(`Copy the current ${files} to ${name}: ${evidence}`);
   }
+
   if (isUnasked(member)) return cluster.start([name], ", or repair its network");
+
+  // The member's process runs.
   if (connection === "tls") {
     return advise(`${name} runs, but TLS fails. Read its log, at "rejected connection"`);
   }
-  const { leader } = cluster;
-  if (cluster.isConnected(member) && leader !== undefined && isDamaged(leader)) {
-    return advise(
-      `Move the leadership first: ${name} may wait for a snapshot, which ${nameOf(leader)} cannot give it`,
-    );
-  }
   if (cluster.isConnected(member)) {
+    const { leader } = cluster;
+    if (leader !== undefined && isDamaged(leader)) {
+      return advise(
+        `Move the leadership first: ${name} may wait for a snapshot, which ${nameOf(leader)} cannot give it`,
+      );
+    }
     return advise(`The cause is unknown. Read the log of ${name}, and try ${urls} there`);
   }
+
+  // Nothing shows that it runs. Its port is closed, or another program may have the port.
   if (connection === "refused") return cluster.start([name]);
-  const isTaken = cluster.facts.strayEndpoints.some(({ endpoint }) =>
+  const hasStrayAtUrl = cluster.facts.strayEndpoints.some(({ endpoint }) =>
     member.clientUrls.includes(endpoint),
   );
-  if (connection === "other-protocol" || isTaken) {
+  if (connection === "other-protocol" || hasStrayAtUrl) {
     return advise(
       `Free the port of ${urls} if \`ss -ltnp\` shows another program there, and start ${name}`,
     );
@@ -131,11 +168,17 @@ export function revive(cluster: ClusterView, member: MemberFacts): Step {
   );
 }
 
-function replace(cluster: ClusterView, member: MemberFacts): Step[] {
-  const [name, contacts] = [nameOf(member), cluster.contacts()];
+/** Returns the alternatives for a member that is down, and whose data may be lost. */
+function replaceSteps(cluster: ClusterView, member: MemberFacts): Step[] {
+  const name = nameOf(member);
   if (cluster.managesMembers) {
-    return [step(`Or, if its data is lost, start ${name} ${asEmpty(cluster)}`), TAKE_OFF_LIST];
+    return [
+      step(`Or, if its data is lost, start ${name} ${emptyStartClause(cluster)}`),
+      TAKE_OFF_LIST,
+    ];
   }
+
+  const contacts = cluster.contacts();
   const remove = cluster.command(["member", "remove", member.id], contacts);
   return [
     step(`Or, only if ${name} or its data is lost for good, remove it`, remove),
@@ -144,125 +187,91 @@ function replace(cluster: ClusterView, member: MemberFacts): Step[] {
   ];
 }
 
-export const PROMOTE = "When it runs, promote it with the command that this prints";
-const TAKE_OFF_LIST = step("Or, if it is to leave the cluster, take it off the list of members");
+/** Says how to start a member so that autopilot adds it. A cluster directory enables autopilot. */
+function emptyStartClause({ hasClusterDir }: ClusterView): string {
+  return `with ${hasClusterDir === true ? "" : "--autopilot and "}a new, empty data directory: it joins by itself`;
+}
 
-const asEmpty = ({ hasClusterDir }: ClusterView): string =>
-  `with ${hasClusterDir === true ? "" : "--autopilot and "}a new, empty data directory: it joins by itself`;
-
-function neverStarted(cluster: ClusterView, member: MemberFacts): Problem {
-  // Only the members of a new cluster have a name before their first start.
-  const how =
-    member.name === "" ? " with an empty data directory and --initial-cluster-state=existing" : "";
-  const remove = cluster.command(["member", "remove", member.id], cluster.contacts());
-  const hasQuorum = cluster.serving.length > 0;
-  const name = member.name || `the member at ${member.peerUrls.join(",")}`;
-  const empty = hasQuorum && cluster.managesMembers ? ` ${asEmpty(cluster)}` : how;
-  const start = {
-    ...cluster.start([name], empty),
-    loses: empty ? "any writes that only its old files have" : null,
-  };
-  const drop = cluster.managesMembers
-    ? TAKE_OFF_LIST
-    : step("Or, if it was added by mistake, remove it", remove);
-  const steps = hasQuorum ? [start, drop] : [start];
-  const isJoining = cluster.managesMembers && member.isLearner && member.name === "";
+function neverStartedProblem(cluster: ClusterView, member: MemberFacts): Problem {
   return {
     code: "member-not-started",
     severity: "warning",
     members: [member.id],
     summary: `Member ${nameOf(member)} (${member.peerUrls.join(", ")}) has never started.`,
-    steps: isJoining ? [cluster.checkAgain("Autopilot is adding it. Check again")] : steps,
+    steps: firstStartSteps(cluster, member),
   };
 }
 
-function isStray(cluster: ClusterView, { endpoint, answer, leftOverName }: StrayEndpoint): Problem {
-  const pilot = cluster.facts.autopilot.find((each) => each.endpoint === endpoint);
-  if (pilot?.isServing === false) return waits(pilotName(pilot), []);
-  if (!isKnown(answer)) {
-    const summary = `An endpoint does not answer: ${answer.unknown}.`;
-    const { unreached, facts } = cluster;
-    const next = unreached ? cluster.start([unreached]) : step("Compare it with the member list");
-    const steps = facts.listProblem === null ? [next] : [];
+function firstStartSteps(cluster: ClusterView, member: MemberFacts): Step[] {
+  // Only the initial members of a cluster have a name before their first start.
+  const wasAddedLater = member.name === "";
+  if (cluster.managesMembers && member.isLearner && wasAddedLater) {
+    return [cluster.checkAgain("Autopilot is adding it. Check again")];
+  }
+
+  const hasQuorum = cluster.serving.length > 0;
+  let settings = "";
+  if (hasQuorum && cluster.managesMembers) {
+    settings = ` ${emptyStartClause(cluster)}`;
+  } else if (wasAddedLater) {
+    settings = " with an empty data directory and --initial-cluster-state=existing";
+  }
+  const name = wasAddedLater ? `the member at ${member.peerUrls.join(",")}` : member.name;
+  const start = {
+    ...cluster.start([name], settings),
+    loses: settings === "" ? null : "any writes that only its old files have",
+  };
+
+  if (!hasQuorum) return [start];
+  if (cluster.managesMembers) return [start, TAKE_OFF_LIST];
+  const remove = cluster.command(["member", "remove", member.id], cluster.contacts());
+  return [start, step("Or, if it was added by mistake, remove it", remove)];
+}
+
+/** Reports an endpoint that belongs to no listed member. */
+function strayEndpointProblem(cluster: ClusterView, stray: StrayEndpoint): Problem {
+  const { endpoint, answer: responder, leftOverName } = stray;
+  const autopilot = cluster.facts.autopilot.find((each) => each.endpoint === endpoint);
+  if (autopilot?.isServing === false) return waitingProblem(pilotName(autopilot), []);
+
+  if (!isKnown(responder)) {
+    const summary = `An endpoint does not answer: ${responder.unknown}.`;
+    const steps = silentEndpointSteps(cluster);
     return { code: "endpoint-down", severity: "warning", members: [], summary, steps };
   }
-  const drop = step(
+
+  const isForeign = responder.clusterId !== null && responder.clusterId !== cluster.facts.clusterId;
+  const origin = isForeign
+    ? `of another cluster, ${responder.clusterId}`
+    : "which is not in the member list";
+  const chooseCluster = step(
     "See which cluster has the right data. Then stop the other one, or keep clients from it",
   );
-  const isForeign = answer.clusterId !== null && answer.clusterId !== cluster.facts.clusterId;
-  const whose = isForeign
-    ? `of another cluster, ${answer.clusterId}`
-    : "which is not in the member list";
   return {
     code: "endpoint-foreign",
     severity: "critical",
-    members: [answer.id],
-    summary: `${endpoint} answers as member ${answer.id}, ${whose}. Clients with these endpoints see different data.`,
-    steps: [leftOverName ? stopLeftOver(cluster) : drop],
+    members: [responder.id],
+    summary: `${endpoint} answers as member ${responder.id}, ${origin}. Clients with these endpoints see different data.`,
+    steps: [leftOverName ? stopLeftOver(cluster) : chooseCluster],
   };
 }
 
-/** The step for members of a former cluster that still run. */
+function silentEndpointSteps(cluster: ClusterView): Step[] {
+  if (cluster.facts.listProblem !== null) return [];
+  const names = cluster.unreached;
+  return [names ? cluster.start([names]) : step("Compare it with the member list")];
+}
+
+/** Returns the step that stops the members of a former cluster which still run. */
 export function stopLeftOver(cluster: ClusterView): Step {
   const names = cluster.facts.strayEndpoints
     .flatMap(({ leftOverName }) => leftOverName || [])
     .join(" and ");
-  const stop = names
-    ? `Stop ${names}, left over from another cluster`
-    : "If such a member still runs, stop it";
+  const instruction =
+    names === ""
+      ? "If such a member still runs, stop it"
+      : `Stop ${names}, left over from another cluster`;
   return cluster.checkAgain(
-    `${stop}. Keep its files: they may have later writes. Then check again in a minute`,
+    `${instruction}. Keep its files: they may have later writes. Then check again in a minute`,
   );
-}
-
-/**
- * A learner may be a standby on purpose, so one that keeps up is only a note. `checkLag` reports
- * the others.
- */
-export function checkLearners(cluster: ClusterView): Outcome {
-  const learners = cluster.facts.members.filter(({ isLearner }) => isLearner);
-  const none = cluster.facts.listProblem === null ? "none" : "";
-  const ready = cluster.answering.filter(
-    (member) => member.isLearner && member.state.hasLeader && isCloseEnough(cluster, member),
-  );
-  return {
-    seen:
-      learners.length === 0 ? none : `${counted(learners.length, "learner")}: ${namesOf(learners)}`,
-    findings:
-      cluster.serving.length === 0 ? [] : ready.map((member) => canBePromoted(cluster, member)),
-    gaps: cluster.gaps(undefined, learners),
-  };
-}
-
-/** A leader promotes only a learner that has this share of its log. */
-const PROMOTION_LOG_SHARE = 0.9;
-
-function isCloseEnough(cluster: ClusterView, learner: Answering): boolean {
-  const hasEnoughOfLog =
-    learner.state.appliedIndex >= PROMOTION_LOG_SHARE * cluster.facts.committedBefore;
-  return hasEnoughOfLog && entriesBehind(cluster, learner) <= LAG_ENTRIES_MAX;
-}
-
-function canBePromoted(cluster: ClusterView, learner: Answering): Problem {
-  const lag = entriesBehind(cluster, learner);
-  const progress =
-    lag === 0
-      ? "has caught up"
-      : `is ${counted(lag, "entry", "entries")} behind, which is close enough`;
-  return {
-    code: "learner-ready",
-    severity: "note",
-    members: [learner.id],
-    summary: `The learner ${nameOf(learner)} ${progress}. It does not vote until it is promoted.`,
-    steps: [
-      cluster.managesMembers
-        ? cluster.checkAgain(
-            "Autopilot promotes it if it is on the list, and removes it otherwise. Check again",
-          )
-        : step(
-            "Promote it",
-            cluster.command(["member", "promote", learner.id], cluster.contacts()),
-          ),
-    ],
-  };
 }

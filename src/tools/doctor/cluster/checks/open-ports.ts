@@ -1,45 +1,48 @@
 /**
- * Ports that other machines can use without a certificate or a password. They are notes, because a
- * firewall may protect them.
+ * The part of the certificate checks that reports ports which other machines can use without a
+ * certificate or a password. An open port is only a note, because a firewall may protect it.
  */
 import { isOnNetwork } from "../../../../base/addresses/addresses.ts";
 import { type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
 import { isKnown, type MemberFacts, securityOf } from "../facts.ts";
 import { type Problem, step } from "../finding.ts";
 
-const WAYS_OUT = {
+const REMEDIES = {
   client: "Require client certificates or enable authentication",
   peer: "Require certificates of members, or let only members through a firewall",
 } as const;
 
+/** Reports the members on which this port is open to the network, in one finding. */
 export function openPortProblems({ facts }: ClusterView, port: "client" | "peer"): Problem[] {
-  const open = facts.members.filter((member) => openUrls(member, port).length > 0);
-  if (open.length === 0) return [];
-  const urls = [...new Set(open.flatMap((member) => openUrls(member, port)))].join(", ");
-  const summary = `The ${port} port of ${namesOf(open)} is open to the network (${urls}). Anybody who can reach it can read and change all keys.`;
+  const members = facts.members.filter((member) => openUrlsOf(member, port).length > 0);
+  if (members.length === 0) return [];
+
+  const urls = [...new Set(members.flatMap((member) => openUrlsOf(member, port)))].join(", ");
+  const summary = `The ${port} port of ${namesOf(members)} is open to the network (${urls}). Anybody who can reach it can read and change all keys.`;
   const steps = [
     step(
-      `${WAYS_OUT[port]}. docs/start/secure-cluster.md shows how to move a running cluster to TLS`,
+      `${REMEDIES[port]}. docs/start/secure-cluster.md shows how to move a running cluster to TLS`,
     ),
   ];
-  return [{ code: `${port}-port-open`, severity: "note", members: idsOf(open), summary, steps }];
+  return [{ code: `${port}-port-open`, severity: "note", members: idsOf(members), summary, steps }];
 }
 
-/** etcd does not tell where it listens, so its advertised URLs are judged. */
-function openUrls(member: MemberFacts, port: "client" | "peer"): readonly string[] {
-  const { state, peerUrls, clientUrls } = member;
+/** Returns the URLs of a member's port that other machines can use without any credentials. */
+function openUrlsOf(member: MemberFacts, port: "client" | "peer"): readonly string[] {
   const page = securityOf(member);
   if (page !== undefined) return page[port].openUrls;
-  if (port === "peer") return peerUrls.filter((url) => url.startsWith("http:") && isOnNetwork(url));
+
+  // Without that page, as with etcd, the listen URLs are unknown. Judge the advertised URLs.
+  const { state, peerUrls, clientUrls } = member;
+  const isPlainHttp = (url: string): boolean => url.startsWith("http:");
+  if (port === "peer") return peerUrls.filter(isPlainHttp).filter(isOnNetwork);
   if (!isKnown(state) || !state.servesAnybody) return [];
-  return [state.endpoint, ...clientUrls.filter((url) => url.startsWith("http:"))].filter(
-    isOnNetwork,
-  );
+  return [state.endpoint, ...clientUrls.filter(isPlainHttp)].filter(isOnNetwork);
 }
 
 /**
- * What is left to do for members that issue their certificates. The last steps of a move to TLS are
- * easily forgotten.
+ * Reports the last steps of a move to TLS, which are easily forgotten: closing the port without
+ * TLS, and enabling authentication. This concerns only members that issue their own certificates.
  */
 export function unfinishedMoveProblems(cluster: ClusterView): Problem[] {
   return [...cluster.facts.members.flatMap(plainPortProblems), ...disabledAuthProblems(cluster)];
@@ -47,13 +50,9 @@ export function unfinishedMoveProblems(cluster: ClusterView): Problem[] {
 
 function plainPortProblems(member: MemberFacts): Problem[] {
   const page = securityOf(member);
-  if (
-    page === undefined ||
-    page.client.authorities.length === 0 ||
-    page.plainClientUrls.length === 0
-  ) {
-    return [];
-  }
+  const issuesCertificates = page !== undefined && page.client.authorities.length > 0;
+  if (!issuesCertificates || page.plainClientUrls.length === 0) return [];
+
   const summary = `${namesOf([member])} also serves clients without TLS and without a certificate, at ${page.plainClientUrls.join(", ")}.`;
   const steps = [
     step(
@@ -65,32 +64,28 @@ function plainPortProblems(member: MemberFacts): Problem[] {
 
 function disabledAuthProblems(cluster: ClusterView): Problem[] {
   const pages = cluster.facts.members.flatMap((member) => securityOf(member) ?? []);
-  if (!pages.some(({ isAuthEnabled, client }) => !isAuthEnabled && client.authorities.length > 0)) {
-    return [];
-  }
-  const commands = [
-    ["user", "add", "root"],
-    ["auth", "enable"],
-  ].map((words) => cluster.command(words, cluster.contacts()));
-  const title =
-    "When each client has a user, add root unless it exists, and enable authentication. A cluster directory has a password for root";
-  // A cluster directory enables it, so somebody has disabled it, or has not finished a move to TLS.
-  const isExpected =
+  const isDisabled = pages.some(
+    ({ isAuthEnabled, client }) => !isAuthEnabled && client.authorities.length > 0,
+  );
+  if (!isDisabled) return [];
+
+  // A cluster directory enables authentication. So either somebody has disabled it, or a move to
+  // TLS is still under way, which a port without TLS shows.
+  const isAuthExpected =
     pages.some(({ folder }) => folder !== undefined) &&
-    pages.every((page) => page.plainClientUrls.length === 0);
-  const summary =
-    "Authentication is disabled, so each client with a certificate can read and change all keys." +
-    (isExpected
-      ? " A member does not start again in this state, unless it has --initial-root-password-file=none."
-      : "");
-  const severity = isExpected ? "warning" : "note";
-  return [
-    {
-      code: "authentication-disabled",
-      severity,
-      members: [],
-      summary,
-      steps: [step(title, ...commands)],
-    },
-  ];
+    pages.every(({ plainClientUrls }) => plainClientUrls.length === 0);
+  let summary =
+    "Authentication is disabled, so each client with a certificate can read and change all keys.";
+  if (isAuthExpected) {
+    summary +=
+      " A member does not start again in this state, unless it has --initial-root-password-file=none.";
+  }
+
+  const enable = step(
+    "When each client has a user, add root unless it exists, and enable authentication. A cluster directory has a password for root",
+    cluster.command(["user", "add", "root"], cluster.contacts()),
+    cluster.command(["auth", "enable"], cluster.contacts()),
+  );
+  const severity = isAuthExpected ? "warning" : "note";
+  return [{ code: "authentication-disabled", severity, members: [], summary, steps: [enable] }];
 }

@@ -1,77 +1,52 @@
 /**
- * Whether the member list has the peer URLs of each member's settings. A restore without flags
- * stores `http://localhost:2380`, and a new address changes nothing in the list. The only member of
- * a cluster serves all the same, so the fault shows only when a second one is to join.
+ * The part of the check `members` that compares each member's peer URLs in the member list with
+ * those in its settings.
+ *
+ * The two can drift apart: a restore without flags stores `http://localhost:2380`, and a new
+ * address in the settings does not change the list. The only member of a cluster serves all the
+ * same, so the fault would show only when a second member is to join.
  */
 import { hostOfUrl, isLoopback } from "../../../../base/addresses/addresses.ts";
 import { type Answering, type ClusterView, nameOf } from "../cluster-view.ts";
 import { hostOf } from "../facts.ts";
-import { type Outcome, type Problem, step } from "../finding.ts";
+import { type PartialOutcome, type Problem, step } from "../finding.ts";
 
-/**
- * The flag's default. A member that has data needs no --initial-advertise-peer-urls, so the default
- * says nothing about its address.
- */
+/** The default of `--initial-advertise-peer-urls`. */
 const DEFAULT_URL = "http://localhost:2380";
 
-/** An unspecified address, as in many Compose files, says nothing either. */
-const namesNoHost = (urls: readonly string[]): boolean =>
-  urls.join() === DEFAULT_URL || urls.some((url) => /\/\/(?:0\.0\.0\.0|\[::\]):/.test(url));
-
-export function checkPeerUrls(cluster: ClusterView): Required<Omit<Outcome, "seen">> {
+export function checkPeerUrls(cluster: ClusterView): PartialOutcome {
   if (cluster.facts.listProblem !== null) return { findings: [], gaps: [], limits: [] };
   const findings = cluster.answering.flatMap((member) => maybeMismatch(cluster, member) ?? []);
-  // In a larger cluster, the members try each other's URLs all the time.
-  if (!isAlone(cluster)) return { findings, gaps: [], limits: [] };
+
+  // In a larger cluster, the members try each other's URLs all the time, so nothing is unchecked.
+  if (!hasSingleStartedMember(cluster)) return { findings, gaps: [], limits: [] };
+
   const member = cluster.answering[0]!;
-  const isUntold =
-    member.state.host === null || (differs(member) && namesNoHost(settingsOf(member)));
+  const isAddressUnknown =
+    member.state.host === null ||
+    (differsFromList(member) && namesNoHost(configuredUrlsOf(member)));
   const limit = `${nameOf(member)}: whether a new member would reach it at ${member.peerUrls.join(", ")}`;
   return {
     findings,
     gaps: cluster.gaps(({ host }) => host ?? {}, [member]),
-    limits: isUntold ? [limit] : [],
+    limits: isAddressUnknown ? [limit] : [],
   };
 }
 
-/** Whether only one member has ever started. */
-const isAlone = ({ facts }: ClusterView): boolean =>
-  facts.members.filter(({ clientUrls }) => clientUrls.length > 0).length <= 1;
-
-const settingsOf = (member: Answering): readonly string[] => hostOf(member)?.peerUrls ?? [];
-
-/** Whether the settings have peer URLs, and the member list has none of them. */
-function differs(member: Answering): boolean {
-  const plain = (url: string): string =>
-    isLoopback(hostOfUrl(url) ?? "") ? withoutHost(url) : url.toLowerCase();
-  const stored = member.peerUrls.map(plain);
-  return (
-    settingsOf(member).length > 0 && !settingsOf(member).some((url) => stored.includes(plain(url)))
-  );
-}
-
-const withoutHost = (url: string): string => url.replace(/\/\/.*:/, "//:");
-
-/**
- * Whether one URL has a host name where the other has an IP address. Only the members' DNS could
- * tell whether they are the same.
- */
-function mayBeSame(a: string, b: string): boolean {
-  const hosts = [a, b].map((url) => hostOfUrl(url) ?? "localhost");
-  const addresses = hosts.filter((host) => /^[\d.]+$|:/.test(host));
-  return withoutHost(a) === withoutHost(b) && addresses.length === 1 && !hosts.some(isLoopback);
-}
-
 function maybeMismatch(cluster: ClusterView, member: Answering): Problem | undefined {
-  const [name, own] = [nameOf(member), settingsOf(member)];
-  if (!differs(member) || namesNoHost(own)) return undefined;
-  const isAlias = own.some((url) => member.peerUrls.some((stored) => mayBeSame(url, stored)));
-  const flags = { "peer-urls": own.join(",") };
+  const configuredUrls = configuredUrlsOf(member);
+  if (!differsFromList(member) || namesNoHost(configuredUrls)) return undefined;
+
+  const name = nameOf(member);
+  const mayBeAlias = configuredUrls.some((url) =>
+    member.peerUrls.some((listedUrl) => mayBeSameAddress(url, listedUrl)),
+  );
+  const flags = { "peer-urls": configuredUrls.join(",") };
   return {
     code: "peer-url-differs",
-    severity: isAlone(cluster) && !isAlias ? "warning" : "note",
+    severity: hasSingleStartedMember(cluster) && !mayBeAlias ? "warning" : "note",
     members: [member.id],
-    summary: `The member list has the peer URL ${member.peerUrls.join(", ")} for ${name}, but its settings have ${own.join(", ")}. Other members use the URL in the list, so none can join unless that URL leads to ${name}.`,
+    summary: `The member list has the peer URL ${member.peerUrls.join(", ")} for ${name}, but its settings have ${configuredUrls.join(", ")}. Other members use the URL in the list, so none can join unless that URL leads to ${name}.`,
     steps: [
       step(
         "If the settings are right, correct the list",
@@ -80,4 +55,49 @@ function maybeMismatch(cluster: ClusterView, member: Answering): Problem | undef
       step(`Or, if the list is right, correct --initial-advertise-peer-urls, and restart ${name}`),
     ],
   };
+}
+
+/** Whether at most one member has ever started. */
+function hasSingleStartedMember({ facts }: ClusterView): boolean {
+  return facts.members.filter(({ clientUrls }) => clientUrls.length > 0).length <= 1;
+}
+
+/** Returns the peer URLs in the member's settings. The list is empty if it has not reported them. */
+function configuredUrlsOf(member: Answering): readonly string[] {
+  return hostOf(member)?.peerUrls ?? [];
+}
+
+/**
+ * Whether configured URLs say nothing about the member's address. That holds for the default,
+ * because a member that has data does not need the flag. It also holds for an unspecified address
+ * such as `0.0.0.0`, which many Compose files have.
+ */
+function namesNoHost(urls: readonly string[]): boolean {
+  return urls.join() === DEFAULT_URL || urls.some((url) => /\/\/(?:0\.0\.0\.0|\[::\]):/.test(url));
+}
+
+/** Whether the member's settings have peer URLs, and the member list has none of them. */
+function differsFromList(member: Answering): boolean {
+  const configuredUrls = configuredUrlsOf(member).map(normalizeUrl);
+  const listedUrls = member.peerUrls.map(normalizeUrl);
+  return configuredUrls.length > 0 && !configuredUrls.some((url) => listedUrls.includes(url));
+}
+
+/** Makes URLs comparable. It ignores case, and treats all loopback addresses as one host. */
+function normalizeUrl(url: string): string {
+  return isLoopback(hostOfUrl(url) ?? "") ? withoutHost(url) : url.toLowerCase();
+}
+
+function withoutHost(url: string): string {
+  return url.replace(/\/\/.*:/, "//:");
+}
+
+/**
+ * Whether two URLs differ only in that one has a host name where the other has an IP address. Only
+ * the members' DNS could tell whether they are the same.
+ */
+function mayBeSameAddress(a: string, b: string): boolean {
+  const hosts = [a, b].map((url) => hostOfUrl(url) ?? "localhost");
+  const ipAddresses = hosts.filter((host) => /^[\d.]+$|:/.test(host));
+  return withoutHost(a) === withoutHost(b) && ipAddresses.length === 1 && !hosts.some(isLoopback);
 }

@@ -1,6 +1,7 @@
 /**
- * The calls that the members have denied. They are notes: a denial may be right, and no client must
- * be able to fail the check.
+ * The check `permissions`: the calls that the members have denied in the last hour, with the
+ * commands that would allow them. These findings are only notes, because a denial may be right, and
+ * because a client must not be able to fail the check.
  */
 import { counted } from "../../../../base/display/counted.ts";
 import {
@@ -12,44 +13,36 @@ import { groupsOf } from "../../../../base/majority.ts";
 import { utcText } from "../../../../base/display/utc-time.ts";
 import { type ClusterView, idsOf } from "../cluster-view.ts";
 import { type MemberFacts, securityOf } from "../facts.ts";
-import { type Outcome, type Problem, step } from "../finding.ts";
+import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 
-/** The calls that a member has denied. The check runs only if there are any. */
-export const deniedBy = (member: MemberFacts): readonly DeniedCall[] =>
-  securityOf(member)?.denied ?? [];
+/** Returns the calls that a member has denied. The check applies if any member has denied a call. */
+export function deniedBy(member: MemberFacts): readonly DeniedCall[] {
+  return securityOf(member)?.denied ?? [];
+}
 
 export function checkPermissions(cluster: ClusterView): Outcome {
-  const all = cluster.facts.members.flatMap(deniedBy).toSorted((a, b) => a.at - b.at);
-  const findings = groupsOf(all, ({ user }) => user).map((calls) => problemOf(cluster, calls));
+  const calls = cluster.facts.members.flatMap(deniedBy).toSorted((a, b) => a.at - b.at);
+  const findings = groupsOf(calls, ({ user }) => user).map((group) => denialNote(cluster, group));
   return {
     seen: `calls of ${counted(findings.length, "user")} were denied in the last hour`,
     findings,
   };
 }
 
-function problemOf(cluster: ClusterView, calls: readonly DeniedCall[]): Problem {
-  const { user, at } = calls.at(-1)!;
-  const actions = [...new Set(calls.map(actionOf))].join("; ");
-  const begin = (name: readonly string[]): string => cluster.command(name, cluster.contacts());
-  // A write to the keys of another application is more likely a mistake or an attack than a missing
-  // permission.
-  const plausible = calls.filter(
-    ({ holder, grant }) => holder === undefined || grant?.type === "read",
+/** Returns the note for the denied calls of one user, which are sorted by time. */
+function denialNote(cluster: ClusterView, calls: readonly DeniedCall[]): Problem {
+  const { user, at: lastDeniedAt } = calls.at(-1)!;
+  const actions = [...new Set(calls.map(describeAction))].join("; ");
+  const members = cluster.facts.members.filter((member) =>
+    deniedBy(member).some((call) => call.user === user),
   );
-  const commands = [
-    ...new Set(grantsOf(plausible).flatMap((grant) => grantCommands(user, grant, begin))),
-  ];
   return {
     code: "permission-denied",
     severity: "note",
-    members: idsOf(
-      cluster.facts.members.filter((member) => deniedBy(member).some((call) => call.user === user)),
-    ),
-    summary: `The user ${JSON.stringify(user)} was denied permission, last at ${utcText(Math.floor(at / 1000))}Z, to ${actions}.`,
+    members: idsOf(members),
+    summary: `The user ${JSON.stringify(user)} was denied permission, last at ${utcText(Math.floor(lastDeniedAt / 1000))}Z, to ${actions}.`,
     steps: [
-      ...(commands.length === 0
-        ? []
-        : [step("Grant only those permissions that this user should have", ...commands)]),
+      ...grantSteps(cluster, user, calls),
       step(
         "If you did not expect these calls, `walnut log --user` shows each write and each change of users that was tried",
       ),
@@ -57,17 +50,36 @@ function problemOf(cluster: ClusterView, calls: readonly DeniedCall[]): Problem 
   };
 }
 
-const actionOf = ({ action, holder }: DeniedCall): string =>
-  holder === undefined ? action : `${action}, where the user ${JSON.stringify(holder)} may write`;
+function describeAction({ action, holder }: DeniedCall): string {
+  if (holder === undefined) return action;
+  return `${action}, where the user ${JSON.stringify(holder)} may write`;
+}
+
+/** Returns the step that grants the missing permissions, if any of them is plausible. */
+function grantSteps(cluster: ClusterView, user: string, calls: readonly DeniedCall[]): Step[] {
+  // A write to the keys of another application is more likely a mistake or an attack than a missing
+  // permission.
+  const plausibleCalls = calls.filter(
+    ({ holder, grant }) => holder === undefined || grant?.type === "read",
+  );
+  const commandFor = (words: readonly string[]): string =>
+    cluster.command(words, cluster.contacts());
+  const commands = new Set(
+    mergedGrantsOf(plausibleCalls).flatMap((grant) => grantCommands(user, grant, commandFor)),
+  );
+  if (commands.size === 0) return [];
+  return [step("Grant only those permissions that this user should have", ...commands)];
+}
 
 /**
- * One member may have denied a read of a range, and another a write. The second grant would replace
- * the first.
+ * Returns one grant for each role and range. One member may have denied a read of a range, and
+ * another member a write. A second grant would replace the first, so both become `readwrite`.
  */
-function grantsOf(calls: readonly DeniedCall[]): Grant[] {
+function mergedGrantsOf(calls: readonly DeniedCall[]): Grant[] {
   const grants = calls.flatMap(({ grant }) => grant ?? []);
-  return groupsOf(grants, (grant) => JSON.stringify({ ...grant, type: "" })).map(
-    ([first, ...others]) =>
-      others.every(({ type }) => type === first!.type) ? first! : { ...first!, type: "readwrite" },
-  );
+  return groupsOf(grants, (grant) => JSON.stringify({ ...grant, type: "" })).map((group) => {
+    const first = group[0]!;
+    const hasOneType = group.every(({ type }) => type === first.type);
+    return hasOneType ? first : { ...first, type: "readwrite" };
+  });
 }

@@ -1,4 +1,7 @@
-/** The use of the prefixes that have a quota, and whether all members enforce the same ones. */
+/**
+ * The check `quotas`: how full the prefixes with a quota are, and whether all members enforce the
+ * same quotas (docs/operate/prefix-quotas.md). Each member reads its quotas from its own file.
+ */
 import { quotaBytesText } from "../../../../base/display/human-bytes.ts";
 import { groupsOf } from "../../../../base/majority.ts";
 import {
@@ -11,37 +14,38 @@ import { type Answering, type ClusterView, idsOf, nameOf, namesOf } from "../clu
 import { type ClusterFacts, isKnown, type MemberFacts } from "../facts.ts";
 import { type Outcome, type Problem, step } from "../finding.ts";
 
+/** A summary names at most this many prefixes, and counts the rest. */
 const PREFIXES_NAMED_MAX = 5;
 
-/** Whether a member has a quota, or a mistake in their file. */
+/** Whether a member has a quota, or an invalid quota file. The check applies if any member has. */
 export function showsQuotas({ state }: MemberFacts): boolean {
   if (!isKnown(state)) return false;
   const page = state.quotas;
-  return page === null
-    ? state.quotaLines.length > 0
-    : page.quotas.length > 0 || page.fault !== null;
+  if (page === null) return state.quotaLines.length > 0;
+  return page.quotas.length > 0 || page.fault !== null;
 }
 
-/** Each prefix once, as the member shows it on which it is fullest. The fullest come first. */
+/** Returns the quota of each prefix from the member on which it is fullest. The fullest come first. */
 export function quotasOf({ members }: ClusterFacts): PrefixQuota[] {
-  const all = members.flatMap(({ state }) => (isKnown(state) ? (state.quotas?.quotas ?? []) : []));
-  const byPrefix = new Map(
-    all.sort((a, b) => quotaShare(a) - quotaShare(b)).map((quota) => [quota.prefix, quota]),
-  );
-  return [...byPrefix.values()].sort((a, b) => quotaShare(b) - quotaShare(a));
+  const emptiestFirst = members
+    .flatMap(({ state }) => (isKnown(state) ? (state.quotas?.quotas ?? []) : []))
+    .sort((a, b) => quotaShare(a) - quotaShare(b));
+  // The map keeps the last quota of each prefix.
+  const fullestByPrefix = new Map(emptiestFirst.map((quota) => [quota.prefix, quota]));
+  return [...fullestByPrefix.values()].sort((a, b) => quotaShare(b) - quotaShare(a));
 }
 
 export function checkQuotas(cluster: ClusterView): Outcome {
   const quotas = quotasOf(cluster.facts);
   return {
-    seen: quotas[0] === undefined ? "" : describe(quotas[0]),
+    seen: quotas[0] === undefined ? "" : describeQuota(quotas[0]),
     findings: [
-      ...nearlyFull(cluster, quotas),
-      ...nearlyFullLines(cluster),
-      ...invalidFiles(cluster),
-      ...differences(cluster),
-      ...rejections(cluster),
-      ...unused(cluster, quotas),
+      ...nearlyFullProblems(cluster, quotas),
+      ...nearlyFullLineProblems(cluster),
+      ...invalidFileProblems(cluster),
+      ...differentRulesProblems(cluster),
+      ...rejectedWriteNotes(cluster),
+      ...unusedQuotaNotes(cluster, quotas),
     ],
     gaps: cluster.gaps(({ quotas: page }) =>
       page?.isCounting === true ? { unknown: "still counts its keys" } : {},
@@ -49,76 +53,96 @@ export function checkQuotas(cluster: ClusterView): Outcome {
   };
 }
 
-function describe(quota: PrefixQuota): string {
-  const { prefix, usedBytes, limitBytes } = quota;
-  return `${prefix} has ${quotaBytesText(limitBytes, usedBytes)} of ${quotaBytesText(limitBytes)} (${Math.floor(quotaShare(quota) * 100)} %)`;
+function describeQuota(quota: PrefixQuota): string {
+  const percent = Math.floor(quotaShare(quota) * 100);
+  return `${quota.prefix} has ${usageText(quota)} (${percent} %)`;
 }
 
-function nearlyFull(cluster: ClusterView, quotas: readonly PrefixQuota[]): Problem[] {
-  const full = quotas.filter((quota) => quotaShare(quota) >= QUOTA_WARNING_SHARE);
-  if (full[0] === undefined) return [];
-  const sizes = firstOf(full.map(describe), "; ");
-  const members = withPage(cluster).filter(showsQuotas);
+function usageText({
+  usedBytes,
+  limitBytes,
+}: Pick<PrefixQuota, "usedBytes" | "limitBytes">): string {
+  return `${quotaBytesText(limitBytes, usedBytes)} of ${quotaBytesText(limitBytes)}`;
+}
+
+function nearlyFullProblems(cluster: ClusterView, quotas: readonly PrefixQuota[]): Problem[] {
+  const nearlyFull = quotas.filter((quota) => quotaShare(quota) >= QUOTA_WARNING_SHARE);
+  if (nearlyFull[0] === undefined) return [];
+
+  const members = membersWithPage(cluster).filter(showsQuotas);
   const title = `See what fills the prefix. Delete keys, or raise its quota in ${members[0]!.state.quotas!.file} on all members, which needs no restart`;
   const command = cluster.command(["sizes"], members.slice(0, 1), {
-    flags: { prefix: full[0].prefix },
+    flags: { prefix: nearlyFull[0].prefix },
   });
-  const summary = `Writes that would grow a prefix beyond its quota are rejected: ${sizes}.`;
+  const sizes = shortList(nearlyFull.map(describeQuota), "; ");
   return [
     {
       code: "prefix-near-quota",
       severity: "warning",
       members: idsOf(members),
-      summary,
+      summary: `Writes that would grow a prefix beyond its quota are rejected: ${sizes}.`,
       steps: [step(title, command)],
     },
   ];
 }
 
-/** For a user other than root, who sees the metrics but not the prefixes. */
-function nearlyFullLines(cluster: ClusterView): Problem[] {
-  const full = cluster.answering
+/** Reports nearly full quotas to a user other than root, who sees only their lines in the metrics. */
+function nearlyFullLineProblems(cluster: ClusterView): Problem[] {
+  const nearlyFull = cluster.answering
     .filter(({ state }) => state.quotas === null)
     .flatMap((member) => member.state.quotaLines.map((quota) => ({ member, ...quota })))
     .filter(({ usedBytes, limitBytes }) => usedBytes >= limitBytes * QUOTA_WARNING_SHARE);
-  if (full.length === 0) return [];
-  const sizes = full.map(
-    ({ member, line, usedBytes, limitBytes }) =>
-      `line ${line} of the quota file of ${nameOf(member)} has ${quotaBytesText(limitBytes, usedBytes)} of ${quotaBytesText(limitBytes)}`,
+  if (nearlyFull.length === 0) return [];
+
+  const sizes = nearlyFull.map(
+    (quota) =>
+      `line ${quota.line} of the quota file of ${nameOf(quota.member)} has ${usageText(quota)}`,
   );
-  const summary = `Writes that would grow a prefix beyond its quota are rejected: ${firstOf(sizes, "; ")}.`;
-  const steps = [
-    step(
-      "Delete keys, or raise the quota. A user with the role root sees the prefix in this report",
-    ),
+  return [
+    {
+      code: "prefix-near-quota",
+      severity: "warning",
+      members: [...new Set(nearlyFull.map(({ member }) => member.id))],
+      summary: `Writes that would grow a prefix beyond its quota are rejected: ${shortList(sizes, "; ")}.`,
+      steps: [
+        step(
+          "Delete keys, or raise the quota. A user with the role root sees the prefix in this report",
+        ),
+      ],
+    },
   ];
-  const members = [...new Set(full.map(({ member }) => member.id))];
-  return [{ code: "prefix-near-quota", severity: "warning", members, summary, steps }];
 }
 
-function invalidFiles(cluster: ClusterView): Problem[] {
-  const faulty = withPage(cluster).filter(({ state }) => state.quotas!.fault !== null);
-  if (faulty[0] === undefined) return [];
-  const summary = `The file of the quotas is not in effect on ${namesOf(faulty)}: ${faulty[0].state.quotas!.fault}.`;
+function invalidFileProblems(cluster: ClusterView): Problem[] {
+  const members = membersWithPage(cluster).filter(({ state }) => state.quotas!.fault !== null);
+  if (members[0] === undefined) return [];
+
+  const summary = `The file of the quotas is not in effect on ${namesOf(members)}: ${members[0].state.quotas!.fault}.`;
   const steps = [cluster.checkAgain("Correct the file, and check again")];
   return [
-    { code: "quota-file-invalid", severity: "warning", members: idsOf(faulty), summary, steps },
+    { code: "quota-file-invalid", severity: "warning", members: idsOf(members), summary, steps },
   ];
 }
 
-/** Nothing tells which members are right, so it shows what each of them enforces. */
-function differences(cluster: ClusterView): Problem[] {
-  const members = withPage(cluster);
+/**
+ * Reports that the members enforce different quotas. Nothing shows which members are right, so the
+ * finding lists the rules in which each group differs.
+ */
+function differentRulesProblems(cluster: ClusterView): Problem[] {
+  const members = membersWithPage(cluster);
   const rulesOf = ({ state }: Answering): string[] =>
     state.quotas!.rules.map(({ pattern, limitBytes }) => `${pattern}=${limitBytes}`).sort();
   const groups = groupsOf(members, (member) => JSON.stringify(rulesOf(member)));
   if (groups.length < 2) return [];
-  const sets = groups.map(([first]) => new Set(rulesOf(first!)));
-  const parts = groups.map((group, at) => {
-    const own = [...sets[at]!].filter((rule) => !sets.every((set) => set.has(rule)));
-    return `${firstOf(own) || "no such quota"} on ${namesOf(group)}`;
+
+  const ruleSets = groups.map((group) => new Set(rulesOf(group[0]!)));
+  const isCommon = (rule: string): boolean => ruleSets.every((rules) => rules.has(rule));
+  const differences = groups.map((group, i) => {
+    const ownRules = [...ruleSets[i]!].filter((rule) => !isCommon(rule));
+    return `${shortList(ownRules) || "no such quota"} on ${namesOf(group)}`;
   });
-  const summary = `The members enforce different quotas, here in bytes: ${parts.join("; ")}. Each member applies its own to the writes that it receives.`;
+
+  const summary = `The members enforce different quotas, here in bytes: ${differences.join("; ")}. Each member applies its own to the writes that it receives.`;
   const steps = [
     cluster.checkAgain(
       "Give all members the same valid file with the quotas that you want, and check again",
@@ -128,15 +152,21 @@ function differences(cluster: ClusterView): Problem[] {
 }
 
 /**
- * A large write is rejected long before its prefix is nearly full. This is a note, because no
- * client must be able to fail the check with one write.
+ * Reports writes that a quota has rejected. A large write is rejected long before its prefix is
+ * nearly full. This is only a note, because a client must not be able to fail the check with one
+ * write.
  */
-function rejections(cluster: ClusterView): Problem[] {
-  const members = withPage(cluster).filter(({ state }) => state.quotas!.rejections.length > 0);
-  const all = members.flatMap(({ state }) => state.quotas!.rejections).sort((a, b) => b.at - a.at);
-  if (all[0] === undefined) return [];
-  const prefixes = firstOf([...new Set(all.map(({ prefix }) => prefix))]);
-  const summary = `Writes to ${prefixes} were rejected because they would exceed a quota, last at ${utcText(Math.floor(all[0].at / 1000))}Z.`;
+function rejectedWriteNotes(cluster: ClusterView): Problem[] {
+  const members = membersWithPage(cluster).filter(
+    ({ state }) => state.quotas!.rejections.length > 0,
+  );
+  const newestFirst = members
+    .flatMap(({ state }) => state.quotas!.rejections)
+    .sort((a, b) => b.at - a.at);
+  if (newestFirst[0] === undefined) return [];
+
+  const prefixes = shortList([...new Set(newestFirst.map(({ prefix }) => prefix))]);
+  const summary = `Writes to ${prefixes} were rejected because they would exceed a quota, last at ${utcText(Math.floor(newestFirst[0].at / 1000))}Z.`;
   const steps = [
     step(
       "If these writes should succeed, delete keys or raise the quota. The member's log names the user",
@@ -147,23 +177,29 @@ function rejections(cluster: ClusterView): Problem[] {
   ];
 }
 
-function unused(cluster: ClusterView, quotas: readonly PrefixQuota[]): Problem[] {
-  const empty = quotas.filter(({ usedBytes }) => usedBytes === 0).map(({ prefix }) => prefix);
-  if (empty.length === 0 || withPage(cluster).some(({ state }) => state.quotas!.isCounting)) {
-    return [];
-  }
-  const summary = `No key counts for the quota of ${firstOf(empty)}.`;
+/** Reports quotas whose prefixes have no key, because such a prefix may be misspelled. */
+function unusedQuotaNotes(cluster: ClusterView, quotas: readonly PrefixQuota[]): Problem[] {
+  const emptyPrefixes = quotas
+    .filter(({ usedBytes }) => usedBytes === 0)
+    .map(({ prefix }) => prefix);
+  const isStillCounting = membersWithPage(cluster).some(({ state }) => state.quotas!.isCounting);
+  if (emptyPrefixes.length === 0 || isStillCounting) return [];
+
+  const summary = `No key counts for the quota of ${shortList(emptyPrefixes)}.`;
   const steps = [
     step("If there should be keys, check the spelling of the prefix, and its first slash"),
   ];
   return [{ code: "quota-unused", severity: "note", members: [], summary, steps }];
 }
 
-const withPage = (cluster: ClusterView): Answering[] =>
-  cluster.answering.filter(({ state }) => state.quotas !== null);
+/** Returns the members that have sent their page on quotas, so that `state.quotas` is not null. */
+function membersWithPage(cluster: ClusterView): Answering[] {
+  return cluster.answering.filter(({ state }) => state.quotas !== null);
+}
 
-function firstOf(texts: readonly string[], separator = ", "): string {
-  const more =
-    texts.length > PREFIXES_NAMED_MAX ? [`and ${texts.length - PREFIXES_NAMED_MAX} more`] : [];
-  return [...texts.slice(0, PREFIXES_NAMED_MAX), ...more].join(separator);
+/** Joins the first few texts, and says how many more there are. */
+function shortList(texts: readonly string[], separator = ", "): string {
+  const items = texts.slice(0, PREFIXES_NAMED_MAX);
+  if (texts.length > items.length) items.push(`and ${texts.length - items.length} more`);
+  return items.join(separator);
 }

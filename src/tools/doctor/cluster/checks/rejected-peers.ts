@@ -1,55 +1,61 @@
 /**
- * Whether members of another cluster take a member of this one for their peer. A member that was
- * restored alone is such a cluster of its own, and every other check finds it healthy.
+ * The part of the check `members` that asks whether members of another cluster take a member of
+ * this cluster for their peer.
+ *
+ * If only one of three members is restored, it becomes a cluster of its own, and every other check
+ * finds it healthy. Only the calls of its former peers, which it rejects, show the split.
  */
 import type { RejectedPeer } from "../../../../base/reports/host-page.ts";
 import { type Answering, type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
 import { hostOf, isKnown } from "../facts.ts";
-import type { Outcome, Problem } from "../finding.ts";
+import type { PartialOutcome, Problem } from "../finding.ts";
 
-export function checkRejectedPeers(cluster: ClusterView): Required<Omit<Outcome, "seen">> {
-  const { answering, facts } = cluster;
-  // A cluster that answers at one of the endpoints has its own finding, which is the result of this
-  // one's step.
-  const answered = facts.strayEndpoints.flatMap(({ answer }) =>
+export function checkRejectedPeers(cluster: ClusterView): PartialOutcome {
+  // This finding advises adding the callers to `--endpoints`. A cluster that is there already has
+  // its own finding, so its calls are not reported.
+  const reportedClusterIds = cluster.facts.strayEndpoints.flatMap(({ answer }) =>
     isKnown(answer) ? [answer.clusterId] : [],
   );
   const callersOf = (member: Answering): RejectedPeer[] =>
-    (hostOf(member)?.rejectedPeers ?? []).filter(({ clusterId }) => !answered.includes(clusterId));
-  const called = answering.filter((member) => callersOf(member).length > 0);
-  const untold = answering.filter((member) => isUntold(member));
+    (hostOf(member)?.rejectedPeers ?? []).filter(
+      ({ clusterId }) => !reportedClusterIds.includes(clusterId),
+    );
+
+  const called = cluster.answering.filter((member) => callersOf(member).length > 0);
+  const notReporting = cluster.answering.filter(cannotReportCallers);
   return {
-    findings: called.length === 0 ? [] : [rejects(cluster, called, called.flatMap(callersOf))],
-    gaps: cluster.gaps(({ host }) => host ?? {}, answering),
+    findings:
+      called.length === 0 ? [] : [callersProblem(cluster, called, called.flatMap(callersOf))],
+    gaps: cluster.gaps(({ host }) => host ?? {}, cluster.answering),
     limits:
-      untold.length === 0
+      notReporting.length === 0
         ? []
-        : [`${namesOf(untold)}: requests from another cluster are not reported`],
+        : [`${namesOf(notReporting)}: requests from another cluster are not reported`],
   };
 }
 
-/** etcd and earlier releases only log them. */
-const isUntold = ({ state: { host } }: Answering): boolean =>
-  host === null || (isKnown(host) && host.rejectedPeers === undefined);
+/** Whether the member only logs rejected callers, as etcd and earlier releases of Walnut do. */
+function cannotReportCallers({ state: { host } }: Answering): boolean {
+  return host === null || (isKnown(host) && host.rejectedPeers === undefined);
+}
 
-function rejects(
+function callersProblem(
   cluster: ClusterView,
-  called: readonly Answering[],
+  calledMembers: readonly Answering[],
   callers: readonly RejectedPeer[],
 ): Problem {
-  const texts = [
-    ...new Set(callers.map((caller) => callerText(caller, cluster.facts.clusterId))),
+  const { clusterId, endpoints } = cluster.facts;
+  const descriptions = [
+    ...new Set(callers.map((caller) => describeCaller(caller, clusterId))),
   ].sort();
-  const hidden = callers.some(({ address }) => address === undefined)
-    ? " Only root sees the addresses."
-    : "";
-  const compare = cluster.commandAt(["doctor"], [...cluster.facts.endpoints, "OTHERS"]);
+  const areAddressesHidden = callers.some(({ address }) => address === undefined);
+  const hint = areAddressesHidden ? " Only root sees the addresses." : "";
   return {
     code: "peers-rejected",
     severity: "warning",
-    members: idsOf(called),
+    members: idsOf(calledMembers),
     summary:
-      `Members of another cluster keep calling ${namesOf(called)}, and are rejected: ${texts.join("; ")}.${hidden} ` +
+      `Members of another cluster keep calling ${namesOf(calledMembers)}, and are rejected: ${descriptions.join("; ")}.${hint} ` +
       "Either the callers are left over, or the cluster is split, as by a `snapshot restore` of only some members. Clients of both sides see different data.",
     steps: [
       {
@@ -57,7 +63,7 @@ function rejects(
         loses: null,
         template: [
           "# Replace OTHERS with the client URLs of the callers, separated by commas.",
-          compare,
+          cluster.commandAt(["doctor"], [...endpoints, "OTHERS"]),
         ],
         commands: [],
       },
@@ -65,7 +71,11 @@ function rejects(
   };
 }
 
-function callerText({ clusterId, address, peerUrl }: RejectedPeer, ownId: string | null): string {
-  const who = `${address ?? "a caller"}${peerUrl === undefined ? "" : ` (peer URL ${peerUrl})`}`;
-  return `${who} has ${clusterId === ownId ? "this cluster ID, but another history" : `the cluster ID ${clusterId}`}`;
+function describeCaller(
+  { clusterId, address, peerUrl }: RejectedPeer,
+  ownClusterId: string | null,
+): string {
+  const caller = `${address ?? "a caller"}${peerUrl === undefined ? "" : ` (peer URL ${peerUrl})`}`;
+  if (clusterId === ownClusterId) return `${caller} has this cluster ID, but another history`;
+  return `${caller} has the cluster ID ${clusterId}`;
 }

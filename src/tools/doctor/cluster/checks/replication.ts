@@ -1,67 +1,81 @@
-/** Whether every member follows one leader, and keeps up with it. */
+/** The checks `leader` and `lag`: whether all members follow one leader, and keep up with it. */
 import { counted } from "../../../../base/display/counted.ts";
 import { type Answering, type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.ts";
 import { isKnown } from "../facts.ts";
 import { type Outcome, type Problem, step } from "../finding.ts";
 
 /**
- * A fifth of the 5,000 entries that a leader keeps for slow followers; beyond those it sends its
- * whole database.
+ * A member lags if it is more than this many entries behind. That is a fifth of the 5,000 entries
+ * that a leader keeps for slow followers. Beyond those, the leader must send its whole database.
  */
 export const LAG_ENTRIES_MAX = 1000;
 
-/** The number of committed entries that a member has not applied. */
+/** A leader's entries count as stuck once they have not reached the followers for this long. */
+const STUCK_SECONDS_MIN = 2;
+
+/**
+ * For this long it is reported that a leader has stepped down because of stuck entries. The fault
+ * outlasts that step: large writes through the member still fail.
+ */
+const STEP_DOWN_SHOWN_SECONDS = 3_600;
+
+/** Returns the number of committed entries that a member has not applied. */
 export function entriesBehind(cluster: ClusterView, member: Answering): number {
   return Math.max(0, cluster.facts.committedBefore - member.state.appliedIndex);
 }
 
-/** That no member has a leader is a finding of `checkQuorum`, which has the steps. */
+/** Reports members without a leader, several leaders, and a leader whose entries are stuck. */
 export function checkLeader(cluster: ClusterView): Outcome {
   const leaders = cluster.answering.filter(({ state }) => state.isLeader);
-  const without = cluster.answering.filter(({ state }) => !state.hasLeader);
+  const leaderless = cluster.answering.filter(({ state }) => !state.hasLeader);
   const gaps = cluster.gaps();
-  if (without.length === cluster.answering.length) {
+
+  // If no member has a leader, the check `quorum` has the steps.
+  if (leaderless.length === cluster.answering.length) {
     const summary = "No member that answers has a leader.";
-    const members = idsOf(without);
+    const members = idsOf(leaderless);
     return {
       seen: "none",
       gaps,
       findings: [{ code: "no-leader", severity: "critical", members, summary, steps: [] }],
     };
   }
+
   return {
     seen: leaders.length === 0 ? "a member that has not answered" : namesOf(leaders),
     findings: [
-      ...(leaders.length > 1 ? [severalLeaders(cluster, leaders)] : []),
-      ...cluster.answering.flatMap((member) => stuckEntries(cluster, member) ?? []),
-      ...without.map((member) => isCutOff(cluster, member)),
+      ...(leaders.length > 1 ? [severalLeadersProblem(cluster, leaders)] : []),
+      ...cluster.answering.flatMap((member) => maybeStuckEntriesProblem(cluster, member) ?? []),
+      ...leaderless.map((member) => cutOffProblem(cluster, member)),
     ],
     gaps,
   };
 }
 
-const STUCK_SECONDS_MIN = 2;
-/** The fault outlasts the step down: large writes through that member still fail. */
-const STEP_DOWN_SHOWN_SECONDS = 3_600;
-
-function stuckEntries(cluster: ClusterView, member: Answering): Problem | undefined {
+/**
+ * Reports a member whose heartbeats reach the other members while its entries do not, now or within
+ * the last hour. That happens on a network which drops only large packets.
+ */
+function maybeStuckEntriesProblem(cluster: ClusterView, member: Answering): Problem | undefined {
   const { stuckSeconds, steppedDownAt } = member.state.replication;
   const name = nameOf(member);
   const cause = "its heartbeats reach the other members, but its entries do not";
   const advice = `Check that large packets pass from ${name} to the others, for example with ping -M do -s 1472`;
-  const common = { members: [member.id], steps: [step(advice)] };
+  const problem = { members: [member.id], steps: [step(advice)] };
+
   if (stuckSeconds >= STUCK_SECONDS_MIN && member === cluster.leader) {
     const summary = `No write has succeeded for ${Math.round(stuckSeconds)} seconds. ${name} leads, and ${cause}.`;
-    return { ...common, code: "entries-stuck", severity: "critical", summary };
+    return { ...problem, code: "entries-stuck", severity: "critical", summary };
   }
-  const ageSeconds = Date.parse(cluster.facts.time) / 1000 - steppedDownAt;
-  if (ageSeconds > STEP_DOWN_SHOWN_SECONDS) return undefined;
+
+  const secondsSinceStepDown = Date.parse(cluster.facts.time) / 1000 - steppedDownAt;
+  if (secondsSinceStepDown > STEP_DOWN_SHOWN_SECONDS) return undefined;
   const summary = `${name} gave up the leadership within the last hour, because ${cause}.`;
-  return { ...common, code: "entries-were-stuck", severity: "warning", summary };
+  return { ...problem, code: "entries-were-stuck", severity: "warning", summary };
 }
 
-function severalLeaders(cluster: ClusterView, leaders: readonly Answering[]): Problem {
-  const lists = leaders.map((leader) => cluster.command(["member", "list"], [leader]));
+function severalLeadersProblem(cluster: ClusterView, leaders: readonly Answering[]): Problem {
+  const listCommands = leaders.map((leader) => cluster.command(["member", "list"], [leader]));
   return {
     code: "several-leaders",
     severity: "critical",
@@ -71,15 +85,15 @@ function severalLeaders(cluster: ClusterView, leaders: readonly Answering[]): Pr
       cluster.checkAgain("That can last for a moment after an election. Check again"),
       step(
         "If it stays, the cluster is split, and each side accepts writes. See who is on which side, and stop one side, which gives up its writes",
-        ...lists,
+        ...listCommands,
       ),
     ],
   };
 }
 
-function isCutOff(cluster: ClusterView, member: Answering): Problem {
+function cutOffProblem(cluster: ClusterView, member: Answering): Problem {
   const name = nameOf(member);
-  const where = member.peerUrls.length === 0 ? "" : ` at ${member.peerUrls.join(", ")}`;
+  const atUrls = member.peerUrls.length === 0 ? "" : ` at ${member.peerUrls.join(", ")}`;
   return {
     code: "member-cut-off",
     severity: "warning",
@@ -87,35 +101,40 @@ function isCutOff(cluster: ClusterView, member: Answering): Problem {
     summary: `${name} has no leader, although other members have one. Its clients cannot write.`,
     steps: [
       cluster.checkAgain(
-        `Make sure that ${name} reaches the other members, and that they reach it${where}: its log says why not. Then check again`,
+        `Make sure that ${name} reaches the other members, and that they reach it${atUrls}: its log says why not. Then check again`,
       ),
     ],
   };
 }
 
-/** Members that are far behind, or that cannot serve a read which others serve. */
+/** Reports members that are far behind, or that cannot serve a read although other members can. */
 export function checkLag(cluster: ClusterView): Outcome {
-  const most = Math.max(...cluster.answering.map((member) => entriesBehind(cluster, member)));
+  const largestLag = Math.max(...cluster.answering.map((member) => entriesBehind(cluster, member)));
   return {
-    seen: `at most ${counted(most, "entry", "entries")}`,
-    findings: cluster.answering.flatMap((member) => lagOf(cluster, member) ?? []),
+    seen: `at most ${counted(largestLag, "entry", "entries")}`,
+    findings: cluster.answering.flatMap((member) => maybeLagProblem(cluster, member) ?? []),
     gaps: cluster.gaps(),
   };
 }
 
-function lagOf(cluster: ClusterView, member: Answering): Problem | undefined {
+function maybeLagProblem(cluster: ClusterView, member: Answering): Problem | undefined {
   const { read, hasLeader } = member.state;
+  const lag = entriesBehind(cluster, member);
+
+  // Other checks report a read that fails for lack of a leader or of a quorum.
+  const shouldServe = hasLeader && cluster.serving.length > 0;
+  const readFailure = shouldServe && isKnown(read) ? read.failure : null;
+  if (lag <= LAG_ENTRIES_MAX && readFailure === null) return undefined;
+
   const name = nameOf(member);
-  const behind = entriesBehind(cluster, member);
-  const failure = isKnown(read) && hasLeader && cluster.serving.length > 0 ? read.failure : null;
-  if (behind <= LAG_ENTRIES_MAX && failure === null) return undefined;
-  const lag = behind > 0 ? [`is ${counted(behind, "entry", "entries")} behind`] : [];
-  const unread = failure === null ? [] : [`has not served a linearizable read: ${failure}`];
+  const clauses: string[] = [];
+  if (lag > 0) clauses.push(`is ${counted(lag, "entry", "entries")} behind`);
+  if (readFailure !== null) clauses.push(`has not served a linearizable read: ${readFailure}`);
   return {
     code: "member-lags",
     severity: "warning",
     members: [member.id],
-    summary: `${name} ${[...lag, ...unread].join(", and ")}.`,
+    summary: `${name} ${clauses.join(", and ")}.`,
     steps: [
       cluster.checkAgain(
         `If ${name} does not catch up, read its log and that of the leader. Check again`,

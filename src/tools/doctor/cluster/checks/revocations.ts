@@ -1,6 +1,9 @@
 /**
- * Whether each member, and the user's cluster directory, has all the revocations that any of them
- * has.
+ * The part of the check `certificates` that compares the lists of revoked client certificates.
+ *
+ * Each member reads its own copy of the list, and accepts a certificate that its copy lacks. So
+ * every member, and the user's cluster directory, must have all revocations that any of them
+ * knows.
  */
 import { counted } from "../../../../base/display/counted.ts";
 import { REVOKED_CLIENTS_FILE } from "../../../../base/reports/security-page.ts";
@@ -8,29 +11,50 @@ import { type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
 import { type MemberFacts, securityOf } from "../facts.ts";
 import { type Problem, step } from "../finding.ts";
 
-const revokedOn = (member: MemberFacts): readonly string[] =>
-  securityOf(member)?.client.revoked ?? [];
-
 export function revocationProblems(cluster: ClusterView): Problem[] {
   const members = cluster.facts.members.filter((member) => securityOf(member) !== undefined);
-  const own = cluster.facts.folder?.revoked;
-  const lost = members.flatMap((member) => securityOf(member)!.client.revokedEarlier ?? []);
-  const all = new Set([...(own ?? []), ...lost, ...members.flatMap((member) => revokedOn(member))]);
-  const lacking = members.filter((member) => revokedOn(member).length < all.size);
-  const problems = lacking.length === 0 ? [] : [listIsMissing(cluster, lacking)];
-  if (own === undefined || own.length === all.size) return problems;
-  const known = new Set(own);
-  const missing = [...all].filter((serial) => !known.has(serial));
-  const add = cluster.command(["authority", "revoke", ...missing], [], { flags: { force: "" } });
-  const summary = `Your cluster directory lacks ${counted(missing.length, "revocation")} that a member has seen. With your list, a revoked certificate works on each member that has not seen its revocation, such as a new one.`;
-  const steps = [step("Add what is missing to your list, and then copy it to all machines", add)];
-  return [
-    { code: "revocations-outdated", severity: "warning", members: [], summary, steps },
-    ...problems,
-  ];
+  const ownSerials = cluster.facts.folder?.revoked;
+
+  // A member also remembers the revocations that its file has lost.
+  const rememberedSerials = members.flatMap(
+    (member) => securityOf(member)!.client.revokedEarlier ?? [],
+  );
+  const allSerials = new Set([
+    ...(ownSerials ?? []),
+    ...rememberedSerials,
+    ...members.flatMap(revokedSerialsOf),
+  ]);
+
+  const problems: Problem[] = [];
+  if (ownSerials !== undefined && ownSerials.length !== allSerials.size) {
+    const knownSerials = new Set(ownSerials);
+    const missingSerials = [...allSerials].filter((serial) => !knownSerials.has(serial));
+    problems.push(outdatedOwnListProblem(cluster, missingSerials));
+  }
+  const lacking = members.filter((member) => revokedSerialsOf(member).length < allSerials.size);
+  if (lacking.length > 0) problems.push(outdatedMemberListProblem(cluster, lacking));
+  return problems;
 }
 
-function listIsMissing(cluster: ClusterView, lacking: readonly MemberFacts[]): Problem {
+/** Returns the serial numbers in the member's revocation list. */
+function revokedSerialsOf(member: MemberFacts): readonly string[] {
+  return securityOf(member)?.client.revoked ?? [];
+}
+
+function outdatedOwnListProblem(cluster: ClusterView, missingSerials: readonly string[]): Problem {
+  const revoke = cluster.command(["authority", "revoke", ...missingSerials], [], {
+    flags: { force: "" },
+  });
+  return {
+    code: "revocations-outdated",
+    severity: "warning",
+    members: [],
+    summary: `Your cluster directory lacks ${counted(missingSerials.length, "revocation")} that a member has seen. With your list, a revoked certificate works on each member that has not seen its revocation, such as a new one.`,
+    steps: [step("Add what is missing to your list, and then copy it to all machines", revoke)],
+  };
+}
+
+function outdatedMemberListProblem(cluster: ClusterView, lacking: readonly MemberFacts[]): Problem {
   const names = namesOf(lacking);
   return {
     code: "revocations-missing",

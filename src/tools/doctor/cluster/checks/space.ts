@@ -1,109 +1,149 @@
-/** The size of `db` against its quota, and the free pages in it. */
+/**
+ * The checks `size` and `reclaimable`: the size of `db` against its quota, and the free pages in
+ * it. This file also chooses the steps that shrink `db`, which the alarm NOSPACE needs as well.
+ */
 import { humanBytes } from "../../../../base/display/human-bytes.ts";
 import { type Answering, type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.ts";
 import { LONG_COMMAND } from "../command-lines.ts";
 import { isKnown, type MemberState } from "../facts.ts";
-import { type Outcome, type Step, step } from "../finding.ts";
+import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 import { DEFRAGMENT_OFFLINE } from "../machine-lines.ts";
 import { checkDiskSpace, quotaOf } from "./disk-space.ts";
 
-/** The limits of the alerts (docs/operate/monitoring.md). */
+/** These limits are the same as in the alerts (docs/operate/monitoring.md). */
 const QUOTA_SHARE_MAX = 0.8;
 const FREE_SHARE_MAX = 0.5;
-/** Less is not worth the pause of a defragmentation. */
+
+/** Fewer free bytes than this are not worth the pause of a defragmentation. */
 const FREE_BYTES_MIN = 100_000_000;
 
-const ONLY_HISTORY = "Autopilot removes only the history from db, so";
-const MAKES_ROOM =
-  "Autopilot defragments when writes need the room, and then clears any alarm. Check again";
-
-const shareOf = (state: MemberState): number => state.dbBytes / quotaOf(state);
-const freeBytesOf = ({ dbBytes, dbBytesInUse }: MemberState): number =>
-  Math.max(0, dbBytes - dbBytesInUse);
-const isNearQuota = ({ state }: Answering): boolean => shareOf(state) >= QUOTA_SHARE_MAX;
-
-/** Members whose `db` is near its quota, or whose disk is full. */
+/** Reports members whose `db` is near its quota, or whose disk has too little free space. */
 export function checkSize(cluster: ClusterView): Outcome {
   const fullest = cluster.answering.toSorted(
-    (a, b) => shareOf(b.state) - shareOf(a.state) || b.state.dbBytes - a.state.dbBytes,
+    (a, b) => quotaShareOf(b.state) - quotaShareOf(a.state) || b.state.dbBytes - a.state.dbBytes,
   )[0]!;
-  const disks = checkDiskSpace(cluster);
-  const gaps = [...cluster.gaps(({ quota }) => quota), ...disks.gaps];
-  const outcome = { ...disks, seen: describeSize(fullest.state), gaps };
-  const full = cluster.answering.filter(isNearQuota);
-  if (full.length === 0) return outcome;
-  const sizes = full
-    .map((member) => `${nameOf(member)} has ${describeSize(member.state)}`)
-    .join("; ");
-  // An alarm has the same steps, and without a quorum they fail.
-  const steps = cluster.alarms.length > 0 || cluster.serving.length === 0 ? [] : freeSpace(cluster);
-  const summary = `Writes are rejected when db reaches its quota: ${sizes}.`;
-  const nearQuota = {
-    code: "near-quota",
-    severity: "warning",
-    members: idsOf(full),
-    summary,
-    steps,
-  } as const;
-  return { ...outcome, findings: [...disks.findings, nearQuota] };
-}
+  const diskSpace = checkDiskSpace(cluster);
 
-function describeSize(state: MemberState): string {
-  if (quotaOf(state) === Infinity) return humanBytes(state.dbBytes);
-  return `${humanBytes(state.dbBytes)} of ${humanBytes(quotaOf(state))} (${Math.round(shareOf(state) * 100)} %)`;
-}
+  const findings = [...diskSpace.findings];
+  const nearQuota = cluster.answering.filter(isNearQuota);
+  if (nearQuota.length > 0) findings.push(nearQuotaProblem(cluster, nearQuota));
 
-/** Members of which a defragmentation would free much. */
-export function checkReclaimable(cluster: ClusterView): Outcome {
-  const most = Math.max(...cluster.answering.map(({ state }) => freeBytesOf(state)));
-  const outcome = { seen: `at most ${humanBytes(most)}`, gaps: cluster.gaps() };
-  const sparse = cluster.answering.filter(
-    ({ state }) => freeBytesOf(state) >= Math.max(FREE_BYTES_MIN, state.dbBytes * FREE_SHARE_MAX),
-  );
-  if (sparse.length === 0) return outcome;
-  const sizes = sparse.map(
-    (member) =>
-      `${humanBytes(freeBytesOf(member.state))} of ${humanBytes(member.state.dbBytes)} on ${nameOf(member)}`,
-  );
-  const summary = `Much of db is free pages: ${sizes.join("; ")}.`;
-  const isCovered = cluster.hasAlarm("NOSPACE") || cluster.answering.some(isNearQuota);
-  const steps = isCovered ? [] : defragment(cluster, sparse);
   return {
-    ...outcome,
-    findings: [{ code: "free-pages", severity: "warning", members: idsOf(sparse), summary, steps }],
+    seen: describeSize(fullest.state),
+    findings,
+    gaps: [...cluster.gaps(({ quota }) => quota), ...diskSpace.gaps],
+    limits: diskSpace.limits,
   };
 }
 
-/**
- * Brings `db` below its quota. The history is given up only if the free pages are not enough.
- *
- * @param then follows as soon as there is space
- */
-export function freeSpace(cluster: ClusterView, ...then: readonly Step[]): Step[] {
-  const { answering } = cluster;
-  const fits = (bytesOf: (state: MemberState) => number): boolean =>
-    answering.every(
-      ({ state }) => isKnown(state.quota) && bytesOf(state) < quotaOf(state) * QUOTA_SHARE_MAX,
-    );
-  if (answering.every((member) => cluster.hasAutopilot(member, "space"))) {
-    // Autopilot clears only the alarm of its own member.
-    const isOrphan = cluster.alarms.some(({ member }) =>
-      cluster.silent.some(({ id }) => id === (member ?? id)),
-    );
-    const byHand = isOrphan ? [...then] : [];
-    if (!fits(({ dbBytesInUse }) => dbBytesInUse)) {
-      return [whatFills(cluster, ONLY_HISTORY), ...byHand];
-    }
-    return isOrphan ? byHand : [cluster.checkAgain(MAKES_ROOM), whatFills(cluster)];
-  }
-  if (fits(({ dbBytes }) => dbBytes)) return [...then, whatFills(cluster)];
-  if (fits(({ dbBytesInUse }) => dbBytesInUse)) return [...defragment(cluster, answering), ...then];
-  return [...compact(cluster), ...defragment(cluster, answering), ...then, whatFills(cluster)];
+function nearQuotaProblem(cluster: ClusterView, members: readonly Answering[]): Problem {
+  const sizes = members.map((member) => `${nameOf(member)} has ${describeSize(member.state)}`);
+
+  // The finding of an alarm has the same steps, and without a quorum they would fail.
+  const needsSteps = cluster.alarms.length === 0 && cluster.serving.length > 0;
+  return {
+    code: "near-quota",
+    severity: "warning",
+    members: idsOf(members),
+    summary: `Writes are rejected when db reaches its quota: ${sizes.join("; ")}.`,
+    steps: needsSteps ? freeSpace(cluster) : [],
+  };
 }
 
-function compact(cluster: ClusterView): Step[] {
+function describeSize(state: MemberState): string {
+  const size = humanBytes(state.dbBytes);
+  if (quotaOf(state) === Infinity) return size;
+  return `${size} of ${humanBytes(quotaOf(state))} (${Math.round(quotaShareOf(state) * 100)} %)`;
+}
+
+/** Reports members on which a defragmentation would free much space. */
+export function checkReclaimable(cluster: ClusterView): Outcome {
+  const mostFreeBytes = Math.max(...cluster.answering.map(({ state }) => freeBytesOf(state)));
+  const outcome = { seen: `at most ${humanBytes(mostFreeBytes)}`, gaps: cluster.gaps() };
+
+  const fragmented = cluster.answering.filter(
+    ({ state }) => freeBytesOf(state) >= Math.max(FREE_BYTES_MIN, state.dbBytes * FREE_SHARE_MAX),
+  );
+  if (fragmented.length === 0) return outcome;
+
+  const sizes = fragmented.map(
+    (member) =>
+      `${humanBytes(freeBytesOf(member.state))} of ${humanBytes(member.state.dbBytes)} on ${nameOf(member)}`,
+  );
+  const hasOtherFindingSteps = cluster.hasAlarm("NOSPACE") || cluster.answering.some(isNearQuota);
+  const problem: Problem = {
+    code: "free-pages",
+    severity: "warning",
+    members: idsOf(fragmented),
+    summary: `Much of db is free pages: ${sizes.join("; ")}.`,
+    steps: hasOtherFindingSteps ? [] : defragmentSteps(cluster, fragmented),
+  };
+  return { ...outcome, findings: [problem] };
+}
+
+/**
+ * Returns the steps that bring `db` well below its quota. They give up the history only if the free
+ * pages are not enough.
+ *
+ * @param disarmSteps the steps that clear the alarm NOSPACE, which follow as soon as there is space
+ */
+export function freeSpace(cluster: ClusterView, ...disarmSteps: readonly Step[]): Step[] {
+  const members = cluster.answering;
+  const fitsOnAll = (bytesOf: (state: MemberState) => number): boolean =>
+    members.every(
+      ({ state }) => isKnown(state.quota) && bytesOf(state) < quotaOf(state) * QUOTA_SHARE_MAX,
+    );
+  const doesFileFit = fitsOnAll(({ dbBytes }) => dbBytes);
+  const doesDataFit = fitsOnAll(({ dbBytesInUse }) => dbBytesInUse);
+
+  if (members.every((member) => cluster.hasAutopilot(member, "space"))) {
+    return stepsBesideAutopilot(cluster, doesDataFit, disarmSteps);
+  }
+  if (doesFileFit) return [...disarmSteps, inspectSizesStep(cluster)];
+  if (doesDataFit) return [...defragmentSteps(cluster, members), ...disarmSteps];
+  return [
+    ...compactSteps(cluster),
+    ...defragmentSteps(cluster, members),
+    ...disarmSteps,
+    inspectSizesStep(cluster),
+  ];
+}
+
+/** Returns what is left for a person if autopilot compacts and defragments every member. */
+function stepsBesideAutopilot(
+  cluster: ClusterView,
+  doesDataFit: boolean,
+  disarmSteps: readonly Step[],
+): Step[] {
+  // Autopilot clears only the alarm of its own member, so nobody clears that of a silent member.
+  const mayHaveOrphanedAlarm = cluster.alarms.some(({ member }) =>
+    cluster.silent.some(({ id }) => member === null || member === id),
+  );
+
+  if (!doesDataFit) {
+    const inspectSizes = inspectSizesStep(
+      cluster,
+      "Autopilot removes only the history from db, so",
+    );
+    return mayHaveOrphanedAlarm ? [inspectSizes, ...disarmSteps] : [inspectSizes];
+  }
+  if (mayHaveOrphanedAlarm) return [...disarmSteps];
+  return [
+    cluster.checkAgain(
+      "Autopilot defragments when writes need the room, and then clears any alarm. Check again",
+    ),
+    inspectSizesStep(cluster),
+  ];
+}
+
+/** Returns the step that compacts at the newest revision, unless that has been done already. */
+function compactSteps(cluster: ClusterView): Step[] {
   const revision = Math.max(...cluster.answering.map(({ state }) => state.revision));
-  if (cluster.answering.some(({ state }) => (state.compactRevision ?? 0) >= revision)) return [];
+  const isCompacted = cluster.answering.some(
+    ({ state }) => (state.compactRevision ?? 0) >= revision,
+  );
+  if (isCompacted) return [];
+
   const flags = { physical: "", ...LONG_COMMAND.flags };
   const command = cluster.command(["compaction", String(revision)], cluster.contacts(), { flags });
   return [
@@ -114,36 +154,52 @@ function compact(cluster: ClusterView): Step[] {
   ];
 }
 
-/** The leader last, so that at most one election follows. */
-function defragment(cluster: ClusterView, all: readonly Answering[]): Step[] {
-  const piloted = all.filter((member) => cluster.hasAutopilot(member, "space"));
-  const members = all.filter((member) => !piloted.includes(member) && !member.state.isStalled);
-  const voters = members.filter(({ isLearner }) => !isLearner);
-  const commands = voters
-    .toSorted((a, b) => Number(a.state.isLeader) - Number(b.state.isLeader))
-    .map((member) => cluster.command(["defrag"], [member], LONG_COMMAND));
-  const title =
-    "Return the free pages to the file system, one member at a time: etcd does not serve meanwhile";
-  return [
-    ...(piloted.length === 0
-      ? []
-      : [cluster.checkAgain(`Autopilot defragments ${namesOf(piloted)}. Check again`)]),
-    ...(voters.length === 0 ? [] : [step(title, ...commands)]),
-    ...members
-      .filter(({ isLearner }) => isLearner)
-      .map((learner) => ({
-        ...step(
-          `A learner rejects defrag: stop ${nameOf(learner)}, and defragment its data directory`,
-        ),
-        template: DEFRAGMENT_OFFLINE,
-      })),
-  ];
+/** Returns the steps that defragment these members. A member whose disk hangs is left out. */
+function defragmentSteps(cluster: ClusterView, members: readonly Answering[]): Step[] {
+  const automatic = members.filter((member) => cluster.hasAutopilot(member, "space"));
+  const manual = members.filter((member) => !automatic.includes(member) && !member.state.isStalled);
+  const steps: Step[] = [];
+
+  if (automatic.length > 0) {
+    steps.push(cluster.checkAgain(`Autopilot defragments ${namesOf(automatic)}. Check again`));
+  }
+
+  // The leader comes last, so that at most one election follows.
+  const commands = manual
+    .filter(({ isLearner }) => !isLearner)
+    .sort((a, b) => Number(a.state.isLeader) - Number(b.state.isLeader))
+    .map((voter) => cluster.command(["defrag"], [voter], LONG_COMMAND));
+  if (commands.length > 0) {
+    const title =
+      "Return the free pages to the file system, one member at a time: etcd does not serve meanwhile";
+    steps.push(step(title, ...commands));
+  }
+
+  for (const learner of manual.filter(({ isLearner }) => isLearner)) {
+    const title = `A learner rejects defrag: stop ${nameOf(learner)}, and defragment its data directory`;
+    steps.push({ ...step(title), template: DEFRAGMENT_OFFLINE });
+  }
+  return steps;
 }
 
-function whatFills(
+/** Returns the step that runs `walnut sizes`. `opening` begins its title, and says when to do so. */
+function inspectSizesStep(
   cluster: ClusterView,
-  when = "If db is still near its quota, or fills again,",
+  opening = "If db is still near its quota, or fills again,",
 ): Step {
-  const title = `${when} see what fills it. Delete keys, revoke leaked leases, or raise --quota-backend-bytes on all members`;
+  const title = `${opening} see what fills it. Delete keys, revoke leaked leases, or raise --quota-backend-bytes on all members`;
   return step(title, cluster.command(["sizes"], cluster.contacts().slice(0, 1)));
+}
+
+function quotaShareOf(state: MemberState): number {
+  return state.dbBytes / quotaOf(state);
+}
+
+function isNearQuota({ state }: Answering): boolean {
+  return quotaShareOf(state) >= QUOTA_SHARE_MAX;
+}
+
+/** Returns the size of the free pages in `db`. */
+function freeBytesOf({ dbBytes, dbBytesInUse }: MemberState): number {
+  return Math.max(0, dbBytes - dbBytesInUse);
 }

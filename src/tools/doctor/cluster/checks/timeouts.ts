@@ -1,28 +1,25 @@
 /**
- * Whether the members have the same election timeout and heartbeat interval. etcd does not reveal
- * its own.
+ * The check `timeouts`: whether the members have the same election timeout and heartbeat interval.
+ * Only Walnut reports these settings.
  */
 import { groupsOf } from "../../../../base/majority.ts";
 import { type Answering, type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
 import { isKnown, type MemberFacts } from "../facts.ts";
 import { type Outcome, step } from "../finding.ts";
 
-/** Whether a member reveals them. */
+/** Whether a member has reported its timeouts. The check applies if at least two members have. */
 export function showsTimeouts({ state }: MemberFacts): boolean {
   return isKnown(state) && state.timeouts !== null;
 }
 
-function flagsOf({ state: { timeouts } }: Answering): string {
-  return `--election-timeout=${timeouts!.electionMs} --heartbeat-interval=${timeouts!.heartbeatMs}`;
-}
-
 export function checkTimeouts(cluster: ClusterView): Outcome {
   const members = cluster.answering.filter(showsTimeouts);
-  const groups = groupsOf(members, flagsOf);
+  const groups = groupsOf(members, timeoutFlagsOf);
   const gaps = cluster.gaps();
   if (groups.length === 1) return { seen: `equal on ${namesOf(members)}`, gaps };
-  const settings = groups.map((group) => `${flagsOf(group[0]!)} on ${namesOf(group)}`).join("; ");
-  const summary = `The members have different timeouts, which can cause needless elections and slow failovers: ${settings}.`;
+
+  const settings = groups.map((group) => `${timeoutFlagsOf(group[0]!)} on ${namesOf(group)}`);
+  const summary = `The members have different timeouts, which can cause needless elections and slow failovers: ${settings.join("; ")}.`;
   const steps = [
     step("Give all members the same values, and restart those that change, one at a time"),
   ];
@@ -33,4 +30,9 @@ export function checkTimeouts(cluster: ClusterView): Outcome {
     ],
     gaps,
   };
+}
+
+/** Writes the timeouts that a member has reported as the flags that set them. */
+function timeoutFlagsOf({ state: { timeouts } }: Answering): string {
+  return `--election-timeout=${timeouts!.electionMs} --heartbeat-interval=${timeouts!.heartbeatMs}`;
 }

@@ -1,33 +1,45 @@
 /**
- * Whether the members have one version, and none that is known to lose data. Walnut reports the
- * version of etcd that it acts as.
+ * The check `versions`: whether the members have the same version, and none that is known to lose
+ * data. A member of Walnut reports the version of etcd that it acts as. In a cluster that mixes
+ * etcd and Walnut, the check also reports their differences (`beside-etcd.ts`).
  */
 import { type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
 import type { Outcome, Problem } from "../finding.ts";
 import { applyProblems, clientProblems, loggedProblems } from "./beside-etcd.ts";
 
-/** After a crash these may skip committed entries; 3.5.3 has the fix. */
-const LOSES_WRITES = /^3\.5\.[0-2](?!\d)/;
+/** Matches the versions of etcd that may skip committed entries after a crash. 3.5.3 has the fix. */
+const UNSAFE_VERSIONS = /^3\.5\.[0-2](?!\d)/;
 
-/** The oldest release of Walnut that this one works beside, and whose pages `doctor` knows. */
+/** The oldest release of Walnut that this release works beside, and whose pages `doctor` knows. */
 export const PREVIOUS_RELEASE = "0.8.0";
 
-const minorOf = (release: string): number => {
-  const [major, minor] = release.split(".");
-  return Number(major) * 1000 + Number(minor);
-};
+export function checkVersions(cluster: ClusterView): Outcome {
+  const versions = [...new Set(cluster.answering.map(({ state }) => state.version))];
+  return {
+    seen: versions.join(", "),
+    findings: [
+      ...oldReleaseProblems(cluster),
+      ...loggedProblems(cluster.answering),
+      ...unsafeVersionProblems(cluster),
+      ...differentVersionProblems(cluster, versions),
+      ...mixedClusterProblems(cluster),
+    ],
+    gaps: cluster.gaps(),
+  };
+}
 
 function oldReleaseProblems(cluster: ClusterView): Problem[] {
-  const isOld = (release: string | null): boolean =>
-    release !== null && minorOf(release) < minorOf(PREVIOUS_RELEASE);
-  const old = cluster.answering.filter(({ state }) => isOld(state.walnutVersion));
-  if (old.length === 0) return [];
+  const members = cluster.answering.filter(
+    ({ state: { walnutVersion } }) =>
+      walnutVersion !== null && releaseRank(walnutVersion) < releaseRank(PREVIOUS_RELEASE),
+  );
+  if (members.length === 0) return [];
   return [
     {
       code: "release-too-old",
       severity: "warning",
-      members: idsOf(old),
-      summary: `A release of Walnut before ${PREVIOUS_RELEASE} runs on ${namesOf(old)}. This release does not work beside it, and may misjudge it.`,
+      members: idsOf(members),
+      summary: `A release of Walnut before ${PREVIOUS_RELEASE} runs on ${namesOf(members)}. This release does not work beside it, and may misjudge it.`,
       steps: [
         cluster.checkAgain(
           "Stop all members, upgrade each of them, and start them again. Then check again",
@@ -37,50 +49,61 @@ function oldReleaseProblems(cluster: ClusterView): Problem[] {
   ];
 }
 
-/** Different minor versions are an upgrade that has not ended. */
-export function checkVersions(cluster: ClusterView): Outcome {
-  const { answering } = cluster;
-  const versions = [...new Set(answering.map(({ state }) => state.version))];
-  const list = versions
-    .map(
-      (version) =>
-        `${version} on ${namesOf(answering.filter(({ state }) => state.version === version))}`,
-    )
-    .join("; ");
-  const findings: Problem[] = [...oldReleaseProblems(cluster), ...loggedProblems(answering)];
-  const unsafe = answering.filter(({ state }) => LOSES_WRITES.test(state.version));
-  if (unsafe.length > 0) {
-    findings.push({
+/** Returns a number that orders releases by their major and minor versions. */
+function releaseRank(release: string): number {
+  const [major, minor] = release.split(".");
+  return Number(major) * 1000 + Number(minor);
+}
+
+function unsafeVersionProblems(cluster: ClusterView): Problem[] {
+  const members = cluster.answering.filter(({ state }) => UNSAFE_VERSIONS.test(state.version));
+  if (members.length === 0) return [];
+  return [
+    {
       code: "version-unsafe",
       severity: "warning",
-      members: idsOf(unsafe),
-      summary: `etcd 3.5.0 to 3.5.2 can lose committed writes in a crash, and runs on ${namesOf(unsafe)}.`,
+      members: idsOf(members),
+      summary: `etcd 3.5.0 to 3.5.2 can lose committed writes in a crash, and runs on ${namesOf(members)}.`,
       steps: [
         cluster.checkAgain("Upgrade to the newest 3.5, one member at a time. Check after each"),
       ],
-    });
-  }
-  if (versions.length > 1) {
-    const minors = new Set(versions.map((version) => version.split(".", 2).join(".")));
-    findings.push({
+    },
+  ];
+}
+
+/** Different patch versions are a note. Different minor versions are an unfinished upgrade. */
+function differentVersionProblems(cluster: ClusterView, versions: readonly string[]): Problem[] {
+  if (versions.length < 2) return [];
+
+  const minorVersions = new Set(versions.map((version) => version.split(".", 2).join(".")));
+  const uses = versions.map((version) => {
+    const members = cluster.answering.filter(({ state }) => state.version === version);
+    return `${version} on ${namesOf(members)}`;
+  });
+  return [
+    {
       code: "versions-differ",
-      severity: minors.size > 1 ? "warning" : "note",
-      members: idsOf(answering),
-      summary: `The members have different versions: ${list}.`,
+      severity: minorVersions.size > 1 ? "warning" : "note",
+      members: idsOf(cluster.answering),
+      summary: `The members have different versions: ${uses.join("; ")}.`,
       steps: [
         cluster.checkAgain(
           "Complete the upgrade or the downgrade, one member at a time. Check after each",
         ),
       ],
-    });
-  }
-  const { mayHaveAuth: hasAuth } = cluster;
+    },
+  ];
+}
+
+/** Reports how the members of etcd differ from Walnut, if any member runs Walnut. */
+function mixedClusterProblems(cluster: ClusterView): Problem[] {
+  const hasWalnutMember = cluster.etcdMembers.length < cluster.answering.length;
+  if (!hasWalnutMember) return [];
+
+  // A member whose metrics cannot be read may be Walnut, too.
   const etcdMembers = cluster.etcdMembers.filter(({ state }) => state.pagesProblem === null);
-  if (cluster.etcdMembers.length < answering.length) {
-    findings.push(
-      ...applyProblems(etcdMembers, cluster, hasAuth),
-      ...clientProblems(etcdMembers, hasAuth),
-    );
-  }
-  return { seen: versions.join(", "), findings, gaps: cluster.gaps() };
+  return [
+    ...applyProblems(etcdMembers, cluster, cluster.mayHaveAuth),
+    ...clientProblems(etcdMembers, cluster.mayHaveAuth),
+  ];
 }

@@ -1,4 +1,7 @@
-/** Reads the page `/walnut/backup` (docs/operate/backup.md). No I/O. */
+/**
+ * Parses the page `/walnut/backup` (docs/operate/backup.md). A member of another release may lack
+ * some fields, so a missing or malformed field gets a neutral value instead of failing the page.
+ */
 import {
   count,
   fieldsOf,
@@ -10,22 +13,23 @@ import {
   textOf,
 } from "../../../../base/input/json.ts";
 import type { Rejection } from "../../../../base/reports/backup-rejection.ts";
-import type { BackupPage } from "../facts.ts";
+import type { BackupPage, BackupProblem } from "../facts.ts";
 
-const restore = object({ at: count, stateAt: count, index: count });
-const seen = object({ timeline: count, index: count });
+const readRestore = object({ at: count, stateAt: count, index: count });
+const readSeen = object({ timeline: count, index: count });
 const readRejection = object<Rejection<string>>({
   cause: anyText,
   finding: optional(anyText),
   revision: optional(count),
 });
 
-/** Null for any other page, such as that of a proxy. */
+/** Returns null if the text is some other page, such as that of a proxy. */
 export function parseBackupPage(text: string): BackupPage | null {
   const page = fieldsOf(maybeJson(text));
-  const { duty, problems, isConditional, isEncrypted } = page;
+  const { duty, problems, isConditional, isEncrypted, restore, seen } = page;
   if (typeof duty !== "string" || !Array.isArray(problems)) return null;
-  const number = (name: string): number | null =>
+
+  const numberField = (name: string): number | null =>
     typeof page[name] === "number" ? page[name] : null;
   return {
     url: textOf(page["url"]),
@@ -33,23 +37,28 @@ export function parseBackupPage(text: string): BackupPage | null {
     isConditional: typeof isConditional === "boolean" ? isConditional : null,
     isEncrypted: typeof isEncrypted === "boolean" ? isEncrypted : null,
     recipientsId: textOf(page["recipientsId"]),
-    restore: fits(restore, page["restore"]) ? (page["restore"] as BackupPage["restore"]) : null,
-    timeline: number("timeline") ?? 0,
-    lastIndex: number("lastIndex") ?? 0,
-    lagSeconds: number("lagSeconds") ?? 0,
-    uploadAgeSeconds: number("uploadAgeSeconds"),
-    snapshotAgeSeconds: number("snapshotAgeSeconds"),
-    rehearsalAgeSeconds: number("rehearsalAgeSeconds"),
+    restore: fits(readRestore, restore) ? (restore as BackupPage["restore"]) : null,
+    timeline: numberField("timeline") ?? 0,
+    lastIndex: numberField("lastIndex") ?? 0,
+    lagSeconds: numberField("lagSeconds") ?? 0,
+    uploadAgeSeconds: numberField("uploadAgeSeconds"),
+    snapshotAgeSeconds: numberField("snapshotAgeSeconds"),
+    rehearsalAgeSeconds: numberField("rehearsalAgeSeconds"),
     rehearsalOutcome: textOf(page["rehearsalOutcome"]),
-    rehearsalOverdueSeconds: number("rehearsalOverdueSeconds") ?? 0,
-    gapAgeSeconds: number("gapAgeSeconds"),
-    seen: fits(seen, page["seen"]) ? (page["seen"] as NonNullable<BackupPage["seen"]>) : null,
+    rehearsalOverdueSeconds: numberField("rehearsalOverdueSeconds") ?? 0,
+    gapAgeSeconds: numberField("gapAgeSeconds"),
+    seen: fits(readSeen, seen) ? (seen as NonNullable<BackupPage["seen"]>) : null,
     stored: textOf(page["stored"]),
-    problems: problems.map(fieldsOf).map(({ task, code, reason, rejection }) => ({
-      task: textOf(task) ?? "",
-      code: textOf(code) ?? "",
-      reason: textOf(reason),
-      ...(fits(readRejection, rejection) && { rejection: readRejection(rejection, "rejection") }),
-    })),
+    problems: problems.map(parseProblem),
+  };
+}
+
+function parseProblem(value: unknown): BackupProblem {
+  const { task, code, reason, rejection } = fieldsOf(value);
+  return {
+    task: textOf(task) ?? "",
+    code: textOf(code) ?? "",
+    reason: textOf(reason),
+    ...(fits(readRejection, rejection) && { rejection: readRejection(rejection, "rejection") }),
   };
 }

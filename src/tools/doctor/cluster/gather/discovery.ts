@@ -1,16 +1,18 @@
 /**
- * Finds each member of a list among the URLs that were asked, for `doctor`, `top` and `open`. No
- * I/O.
+ * Finds the URL at which each member of a member list can be reached, for `doctor`, `top` and
+ * `open`. It does no I/O: the caller asks the URLs.
  *
- * A URL belongs to the member whose ID it answers with, since a member has many addresses. A silent
- * URL stands for a member only if no other one advertises it: with k0s, each member advertises
- * `https://127.0.0.1:2379`, and with many Compose files `http://0.0.0.0:2379`.
+ * The advertised URLs cannot be trusted. With k0s, every member advertises
+ * `https://127.0.0.1:2379`, and with many Compose files `http://0.0.0.0:2379`. A member also has
+ * more addresses than it advertises. So a URL belongs to the member whose ID is in its response. A
+ * silent URL stands for a member only if no other member advertises it.
  */
 import type { Member } from "../../../../base/proto/generated/etcdserverpb/cluster.ts";
 import { parseEndpoint } from "../../../../client/endpoint.ts";
 
+/** A member of the list, with the client URLs that it advertises. */
 export interface Advertised {
-  /** In hexadecimal. */
+  /** The member's ID in hexadecimal. */
   readonly id: string;
   readonly clientUrls: readonly string[];
 }
@@ -18,57 +20,71 @@ export interface Advertised {
 /** A URL that was asked. */
 export interface Contact {
   readonly url: string;
-  /** Undefined if no member of this cluster has answered. */
+  /** The member of this cluster that has responded at the URL, if any has. */
   readonly memberId: string | undefined;
 }
 
-/** `tried` has the contacts at the member's own URLs. */
+/** Where a member was found. `tried` has the contacts at the URLs that only this member advertises. */
 export type Whereabouts<Asked> =
+  /** The member has responded at `contact`. */
   | { readonly kind: "answers"; readonly contact: Asked }
-  /** Each of its URLs is also that of another member. */
+  /** Each of the member's URLs is advertised by another member, too. */
   | { readonly kind: "shared" }
-  /** Other members of the list answer at its URLs, which says nothing about this one. */
+  /** Other members of the list respond at the member's `urls`. That says nothing about this member. */
   | {
       readonly kind: "displaced";
       readonly tried: readonly Asked[];
       readonly urls: readonly string[];
     }
+  /** The member has not responded at its own URLs, or has none. */
   | { readonly kind: "silent"; readonly tried: readonly Asked[] };
 
-export const advertisedOf = ({ ID, clientURLs }: Member): Advertised => ({
-  id: ID.toString(16),
-  clientUrls: clientURLs,
-});
+export function advertisedOf({ ID, clientURLs }: Member): Advertised {
+  return { id: ID.toString(16), clientUrls: clientURLs };
+}
 
-/** @param all the list, with this member */
+/**
+ * Finds a member among the URLs that were asked.
+ *
+ * @param members the whole member list, including `member`
+ */
 export function locate<Asked extends Contact>(
   member: Advertised,
-  all: readonly Advertised[],
+  members: readonly Advertised[],
   contacts: readonly Asked[],
 ): Whereabouts<Asked> {
   const contact = contacts.find(({ memberId }) => memberId === member.id);
   if (contact !== undefined) return { kind: "answers", contact };
-  const urls = member.clientUrls.filter((url) => advertisersOf(url, all).length <= 1);
-  if (urls.length === 0 && member.clientUrls.length > 0) return { kind: "shared" };
-  const tried = contacts.filter(({ url }) => urls.some((own) => isSameAddress(own, url)));
+
+  const ownUrls = member.clientUrls.filter((url) => advertisersOf(url, members).length <= 1);
+  if (ownUrls.length === 0 && member.clientUrls.length > 0) return { kind: "shared" };
+
+  const tried = contacts.filter(({ url }) => ownUrls.some((ownUrl) => isSameAddress(ownUrl, url)));
   const isDisplaced =
-    tried.length > 0 && tried.every(({ memberId }) => all.some(({ id }) => id === memberId));
-  return isDisplaced ? { kind: "displaced", tried, urls } : { kind: "silent", tried };
+    tried.length > 0 && tried.every(({ memberId }) => members.some(({ id }) => id === memberId));
+  return isDisplaced ? { kind: "displaced", tried, urls: ownUrls } : { kind: "silent", tried };
 }
 
-/** The client URLs of the members that answer at none of the contacts. */
-export function urlsOfMissing(all: readonly Advertised[], contacts: readonly Contact[]): string[] {
-  const missing = all.filter(({ id }) => !contacts.some(({ memberId }) => memberId === id));
+/** Returns the client URLs of the members that have responded at none of the contacts. */
+export function urlsOfMissing(
+  members: readonly Advertised[],
+  contacts: readonly Contact[],
+): string[] {
+  const missing = members.filter(({ id }) => !contacts.some(({ memberId }) => memberId === id));
   return [...new Set(missing.flatMap(({ clientUrls }) => clientUrls))];
 }
 
+/** Returns the members that advertise the address of `url`. */
 export function advertisersOf<Listed extends Advertised>(
   url: string,
-  all: readonly Listed[],
+  members: readonly Listed[],
 ): Listed[] {
-  return all.filter(({ clientUrls }) => clientUrls.some((each) => isSameAddress(each, url)));
+  return members.filter(({ clientUrls }) =>
+    clientUrls.some((clientUrl) => isSameAddress(clientUrl, url)),
+  );
 }
 
+/** Whether two URLs have the same host and port, or the same socket. Their schemes may differ. */
 export function isSameAddress(a: string, b: string): boolean {
   return parseEndpoint(a).target === parseEndpoint(b).target;
 }

@@ -1,11 +1,12 @@
 /**
- * Gathers the facts of a running cluster, of etcd or Walnut.
+ * Gathers the facts of a running cluster of etcd or Walnut.
  *
- * Invariants:
+ * It is used on a cluster in trouble, so it must neither add to that trouble nor hang:
  *
- * - It only reads. A login is the one request that a member writes to its log.
- * - It works in a fixed number of rounds, each of which asks all members at once. So it ends within
- *   11 times the longer of the two timeouts, whatever the members do and however many there are.
+ * - It only reads. The login is the only request that a member writes to its log.
+ * - It works in a fixed number of rounds, and each round asks all its members at once. So it ends
+ *   within 11 times the longer of the two timeouts, whatever the members do, and however many there
+ *   are.
  */
 import { isCopyId } from "../../../../base/reports/copy-id.ts";
 import { wallNow } from "../../../../base/platform/node/real-time.ts";
@@ -17,17 +18,14 @@ import {
   type ClusterFacts,
   isKnown,
   type Journal,
-  type KeysHash,
-  type MemberState,
   type PilotFacts,
   type Unknown,
 } from "../facts.ts";
 import { EndpointProbe, type Visit } from "./endpoint-probe.ts";
 import { isDowngrade, logIn, withoutUser } from "./log-in.ts";
-import { measuredOf } from "./measured.ts";
 import { readClientCertificates, readPeerCertificates } from "./read-certificates.ts";
+import { readStates } from "./read-states.ts";
 import {
-  type Listed,
   memberAt,
   type Roster,
   rosterOf,
@@ -36,20 +34,14 @@ import {
   visitOf,
   type Visits,
 } from "./roster.ts";
-import type { Sample } from "./sample.ts";
-
-/** A member that has answered twice. */
-interface Sampled {
-  readonly first: Visit;
-  readonly latest: Sample;
-}
 
 /**
- * Asks the endpoints, and the client URLs of the members that are not among them.
+ * Asks the client's endpoints, and the client URLs of the members that are not among them. Whatever
+ * a member does is returned as a fact, and never thrown.
  *
- * @param skipped checks whose facts need not be gathered
- * @param getsToken whether the user's token is sent to a URL
- * @throws LoginError for a wrong name or password. What a member does is a fact, never an error.
+ * @param skipped the checks whose facts need not be gathered
+ * @param getsToken decides whether the user's token may be sent to a URL
+ * @throws LoginError for a wrong name or password
  */
 export async function gatherFacts(
   client: ClientOptions,
@@ -57,30 +49,39 @@ export async function gatherFacts(
   getsToken = (url: string): boolean => !isDowngrade(url, client),
 ): Promise<ClusterFacts> {
   const endpoints = [...new Set(client.endpoints.map((endpoint) => asUrl(endpoint, client)))];
-  const login = await logIn({ ...client, endpoints }); // 1 timeout
+
+  // 1. Get one token for all members. This takes at most one timeout.
+  const login = await logIn({ ...client, endpoints });
+
   const probes: EndpointProbe[] = [];
   const visitAll = async (urls: readonly string[]): Promise<[string, Visit | Unknown][]> => {
-    const added = urls.map(
+    const newProbes = urls.map(
       (url) => new EndpointProbe(url, getsToken(url) ? login.options : withoutUser(client)),
     );
-    probes.push(...added);
-    return Promise.all(added.map(async (probe) => [probe.endpoint, await probe.visit()]));
+    probes.push(...newProbes);
+    return Promise.all(newProbes.map(async (probe) => [probe.endpoint, await probe.visit()]));
   };
+
   try {
-    const named = new Map(await visitAll(endpoints)); // 3 timeouts
-    const roster = rosterOf(named);
-    const visits = new Map([...named, ...(await visitAll(urlsToVisit(roster, named)))]); // 3
-    const firsts = roster.members.map((member) => visitOf(member, roster, visits));
-    const [states, certificates, pilots] = await Promise.all([
-      // 4.
-      statesOf(
-        firsts,
-        !skipped.includes("hashes") && (roster.members.length > 1 || roster.listProblem !== null),
-      ),
-      certificatesOf(roster, visits, client, skipped),
-      // Also if its check is skipped: the steps of other checks depend on it.
-      pilotsOf(probes, roster, visits),
+    // 2. Visit the user's endpoints, and learn the member list. This takes at most three timeouts.
+    const endpointVisits = new Map(await visitAll(endpoints));
+    const roster = rosterOf(endpointVisits);
+
+    // 3. Visit the members that have not responded yet, in at most three timeouts.
+    const furtherVisits = await visitAll(urlsToVisit(roster, endpointVisits));
+    const visits = new Map([...endpointVisits, ...furtherVisits]);
+    const memberVisits = roster.members.map((member) => visitOf(member, roster, visits));
+
+    // 4. Read the remaining facts, in at most four timeouts. Autopilot's journals are read even if
+    //    its check is skipped, because the steps of other checks depend on them.
+    const mayHaveSeveralMembers = roster.members.length > 1 || roster.listProblem !== null;
+    const [states, certificates, autopilots] = await Promise.all([
+      readStates(memberVisits, mayHaveSeveralMembers && !skipped.includes("hashes")),
+      readCertificates(roster, visits, client, skipped),
+      readAutopilots(probes, roster, visits),
     ]);
+
+    const commitIndexes = memberVisits.filter(isKnown).map(({ sample }) => sample.commitIndex);
     return {
       time: new Date(wallNow()).toISOString(),
       endpoints,
@@ -89,158 +90,56 @@ export async function gatherFacts(
       loginProblem: login.problem,
       listProblem: roster.listProblem,
       members: roster.members.map((member, i) => ({ ...member, state: states[i]! })),
-      strayEndpoints: straysAmong(endpoints, roster, visits, pilots),
-      committedBefore: Math.max(
-        0,
-        ...firsts.filter(isKnown).map(({ sample }) => sample.commitIndex),
-      ),
+      strayEndpoints: straysAmong(endpoints, roster, visits, autopilots),
+      committedBefore: Math.max(0, ...commitIndexes),
       certificates,
-      autopilot: distinctPilots(pilots),
+      autopilot: distinctAutopilots(autopilots),
     };
   } finally {
     for (const probe of probes) probe.close();
   }
 }
 
-/** For the printed commands: `walnut diff` takes an address without a scheme for a path. */
+/**
+ * Adds the scheme to an endpoint that has none. The printed commands need it: `walnut diff` takes
+ * an address without a scheme for a path.
+ */
 export function asUrl(endpoint: string, client: ClientOptions): string {
   if (/^unixs?:|:\/\//.test(endpoint)) return endpoint;
   return `${usesTls(endpoint, client) ? "https" : "http"}://${endpoint}`;
 }
 
-/** Asks again, now all members at the same time. */
-async function statesOf(
-  firsts: readonly (Visit | Unknown)[],
-  wantsHashes: boolean,
-): Promise<(MemberState | Unknown)[]> {
-  const all = await Promise.all(
-    firsts.map(async (first): Promise<Sampled | Unknown> => {
-      if (!isKnown(first)) return first;
-      const latest = await first.probe.sample();
-      if (!isKnown(latest)) return latest;
-      if (latest.id === first.sample.id) return { first, latest };
-      return {
-        unknown: `${first.probe.endpoint}: different members answer, as behind a load balancer`,
-      };
-    }),
-  );
-  const hashing = hashesOf(
-    wantsHashes ? all.filter(isKnown).filter(({ latest }) => !latest.isLearner) : [],
-  );
-  return Promise.all(
-    all.map(async (member) => {
-      if (!isKnown(member)) return member;
-      const alarms = member.latest.alarms ?? (await member.first.probe.alarms());
-      return stateOf(member, alarms, (await hashing).get(member) ?? { unknown: "not asked for" });
-    }),
-  );
-}
-
-/**
- * The hashes of a revision that all of them have. A write or a compaction in between spoils the
- * first attempt.
- */
-async function hashesOf(
-  voters: readonly Sampled[],
-): Promise<ReadonlyMap<Sampled, KeysHash | Unknown>> {
-  const at = (revision: number): Promise<(KeysHash | Unknown)[]> =>
-    Promise.all(voters.map(({ first }) => first.probe.hash(revision)));
-  const revisions = voters.map(({ latest }) => latest.revision);
-  // Members that are level are asked for the newest revision: by its number, etcd may reject it
-  // after a compaction there.
-  let hashes = await at(new Set(revisions).size > 1 ? Math.min(...revisions) : 0);
-  const known = hashes.filter(isKnown);
-  const isCompacted = hashes.some(
-    (hash) => !isKnown(hash) && hash.unknown.endsWith("has been compacted"),
-  );
-  if (isCompacted) hashes = await at(Math.max(...revisions));
-  else if (
-    new Set(known.map(({ revision, compactRevision }) => `${compactRevision}-${revision}`)).size > 1
-  ) {
-    hashes = await at(Math.min(...known.map(({ revision }) => revision)));
-  }
-  return new Map(voters.map((voter, i) => [voter, hashes[i]!]));
-}
-
-function stateOf(
-  { first, latest }: Sampled,
-  alarms: MemberState["alarms"],
-  hash: MemberState["hash"],
-): MemberState {
-  const { probe, metrics, sample: earlier, list: _list, ...pages } = first;
-  const {
-    id: _id,
-    clusterId: _clusterId,
-    isLearner: _isLearner,
-    quotaBytes: toldQuota,
-    ...status
-  } = latest;
-  const { commitIndex, appliedIndex, revision } = status;
-  const page = isKnown(metrics) ? metrics : undefined;
-  const missing = isKnown(metrics) ? { unknown: "/metrics does not have it" } : metrics;
-  const quotaBytes = toldQuota ?? page?.value("etcd_server_quota_backend_bytes");
-  const startSeconds = page?.value("process_start_time_seconds");
-  const leaders = page?.value("etcd_server_leader_changes_seen_total");
-  return {
-    ...status,
-    ...pages,
-    endpoint: probe.endpoint,
-    walnutVersion: page?.walnutVersion ?? null,
-    // etcd updates its metrics later than its status, so only a status is exact.
-    isSteady:
-      [earlier, latest].every(({ clusterId }) => clusterId !== null) &&
-      [earlier.appliedIndex, commitIndex].every((index) => index === appliedIndex) &&
-      earlier.revision === revision,
-    quota: quotaBytes === undefined ? missing : { bytes: Math.max(0, quotaBytes) },
-    compactRevision: page?.value("etcd_debugging_mvcc_compact_revision") ?? null,
-    alarms,
-    replication: {
-      stuckSeconds: page?.value("walnut_replication_stuck_seconds") ?? 0,
-      steppedDownAt: page?.value("walnut_replication_step_down_timestamp_seconds") ?? 0,
-    },
-    pagesProblem: isKnown(metrics) ? null : metrics.unknown,
-    connectedPeers: page?.labelsSet("etcd_network_active_peers", "Remote") ?? [],
-    ...measuredOf(metrics),
-    hash,
-    run:
-      startSeconds === undefined || leaders === undefined
-        ? null
-        : { startedAt: startSeconds * 1000, leaders },
-    servesAnybody: probe.servesAnybody,
-    switchWarnings: page?.labelsSet("walnut_switch_warning", "code") ?? [],
-    v2Requests: page?.sum("etcd_http_received_total", "method") ?? 0,
-  };
-}
-
-async function pilotsOf(
+/** Reads autopilot's journal at each endpoint, and finds the member to which each belongs. */
+async function readAutopilots(
   probes: readonly EndpointProbe[],
   roster: Roster,
   visits: Visits,
 ): Promise<PilotFacts[]> {
-  const journals = await Promise.all(probes.map((probe) => probe.journal()));
-  const members = probes.map(({ endpoint }, i) =>
-    memberAt(endpoint, roster, visits, journals[i]?.name),
+  const responses = await Promise.all(
+    probes.map(async (probe) => {
+      const journal = await probe.journal();
+      const { endpoint } = probe;
+      return { endpoint, journal, member: memberAt(endpoint, roster, visits, journal?.name) };
+    }),
   );
-  return probes.flatMap(({ endpoint }, i) => {
-    const journal = journals[i];
+
+  return responses.flatMap(({ endpoint, journal, member: ownMember }) => {
     if (journal === undefined) return [];
+
+    // If this endpoint does not identify the process, another endpoint of the same process may.
     const member =
-      members[i] ??
-      members.find((each, at) => each !== undefined && isSameWaitingProcess(journal, journals[at]));
-    return [
-      {
-        ...journal,
-        name: journal.name ?? (member?.name || null),
-        endpoint,
-        memberId: member?.id ?? null,
-      },
-    ];
+      ownMember ??
+      responses.find(
+        (other) => other.member !== undefined && isSameWaitingProcess(journal, other.journal),
+      )?.member;
+    const name = journal.name ?? (member?.name || null);
+    return [{ ...journal, name, endpoint, memberId: member?.id ?? null }];
   });
 }
 
 /**
- * A process may hide its name from a stranger, but the millisecond at which a wait began tells it
- * from the others.
+ * Whether two journals come from the same waiting process. A process may hide its name from an
+ * unauthenticated client, but the millisecond at which a wait began identifies it, too.
  */
 function isSameWaitingProcess(a: Journal, b: Journal | undefined): boolean {
   if (b === undefined || a.isServing || b.isServing || a.name !== b.name) return false;
@@ -250,32 +149,41 @@ function isSameWaitingProcess(a: Journal, b: Journal | undefined): boolean {
 }
 
 /**
- * Each member once, although it may have answered at several endpoints. A process that waits with a
- * copy of its files is another one.
+ * Keeps one journal of a member that has responded at several endpoints. A process that waits with
+ * a copy of a serving member's files has the same ID, but is a different process, and is kept too.
  */
-function distinctPilots(pilots: readonly PilotFacts[]): PilotFacts[] {
-  return pilots.filter(
-    ({ memberId, isServing }, i) =>
-      memberId === null ||
-      pilots.findIndex((each) => each.memberId === memberId && each.isServing === isServing) === i,
-  );
+function distinctAutopilots(autopilots: readonly PilotFacts[]): PilotFacts[] {
+  return autopilots.filter((autopilot) => {
+    const { memberId, isServing } = autopilot;
+    const first = autopilots.find(
+      (each) => each.memberId === memberId && each.isServing === isServing,
+    );
+    return memberId === null || first === autopilot;
+  });
 }
 
-async function certificatesOf(
+async function readCertificates(
   roster: Roster,
   visits: Visits,
   client: ClientOptions,
   skipped: readonly CheckName[],
 ): Promise<CertificateFacts[]> {
-  const started = (member: Listed): boolean => member.clientUrls.length > 0;
-  // A drill has no peer port, and its URL may be that of another cluster.
-  const isDrill = roster.members.length === 1 && isCopyId(roster.clusterId ?? "");
-  const peerUrls = (isDrill ? [] : roster.members)
-    .filter(started)
-    .flatMap((member) => member.peerUrls);
+  const clientUrls = skipped.includes("certificates") ? [] : [...visits.keys()];
+  const peerUrls = skipped.includes("peer-certificates") ? [] : peerUrlsToRead(roster);
   const lists = await Promise.all([
-    readClientCertificates(skipped.includes("certificates") ? [] : [...visits.keys()], client),
-    readPeerCertificates(skipped.includes("peer-certificates") ? [] : peerUrls, client),
+    readClientCertificates(clientUrls, client),
+    readPeerCertificates(peerUrls, client),
   ]);
   return lists.flat();
+}
+
+/** Returns the peer URLs of the members that have ever started. */
+function peerUrlsToRead({ members, clusterId }: Roster): string[] {
+  // A drill, which is a single member restored as a copy, has no peer port. Its peer URL may be
+  // that of another cluster.
+  const isDrill = members.length === 1 && isCopyId(clusterId ?? "");
+  if (isDrill) return [];
+  return members
+    .filter(({ clientUrls }) => clientUrls.length > 0)
+    .flatMap(({ peerUrls }) => peerUrls);
 }

@@ -1,9 +1,12 @@
-/** Reads the page `/walnut/autopilot` (docs/operate/autopilot.md). No I/O. */
+/**
+ * Parses the page `/walnut/autopilot` (docs/operate/autopilot.md). A member of another release may
+ * lack some fields, so a missing or malformed field is left out, or gets a neutral value.
+ */
 import { fieldsOf, maybeJson, textOf } from "../../../../base/input/json.ts";
 import { maybeBrief } from "../../../../base/wait-brief.ts";
-import type { Journal, JournalRow, PilotChoice } from "../facts.ts";
+import type { Journal, JournalRow, JournalWait, PilotChoice } from "../facts.ts";
 
-/** Undefined for any other page, such as that of a proxy. */
+/** Returns undefined if the text is some other page, such as that of a proxy. */
 export function parseJournal(text: string): Journal | undefined {
   const { name, parts, isServing, actions, waits } = fieldsOf(maybeJson(text));
   if (!Array.isArray(parts) || !Array.isArray(actions) || !Array.isArray(waits)) return undefined;
@@ -11,44 +14,44 @@ export function parseJournal(text: string): Journal | undefined {
     name: textOf(name),
     parts: parts.flatMap((part) => textOf(part) ?? []),
     isServing: isServing === true,
-    actions: actions.map(rowOf),
-    waits: waits.map((wait) => ({
-      ...rowOf(wait),
-      needsPerson: fieldsOf(wait)["needsPerson"] === true,
-      ...choicesOf(wait),
-      ...briefOf(wait),
-    })),
+    actions: actions.map(parseRow),
+    waits: waits.map(parseWait),
   };
 }
 
-function briefOf(wait: unknown): Pick<Journal["waits"][number], "brief"> {
-  const brief = maybeBrief(fieldsOf(wait)["brief"]);
-  return brief === undefined ? {} : { brief };
-}
-
-function choicesOf(wait: unknown): { readonly choices?: readonly PilotChoice[] } {
-  const { choices } = fieldsOf(wait);
-  if (!Array.isArray(choices)) return {};
-  return {
-    choices: choices.map(fieldsOf).map(({ kind, command, effect, when, loses, losesNothing }) => ({
-      kind: textOf(kind) ?? "",
-      command: textOf(command),
-      effect: textOf(effect),
-      ...(typeof when === "string" && typeof loses === "string" && { when, loses }),
-      ...(losesNothing === true && { losesNothing }),
-    })),
-  };
-}
-
-function rowOf(row: unknown): JournalRow {
-  const { at, part, name, reason, situation, unreached } = fieldsOf(row);
+function parseRow(value: unknown): JournalRow {
+  const { at, part, name, reason, situation, unreached } = fieldsOf(value);
   const { names, rest } = fieldsOf(unreached);
+  const hasUnreached = typeof names === "string" && typeof rest === "string";
   return {
     at: textOf(at) ?? "",
     part: textOf(part) ?? "",
     name: textOf(name) ?? "",
     reason: textOf(reason),
     ...(typeof situation === "string" && { situation }),
-    ...(typeof names === "string" && typeof rest === "string" && { unreached: { names, rest } }),
+    ...(hasUnreached && { unreached: { names, rest } }),
+  };
+}
+
+function parseWait(value: unknown): JournalWait {
+  const { needsPerson, choices, brief: briefField } = fieldsOf(value);
+  const brief = maybeBrief(briefField);
+  return {
+    ...parseRow(value),
+    needsPerson: needsPerson === true,
+    ...(Array.isArray(choices) && { choices: choices.map(parseChoice) }),
+    ...(brief !== undefined && { brief }),
+  };
+}
+
+function parseChoice(value: unknown): PilotChoice {
+  const { kind, command, effect, when, loses, losesNothing } = fieldsOf(value);
+  const hasDetails = typeof when === "string" && typeof loses === "string";
+  return {
+    kind: textOf(kind) ?? "",
+    command: textOf(command),
+    effect: textOf(effect),
+    ...(hasDetails && { when, loses }),
+    ...(losesNothing === true && { losesNothing }),
   };
 }

@@ -1,6 +1,8 @@
 /**
- * Gets one token for all members. A login needs a quorum, so the check goes on without the user if
- * there is none.
+ * Logs the user in once, and gets a token that all members accept.
+ *
+ * A login needs a quorum, but a cluster without a quorum must be checked, too. So a login that gets
+ * no response is not an error, and the check goes on without the user.
  */
 import { AuthDefinition } from "../../../../base/proto/generated/etcdserverpb/auth.ts";
 import type { ClientOptions } from "../../../../client/client.ts";
@@ -10,30 +12,31 @@ import { reasonOf, singleClient } from "./endpoint-probe.ts";
 
 /** The outcome of a login. */
 export interface Login {
-  /** Without the user, and with the token if there is one. */
+  /** The client's options without the user, and with the token if the login has given one. */
   readonly options: ClientOptions;
-  /** Why no endpoint has answered the login; null if one has, or none is needed. */
+  /** Why no endpoint has completed the login. It is null after a success, or without a user. */
   readonly problem: string | null;
 }
 
 /**
- * Asks all endpoints at once, since any of them may be down or cut off. Takes at most one timeout.
+ * Sends the login to all endpoints at once, because any of them may be down or cut off. The first
+ * definite response counts. This takes at most one timeout.
  *
  * @throws LoginError for a wrong name or password
  */
 export async function logIn({ user, ...options }: ClientOptions): Promise<Login> {
   if (user === undefined || user.password === "") return { options, problem: null };
+
   const clients = options.endpoints.map((endpoint) => singleClient(endpoint, options));
   try {
-    const token = await Promise.any(
-      clients.map((client) =>
-        client
-          .auth(AuthDefinition.methods.authenticate, user)
-          .then(({ token }) => token, finalAnswer),
-      ),
+    const attempts = clients.map((client) =>
+      client
+        .auth(AuthDefinition.methods.authenticate, user)
+        .then(({ token }) => token, asDefiniteResult),
     );
-    if (token instanceof LoginError) throw token;
-    return { options: { ...options, token }, problem: null };
+    const result = await Promise.any(attempts);
+    if (result instanceof LoginError) throw result;
+    return { options: { ...options, token: result }, problem: null };
   } catch (error) {
     if (!(error instanceof AggregateError)) throw error;
     return { options, problem: [...new Set(error.errors.map(reasonOf))].join("; ") };
@@ -42,7 +45,7 @@ export async function logIn({ user, ...options }: ClientOptions): Promise<Login>
   }
 }
 
-/** The options without a user and a token. */
+/** Returns the options without a user and without a token. */
 export function withoutUser({
   user: _user,
   token: _token,
@@ -52,8 +55,8 @@ export function withoutUser({
 }
 
 /**
- * Whether a URL is plain text, although the user has named only endpoints with TLS. A token must
- * not be sent there.
+ * Whether a URL has no TLS, although all endpoints that the user has named have it. The user's
+ * token must not be sent to such a URL.
  */
 export function isDowngrade(url: string, options: ClientOptions): boolean {
   return (
@@ -61,8 +64,11 @@ export function isDowngrade(url: string, options: ClientOptions): boolean {
   );
 }
 
-/** Returns an answer that every member would give, and throws any other error. */
-function finalAnswer(error: unknown): "" | LoginError {
+/**
+ * Turns an error that every member would give into a result, so that it ends the login at once. The
+ * result is an empty token if authentication is disabled. Any other error is thrown again.
+ */
+function asDefiniteResult(error: unknown): "" | LoginError {
   if (!(error instanceof RpcError)) throw error;
   if (error.text.endsWith("authentication is not enabled")) return "";
   if (error.text.includes("authentication failed")) {

@@ -1,6 +1,5 @@
-/** The facts of a member that only its metrics have, and that the alerts use too. No I/O. */
+/** Extracts the facts that only a member's metrics have. The alerts use the same metrics. */
 import {
-  type Histogram,
   isKnown,
   type Load,
   type MemberState,
@@ -9,56 +8,46 @@ import {
 } from "../facts.ts";
 import type { Metrics } from "./metrics.ts";
 
-type Measured = Pick<MemberState, "disk" | "load" | "timeouts" | "certificates" | "quotaLines">;
+type Measurements = Pick<MemberState, "disk" | "load" | "timeouts" | "certificates" | "quotaLines">;
 
-export function measuredOf(page: Metrics | Unknown): Measured {
-  if (!isKnown(page)) {
-    return { disk: page, load: page, timeouts: null, certificates: [], quotaLines: [] };
+/** Takes the place of a fact whose metric the member does not have. */
+export const NOT_IN_METRICS: Unknown = { unknown: "/metrics does not have it" };
+
+export function measuredOf(metrics: Metrics | Unknown): Measurements {
+  if (!isKnown(metrics)) {
+    return { disk: metrics, load: metrics, timeouts: null, certificates: [], quotaLines: [] };
   }
-  const missing = { unknown: "/metrics does not have it" };
-  const election = page.value("walnut_election_timeout_seconds");
-  const heartbeat = page.value("walnut_heartbeat_interval_seconds");
   return {
-    disk: diskOf(page) ?? missing,
-    load: loadOf(page) ?? missing,
-    timeouts:
-      election === undefined || heartbeat === undefined
-        ? null
-        : { electionMs: Math.round(election * 1000), heartbeatMs: Math.round(heartbeat * 1000) },
-    certificates: certificatesOf(page),
-    quotaLines: page
-      .pairs("walnut_prefix_quota_used_bytes", "walnut_prefix_quota_limit_bytes")
-      .map(([{ line }, usedBytes, limitBytes]) => ({ line: Number(line), usedBytes, limitBytes }))
-      .filter(({ limitBytes }) => limitBytes > 0),
+    disk: diskOf(metrics),
+    load: loadOf(metrics),
+    timeouts: timeoutsOf(metrics),
+    certificates: certificatesOf(metrics),
+    quotaLines: quotaLinesOf(metrics),
   };
 }
 
-function diskOf(page: Metrics): MemberState["disk"] | undefined {
-  const of = (
-    isRecent: boolean,
-    logSyncs?: Histogram,
-    commits?: Histogram,
-  ): MemberState["disk"] | undefined => logSyncs && commits && { logSyncs, commits, isRecent };
-  return (
-    of(
-      true,
-      page.recent("walnut_recent_wal_fsyncs"),
-      page.recent("walnut_recent_backend_commits"),
-    ) ??
-    of(
-      false,
-      page.histogram("etcd_disk_wal_fsync_duration_seconds"),
-      page.histogram("etcd_disk_backend_commit_duration_seconds"),
-    )
-  );
+/** Prefers Walnut's histograms of the last 15 minutes to etcd's, which count since the start. */
+function diskOf(metrics: Metrics): MemberState["disk"] {
+  const recentSyncs = metrics.recent("walnut_recent_wal_fsyncs");
+  const recentCommits = metrics.recent("walnut_recent_backend_commits");
+  if (recentSyncs !== undefined && recentCommits !== undefined) {
+    return { logSyncs: recentSyncs, commits: recentCommits, isRecent: true };
+  }
+
+  const logSyncs = metrics.histogram("etcd_disk_wal_fsync_duration_seconds");
+  const commits = metrics.histogram("etcd_disk_backend_commit_duration_seconds");
+  if (logSyncs === undefined || commits === undefined) return NOT_IN_METRICS;
+  return { logSyncs, commits, isRecent: false };
 }
 
-function loadOf(page: Metrics): Load | undefined {
-  const failedWrites = page.value("etcd_server_proposals_failed_total");
-  if (failedWrites === undefined) return undefined;
-  const failingMinutes = page.value("walnut_recent_failing_minutes");
-  const laggingMinutes = page.value("walnut_recent_lagging_minutes") ?? 0;
-  const [open, max] = [page.value("process_open_fds"), page.value("process_max_fds")];
+function loadOf(metrics: Metrics): Load | Unknown {
+  const failedWrites = metrics.value("etcd_server_proposals_failed_total");
+  if (failedWrites === undefined) return NOT_IN_METRICS;
+
+  const failingMinutes = metrics.value("walnut_recent_failing_minutes");
+  const laggingMinutes = metrics.value("walnut_recent_lagging_minutes") ?? 0;
+  const open = metrics.value("process_open_fds");
+  const max = metrics.value("process_max_fds");
   return {
     failedWrites,
     recent: failingMinutes === undefined ? null : { failingMinutes, laggingMinutes },
@@ -66,18 +55,38 @@ function loadOf(page: Metrics): Load | undefined {
   };
 }
 
-function certificatesOf(page: Metrics): OwnCertificate[] {
-  const iso = (seconds: number): string | undefined =>
-    (new Date(seconds * 1000).toJSON() as string | null)?.replace(".000", "");
-  return page
-    .pairs(
-      "walnut_certificate_start_timestamp_seconds",
-      "walnut_certificate_expiry_timestamp_seconds",
-    )
-    .flatMap(([{ port = "", use = "" }, start, expiry]) => {
-      const [notBefore, notAfter] = [iso(start), iso(expiry)];
-      return notBefore === undefined || notAfter === undefined
-        ? []
-        : [{ port, use, notBefore, notAfter }];
-    });
+function timeoutsOf(metrics: Metrics): MemberState["timeouts"] {
+  const electionSeconds = metrics.value("walnut_election_timeout_seconds");
+  const heartbeatSeconds = metrics.value("walnut_heartbeat_interval_seconds");
+  if (electionSeconds === undefined || heartbeatSeconds === undefined) return null;
+  return {
+    electionMs: Math.round(electionSeconds * 1000),
+    heartbeatMs: Math.round(heartbeatSeconds * 1000),
+  };
+}
+
+function certificatesOf(metrics: Metrics): OwnCertificate[] {
+  const periods = metrics.pairs(
+    "walnut_certificate_start_timestamp_seconds",
+    "walnut_certificate_expiry_timestamp_seconds",
+  );
+  return periods.flatMap(([{ port = "", use = "" }, startSeconds, expirySeconds]) => {
+    const notBefore = maybeIsoTime(startSeconds);
+    const notAfter = maybeIsoTime(expirySeconds);
+    if (notBefore === undefined || notAfter === undefined) return [];
+    return [{ port, use, notBefore, notAfter }];
+  });
+}
+
+/** Converts seconds since 1970 to ISO 8601. Returns undefined for a number that is no valid time. */
+function maybeIsoTime(seconds: number): string | undefined {
+  const text = new Date(seconds * 1000).toJSON() as string | null;
+  return text?.replace(".000", "");
+}
+
+function quotaLinesOf(metrics: Metrics): MemberState["quotaLines"] {
+  return metrics
+    .pairs("walnut_prefix_quota_used_bytes", "walnut_prefix_quota_limit_bytes")
+    .map(([{ line }, usedBytes, limitBytes]) => ({ line: Number(line), usedBytes, limitBytes }))
+    .filter(({ limitBytes }) => limitBytes > 0);
 }

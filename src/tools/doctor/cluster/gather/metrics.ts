@@ -1,98 +1,112 @@
-/** Reads single values from a page in Prometheus' text format. */
+/** Parses a member's `/metrics`, which is in Prometheus' text format, and looks values up in it. */
 import type { Histogram } from "../facts.ts";
 
-/** A line of the page. Escapes in the values of labels are kept. */
+/** One line of the page. Escapes in the values of its labels are kept as they are. */
 export interface Sample {
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly value: number;
 }
 
-/** The page `/metrics` of a member. */
+/** Matches `name{labels} value`. It skips comments, which begin with `#`. */
+const SAMPLE_LINE = /^(\w+)(\{.*\})? (\S+)/gm;
+const LABEL = /[{,](\w+)="((?:[^"\\]|\\.)*)"/g;
+
+/** The metrics of one member. */
 export class Metrics {
   readonly samples: readonly Sample[];
 
   constructor(text: string) {
-    this.samples = Array.from(
-      text.matchAll(/^(\w+)(\{.*\})? (\S+)/gm),
-      ([, name, labels = "", value]) => {
-        const pairs = Array.from(
-          labels.matchAll(/[{,](\w+)="((?:[^"\\]|\\.)*)"/g),
-          (pair) => [pair[1]!, pair[2]!] as const,
-        );
-        return { name: name!, labels: Object.fromEntries(pairs), value: Number(value) };
-      },
-    );
+    this.samples = Array.from(text.matchAll(SAMPLE_LINE), ([, name, labels = "", value]) => ({
+      name: name!,
+      labels: parseLabels(labels),
+      value: Number(value),
+    }));
   }
 
-  /**
-   * Null for etcd. Walnut 0.1.0 has no metric for it, but names Node in place of Go, and must not
-   * be taken for etcd.
-   */
+  /** The release of Walnut, or null for etcd. */
   get walnutVersion(): string | null {
-    const isNode =
-      this.labelsSet("etcd_server_go_version", "server_go_version")[0]?.startsWith("node") === true;
-    return this.labelsSet("walnut_build_info", "version")[0] ?? (isNode ? "0.1.0" : null);
+    const [version] = this.labelsSet("walnut_build_info", "version");
+    if (version !== undefined) return version;
+
+    // Walnut 0.1.0 lacks that metric, but must not be taken for etcd. It names Node in place of Go.
+    const [runtime] = this.labelsSet("etcd_server_go_version", "server_go_version");
+    return runtime?.startsWith("node") === true ? "0.1.0" : null;
   }
 
-  /** The value of a metric without labels; undefined if the page does not have it. */
+  /** Returns the value of a metric without labels, or undefined if it is missing or not finite. */
   value(name: string): number | undefined {
     const value = this.samples.find(
-      (each) => each.name === name && Object.keys(each.labels).length === 0,
+      (sample) => sample.name === name && Object.keys(sample.labels).length === 0,
     )?.value;
     return Number.isFinite(value) ? value : undefined;
   }
 
-  /** The values of a label in the series that are 1. */
+  /**
+   * Returns the values of a label in those series of a metric that have the value 1. This is how
+   * metrics report texts and sets, such as a version or the connected peers.
+   */
   labelsSet(name: string, label: string): string[] {
     return this.#series(name, label).flatMap(([text, value]) => (value === 1 ? [text] : []));
   }
 
-  /** The sum over all values of a label. */
+  /** Returns the sum of a metric over all values of a label. */
   sum(name: string, label: string): number {
-    return this.#series(name, label).reduce((sum, [, value]) => sum + value, 0);
+    return this.#series(name, label).reduce((total, [, value]) => total + value, 0);
   }
 
-  /** A histogram of seconds, without other labels. */
+  /** Returns a Prometheus histogram of seconds that has no labels other than `le`. */
   histogram(name: string): Histogram | undefined {
-    return histogramOf(this.value(`${name}_count`), this.#series(`${name}_bucket`, "le"));
+    return maybeHistogram(this.value(`${name}_count`), this.#series(`${name}_bucket`, "le"));
   }
 
-  /** The durations of the last 15 minutes, which Walnut shows as gauges. */
+  /** Returns a histogram of the last 15 minutes, which Walnut reports as one gauge for each bound. */
   recent(name: string): Histogram | undefined {
     const series = this.#series(name, "max_seconds");
-    return histogramOf(series.find(([bound]) => bound === "+Inf")?.[1], series);
+    const totalCount = series.find(([bound]) => bound === "+Inf")?.[1];
+    return maybeHistogram(totalCount, series);
   }
 
-  /** The values of two metrics, for each set of labels that both have. */
+  /** Joins two metrics: returns both values for each set of labels that both metrics have. */
   pairs(
-    first: string,
-    second: string,
+    firstName: string,
+    secondName: string,
   ): [labels: Sample["labels"], first: number, second: number][] {
-    const named = (name: string): Sample[] => this.samples.filter((each) => each.name === name);
-    const seconds = new Map(
-      named(second).map(({ labels, value }) => [JSON.stringify(labels), value]),
+    const samplesOf = (name: string): Sample[] =>
+      this.samples.filter((sample) => sample.name === name);
+    const secondValues = new Map(
+      samplesOf(secondName).map(({ labels, value }) => [JSON.stringify(labels), value]),
     );
-    return named(first).flatMap(({ labels, value }): [Sample["labels"], number, number][] => {
-      const other = seconds.get(JSON.stringify(labels));
-      return other === undefined ? [] : [[labels, value, other]];
-    });
+    return samplesOf(firstName).flatMap(
+      ({ labels, value }): [Sample["labels"], number, number][] => {
+        const secondValue = secondValues.get(JSON.stringify(labels));
+        return secondValue === undefined ? [] : [[labels, value, secondValue]];
+      },
+    );
   }
 
-  #series(name: string, label: string): [label: string, value: number][] {
-    return this.samples.flatMap(({ name: found, labels, value }): [string, number][] =>
-      found === name && label in labels ? [[labels[label]!, value]] : [],
-    );
+  /** Returns each series of a metric that has the label, as the label's text and the value. */
+  #series(name: string, label: string): [text: string, value: number][] {
+    return this.samples
+      .filter((sample) => sample.name === name && label in sample.labels)
+      .map(({ labels, value }) => [labels[label]!, value]);
   }
 }
 
-function histogramOf(
-  total: number | undefined,
+function parseLabels(text: string): Sample["labels"] {
+  const entries = Array.from(text.matchAll(LABEL), ([, name, value]) => [name!, value!] as const);
+  return Object.fromEntries(entries);
+}
+
+/** Builds a histogram from buckets whose bounds are in seconds. The bucket `+Inf` is left out. */
+function maybeHistogram(
+  totalCount: number | undefined,
   series: readonly [bound: string, count: number][],
 ): Histogram | undefined {
   const buckets = series
     .map(([bound, count]) => ({ upToMs: Math.round(Number(bound) * 1e6) / 1e3, count }))
     .filter(({ upToMs }) => Number.isFinite(upToMs))
     .sort((a, b) => a.upToMs - b.upToMs);
-  return total === undefined || buckets.length === 0 ? undefined : { count: total, buckets };
+  if (totalCount === undefined || buckets.length === 0) return undefined;
+  return { count: totalCount, buckets };
 }

@@ -1,4 +1,4 @@
-/** Reads the times of the certificates of a cluster's ports, and of the client's own. */
+/** Reads the certificates that a cluster's ports present, and those in the user's own flags. */
 import type { X509Certificate } from "node:crypto";
 import {
   certificatesAt,
@@ -8,71 +8,86 @@ import {
 } from "../../../../client/http-page.ts";
 import type { ClientOptions } from "../../../../client/client.ts";
 import { parseEndpoint } from "../../../../client/endpoint.ts";
-import type { CertificateFacts } from "../facts.ts";
+import type { CertificateFacts, CertificateUse } from "../facts.ts";
 import { reasonOf, timeout } from "./endpoint-probe.ts";
 
-type Use = CertificateFacts["use"];
+/** What the TLS handshake with one port has shown. */
+interface PortReading {
+  /** The port's certificate, followed by its authorities. It is empty if the handshake has failed. */
+  readonly chain: readonly X509Certificate[];
+  readonly facts: readonly CertificateFacts[];
+}
 
 /**
- * Those of the client URLs that use TLS, of `--cert`, and of the authorities that have signed them.
- * Takes at most the dial timeout.
+ * Reads the certificates of the client URLs that use TLS, the certificate in `--cert`, and the
+ * authorities in `--cacert` that have signed them. It takes at most the dial timeout.
  */
 export async function readClientCertificates(
   urls: readonly string[],
   options: ClientOptions,
 ): Promise<CertificateFacts[]> {
-  const secure = urls.filter((url) => usesTls(url, options));
-  if (secure.length === 0) return [];
-  const ports = await Promise.all(secure.map((url) => readPort("server", url, options)));
-  const own = certificatesIn(options.tls?.cert);
+  const tlsUrls = urls.filter((url) => usesTls(url, options));
+  if (tlsUrls.length === 0) return [];
+
+  const ports = await Promise.all(tlsUrls.map((url) => readPort("server", url, options)));
+  const ownChain = certificatesIn(options.tls?.cert);
   const authorities = certificatesIn(options.tls?.ca);
-  // A file may also have authorities that are no longer used, or the same one twice after a
-  // renewal.
-  const used = [own, ...ports.map(({ chain }) => chain)].flatMap((chain) =>
-    authorities
-      .filter((authority) => chain.at(-1)?.checkIssued(authority))
-      .sort((a, b) => Date.parse(b.validTo) - Date.parse(a.validTo))
-      .slice(0, 1),
+  const usedAuthorities = new Set(
+    [ownChain, ...ports.map(({ chain }) => chain)].flatMap(
+      (chain) => maybeAuthorityOf(chain, authorities) ?? [],
+    ),
   );
   return [
     ...ports.flatMap(({ facts }) => facts),
-    ...own.map((certificate, i) => factsOf("client", "--cert", certificate, i === 0)),
-    ...[...new Set(used)].map((certificate) => factsOf("authority", "--cacert", certificate)),
+    ...ownChain.map((certificate, i) => factsOf("client", "--cert", certificate, i === 0)),
+    ...[...usedAuthorities].map((authority) => factsOf("authority", "--cacert", authority)),
   ];
 }
 
-/** Those of the peer URLs that use TLS. Takes at most the dial timeout. */
+/** Reads the certificates of the peer URLs that use TLS. It takes at most the dial timeout. */
 export async function readPeerCertificates(
   urls: readonly string[],
   options: ClientOptions,
 ): Promise<CertificateFacts[]> {
-  const secure = urls.filter((url) => parseEndpoint(url).secure === true);
-  const ports = await Promise.all(secure.map((url) => readPort("peer", url, options)));
+  const tlsUrls = urls.filter((url) => parseEndpoint(url).secure === true);
+  const ports = await Promise.all(tlsUrls.map((url) => readPort("peer", url, options)));
   return ports.flatMap(({ facts }) => facts);
 }
 
+/**
+ * Returns the authority that has signed a chain. A file may also have authorities that are no
+ * longer used, or the same authority twice after a renewal. The certificate that ends last counts.
+ */
+function maybeAuthorityOf(
+  chain: readonly X509Certificate[],
+  authorities: readonly X509Certificate[],
+): X509Certificate | undefined {
+  return authorities
+    .filter((authority) => chain.at(-1)?.checkIssued(authority))
+    .sort((a, b) => Date.parse(b.validTo) - Date.parse(a.validTo))[0];
+}
+
 async function readPort(
-  use: Use,
+  use: CertificateUse,
   url: string,
   options: ClientOptions,
-): Promise<{
-  readonly chain: readonly X509Certificate[];
-  readonly facts: readonly CertificateFacts[];
-}> {
+): Promise<PortReading> {
   try {
     const chain = await certificatesAt(url, options, timeout(options.dialTimeoutMs));
     return { chain, facts: chain.map((certificate, i) => factsOf(use, url, certificate, i === 0)) };
   } catch (error) {
-    return {
-      chain: [],
-      facts: [{ use, place: url, validity: { unknown: `${url}: ${reasonOf(error)}` } }],
-    };
+    const validity = { unknown: `${url}: ${reasonOf(error)}` };
+    return { chain: [], facts: [{ use, place: url, validity }] };
   }
 }
 
-/** @param isLeaf whether it is the first of its chain; the others are authorities */
+/**
+ * Describes a certificate. Only for a leaf does it matter who has signed it, and that it can sign.
+ *
+ * @param isLeaf whether the certificate is the first of its chain. The rest are authorities.
+ */
 function factsOf(
-  use: Use,
+  use: CertificateUse,
   place: string,
   certificate: X509Certificate,
   isLeaf = false,
@@ -82,7 +97,7 @@ function factsOf(
     use,
     place,
     ...(isLeaf && { issuer }),
-    ...(isLeaf && canSign ? { canSign } : {}),
+    ...(isLeaf && canSign && { canSign }),
     validity: { subject, notBefore, notAfter },
   };
 }

@@ -1,19 +1,19 @@
-/** Reads the quotas of one member, for `walnut sizes`. */
+/** Reads the prefix quotas of one member, for `walnut sizes`. */
 import type { QuotaPage } from "../../../../base/reports/quota-page.ts";
 import type { ClientOptions } from "../../../../client/client.ts";
 import { EndpointProbe } from "./endpoint-probe.ts";
 import { logIn } from "./log-in.ts";
 
-/** Null if the member has none, or does not show them. @throws LoginError */
+/**
+ * Returns the member's page on its quotas, or null if it has none, or does not show it to the user.
+ *
+ * @throws LoginError for a wrong name or password
+ */
 export async function readQuotas(
   endpoint: string,
-  given: Omit<ClientOptions, "endpoints">,
+  options: Omit<ClientOptions, "endpoints">,
 ): Promise<QuotaPage | null> {
-  const { options } = await logIn({ ...given, endpoints: [endpoint] });
-  const probe = new EndpointProbe(endpoint, options);
-  try {
-    return await probe.quotas();
-  } finally {
-    probe.close();
-  }
+  const login = await logIn({ ...options, endpoints: [endpoint] });
+  using probe = new EndpointProbe(endpoint, login.options);
+  return await probe.quotas();
 }

@@ -1,6 +1,10 @@
 /**
- * Decides which endpoint belongs to which member: by the ID that it answers with, since a member
- * has many addresses. No I/O.
+ * Decides which cluster is being checked, who its members are, and which endpoint belongs to which
+ * member. It does no I/O.
+ *
+ * The endpoints need not agree. After a restore or a split, some may belong to another cluster, and
+ * a member that is cut off may have an old member list. So the "roster" is the newest member list
+ * of the cluster to which most endpoints belong. Any endpoint outside it is reported as a "stray".
  */
 import { parseEndpoint } from "../../../../client/endpoint.ts";
 import {
@@ -13,41 +17,31 @@ import {
 import type { Visit } from "./endpoint-probe.ts";
 import { advertisersOf, type Contact, isSameAddress, locate, urlsOfMissing } from "./discovery.ts";
 
-/** What each endpoint has answered. */
+/** The result of the visit to each URL that was asked. */
 export type Visits = ReadonlyMap<string, Visit | Unknown>;
 
-/** A member without its state. */
+/** A member as the member list has it, without its state. */
 export type Listed = Omit<MemberFacts, "state">;
 
-/** The members of a cluster. */
+/** The members of the cluster that is being checked. The fields are those of `ClusterFacts`. */
 export interface Roster {
   readonly clusterId: string | null;
   readonly listProblem: string | null;
   readonly members: readonly Listed[];
 }
 
-/**
- * Of two clusters, the later one has a leader, or was restored more often: each restore of a backup
- * adds 10⁹ revisions.
- */
-const lead = ({ sample }: Visit): number =>
-  sample.hasLeader ? Number.MAX_VALUE : Math.floor(sample.revision / 1e9);
+/** Each restore of a backup bumps the revision by at least this number. */
+const REVISIONS_PER_RESTORE = 1e9;
 
-/**
- * The member list of the cluster that most endpoints belong to (`lead` breaks a tie), from the
- * member that has applied the most.
- */
+/** Chooses the cluster, and takes its member list from the member that has applied the most. */
 export function rosterOf(visits: Visits): Roster {
-  const answers = [...visits.values()].filter(isKnown);
-  const votes = (visit: Visit): number =>
-    answers.filter((other) => clusterIdOf(other) === clusterIdOf(visit)).length;
-  const clusterId =
-    answers.toSorted((a, b) => votes(b) - votes(a) || lead(b) - lead(a)).map(clusterIdOf)[0] ??
-    null;
-  const own = answers
+  const responses = [...visits.values()].filter(isKnown);
+  const clusterId = chooseClusterId(responses);
+  const ownVisits = responses
     .filter((visit) => belongsTo(clusterId, visit))
     .toSorted((a, b) => b.sample.appliedIndex - a.sample.appliedIndex);
-  const list = own.map((visit) => visit.list).find(isKnown);
+
+  const list = ownVisits.map((visit) => visit.list).find(isKnown);
   if (list !== undefined) {
     const members = list.members.map(({ ID, name, peerURLs, clientURLs, isLearner }) => ({
       id: ID.toString(16),
@@ -58,36 +52,82 @@ export function rosterOf(visits: Visits): Roster {
     }));
     return { clusterId: list.clusterId, listProblem: null, members: members.sort(byName) };
   }
-  const found = new Map(own.map(({ sample }) => [sample.id, sample.isLearner]));
+
+  // Without a list, only the members that have responded are known, and only by their IDs.
+  const isLearnerById = new Map(ownVisits.map(({ sample }) => [sample.id, sample.isLearner]));
   return {
     clusterId,
-    listProblem: (own[0]?.list as Unknown | undefined)?.unknown ?? "no member answers",
-    members: [...found]
+    listProblem: (ownVisits[0]?.list as Unknown | undefined)?.unknown ?? "no member answers",
+    members: [...isLearnerById]
       .map(([id, isLearner]) => ({ id, name: "", peerUrls: [], clientUrls: [], isLearner }))
       .sort(byName),
   };
 }
 
-/** The client URLs of the members that have not answered yet, without those that were tried. */
+/** Returns the ID of the cluster to which most endpoints belong. The newer cluster wins a tie. */
+function chooseClusterId(responses: readonly Visit[]): string | null {
+  const endpointCount = (visit: Visit): number =>
+    responses.filter((other) => clusterIdOf(other) === clusterIdOf(visit)).length;
+  const [best] = responses.toSorted(
+    (a, b) => endpointCount(b) - endpointCount(a) || recencyOf(b) - recencyOf(a),
+  );
+  return best === undefined ? null : clusterIdOf(best);
+}
+
+/**
+ * Ranks the cluster of a member, with a higher number for the newer cluster. A cluster that has a
+ * leader counts as the newest. Otherwise the cluster that was restored more often is newer.
+ */
+function recencyOf({ sample }: Visit): number {
+  return sample.hasLeader ? Number.MAX_VALUE : Math.floor(sample.revision / REVISIONS_PER_RESTORE);
+}
+
+/** Returns the untried client URLs of the members that have not responded yet. */
 export function urlsToVisit(roster: Roster, visits: Visits): string[] {
+  const triedUrls = [...visits.keys()];
   return urlsOfMissing(roster.members, contactsOf(roster, visits)).filter(
-    (url) => ![...visits.keys()].some((tried) => isSameAddress(tried, url)),
+    (url) => !triedUrls.some((triedUrl) => isSameAddress(triedUrl, url)),
   );
 }
 
-/** The first endpoint at which the member has answered, or why it has not. */
+/** Returns the first visit at which the member has responded, or the reason why there is none. */
 export function visitOf(member: Listed, roster: Roster, visits: Visits): Visit | Unknown {
-  const place = locate(member, roster.members, contactsOf(roster, visits));
-  if (place.kind === "answers") return place.contact.visit;
-  if (place.kind === "shared") {
-    return unasked(`several members advertise ${member.clientUrls.join(", ")}`);
+  const whereabouts = locate(member, roster.members, contactsOf(roster, visits));
+  switch (whereabouts.kind) {
+    case "answers":
+      return whereabouts.contact.visit;
+    case "shared":
+      return notAsked(`several members advertise ${member.clientUrls.join(", ")}`);
+    case "displaced":
+      return notAsked(`another member of the cluster answers at ${whereabouts.urls.join(", ")}`);
+    case "silent":
+      return explainSilence(whereabouts.tried);
   }
-  if (place.kind === "displaced") {
-    return unasked(`another member of the cluster answers at ${place.urls.join(", ")}`);
-  }
-  const reasons = place.tried.map(({ url, visit }): Unknown =>
+}
+
+/** A URL that was asked, with the result. */
+interface VisitedContact extends Contact {
+  readonly visit: Visit | Unknown;
+}
+
+function contactsOf({ clusterId }: Roster, visits: Visits): VisitedContact[] {
+  return [...visits].map(([url, visit]) => {
+    const memberId = isKnown(visit) && belongsTo(clusterId, visit) ? visit.sample.id : undefined;
+    return { url, memberId, visit };
+  });
+}
+
+function notAsked(reason: string): Unknown {
+  const advice = "Name an address of each member in --endpoints, or run this check on each machine";
+  return { unknown: `not asked, because ${reason}. ${advice}`, isUnasked: true };
+}
+
+/** Combines what has happened at each URL of a silent member into one reason. */
+function explainSilence(tried: readonly VisitedContact[]): Unknown {
+  const reasons = tried.map(({ url, visit }): Unknown =>
     isKnown(visit) ? { unknown: `${url}: another member answers, ${visit.sample.id}` } : visit,
   );
+  // A fault at an open port shows that a process runs, so it says more than a closed port does.
   const faults = reasons.flatMap(({ connection }) => connection ?? []);
   return {
     unknown: reasons.map(({ unknown }) => unknown).join("; ") || "it has no client URL",
@@ -95,82 +135,86 @@ export function visitOf(member: Listed, roster: Roster, visits: Visits): Visit |
   };
 }
 
-function contactsOf(
-  { clusterId }: Roster,
-  visits: Visits,
-): (Contact & { readonly visit: Visit | Unknown })[] {
-  return [...visits].map(([url, visit]) => {
-    const memberId = isKnown(visit) && belongsTo(clusterId, visit) ? visit.sample.id : undefined;
-    return { url, memberId, visit };
-  });
-}
-
-function unasked(why: string): Unknown {
-  const way = "Name an address of each member in --endpoints, or run this check on each machine";
-  return { unknown: `not asked, because ${why}. ${way}`, isUnasked: true };
-}
-
-/** Those of the endpoints that neither answer as a member nor are an address of a silent one. */
+/** Returns the endpoints that neither respond as a listed member, nor stand for a silent member. */
 export function straysAmong(
   endpoints: readonly string[],
   roster: Roster,
   visits: Visits,
-  pilots: readonly PilotFacts[],
+  autopilots: readonly PilotFacts[],
 ): StrayEndpoint[] {
   return endpoints.flatMap((endpoint): StrayEndpoint[] => {
+    const autopilot = autopilots.find((each) => each.endpoint === endpoint);
+    if (memberAt(endpoint, roster, visits, autopilot?.name) !== undefined) return [];
+
     const visit = visits.get(endpoint)!;
-    const pilot = pilots.find((each) => each.endpoint === endpoint);
-    if (memberAt(endpoint, roster, visits, pilot?.name) !== undefined) return [];
     if (!isKnown(visit)) return [{ endpoint, answer: visit }];
-    const { list, sample } = visit;
-    const later = [...visits.values()].filter(isKnown).filter((other) => lead(other) > lead(visit));
-    const isOld = later.some(
-      (other) => belongsTo(roster.clusterId, other) && other.sample.revision >= sample.revision,
-    );
-    const own =
-      isKnown(list) && isOld ? list.members.find(({ ID }) => ID.toString(16) === sample.id) : null;
-    const isReplaced = roster.members.some(({ peerUrls }) =>
-      peerUrls.some((url) => own?.peerURLs.includes(url)),
-    );
-    const answer = { id: sample.id, clusterId: clusterIdOf(visit) };
-    return [{ endpoint, answer, ...(isReplaced && { leftOverName: own!.name }) }];
+
+    const answer = { id: visit.sample.id, clusterId: clusterIdOf(visit) };
+    const leftOverName = maybeLeftOverName(visit, roster, visits);
+    return [{ endpoint, answer, ...(leftOverName !== undefined && { leftOverName }) }];
   });
 }
 
 /**
- * The member that answers at an endpoint, or else the silent one that is meant by it.
+ * Returns the name of a stray member that is left over from a former cluster. That is so if the
+ * checked cluster is newer, is at no lower revision, and lists a member at the stray's peer URL.
+ */
+function maybeLeftOverName(stray: Visit, roster: Roster, visits: Visits): string | undefined {
+  const { list, sample } = stray;
+  const isOutdated = [...visits.values()]
+    .filter(isKnown)
+    .filter((visit) => belongsTo(roster.clusterId, visit))
+    .some(
+      (visit) => recencyOf(visit) > recencyOf(stray) && visit.sample.revision >= sample.revision,
+    );
+  if (!isOutdated || !isKnown(list)) return undefined;
+
+  const self = list.members.find(({ ID }) => ID.toString(16) === sample.id);
+  if (self === undefined) return undefined;
+  const isReplaced = roster.members.some(({ peerUrls }) =>
+    peerUrls.some((url) => self.peerURLs.includes(url)),
+  );
+  return isReplaced ? self.name : undefined;
+}
+
+/**
+ * Returns the listed member that responds at an endpoint. If the endpoint is silent, it returns the
+ * silent member that the endpoint stands for, provided that only one member fits.
  *
- * @param pilotName the name that autopilot reports there, if it does
+ * @param reportedName the member name that autopilot reports at the endpoint, if it does
  */
 export function memberAt(
   endpoint: string,
   roster: Roster,
   visits: Visits,
-  pilotName?: string | null,
+  reportedName?: string | null,
 ): Listed | undefined {
   const visit = visits.get(endpoint)!;
   if (isKnown(visit)) return roster.members.find((member) => isVisitOf(member, roster, visit));
+
   const isSilent = (member: Listed): boolean => !isKnown(visitOf(member, roster, visits));
-  const advertising = advertisersOf(endpoint, roster.members);
-  if (advertising.length === 1) return advertising.find(isSilent);
-  if (advertising.length > 1) {
-    return advertising.find((member) => member.name === pilotName && isSilent(member));
+  const advertisers = advertisersOf(endpoint, roster.members);
+  if (advertisers.length === 1) return advertisers.find(isSilent);
+  if (advertisers.length > 1) {
+    return advertisers.find((member) => member.name === reportedName && isSilent(member));
   }
-  const meant = roster.members.filter(({ name, clientUrls }) =>
-    pilotName
-      ? name === pilotName
-      : clientUrls.some((url) => isShortFor(endpoint, url) || isShortFor(url, endpoint)),
-  );
-  return meant.length === 1 ? meant.find(isSilent) : undefined;
+
+  // No member advertises the endpoint. Go by autopilot's name, or else by a similar host name.
+  const candidates = roster.members.filter(({ name, clientUrls }) => {
+    if (reportedName) return name === reportedName;
+    return clientUrls.some((url) => isShortFor(endpoint, url) || isShortFor(url, endpoint));
+  });
+  return candidates.length === 1 ? candidates.find(isSilent) : undefined;
 }
 
 /**
- * As `db-0.db:2379` is for `db-0.db.default.svc:2379`. DNS cannot tell, since the name of a pod
- * that is down has no address.
+ * Whether one URL abbreviates the host name of another, as `db-0.db:2379` does for
+ * `db-0.db.default.svc:2379`. DNS cannot tell, because the name of a pod that is down has no
+ * address.
  */
-function isShortFor(short: string, full: string): boolean {
-  const [, host, port] = /^(.+)(:\d+)$/.exec(parseEndpoint(short).target) ?? [];
-  const { target } = parseEndpoint(full);
+function isShortFor(shortUrl: string, fullUrl: string): boolean {
+  const [, host, port] = /^(.+)(:\d+)$/.exec(parseEndpoint(shortUrl).target) ?? [];
+  const { target } = parseEndpoint(fullUrl);
   return port !== undefined && target.startsWith(`${host}.`) && target.endsWith(port);
 }
 
@@ -178,9 +222,13 @@ function isVisitOf(member: Listed, { clusterId }: Roster, visit: Visit): boolean
   return visit.sample.id === member.id && belongsTo(clusterId, visit);
 }
 
-/** Metrics do not name the cluster. */
+/**
+ * Whether a visit may be to a member of this cluster. An unknown ID on either side counts as a
+ * match, because the metrics do not name the cluster.
+ */
 function belongsTo(clusterId: string | null, visit: Visit): boolean {
-  return clusterId === null || (clusterIdOf(visit) ?? clusterId) === clusterId;
+  const visitedId = clusterIdOf(visit);
+  return clusterId === null || visitedId === null || visitedId === clusterId;
 }
 
 function clusterIdOf({ sample, list }: Visit): string | null {

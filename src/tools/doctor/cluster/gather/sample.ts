@@ -1,9 +1,12 @@
-/** The state of a member at one moment: from its status, or from its metrics, which need no user. */
+/**
+ * A sample is the progress of a member at one instant. It comes from etcd's `Status` call, or else
+ * from the metrics, which need no user but have fewer facts.
+ */
 import type { StatusResponse } from "../../../../base/proto/generated/etcdserverpb/maintenance.ts";
 import type { Alarm, MemberState } from "../facts.ts";
 import type { Metrics } from "./metrics.ts";
 
-/** What the status and the metrics both have. */
+/** The values that both the status and the metrics have, and a few that only the status has. */
 export interface Sample extends Pick<
   MemberState,
   | "version"
@@ -18,13 +21,18 @@ export interface Sample extends Pick<
 > {
   readonly id: string;
   readonly isLearner: boolean;
-  /** The following are only in the status; the quota since etcd 3.6. */
+  /** Null in a sample from the metrics. */
   readonly clusterId: string | null;
+  /** Undefined in a sample from the metrics. */
   readonly alarms: readonly Alarm[] | undefined;
+  /** The quota of `db`. Only the status has it, and only since etcd 3.6. */
   readonly quotaBytes: number | undefined;
 }
 
-/** Alarms are taken from the status, because etcd writes a request for their list to its log. */
+/**
+ * Makes a sample from a status. It takes the alarms from the status' errors, because etcd would
+ * write a request for the list of alarms to its log.
+ */
 export function sampleOfStatus(status: StatusResponse): Sample {
   const { memberId = 0n, clusterId = 0n, revision = 0 } = status.header ?? {};
   return {
@@ -40,44 +48,47 @@ export function sampleOfStatus(status: StatusResponse): Sample {
     dbBytes: status.dbSize,
     dbBytesInUse: status.dbSizeInUse,
     isStalled: status.errors.includes("walnut: the disk is stalled"),
-    alarms: status.errors.flatMap(alarmIn),
+    alarms: status.errors.flatMap((error) => maybeAlarm(error) ?? []),
     quotaBytes: status.dbSizeQuota === 0 ? undefined : status.dbSizeQuota,
   };
 }
 
-/** The text is `memberID:123 alarm:NOSPACE`, without the ID if that is 0. */
-function alarmIn(error: string): Alarm[] {
-  const [, id = "0", type] = /^(?:memberID:(\d+) +)?alarm:(\w+)/.exec(error) ?? [];
-  return type === undefined ? [] : [{ type, member: id === "0" ? null : BigInt(id).toString(16) }];
+/** Parses an error such as `memberID:123 alarm:NOSPACE`. The text has no ID if the ID is 0. */
+function maybeAlarm(error: string): Alarm | undefined {
+  const [, decimalId = "0", type] = /^(?:memberID:(\d+) +)?alarm:(\w+)/.exec(error) ?? [];
+  if (type === undefined) return undefined;
+  return { type, member: decimalId === "0" ? null : BigInt(decimalId).toString(16) };
 }
 
-/** Undefined if the page lacks one of the values. */
+/** Makes a sample from the metrics. Returns undefined if they lack a value that a sample needs. */
 export function sampleOfMetrics(metrics: Metrics): Sample | undefined {
   const [id] = metrics.labelsSet("etcd_server_id", "server_id");
   const [version] = metrics.labelsSet("etcd_server_version", "server_version");
-  const value = (name: string): number => metrics.value(name) ?? Number.NaN;
-  const numbers = {
-    commitIndex: value("etcd_server_proposals_committed_total"),
-    appliedIndex: value("etcd_server_proposals_applied_total"),
-    revision: value("etcd_debugging_mvcc_current_revision"),
-    dbBytes: value("etcd_mvcc_db_total_size_in_bytes"),
-    dbBytesInUse: value("etcd_mvcc_db_total_size_in_use_in_bytes"),
-  };
-  const hasLeader = value("etcd_server_has_leader");
-  if (
-    id === undefined ||
-    version === undefined ||
-    [hasLeader, ...Object.values(numbers)].some(Number.isNaN)
-  ) {
+  const hasLeader = metrics.value("etcd_server_has_leader");
+  if (id === undefined || version === undefined || hasLeader === undefined) return undefined;
+
+  const commitIndex = metrics.value("etcd_server_proposals_committed_total");
+  const appliedIndex = metrics.value("etcd_server_proposals_applied_total");
+  const revision = metrics.value("etcd_debugging_mvcc_current_revision");
+  if (commitIndex === undefined || appliedIndex === undefined || revision === undefined) {
     return undefined;
   }
+
+  const dbBytes = metrics.value("etcd_mvcc_db_total_size_in_bytes");
+  const dbBytesInUse = metrics.value("etcd_mvcc_db_total_size_in_use_in_bytes");
+  if (dbBytes === undefined || dbBytesInUse === undefined) return undefined;
+
   return {
     id,
     version,
-    ...numbers,
+    commitIndex,
+    appliedIndex,
+    revision,
+    dbBytes,
+    dbBytesInUse,
     hasLeader: hasLeader === 1,
-    isLeader: value("etcd_server_is_leader") === 1,
-    isLearner: value("etcd_server_is_learner") === 1,
+    isLeader: metrics.value("etcd_server_is_leader") === 1,
+    isLearner: metrics.value("etcd_server_is_learner") === 1,
     isStalled: false,
     clusterId: null,
     alarms: undefined,

@@ -1,56 +1,61 @@
-/** Reads the page `/walnut/security`. No I/O. */
-import type { DeniedCall } from "../../../../base/reports/denied-call.ts";
+/**
+ * Parses the page `/walnut/security`. A member of another release may lack some fields, so a
+ * missing or malformed field is left out, or gets a neutral value.
+ */
+import type { DeniedCall, Grant } from "../../../../base/reports/denied-call.ts";
 import { fieldsOf, maybeJson, textOf } from "../../../../base/input/json.ts";
 import type {
   CertificateSummary,
   ClusterDirFile,
   PortSecurity,
   SecurityPage,
+  UsedCertificate,
 } from "../../../../base/reports/security-page.ts";
 
-const listOf = (value: unknown): unknown[] => (Array.isArray(value) ? value : []);
-const text = (value: unknown): string => textOf(value) ?? "";
-
-/** Null for any other page, such as that of a proxy. */
+/** Returns null if the text is some other page, such as that of a proxy. */
 export function parseSecurityPage(body: string): SecurityPage | null {
-  const { isAuthEnabled, plainClientUrls, client, peer, folder, denied } = fieldsOf(
-    maybeJson(body),
-  );
+  const page = fieldsOf(maybeJson(body));
+  const { isAuthEnabled, plainClientUrls, client, peer, folder, denied } = page;
   if (typeof isAuthEnabled !== "boolean") return null;
   return {
     isAuthEnabled,
-    plainClientUrls: listOf(plainClientUrls).map(text),
-    client: portOf(client),
-    peer: portOf(peer),
-    ...(Array.isArray(folder) ? { folder: folder.map(fileOf) } : {}),
-    denied: listOf(denied).map(deniedOf),
+    plainClientUrls: textsOf(plainClientUrls),
+    client: parsePort(client),
+    peer: parsePort(peer),
+    ...(Array.isArray(folder) && { folder: folder.map(parseFile) }),
+    denied: listOrEmpty(denied).map(parseDeniedCall),
   };
 }
 
-function deniedOf(value: unknown): DeniedCall {
-  const { user, action, at, grant, holder } = fieldsOf(value);
-  const { role, isNewRole, type, flags, keys } = fieldsOf(grant);
-  const words = {
-    role: text(role),
-    type: text(type),
-    flags: listOf(flags).map(text),
-    keys: listOf(keys).map(text),
-  };
-  const call = {
-    user: text(user),
-    action: text(action),
+function parseDeniedCall(value: unknown): DeniedCall {
+  const { user, action, at, grant: grantField, holder } = fieldsOf(value);
+  const grant = maybeGrant(grantField);
+  return {
+    user: textOrEmpty(user),
+    action: textOrEmpty(action),
     at: typeof at === "number" ? at : 0,
     holder: textOf(holder) ?? undefined,
+    ...(grant !== undefined && { grant }),
   };
-  return role === undefined
-    ? call
-    : { ...call, grant: { ...words, isNewRole: isNewRole === true } };
 }
 
-function fileOf(value: unknown): ClusterDirFile {
+function maybeGrant(value: unknown): Grant | undefined {
+  const { role, isNewRole, type, flags, keys } = fieldsOf(value);
+  if (role === undefined) return undefined;
+  return {
+    role: textOrEmpty(role),
+    type: textOrEmpty(type),
+    flags: textsOf(flags),
+    keys: textsOf(keys),
+    isNewRole: isNewRole === true,
+  };
+}
+
+/** Parses the description of one file of the member's cluster directory. */
+function parseFile(value: unknown): ClusterDirFile {
   const { name, fingerprint, keyedWith, awaitsRestart, isNotInUse } = fieldsOf(value);
   return {
-    name: text(name),
+    name: textOrEmpty(name),
     fingerprint: textOf(fingerprint),
     keyedWith: textOf(keyedWith) ?? undefined,
     awaitsRestart: awaitsRestart === true,
@@ -58,55 +63,55 @@ function fileOf(value: unknown): ClusterDirFile {
   };
 }
 
-function portOf(value: unknown): PortSecurity {
+function parsePort(value: unknown): PortSecurity {
   const { openUrls, authorities, inUse, revoked, revokedEarlier } = fieldsOf(value);
   return {
-    ...(Array.isArray(revoked) ? { revoked: revoked.map(text) } : {}),
-    revokedEarlier: listOf(revokedEarlier).map(text),
-    openUrls: listOf(openUrls).map(text),
-    authorities: listOf(authorities)
-      .map(fieldsOf)
-      .map(({ id, isSigner, ...rest }) => ({
-        ...summaryOf(rest),
-        id: text(id),
-        isSigner: isSigner === true,
-      })),
-    inUse: listOf(inUse)
-      .map(fieldsOf)
-      .map(
-        ({
-          authorityId,
-          address,
-          tokenUsers,
-          firstConnectedAt,
-          connectedAt,
-          connections,
-          ...rest
-        }) => ({
-          ...summaryOf(rest),
-          authorityId: textOf(authorityId),
-          address: text(address),
-          tokenUsers: listOf(tokenUsers).map(text),
-          firstConnectedAt: textOf(firstConnectedAt) ?? undefined,
-          connectedAt: text(connectedAt),
-          connections: typeof connections === "number" ? connections : 0,
-        }),
-      ),
+    ...(Array.isArray(revoked) && { revoked: textsOf(revoked) }),
+    revokedEarlier: textsOf(revokedEarlier),
+    openUrls: textsOf(openUrls),
+    authorities: listOrEmpty(authorities).map(parseAuthority),
+    inUse: listOrEmpty(inUse).map(parseUsedCertificate),
   };
 }
 
-function summaryOf({
-  subject,
-  issuer,
-  notBefore,
-  notAfter,
-  canSign,
-}: Readonly<Record<string, unknown>>): CertificateSummary {
+function parseAuthority(value: unknown): PortSecurity["authorities"][number] {
+  const { id, isSigner } = fieldsOf(value);
+  return { ...parseSummary(value), id: textOrEmpty(id), isSigner: isSigner === true };
+}
+
+function parseUsedCertificate(value: unknown): UsedCertificate {
+  const { authorityId, address, tokenUsers, firstConnectedAt, connectedAt, connections } =
+    fieldsOf(value);
   return {
-    subject: text(subject),
-    issuer: text(issuer),
-    notBefore: text(notBefore),
-    notAfter: text(notAfter),
+    ...parseSummary(value),
+    authorityId: textOf(authorityId),
+    address: textOrEmpty(address),
+    tokenUsers: textsOf(tokenUsers),
+    firstConnectedAt: textOf(firstConnectedAt) ?? undefined,
+    connectedAt: textOrEmpty(connectedAt),
+    connections: typeof connections === "number" ? connections : 0,
+  };
+}
+
+function parseSummary(value: unknown): CertificateSummary {
+  const { subject, issuer, notBefore, notAfter, canSign } = fieldsOf(value);
+  return {
+    subject: textOrEmpty(subject),
+    issuer: textOrEmpty(issuer),
+    notBefore: textOrEmpty(notBefore),
+    notAfter: textOrEmpty(notAfter),
     canSign: canSign === true,
   };
+}
+
+function listOrEmpty(value: unknown): unknown[] {
+  return Array.isArray(value) ? value : [];
+}
+
+function textOrEmpty(value: unknown): string {
+  return textOf(value) ?? "";
+}
+
+function textsOf(value: unknown): string[] {
+  return listOrEmpty(value).map(textOrEmpty);
 }

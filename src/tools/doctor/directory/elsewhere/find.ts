@@ -1,6 +1,9 @@
 /**
- * Finds out whether the files that a directory lacks only lie elsewhere than the flags say. Changes
- * nothing.
+ * Searches near a data directory for the files that it lacks. The search changes nothing.
+ *
+ * A wrong `--data-dir` or `--wal-dir` looks like a loss of data, and a repair would make that loss
+ * real. So `doctor` also reads the plausible other layouts, and reports each layout that has what
+ * the given layout lacks.
  */
 import { CodedError } from "../../../../base/errors.ts";
 import type { Disk } from "../../../../base/platform/disk.ts";
@@ -27,108 +30,143 @@ import { adviceFor, type MemberLocation } from "../../../../recovery/verdict/oth
 
 type Dependencies = Pick<Platform, "disk" | "clock">;
 
-/** The path is no data directory, but its member is not gone: there are files near it. */
+/** The given path is not a data directory, but the files of a member were found near it. */
 export class MisplacedError extends DirectoryError {}
 
-/** `readDirectory` with the fact `elsewhere`. @throws as that does; MisplacedError */
+/**
+ * Reads a directory as `readDirectory` does, and adds the fact `elsewhere` if missing files were
+ * found nearby.
+ *
+ * @throws MisplacedError, and the errors of `readDirectory`
+ */
 export async function readWithNearbyFolders(
-  d: Dependencies,
+  dependencies: Dependencies,
   path: string,
   options: ReadDirectoryOptions,
 ): Promise<DirectoryFacts> {
-  const facts = await readDirectory(d, path, options).catch(async (error: unknown) => {
+  let facts: DirectoryFacts;
+  try {
+    facts = await readDirectory(dependencies, path, options);
+  } catch (error) {
     if (!(error instanceof DirectoryError)) throw error;
-    const layout = layoutOf(path, options.walDir);
-    const places = await placesAmong(d, await otherMembers(d.disk, layout), options, () => true);
-    if (places.length === 0) throw error;
-    const advice = places
-      .map((place) => adviceFor(layout, place))
-      .map(({ title, commands }) => `${title}: \`${commands.join(" && ")}\``);
-    throw new MisplacedError(
-      error.code,
-      [`${path} is no data directory: it has no subdirectory "member"`, ...advice].join(". "),
-    );
-  });
-  const elsewhere = await placesAmong(d, await candidatesFor(d.disk, facts), options, (other) =>
-    completes(facts, other),
+    throw (await maybeMisplacedError(dependencies, path, options, error)) ?? error;
+  }
+
+  const candidates = await candidateLayouts(dependencies.disk, facts);
+  const elsewhere = await readLocations(dependencies, candidates, options, (candidate) =>
+    hasMissingFiles(facts, candidate),
   );
   return elsewhere.length === 0 ? facts : { ...facts, elsewhere };
 }
 
-async function candidatesFor(disk: Disk, facts: DirectoryFacts): Promise<Layout[]> {
+/** Searches near a path that is not a data directory, and returns an error that names the finds. */
+async function maybeMisplacedError(
+  dependencies: Dependencies,
+  path: string,
+  options: ReadDirectoryOptions,
+  { code }: DirectoryError,
+): Promise<MisplacedError | undefined> {
+  const layout = layoutOf(path, options.walDir);
+  const candidates = await nearbyMemberLayouts(dependencies.disk, layout);
+  const locations = await readLocations(dependencies, candidates, options, () => true);
+  if (locations.length === 0) return undefined;
+
+  const advice = locations
+    .map((location) => adviceFor(layout, location))
+    .map(({ title, commands }) => `${title}: \`${commands.join(" && ")}\``);
+  return new MisplacedError(
+    code,
+    [`${path} is no data directory: it has no subdirectory "member"`, ...advice].join(". "),
+  );
+}
+
+/** Returns the layouts that may have what a directory lacks: other `member`s, or other logs. */
+async function candidateLayouts(disk: Disk, facts: DirectoryFacts): Promise<Layout[]> {
   const { layout, log, db, walDir } = facts;
   if (db.state === "locked") return [];
+
+  // A data directory that contains its log is the right directory, even if it lacks `db`.
+  const containsLog = log.state !== "missing" && walDir === undefined;
   const lacksDb = db.state === "missing" || db.state === "empty" || lastKnownIndex(facts) === 0;
-  // A directory that has its log inside is the right one.
-  const members =
-    lacksDb && (log.state === "missing" || walDir !== undefined)
-      ? await otherMembers(disk, layout)
-      : [];
-  const lacksLog =
-    log.state === "missing" ||
-    /^(?:LOG_BEHIND_DB|CLUSTER_MISMATCH)$/.test(judge(facts).refusal?.code ?? "");
-  const logs = lacksLog && members.length === 0 ? await walDirsNear(disk, layout) : [];
-  return [...members, ...logs.map((folder) => layoutOf(layout.dataDir, folder))];
+  if (lacksDb && !containsLog) {
+    const memberLayouts = await nearbyMemberLayouts(disk, layout);
+    if (memberLayouts.length > 0) return memberLayouts;
+  }
+
+  if (!lacksOwnLog(facts)) return [];
+  const walDirs = await walDirsNear(disk, layout);
+  return walDirs.map((nearbyWalDir) => layoutOf(layout.dataDir, nearbyWalDir));
 }
 
-/**
- * Each with the log that was moved aside with it, or else with the log of the flags, or else with
- * its own.
- */
-async function otherMembers(disk: Disk, given: Layout): Promise<Layout[]> {
-  const hasLog = await walExists(disk, given.walDir);
-  const found: Layout[] = [];
-  for (const folder of await memberDirsNear(
-    disk,
-    given,
-    hasLog && (await disk.stat(given.memberDir)) === undefined,
-  )) {
-    const own = layoutOfMember(folder);
-    const aside = folder.startsWith(`${given.memberDir}.`)
-      ? given.walDir + folder.slice(given.memberDir.length)
+/** Whether the log is missing, or does not fit `db`. */
+function lacksOwnLog(facts: DirectoryFacts): boolean {
+  if (facts.log.state === "missing") return true;
+  const code = judge(facts).refusal?.code;
+  return code === "LOG_BEHIND_DB" || code === "CLUSTER_MISMATCH";
+}
+
+/** Returns a layout for each `member` directory near the given layout, with its most likely log. */
+async function nearbyMemberLayouts(disk: Disk, given: Layout): Promise<Layout[]> {
+  const hasGivenLog = await walExists(disk, given.walDir);
+  const includesSiblings = hasGivenLog && (await disk.stat(given.memberDir)) === undefined;
+
+  const layouts: Layout[] = [];
+  for (const memberDir of await memberDirsNear(disk, given, includesSiblings)) {
+    const defaultLayout = layoutOfMember(memberDir);
+    const movedWalDir = memberDir.startsWith(`${given.memberDir}.`)
+      ? given.walDir + memberDir.slice(given.memberDir.length)
       : undefined;
-    if (aside !== undefined && (await walExists(disk, aside))) {
-      found.push(layoutOfMember(folder, aside));
-    } else if (!hasLog) found.push(own);
-    else if ((await disk.stat(own.walDir)) === undefined) {
-      found.push(layoutOfMember(folder, given.walDir));
+
+    if (movedWalDir !== undefined && (await walExists(disk, movedWalDir))) {
+      // The log was moved aside together with `member`, under the same suffix.
+      layouts.push(layoutOfMember(memberDir, movedWalDir));
+    } else if (!hasGivenLog) {
+      layouts.push(defaultLayout);
+    } else if ((await disk.stat(defaultLayout.walDir)) === undefined) {
+      // This `member` has no log inside, so the log that the flags name may belong to it.
+      layouts.push(layoutOfMember(memberDir, given.walDir));
     }
   }
-  return found;
+  return layouts;
 }
 
-/** Whether another reading has what this one lacks. An old copy of the log does not. */
-function completes(facts: DirectoryFacts, other: DirectoryFacts): boolean {
-  if (facts.log.state !== "missing" && !judge(other).starts) return false;
-  const isForeign = judge(facts).refusal?.code === "CLUSTER_MISMATCH";
-  return (historyOf(other)?.lastIndex ?? 0) >= lastKnownIndex(isForeign ? other : facts);
+/** Whether `candidate` has the files that `facts` lacks. An old copy of the log does not count. */
+function hasMissingFiles(facts: DirectoryFacts, candidate: DirectoryFacts): boolean {
+  if (facts.log.state !== "missing" && !judge(candidate).starts) return false;
+
+  // If the given log is of another cluster, its indexes say nothing about the candidate.
+  const isLogForeign = judge(facts).refusal?.code === "CLUSTER_MISMATCH";
+  const neededIndex = lastKnownIndex(isLogForeign ? candidate : facts);
+  return (historyOf(candidate)?.lastIndex ?? 0) >= neededIndex;
 }
 
-/** The newest first. */
-async function placesAmong(
-  d: Dependencies,
+/** Reads each layout, and returns the accepted locations that have a member's data, newest first. */
+async function readLocations(
+  dependencies: Dependencies,
   layouts: readonly Layout[],
   options: ReadDirectoryOptions,
-  accepts: (other: DirectoryFacts) => boolean,
+  accepts: (candidate: DirectoryFacts) => boolean,
 ): Promise<MemberLocation[]> {
-  const places: MemberLocation[] = [];
+  const locations: MemberLocation[] = [];
   for (const layout of layouts) {
-    const other = await readLayout(d, layout, options).catch((error: unknown) => {
-      if (error instanceof CodedError) return undefined; // for example the files of another user
+    let candidate: DirectoryFacts;
+    try {
+      candidate = await readLayout(dependencies, layout, options);
+    } catch (error) {
+      // Files that cannot be read, such as those of another user, are not candidates.
+      if (error instanceof CodedError) continue;
       throw error;
+    }
+    if (isDatabaseForeign(candidate, judge(candidate).refusal) || !accepts(candidate)) continue;
+
+    const lastIndex = lastKnownIndex(candidate);
+    if (lastIndex === 0) continue;
+    locations.push({
+      memberDir: layout.memberDir,
+      walDir: layout.walDir,
+      name: ownerOf(candidate)?.name || null,
+      lastIndex,
     });
-    if (other === undefined || isDatabaseForeign(other, judge(other).refusal) || !accepts(other)) {
-      continue;
-    }
-    const lastIndex = lastKnownIndex(other);
-    if (lastIndex > 0) {
-      places.push({
-        memberDir: layout.memberDir,
-        walDir: layout.walDir,
-        name: ownerOf(other)?.name || null,
-        lastIndex,
-      });
-    }
   }
-  return places.sort((a, b) => b.lastIndex - a.lastIndex);
+  return locations.sort((a, b) => b.lastIndex - a.lastIndex);
 }

@@ -1,30 +1,39 @@
-/** The ways out that salvage a damaged `db`. Pure. */
+/**
+ * The ways out that salvage a damaged `db`, and the parts of their commands and titles.
+ *
+ * A salvage writes a new `db` from whatever can still be read. If it loses keys, its result is no
+ * state that the cluster ever had. After a wrong page checksum there are two salvages, which differ
+ * in their "basis": the pages of the file's tree, or all pages of the file.
+ */
 import { counted } from "../../../../base/display/counted.ts";
 import { shellPath } from "../../../../base/display/shell-word.ts";
 import { joinPath } from "../../../../base/platform/paths.ts";
 import { BASIS_FLAGS, BASIS_TEXTS, lossSummary } from "../../../../recovery/salvage/report-text.ts";
 import type { SalvageLoss } from "../../../../recovery/salvage/report.ts";
 import { lossAfter } from "../../../../recovery/verdict/rules/loss.ts";
-import { identityOf, ownerOf } from "../../../../recovery/verdict/rules/membership.ts";
+import { identityOf } from "../../../../recovery/verdict/rules/membership.ts";
 import type { Verdict } from "../../../../recovery/verdict/verdict.ts";
 import type { DirectoryFacts } from "../../../../recovery/verdict/read-directory.ts";
-import { restoreCommands, UNKNOWN_SEAT, unusedPath } from "../ways/new-directory.ts";
-import { commandsOf, losing, stateLoss, type StatedLoss, type WayOut } from "../ways/way-out.ts";
+import { restoreSingleMember, unusedPath } from "../ways/new-directory.ts";
+import { losing, stateLoss, type StatedLoss, type WayOut } from "../ways/way-out.ts";
 
-/** The flags that name the same sources again, each with a space before it. */
+/** Returns a `--from` flag for each source of the salvage, each with a space before it. */
 export function fromFlags({ salvage }: DirectoryFacts): string {
   return (salvage?.sources ?? []).map((path) => ` --from ${shellPath(path)}`).join("");
 }
 
-/** The flag that chooses the same basis again, with a space before it; empty if there is no choice. */
+/**
+ * Returns the flag that chooses the salvage's basis again, with a space before it. The result is
+ * empty if there is no basis to choose.
+ */
 export function basisFlag({ salvage }: DirectoryFacts): string {
   const basis = salvage?.report.basis;
   return basis === undefined ? "" : ` ${BASIS_FLAGS[basis]}`;
 }
 
 /**
- * The end of a title, by which the two salvages of a wrong sum can be compared; empty if there is
- * no choice.
+ * Returns the end of a way's title that names the basis and the number of keys, so that the user
+ * can compare the two salvages. The result is empty if there is no basis to choose.
  */
 export function basisClause({ salvage }: DirectoryFacts): string {
   const { basis, keyCount = null } = salvage?.report ?? {};
@@ -32,91 +41,91 @@ export function basisClause({ salvage }: DirectoryFacts): string {
   return `. This takes ${counted(keyCount, "key")} ${BASIS_TEXTS[basis]}`;
 }
 
-/** What a cluster of one loses by a salvage: keys, and entries if the log is damaged, too. */
+/**
+ * States what a cluster of one member loses by a salvage: keys, and also entries if the log is
+ * damaged, too.
+ *
+ * @param reach the last entry that the salvaged state keeps
+ */
 export function salvageLoss(facts: DirectoryFacts, loss: SalvageLoss, reach: number): StatedLoss {
-  const keys = losing("keys", lossSummary(loss));
-  const entries = stateLoss(lossAfter(facts, reach));
-  if (entries.loses === null) return keys;
+  const keyLoss = losing("keys", lossSummary(loss));
+  const entryLoss = stateLoss(lossAfter(facts, reach));
+  if (entryLoss.loses === null) return keyLoss;
   return {
-    loses: `${keys.loses}; ${entries.loses}`,
-    loss: entries.loss.kind === "entries" ? entries.loss : keys.loss,
+    loses: `${keyLoss.loses}; ${entryLoss.loses}`,
+    loss: entryLoss.loss.kind === "entries" ? entryLoss.loss : keyLoss.loss,
   };
 }
 
 /**
- * A member that has lost keys would differ from the others, so its salvage can only begin a new
- * cluster.
+ * Offers a salvage that loses keys to a member of a larger cluster. The member would then differ
+ * from the other members, so its salvage can only bootstrap a new cluster.
  */
 export function newClusterWays(facts: DirectoryFacts, { recovery }: Verdict): WayOut[] {
-  const loss = facts.salvage?.report.loss ?? null;
-  if (loss === null || recovery !== undefined) return [];
+  const lostKeys = facts.salvage?.report.loss ?? null;
+  if (lostKeys === null || recovery !== undefined) return [];
+
   const title =
     "Only if no other member has a whole db: make a new cluster of one from what is left of this db, then add the other members with empty directories";
-  return [
-    newClusterWay(
-      facts,
-      title,
-      losing("keys", `${lossSummary(loss)}; writes that only other members had`),
-    ),
-  ];
+  const loss = losing("keys", `${lossSummary(lostKeys)}; writes that only other members had`);
+  return [newClusterWay(facts, title, loss)];
 }
 
 /**
- * For a cluster of one that can get an exact state, while the remains of `db` have later writes:
- * only the user can choose between the two.
+ * Offers a salvage to a single member whose repair gives an exact but older state, while the
+ * remains of `db` have later writes. Only the user can choose between the two.
  */
 export function laterWritesWays(facts: DirectoryFacts, { recovery }: Verdict): WayOut[] {
-  if (facts.salvage === undefined || recovery === undefined || recovery.from === "salvage") {
-    return [];
-  }
+  const hasExactRepair = recovery !== undefined && recovery.from !== "salvage";
+  if (facts.salvage === undefined || !hasExactRepair) return [];
+
   const { loss, index } = facts.salvage.report;
-  if (loss === null || Math.max(index, facts.salvage.appliedIndexMin) <= recovery.reach) return [];
+  const hasLaterWrites = Math.max(index, facts.salvage.appliedIndexMin) > recovery.reach;
+  if (loss === null || !hasLaterWrites) return [];
+
   const title =
     "Or make a new directory from what is left of db, which has some later writes but is no exact state";
-  // It is ranked like the exact state, and so comes after that.
-  const rank = salvageLoss(facts, loss, recovery.reach).loss;
-  return [newClusterWay(facts, title, { ...salvageLoss(facts, loss, index), loss: rank })];
+  // The way is ranked as if it ended where the exact state ends, so that it is listed second.
+  const rankedLoss = salvageLoss(facts, loss, recovery.reach).loss;
+  return [newClusterWay(facts, title, { ...salvageLoss(facts, loss, index), loss: rankedLoss })];
 }
 
 /**
- * Whether neither `db` nor a log says which entries the salvage has. No new log could continue it,
- * so `--fix` cannot help.
+ * Whether the repair is a salvage that loses keys, and neither `db` nor a log shows which entries
+ * it has applied. No new log could continue such a state, so `--fix` cannot help.
  */
 export function isSalvageUnplaced(
   facts: DirectoryFacts,
   { recovery, memberCount }: Verdict,
 ): boolean {
   // If the log still has the IDs, and there may be other members, the next step of `--fix` can take
-  // the db of one of them.
+  // the `db` of another member.
   if (memberCount !== 1 && identityOf(facts).cluster !== null) return false;
   return (
     recovery?.from === "salvage" && recovery.reach === 0 && facts.salvage!.report.loss !== null
   );
 }
 
-/** What replaces `--fix` if `isSalvageUnplaced`. */
+/** Returns the way that takes the place of `--fix` if `isSalvageUnplaced` holds. */
 export function unplacedWay(facts: DirectoryFacts): WayOut {
   const loss = salvageLoss(facts, facts.salvage!.report.loss!, 0);
   return newClusterWay(facts, "Make a new cluster of one from what is left of db", loss);
 }
 
+/** Returns a way that salvages `db` into a snapshot file, and restores that as a new cluster. */
 function newClusterWay(facts: DirectoryFacts, title: string, loss: StatedLoss): WayOut {
   const { directory, walDir } = facts;
-  const self = ownerOf(facts);
-  const seat = self ?? UNKNOWN_SEAT;
   const path = unusedPath(facts, joinPath(directory, "recovered"), ".db");
-  const flags = `${walDir === undefined ? "" : ` --wal-dir ${shellPath(walDir)}`}${fromFlags(facts)}`;
-  const salvage = `walnut db salvage ${shellPath(directory)}${flags} --accept-loss${basisFlag(facts)} -o ${shellPath(path)}`;
+  const walDirFlag = walDir === undefined ? "" : ` --wal-dir ${shellPath(walDir)}`;
+  const salvage =
+    `walnut db salvage ${shellPath(directory)}${walDirFlag}${fromFlags(facts)} ` +
+    `--accept-loss${basisFlag(facts)} -o ${shellPath(path)}`;
+
   const token = `salvaged-${identityOf(facts).cluster ?? "cluster"}`;
-  const { make, install } = restoreCommands(facts, { path, hasHash: true }, seat, [seat], token);
-  const remarks =
-    self === undefined
-      ? ["Replace NAME and URLS with the name and the peer URLs of this member."]
-      : [];
   return {
     action: "salvage-new-cluster",
     title: title + basisClause(facts),
     ...loss,
-    ...commandsOf(remarks, [salvage, ...make, ...install]),
+    ...restoreSingleMember(facts, { path, hasHash: true }, { preparation: [salvage], token }),
   };
 }

@@ -21,7 +21,7 @@ export async function examine(disk: SimDisk, directory = DATA_DIR): Promise<Exam
   return { facts, verdict: judge(facts) };
 }
 
-/** `--fix`. Returns the directory afterwards, and what was done. */
+/** Runs `--fix`. Returns the directory afterwards, and a sentence for each change. */
 export async function fix(
   disk: SimDisk,
   before: Examined,

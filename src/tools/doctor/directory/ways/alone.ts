@@ -1,11 +1,15 @@
 /**
- * The ways out for a cluster of one that make a new directory: from `db`, the log or a backup.
- * Pure.
+ * The ways out for a cluster of one member that build a new directory: from `db`, from the log,
+ * from a backup, or from a backup to which the log is applied.
+ *
+ * There are two kinds of backups. `doctor` may have found the continuous backup, and then knows its
+ * last entry. It knows nothing of the user's snapshot files, so the ways that use such a file have
+ * a placeholder for its path, and say which entries it must have.
  */
 import { joinPath } from "../../../../base/platform/paths.ts";
 import { shellPath, shellWord } from "../../../../base/display/shell-word.ts";
 import { lastKnownIndex, lossAfter } from "../../../../recovery/verdict/rules/loss.ts";
-import { identityOf, ownerOf } from "../../../../recovery/verdict/rules/membership.ts";
+import { identityOf } from "../../../../recovery/verdict/rules/membership.ts";
 import { historyOf, isDatabaseForeign } from "../../../../recovery/verdict/rules/own-files.ts";
 import type { Verdict } from "../../../../recovery/verdict/verdict.ts";
 import type { DirectoryFacts } from "../../../../recovery/verdict/read-directory.ts";
@@ -13,174 +17,198 @@ import { reachFrom, type IndexRange } from "../../../../storage/wal/index-ranges
 import { reachOfLogAlone } from "../../../../storage/wal/history.ts";
 import {
   recoverCommand,
-  restoreCommands,
-  UNKNOWN_SEAT,
+  restoreSingleMember,
   unusedPath,
   type KnownBackup,
-  type SnapshotSource,
 } from "./new-directory.ts";
-import { behindBackup, commandsOf, losing, stateLoss, type WayOut } from "./way-out.ts";
+import { behindBackup, losing, stateLoss, type WayOut } from "./way-out.ts";
 
+/** The placeholder for the path of a snapshot file. */
 const BACKUP = "BACKUP";
+
 /**
- * A log with much damage has more ranges than anybody would try. The longest ones are the most
- * likely to continue a backup.
+ * How many ranges of a damaged log are offered besides its newest range. A log with much damage has
+ * more ranges than anybody would try, and the longest are the most likely to continue a backup.
  */
 const OLDER_RANGES_MAX = 2;
 
+/** Returns the ways that restore the member from `db`, from the log, or from a snapshot file. */
 export function restoreWays(facts: DirectoryFacts, verdict: Verdict): WayOut[] {
-  const fromDb = isDatabaseForeign(facts, verdict.refusal) ? [] : restoreDatabase(facts, verdict);
-  if (verdict.plan !== undefined) return fromDb; // a start keeps more than any backup has
-  // Any backup may have more than a salvage that loses keys.
-  const recovery =
-    verdict.recovery?.from === "salvage" && facts.salvage!.report.loss !== null
-      ? undefined
-      : verdict.recovery;
-  if (verdict.lost === null || (verdict.lost.entries === null && recovery !== undefined)) {
-    return fromDb;
-  }
-  const reach = recovery?.reach ?? reachOfLogAlone(historyOf(facts));
-  const fromLog = recovery === undefined && reach > 0 ? [recoverFromLog(facts, reach)] : [];
-  return [...recoverFromBackup(facts, reach), ...fromDb, ...fromLog, restoreBackup(facts, reach)];
+  const { refusal, plan, lost } = verdict;
+  const fromDb = isDatabaseForeign(facts, refusal) ? [] : restoreDatabaseWays(facts, verdict);
+
+  // If a start succeeds, it keeps more than any backup has.
+  if (plan !== undefined) return fromDb;
+
+  // Any backup may have more than a salvage that loses keys, so such a salvage does not count.
+  const losesKeys = verdict.recovery?.from === "salvage" && facts.salvage!.report.loss !== null;
+  const exactRepair = losesKeys ? undefined : verdict.recovery;
+  const keepsAllKnownEntries =
+    lost === null || (lost.entries === null && exactRepair !== undefined);
+  if (keepsAllKnownEntries) return fromDb;
+
+  const reach = exactRepair?.reach ?? reachOfLogAlone(historyOf(facts));
+  const fromLog = exactRepair === undefined && reach > 0 ? [replayLogWay(facts, reach)] : [];
+  return [
+    ...continueSnapshotFileWays(facts, reach),
+    ...fromDb,
+    ...fromLog,
+    restoreSnapshotFileWay(facts, reach),
+  ];
 }
 
-/** Adds the ways through the continuous backup to those that the files give. */
+/** Adds the ways that use the continuous backup to `ways`, which were chosen without knowing it. */
 export function withBackupWays(
   facts: DirectoryFacts,
   { lost }: Verdict,
   ways: WayOut[],
   backup: KnownBackup,
 ): WayOut[] {
-  const { path, index } = backup;
-  const end = lastKnownIndex(facts);
-  if (lost === null && index <= end) return ways;
-  const reach = reachFrom(replayableRanges(facts), index);
-  const isContinued = reach > index && !historyOf(facts)!.damagedAfter.includes(index);
-  const restored: WayOut = {
+  const localIndex = lastKnownIndex(facts);
+  if (lost === null && backup.index <= localIndex) return ways;
+
+  const reach = reachFrom(replayableRanges(facts), backup.index);
+  const doesLogContinueBackup =
+    reach > backup.index && !historyOf(facts)!.damagedAfter.includes(backup.index);
+  const continueWays = doesLogContinueBackup ? [continueBackupWay(facts, backup, reach)] : [];
+
+  const restoreWay: WayOut = {
     action: "restore-backup",
-    title: `Restore the backup ${path}, which ends with entry ${index}`,
-    ...stateLoss(index > end ? { entries: null } : lossAfter(facts, index)),
-    ...restore(facts, backup, [], []),
+    title: `Restore the backup ${backup.path}, which ends with entry ${backup.index}`,
+    ...stateLoss(backup.index > localIndex ? { entries: null } : lossAfter(facts, backup.index)),
+    ...restoreSingleMember(facts, backup),
   };
-  // A snapshot file is worth looking for only if it can give more.
-  const others =
-    (isContinued ? reach : index) < end ? ways : ways.filter(({ needs }) => needs !== "backup");
-  const continued = isContinued ? [continueBackup(facts, backup, reach)] : [];
-  return [...others.map((way) => behindBackup(way, end, index)), ...continued, restored];
+
+  // A snapshot file is worth looking for only if it can give more than the continuous backup.
+  const reachWithBackup = doesLogContinueBackup ? reach : backup.index;
+  const keptWays =
+    reachWithBackup < localIndex ? ways : ways.filter(({ needs }) => needs !== "backup");
+  return [
+    ...keptWays.map((way) => behindBackup(way, localIndex, backup.index)),
+    ...continueWays,
+    restoreWay,
+  ];
 }
 
-function continueBackup(
+/** Returns the way that downloads the continuous backup, and applies the log to it up to `reach`. */
+function continueBackupWay(
   facts: DirectoryFacts,
   { path, flags, index }: KnownBackup,
   reach: number,
 ): WayOut {
   const base = unusedPath(facts, joinPath(facts.directory, "base"), ".db");
-  const fetch = `walnut recover ${[path, ...flags].map(shellWord).join(" ")} --to end -o ${shellPath(base)}`;
+  const download = `walnut recover ${[path, ...flags].map(shellWord).join(" ")} --to end -o ${shellPath(base)}`;
   const { command, source } = recoverCommand(facts, base, reach);
+
   // With its old ID, the new cluster would seem to be behind its backup.
   const token = `recovered-${identityOf(facts).cluster}`;
   return {
     action: "recover-base",
     title: `Apply the log to the backup ${path}, which ends with entry ${index}. When the member runs, resume the backup with the \`archive hand-over\` command that walnut doctor --cluster-dir prints`,
     ...stateLoss(lossAfter(facts, reach)),
-    ...restore(facts, source, [], [fetch, command], token),
+    ...restoreSingleMember(facts, source, { preparation: [download, command], token }),
   };
 }
 
-/** The ranges of the log, divided at each damaged place: `recover` stops at damage after its base. */
+/**
+ * Returns the ranges of entries that `walnut recover` can apply in one go. It stops at the first
+ * damage after its base, so the ranges of the log are divided wherever there is damage.
+ */
 function replayableRanges(facts: DirectoryFacts): IndexRange[] {
   const { ranges = [], damagedAfter = [] } = historyOf(facts) ?? {};
   return ranges.flatMap(({ low, high }) => {
     const ends = [...damagedAfter.filter((index) => index >= low && index < high), high];
-    return ends.map((end, at) => ({ low: at === 0 ? low : ends[at - 1]! + 1, high: end }));
+    return ends.map((end, i) => ({ low: i === 0 ? low : ends[i - 1]! + 1, high: end }));
   });
 }
 
-/** No file shows whether this state or a salvage has more of the keys right. */
-function recoverFromLog(facts: DirectoryFacts, reach: number): WayOut {
+/**
+ * Returns the way that replays the log from its beginning up to `reach`. It is offered beside a
+ * salvage, because no file shows which of the two states has more of the keys right.
+ */
+function replayLogWay(facts: DirectoryFacts, reach: number): WayOut {
   const { command, source } = recoverCommand(facts, undefined, reach);
   return {
     action: "recover-log",
     title: `Or make a new directory from the log alone, which gives the exact state at entry ${reach}`,
     ...stateLoss(lossAfter(facts, reach)),
-    ...restore(facts, source, [], [command]),
+    ...restoreSingleMember(facts, source, { preparation: [command] }),
   };
 }
 
-function restoreDatabase(facts: DirectoryFacts, { recovery }: Verdict): WayOut[] {
+/** Offers to restore an intact `db` as if it were a snapshot. That gives up the log. */
+function restoreDatabaseWays(facts: DirectoryFacts, { recovery }: Verdict): WayOut[] {
   const { db, layout } = facts;
   if (db.state !== "ok" || db.content.members.length === 0) return [];
-  const source = { path: layout.dbPath, hasHash: false };
   return [
     {
       action: "restore-db",
       title: `${recovery === undefined ? "Make" : "Or make"} a new directory from db`,
       ...stateLoss(lossAfter(facts, db.content.facts.consistentIndex)),
-      ...restore(facts, source, [], []),
+      ...restoreSingleMember(facts, { path: layout.dbPath, hasHash: false }),
     },
   ];
 }
 
 /**
- * A backup and a range of the log, the newest range first. @param reach the last entry that can be
- * kept without a backup
+ * Offers to apply a range of the log to a snapshot file of the user. There is one way for each
+ * range that is worth trying, with the newest range first.
+ *
+ * @param reach the last entry that can be kept without a backup
  */
-function recoverFromBackup(facts: DirectoryFacts, reach: number): WayOut[] {
+function continueSnapshotFileWays(facts: DirectoryFacts, reach: number): WayOut[] {
   const { damagedAfter = [], restoredAt = 0 } = historyOf(facts) ?? {};
   const ranges = replayableRanges(facts);
-  const useful = ranges.filter(({ high }) => high > reach);
-  const longest = useful
-    .slice(0, -1)
-    .sort((a, b) => a.high - a.low - (b.high - b.low))
-    .slice(-OLDER_RANGES_MAX);
-  const offered = useful.filter((range) => range === useful.at(-1) || longest.includes(range));
-  return offered.toReversed().map(({ low, high }, age) => {
+  const offeredRanges = rangesWorthTrying(ranges, reach).toReversed();
+
+  return offeredRanges.map(({ low, high }, position) => {
     const followsDamage = facts.log.state === "damaged" || damagedAfter.includes(low - 1);
     const backupIndexMin = Math.max(followsDamage ? low : low - 1, restoredAt + 1);
-    // The stated loss does not hold for a backup from after the range.
-    const isLast = age === 0 && high >= lastKnownIndex(facts);
-    const remark = `Replace ${BACKUP} with the path of the newest backup. walnut recover says so if it is too old.${isLast ? "" : ` If it ends after entry ${high}, restore it instead.`}`;
-    // With `end`, a backup from before a gap would be recovered only up to that gap, without an
-    // error.
-    const { command, source } = recoverCommand(facts, BACKUP, ranges.length > 1 ? high : "end");
-    const fits = isLast
+
+    // If entries follow the range, the stated loss does not hold for a backup that has them.
+    const isEndOfLog = position === 0 && high >= lastKnownIndex(facts);
+    const requirement = isEndOfLog
       ? `has the entries up to ${backupIndexMin} or later ones`
       : `ends between the entries ${backupIndexMin} and ${high}`;
+    let remark = `Replace ${BACKUP} with the path of the newest backup. walnut recover says so if it is too old.`;
+    if (!isEndOfLog) remark += ` If it ends after entry ${high}, restore it instead.`;
+
+    // With `--to end`, a backup from before a gap would be recovered only up to that gap, and the
+    // command would report no error.
+    const { command, source } = recoverCommand(facts, BACKUP, ranges.length > 1 ? high : "end");
+    const origin = restoredAt === 0 ? "" : " from after the restore of this directory";
     return {
       action: "recover-base",
-      title: `If a backup${restoredAt === 0 ? "" : " from after the restore of this directory"} ${fits}, apply the log to it`,
+      title: `If a backup${origin} ${requirement}, apply the log to it`,
       ...stateLoss(lossAfter(facts, high)),
       needs: "backup",
       backupIndexMin,
-      ...restore(facts, source, [remark], [command]),
+      ...restoreSingleMember(facts, source, { remarks: [remark], preparation: [command] }),
     };
   });
 }
 
-function restoreBackup(facts: DirectoryFacts, reach: number): WayOut {
+/** Returns the newest range and the longest older ranges, among those that end after `reach`. */
+function rangesWorthTrying(ranges: readonly IndexRange[], reach: number): IndexRange[] {
+  const laterRanges = ranges.filter(({ high }) => high > reach);
+  const longestOlder = laterRanges
+    .slice(0, -1)
+    .sort((a, b) => a.high - a.low - (b.high - b.low))
+    .slice(-OLDER_RANGES_MAX);
+  return laterRanges.filter(
+    (range) => range === laterRanges.at(-1) || longestOlder.includes(range),
+  );
+}
+
+/** Returns the last resort, which restores a snapshot file of the user without the log. */
+function restoreSnapshotFileWay(facts: DirectoryFacts, reach: number): WayOut {
+  const remarks = [`Replace ${BACKUP} with its path.`];
   return {
     action: "restore-backup",
     title: `Restore the newest backup${reach === 0 ? "" : `, if it is newer than entry ${reach}`}`,
     ...losing("since-backup", "all writes since that backup"),
     needs: "backup",
     backupIndexMin: reach + 1,
-    ...restore(facts, { path: BACKUP, hasHash: true }, [`Replace ${BACKUP} with its path.`], []),
+    ...restoreSingleMember(facts, { path: BACKUP, hasHash: true }, { remarks }),
   };
-}
-
-function restore(
-  facts: DirectoryFacts,
-  source: SnapshotSource,
-  remarks: readonly string[],
-  before: readonly string[],
-  token?: string,
-): Pick<WayOut, "commands" | "template"> {
-  const self = ownerOf(facts);
-  const seat = self ?? UNKNOWN_SEAT;
-  const { make, install } = restoreCommands(facts, source, seat, [seat], token);
-  const unknown =
-    self === undefined
-      ? ["Replace NAME and URLS with the name and the peer URLs of this member."]
-      : [];
-  return commandsOf([...remarks, ...unknown], [...before, ...make, ...install]);
 }

@@ -1,9 +1,9 @@
-/** The ways out of a full disk, a wrong owner and an alarm. Pure. */
+/** The ways out for a directory whose files are intact: a wrong owner, a full disk, or an alarm. */
 import { joinPath } from "../../../../base/platform/paths.ts";
 import { shellPath } from "../../../../base/display/shell-word.ts";
 import { gibibytes } from "../../../../base/units.ts";
 import { doctorCommand } from "../../../../server/member/start/doctor-advice.ts";
-import { memberIdText } from "../../../../storage/membership/member.ts";
+import { type Member, memberIdText } from "../../../../storage/membership/member.ts";
 import { countReleased } from "../../../../storage/wal/retention.ts";
 import type { Condition } from "../../../../recovery/verdict/conditions.ts";
 import { membersOf } from "../../../../recovery/verdict/rules/membership.ts";
@@ -16,19 +16,23 @@ import { commandsOf, LOSES_NOTHING, losing, type WayOut } from "./way-out.ts";
 /** etcd's default of `--quota-backend-bytes`. */
 const QUOTA_BYTES_DEFAULT = gibibytes(2);
 
-/** The command that checks the directory again. */
-export const checkCommand = (facts: DirectoryFacts): string =>
-  doctorCommand({ dataDir: facts.directory, walDir: facts.walDir }) + searchFlag(facts);
+/** Returns the `walnut doctor` command that checks the directory again. */
+export function checkCommand(facts: DirectoryFacts): string {
+  return doctorCommand({ dataDir: facts.directory, walDir: facts.walDir }) + searchFlag(facts);
+}
 
-/** Empty, or with a space before it. */
-export const searchFlag = ({ skipsSearch }: DirectoryFacts): string =>
-  skipsSearch ? " --no-search" : "";
+/** Returns `--no-search` with a space before it if the user has given that flag, or else nothing. */
+export function searchFlag({ skipsSearch }: DirectoryFacts): string {
+  return skipsSearch ? " --no-search" : "";
+}
 
+/** Returns the way that gives the member's files to the owner of the data directory. */
 export function ownerWay(facts: DirectoryFacts): WayOut {
   const { directory, layout, walDir, hasWalDir, fileSystem } = facts;
-  const paths = [layout.memberDir, ...(walDir === undefined || !hasWalDir ? [] : [walDir])]
-    .map(shellPath)
-    .join(" ");
+  const directories = [layout.memberDir];
+  if (walDir !== undefined && hasWalDir) directories.push(walDir);
+  const paths = directories.map(shellPath).join(" ");
+
   const { owner } = fileSystem;
   const user =
     owner === undefined ? `--reference=${shellPath(directory)}` : `${owner.uid}:${owner.gid}`;
@@ -40,97 +44,123 @@ export function ownerWay(facts: DirectoryFacts): WayOut {
   };
 }
 
-export function spaceWays(facts: DirectoryFacts, { plan }: Verdict, folder: string): WayOut[] {
-  const { layout, fileSystem, start } = facts;
-  const remove = (paths: readonly string[]): string => `rm ${paths.map(shellPath).join(" ")}`;
-  const { leftovers } = fileSystem;
-  const first =
-    leftovers.length === 0 ? "Make" : "Remove the temporary files that the server has left, make";
-  const ways: WayOut[] = [
-    {
-      action: "free-space",
-      title: `${first} room on the file system or enlarge it, and check it again`,
-      ...LOSES_NOTHING,
-      commands: [
-        ...(leftovers.length === 0 ? [] : [remove(leftovers)]),
-        `df -h ${shellPath(folder)}`,
-        checkCommand(facts),
-      ],
-    },
-  ];
-  const segments = start?.log.segments ?? [];
-  const old = segments.slice(
-    0,
-    countReleased(segments, (plan?.snapshot ?? plan?.record)?.index ?? 0),
-  );
-  if (old.length === 0) return ways;
+/**
+ * Returns the ways out of a full disk.
+ *
+ * @param fullDirectory a directory on the file system that is full
+ */
+export function spaceWays(
+  facts: DirectoryFacts,
+  verdict: Verdict,
+  fullDirectory: string,
+): WayOut[] {
+  return [freeSpaceWay(facts, fullDirectory), ...removeSegmentsWays(facts, verdict)];
+}
+
+function freeSpaceWay(facts: DirectoryFacts, fullDirectory: string): WayOut {
+  const { leftovers } = facts.fileSystem;
+  const hasLeftovers = leftovers.length > 0;
+  const opening = hasLeftovers
+    ? "Remove the temporary files that the server has left, make"
+    : "Make";
+  return {
+    action: "free-space",
+    title: `${opening} room on the file system or enlarge it, and check it again`,
+    ...LOSES_NOTHING,
+    commands: [
+      ...(hasLeftovers ? [removeCommand(leftovers)] : []),
+      `df -h ${shellPath(fullDirectory)}`,
+      checkCommand(facts),
+    ],
+  };
+}
+
+/** Offers to remove the segments that the start's snapshot has released, if there are any. */
+function removeSegmentsWays(facts: DirectoryFacts, { plan }: Verdict): WayOut[] {
+  const segments = facts.start?.log.segments ?? [];
+  const snapshotIndex = (plan?.snapshot ?? plan?.record)?.index ?? 0;
+  const released = segments.slice(0, countReleased(segments, snapshotIndex));
+  if (released.length === 0) return [];
+
+  const firstKeptIndex = segments[released.length]!.index;
+  const paths = released.map(({ name }) => joinPath(facts.layout.walDir, name));
   return [
-    ...ways,
     {
       action: "remove-segments",
       title: "Or remove the segments of the log that a start does not read, and check it again",
-      ...losing(
-        "history",
-        `no key, but the entries before ${segments[old.length]!.index} for undo and recover`,
-      ),
-      commands: [remove(old.map(({ name }) => joinPath(layout.walDir, name))), checkCommand(facts)],
+      ...losing("history", `no key, but the entries before ${firstKeptIndex} for undo and recover`),
+      commands: [removeCommand(paths), checkCommand(facts)],
     },
   ];
 }
 
-/** An alarm is replicated, so only the running cluster can clear it. */
+function removeCommand(paths: readonly string[]): string {
+  return `rm ${paths.map(shellPath).join(" ")}`;
+}
+
+/** Returns the ways out of an alarm. Alarms are replicated, so only a running cluster clears them. */
 export function alarmWays(
   facts: DirectoryFacts,
-  { alarm, members: named }: Extract<Condition, { kind: "alarm" }>,
+  { alarm, members: alarmedIds }: Extract<Condition, { kind: "alarm" }>,
 ): WayOut[] {
   const members = membersOf(facts);
-  const known = endpointsFlag(members);
-  const endpoints = known === "" ? "--endpoints=CLIENT_URLS" : known;
-  const remarks = known === "" ? ["Replace CLIENT_URLS with the client URLs of the members."] : [];
-  const running = (
-    title: string,
-    lines: readonly string[],
-  ): Pick<WayOut, "title" | "needs" | "commands"> => ({
-    title: title + accessClause(members),
-    needs: "running",
-    ...commandsOf(
-      remarks,
-      [...lines, "walnut alarm disarm"].map((line) => `${line} ${endpoints}`),
-    ),
-  });
-  const all = members.length > 1 ? "all members" : "the member";
-  if (alarm === "CORRUPT") {
-    const suspects = members
-      .filter(({ id }) => named.includes(memberIdText(id)))
-      .map(({ name }) => name);
-    const suspect = suspects.length === 0 ? "" : ` (the alarm names ${suspects.join(", ")})`;
-    const title =
-      members.length > 1
-        ? `Give walnut doctor the directories of all members, and repair the one that differs${suspect}. Then start them, and clear the alarm`
-        : "Start the member, and clear the alarm";
-    return [{ action: "disarm", ...running(title, []), ...LOSES_NOTHING }];
-  }
-  const quota = Math.max(
-    2 * QUOTA_BYTES_DEFAULT,
-    gibibytes(Math.ceil((2 * facts.db.bytes) / gibibytes(1))),
-  );
-  // A defragmentation of gigabytes takes longer than the default timeout of five seconds.
-  const defrag = "walnut defrag --command-timeout=30m";
-  const raise = `Start ${all} with a larger quota, such as --quota-backend-bytes=${quota}, then clear the alarm`;
+  if (alarm === "CORRUPT") return [corruptAlarmWay(members, alarmedIds)];
+  return [largerQuotaWay(facts, members), shrinkDatabaseWay(facts, members)];
+}
+
+function corruptAlarmWay(members: readonly Member[], alarmedIds: readonly string[]): WayOut {
+  const suspects = members
+    .filter(({ id }) => alarmedIds.includes(memberIdText(id)))
+    .map(({ name }) => name);
+  const hint = suspects.length === 0 ? "" : ` (the alarm names ${suspects.join(", ")})`;
+  const title =
+    members.length > 1
+      ? `Give walnut doctor the directories of all members, and repair the one that differs${hint}. Then start them, and clear the alarm`
+      : "Start the member, and clear the alarm";
+  return { action: "disarm", ...disarmAfter(members, title, []), ...LOSES_NOTHING };
+}
+
+/** Suggests a quota of twice the size of `db` in whole GiB, and at least twice the default. */
+function largerQuotaWay(facts: DirectoryFacts, members: readonly Member[]): WayOut {
+  const doubleSizeGibibytes = Math.ceil((2 * facts.db.bytes) / gibibytes(1));
+  const quotaBytes = Math.max(2 * QUOTA_BYTES_DEFAULT, gibibytes(doubleSizeGibibytes));
+  const title = `Start ${allMembersText(members)} with a larger quota, such as --quota-backend-bytes=${quotaBytes}, then clear the alarm`;
+  return { action: "raise-quota", ...disarmAfter(members, title, []), ...LOSES_NOTHING };
+}
+
+/** Compacts the history, if there is any, and defragments `db`. */
+function shrinkDatabaseWay(facts: DirectoryFacts, members: readonly Member[]): WayOut {
   const { revision = 0, compactRevision = 0 } = contentOf(facts) ?? {};
-  const compact =
-    revision > compactRevision
-      ? [`walnut compact ${revision} --physical --command-timeout=30m`]
-      : [];
-  const shrink = `Or start ${all} as before, ${compact.length > 0 ? "compact the history, " : ""}free the unused space, and clear the alarm`;
-  return [
-    { action: "raise-quota", ...running(raise, []), ...LOSES_NOTHING },
-    {
-      action: "compact",
-      ...running(shrink, [...compact, defrag]),
-      ...(compact.length === 0
-        ? LOSES_NOTHING
-        : losing("history", `no key, but the revisions before ${revision}`)),
-    },
-  ];
+  const hasHistory = revision > compactRevision;
+
+  // With gigabytes of data, the work takes longer than the default timeout of five seconds.
+  const commands: string[] = [];
+  if (hasHistory) commands.push(`walnut compact ${revision} --physical --command-timeout=30m`);
+  commands.push("walnut defrag --command-timeout=30m");
+
+  const title = `Or start ${allMembersText(members)} as before, ${hasHistory ? "compact the history, " : ""}free the unused space, and clear the alarm`;
+  const loss = hasHistory
+    ? losing("history", `no key, but the revisions before ${revision}`)
+    : LOSES_NOTHING;
+  return { action: "compact", ...disarmAfter(members, title, commands), ...loss };
+}
+
+function allMembersText(members: readonly Member[]): string {
+  return members.length > 1 ? "all members" : "the member";
+}
+
+/** Returns the part of a way that sends `commands` to the running members, and clears the alarm. */
+function disarmAfter(
+  members: readonly Member[],
+  title: string,
+  commands: readonly string[],
+): Pick<WayOut, "title" | "needs" | "commands"> {
+  let endpoints = endpointsFlag(members);
+  const remarks: string[] = [];
+  if (endpoints === "") {
+    endpoints = "--endpoints=CLIENT_URLS";
+    remarks.push("Replace CLIENT_URLS with the client URLs of the members.");
+  }
+  const lines = [...commands, "walnut alarm disarm"].map((command) => `${command} ${endpoints}`);
+  return { title: title + accessClause(members), needs: "running", ...commandsOf(remarks, lines) };
 }

@@ -1,4 +1,4 @@
-/** The ways out that need the other members of a cluster. Pure. */
+/** The ways out that need the other members of a cluster: a new leader, or a replaced member. */
 import { shellArguments, shellWord } from "../../../../base/display/shell-word.ts";
 import { memberIdText, type Member } from "../../../../storage/membership/member.ts";
 import { areMembersInDoubt } from "../../../../recovery/verdict/rules/choose-recovery.ts";
@@ -7,15 +7,26 @@ import type { DirectoryFacts } from "../../../../recovery/verdict/read-directory
 import { moveAsideCommands, nameOf } from "./new-directory.ts";
 import { LOSES_NOTHING, losing, type WayOut } from "./way-out.ts";
 
-/** The flag with the client URLs of these members; empty if they are not known. */
+/** The members that a directory lists, divided into the directory's own member and its peers. */
+interface Membership {
+  /** The ID of the directory's member in hexadecimal, or null if it is unknown. */
+  readonly id: string | null;
+  /** The directory's member. It is undefined if the list does not have that ID. */
+  readonly self: Member | undefined;
+  readonly peers: readonly Member[];
+  /** The flag `--endpoints` for the peers. It is empty if their URLs are unknown. */
+  readonly endpoints: string;
+}
+
+/** Returns `--endpoints` with the client URLs of these members, or nothing if none is known. */
 export function endpointsFlag(members: readonly Member[]): string {
   const urls = members.flatMap(({ clientUrls }) => clientUrls);
   return urls.length === 0 ? "" : `--endpoints=${shellWord(urls.join(","))}`;
 }
 
 /**
- * A clause for the title of commands that call these members. No file says where the certificates
- * are.
+ * Returns a sentence for the title of a way whose commands call these members, if they use TLS. No
+ * file says where the certificates are, so the user must name them.
  */
 export function accessClause(members: readonly Member[]): string {
   const usesTls = members.some(({ clientUrls }) =>
@@ -25,89 +36,98 @@ export function accessClause(members: readonly Member[]): string {
 }
 
 /**
- * A leader remembers what a member has acknowledged, and does not send it again. A new leader asks
- * first. At least one of the two commands changes the leader, whoever it is.
+ * Returns the way for a member that may have lost entries which it has acknowledged. A leader
+ * remembers the acknowledgement, and does not send those entries again. A new leader first asks
+ * each member where its log ends.
+ *
+ * The files do not show who leads. So the way has transfers to two voters, and at least one of them
+ * changes the leader.
+ *
+ * @param repairCommands the commands that repair the directory first, if it needs a repair
  */
-export function changeLeaderWay(facts: DirectoryFacts, before: readonly string[]): WayOut {
-  const { id, others, endpoints } = clusterOf(facts);
-  const transfers = others
+export function changeLeaderWay(facts: DirectoryFacts, repairCommands: readonly string[]): WayOut {
+  const { id, peers, endpoints } = membershipOf(facts);
+  const transfers = peers
     .filter(({ isLearner }) => !isLearner)
     .slice(0, 2)
-    .map((each) => `walnut move-leader ${memberIdText(each.id)} ${endpoints}`);
-  const first = before.length === 0 ? "" : "Repair the directory. ";
-  const title = `${first}If the other members are running, change the leader before you start this one, because a leader does not send entries again`;
+    .map((voter) => `walnut move-leader ${memberIdText(voter.id)} ${endpoints}`);
+  const knowsPeers = id !== null && endpoints !== "";
+
+  const opening = repairCommands.length === 0 ? "" : "Repair the directory. ";
+  const title = `${opening}If the other members are running, change the leader before you start this one, because a leader does not send entries again`;
   return {
     action: "change-leader",
-    title: title + accessClause(others),
+    title: title + accessClause(peers),
     ...LOSES_NOTHING,
     needs: "majority",
-    commands: id === null || endpoints === "" ? before : [...before, ...transfers],
+    commands: knowsPeers ? [...repairCommands, ...transfers] : repairCommands,
   };
 }
 
-/** Whether the other voters may be a majority. In a cluster that is known to have two, they are not. */
+/**
+ * Whether the other voters may form a quorum without this member. That is ruled out only if the
+ * cluster is known to have at most two voters, and this member is not known to be a learner.
+ */
 export function mayRunWithout(facts: DirectoryFacts, inferred?: Member): boolean {
   if (areMembersInDoubt(facts)) return true;
-  const voters = membersOf(facts).filter(({ isLearner }) => !isLearner);
-  return (
-    voters.length === 0 || voters.length > 2 || clusterOf(facts, inferred).self?.isLearner === true
-  );
+  const voterCount = membersOf(facts).filter(({ isLearner }) => !isLearner).length;
+  if (voterCount === 0 || voterCount > 2) return true;
+  return membershipOf(facts, inferred).self?.isLearner === true;
 }
 
-/** The other members have everything. */
+/**
+ * Returns the way that removes the member from its cluster, and adds it again with an empty data
+ * directory. That loses nothing while the other members have a quorum.
+ *
+ * @param inferred the directory's member according to `inferOwner`, if its files do not name it
+ */
 export function replaceWay(facts: DirectoryFacts, inferred: Member | undefined): WayOut {
-  const { id, self, others, endpoints } = clusterOf(facts, inferred);
+  const { id, self, peers, endpoints } = membershipOf(facts, inferred);
   const name = self === undefined ? "NAME" : nameOf(self);
-  const reason =
+  const mayHaveQuorum = mayRunWithout(facts, inferred);
+
+  const inference =
     inferred === undefined
       ? ""
       : `The other directories belong to the other members, so this one belongs to ${name} (${id}), unless it is a copy. `;
-  const hasMajority = mayRunWithout(facts, inferred);
-  const first = hasMajority
+  const advice = mayHaveQuorum
     ? "If a majority of the other members is healthy, replace this one"
     : "These files show no majority without this member, so first check the others with walnut doctor --endpoints. If they serve, this member was removed or the cluster has grown: replace it, with an empty data directory, and leave out member add if it was added again. Only if they have no quorum, start one of them once with --force-new-cluster, then add this one again";
+  const loss = mayHaveQuorum
+    ? LOSES_NOTHING
+    : losing("possible", "the last writes, if the other member has not seen them committed");
+  const way = {
+    action: "replace-member",
+    title: `${inference}${advice}, and start it with --initial-cluster-state=existing${accessClause(peers)}`,
+    ...loss,
+    needs: "majority",
+  } as const;
+
   const target = endpoints === "" ? "--endpoints=CLIENT_URLS" : endpoints;
   const peerUrls = shellWord(`--peer-urls=${self?.peerUrls.join(",") ?? "URLS"}`);
   const commands = [
-    ...(hasMajority ? [`walnut member remove ${id ?? "ID"} ${target}`] : []),
+    ...(mayHaveQuorum ? [`walnut member remove ${id ?? "ID"} ${target}`] : []),
     ...moveAsideCommands(facts),
     `walnut member add ${shellArguments(name, `${peerUrls} ${target}`)}`,
   ];
-  const way = {
-    action: "replace-member",
-    title: `${reason}${first}, and start it with --initial-cluster-state=existing${accessClause(others)}`,
-    ...(hasMajority
-      ? LOSES_NOTHING
-      : losing("possible", "the last writes, if the other member has not seen them committed")),
-    needs: "majority",
-  } as const;
   if (self !== undefined && endpoints !== "") return { ...way, commands };
-  const template = [
-    ...(endpoints === ""
-      ? ["# Replace CLIENT_URLS with the client URLs of the other members."]
-      : []),
-    `walnut member list ${target}`,
-    ...(self === undefined
-      ? ["# Replace the words in capitals with the values of this member in that list."]
-      : []),
-    ...commands,
-  ];
-  return { ...way, commands: [], template };
+
+  // The commands have placeholders. The member list of the running cluster shows their values.
+  const template: string[] = [];
+  if (endpoints === "") {
+    template.push("# Replace CLIENT_URLS with the client URLs of the other members.");
+  }
+  template.push(`walnut member list ${target}`);
+  if (self === undefined) {
+    template.push("# Replace the words in capitals with the values of this member in that list.");
+  }
+  return { ...way, commands: [], template: [...template, ...commands] };
 }
 
-/** This member, the others, and a flag with the URLs of the others; empty if they are not known. */
-function clusterOf(
-  facts: DirectoryFacts,
-  inferred?: Member,
-): {
-  readonly id: string | null;
-  readonly self: Member | undefined;
-  readonly others: readonly Member[];
-  readonly endpoints: string;
-} {
+function membershipOf(facts: DirectoryFacts, inferred?: Member): Membership {
   const id = inferred === undefined ? identityOf(facts).member : memberIdText(inferred.id);
   const members = membersOf(facts);
-  const self = members.find((each) => memberIdText(each.id) === id);
-  const others = members.filter((each) => each !== self);
-  return { id, self, others, endpoints: endpointsFlag(others) };
+  const self = members.find((member) => memberIdText(member.id) === id);
+  const peers = members.filter((member) => member !== self);
+  return { id, self, peers, endpoints: endpointsFlag(peers) };
 }

@@ -1,4 +1,8 @@
-/** The ways out for a cluster that has no majority left. Pure. */
+/**
+ * The ways out for a cluster whose examined directories no longer make a majority. As with etcd,
+ * one member can go on alone with `--force-new-cluster`, or the members can restore one snapshot as
+ * a new cluster. That snapshot comes from the member that has the most entries, or from a backup.
+ */
 import type { Clock } from "../../../../base/platform/clock.ts";
 import { bumpFlags } from "../../../../recovery/restore/bump-flags.ts";
 import { inferOwner, type Examined } from "../../../../recovery/verdict/clusters.ts";
@@ -9,6 +13,8 @@ import {
   type ClusterVerdict,
 } from "../../../../recovery/verdict/members/judge-cluster.ts";
 import { usableContentOf } from "../../../../recovery/verdict/members/read-comparison.ts";
+import type { DirectoryFacts } from "../../../../recovery/verdict/read-directory.ts";
+import type { Member } from "../../../../storage/membership/member.ts";
 import { accessClause, endpointsFlag } from "./membership.ts";
 import {
   recoverCommand,
@@ -29,9 +35,16 @@ import {
 
 const ADD_OTHERS = "add the other members one at a time, each with an empty data directory";
 
+/** A data directory into which the new cluster is restored. */
+interface RestoreTarget {
+  readonly facts: DirectoryFacts;
+  /** The directory's member, or undefined if the user must fill in its name and URLs. */
+  readonly member: Member | undefined;
+}
+
 /**
- * The way that loses least comes first. Empty unless the outlook is `check-others` or
- * `no-majority`.
+ * Returns the ways out of a lost majority, with the way that loses least first. The list is empty
+ * unless the cluster's outlook is `check-others` or `no-majority`.
  */
 export function clusterWays(
   cluster: ClusterVerdict,
@@ -40,64 +53,75 @@ export function clusterWays(
 ): WayOut[] {
   const { outlook, members, sound } = cluster;
   if (outlook !== "check-others" && outlook !== "no-majority") return [];
-  const byKept = (a: Examined, b: Examined): number => keptBy(cluster, b) - keptBy(cluster, a);
-  const survivor = sound.toSorted(byKept)[0];
+
+  // `--force-new-cluster` needs a member that starts. For a restore, a usable `db` is enough.
+  const mostEntriesFirst = (a: Examined, b: Examined): number =>
+    lastKeptIndex(cluster, b) - lastKeptIndex(cluster, a);
+  const survivor = sound.toSorted(mostEntriesFirst)[0];
   const source = members
-    .filter(
-      (each) => each.verdict.kind !== "diverged" && (sound.includes(each) || usableContentOf(each)),
-    )
-    .sort(byKept)[0];
-  const ways = survivor === undefined ? [] : [forceWay(cluster, survivor)];
+    .filter((member) => member.verdict.kind !== "diverged")
+    .filter((member) => sound.includes(member) || usableContentOf(member) !== undefined)
+    .sort(mostEntriesFirst)[0];
+  const ways = survivor === undefined ? [] : [forceNewClusterWay(cluster, survivor)];
+
   // The files of a running member must not be replaced.
   if (members.some(isRunning)) return ways;
-  if (backup === undefined || (source !== undefined && backup.index <= keptBy(cluster, source))) {
-    return byLoss([...ways, restoreWay(cluster, clock, source)]);
-  }
+
+  const isBackupNewer =
+    backup !== undefined && (source === undefined || backup.index > lastKeptIndex(cluster, source));
+  if (!isBackupNewer) return byLoss([...ways, restoreWay(cluster, clock, source)]);
+
   if (source !== undefined) ways.push(restoreWay(cluster, clock, source));
-  const end = Math.max(...members.map(committedAt));
+  const localIndex = Math.max(...members.map(lastCommittedIndex));
   return byLoss([
-    ...ways.map((way) => behindBackup(way, end, backup.index)),
+    ...ways.map((way) => behindBackup(way, localIndex, backup.index)),
     restoreWay(cluster, clock, undefined, backup),
   ]);
 }
 
-/** The last entry that a member knows to be committed. */
-function committedAt({ facts }: Examined): number {
+/** Returns the last entry that a member knows to be committed. */
+function lastCommittedIndex({ facts }: Examined): number {
   return Math.max(
     historyOf(facts)?.hardState.commit ?? 0,
     ownContentOf(facts)?.facts.consistentIndex ?? 0,
   );
 }
 
-/** The last entry that a new cluster gets from a member: its log counts only if it starts. */
-function keptBy({ sound }: ClusterVerdict, member: Examined): number {
-  return sound.includes(member)
-    ? committedAt(member)
-    : (usableContentOf(member)?.facts.consistentIndex ?? 0);
+/** Returns the last entry that a new cluster gets from a member. Only a sound member's log counts. */
+function lastKeptIndex({ sound }: ClusterVerdict, member: Examined): number {
+  if (sound.includes(member)) return lastCommittedIndex(member);
+  return usableContentOf(member)?.facts.consistentIndex ?? 0;
 }
 
-function lossFrom(cluster: ClusterVerdict, kept: number): StatedLoss {
-  const committed = Math.max(...cluster.members.map(committedAt));
-  if (kept < committed) return stateLoss({ entries: { low: kept + 1, high: committed } });
-  return losing("possible", `the writes after entry ${kept}, if there were any`);
+/** States what a new cluster loses if it has the entries up to `keptIndex`. */
+function lossAfterIndex(cluster: ClusterVerdict, keptIndex: number): StatedLoss {
+  const committedIndex = Math.max(...cluster.members.map(lastCommittedIndex));
+  if (keptIndex < committedIndex) {
+    return stateLoss({ entries: { low: keptIndex + 1, high: committedIndex } });
+  }
+  return losing("possible", `the writes after entry ${keptIndex}, if there were any`);
 }
 
-function forceWay(cluster: ClusterVerdict, survivor: Examined): WayOut {
-  const self = [ownerOf(survivor.facts) ?? []].flat();
-  const endpoints = endpointsFlag(self);
+function forceNewClusterWay(cluster: ClusterVerdict, survivor: Examined): WayOut {
+  const owner = ownerOf(survivor.facts);
+  const contacts = owner === undefined ? [] : [owner];
+  const endpoints = endpointsFlag(contacts);
   const start = `${isRunning(survivor) ? "Restart" : "Start"} the member of ${survivor.facts.directory} once`;
   return {
     action: "force-new-cluster",
-    title: `${start} with its usual flags and --force-new-cluster (with --autopilot, walnut autopilot continue on that directory does all of this). If its last start had that flag too, first delete member/autopilot.json. Check that it is the only member, then ${ADD_OTHERS}${accessClause(self)}`,
-    ...lossFrom(cluster, keptBy(cluster, survivor)),
+    title: `${start} with its usual flags and --force-new-cluster (with --autopilot, walnut autopilot continue on that directory does all of this). If its last start had that flag too, first delete member/autopilot.json. Check that it is the only member, then ${ADD_OTHERS}${accessClause(contacts)}`,
+    ...lossAfterIndex(cluster, lastKeptIndex(cluster, survivor)),
     needs: "running",
     commands: endpoints === "" ? [] : [`walnut member list ${endpoints}`],
   };
 }
 
 /**
- * A new cluster of the members that are at hand, with the same names and URLs. @param source
- * undefined for a backup
+ * Returns the way that restores one snapshot into the examined directories. Their members form a
+ * new cluster, and keep their names and URLs.
+ *
+ * @param source the member whose data is restored, or undefined to restore a backup
+ * @param backup the continuous backup. Without it and `source`, the user must name a snapshot file.
  */
 function restoreWay(
   cluster: ClusterVerdict,
@@ -105,58 +129,86 @@ function restoreWay(
   source: Examined | undefined,
   backup?: KnownBackup,
 ): WayOut {
-  const { members, memberCount, sound } = cluster;
-  const listed = membersOf(
-    (source ?? members.find(({ facts }) => membersOf(facts).length > 0) ?? members[0]!).facts,
-  );
-  const seats = members.flatMap(({ facts }) => {
-    const self = listed.find(({ id }) => id === ownerOf(facts)?.id) ?? inferOwner(facts, members);
-    // A member that has been removed stays out. One that is not identified is needed only if all
-    // are at hand.
-    const isWanted =
-      self !== undefined || (identityOf(facts).member === null && members.length >= memberCount);
-    return isWanted ? [{ facts, self }] : [];
-  });
-  if (seats.length === 0) seats.push({ facts: (source ?? members[0]!).facts, self: undefined });
-  const isAll = seats.length >= listed.length && listed.length > 0;
-  const founders = isAll ? listed : seats.map(({ self }) => self ?? UNKNOWN_SEAT);
-  const recover =
-    source !== undefined && sound.includes(source) ? recoverCommand(source.facts) : undefined;
-  const file: SnapshotSource = backup ??
-    recover?.source ?? {
-      path: source?.facts.layout.dbPath ?? "BACKUP",
-      hasHash: source === undefined,
-    };
-  // With the old token, an old member that comes back would be taken for one of the new cluster.
+  const { members, sound } = cluster;
+
+  // 1. Choose the initial members of the new cluster.
+  const listOwner = source ?? members.find(({ facts }) => membersOf(facts).length > 0);
+  const listedMembers = listOwner === undefined ? [] : membersOf(listOwner.facts);
+  const targets = restoreTargets(cluster, listedMembers, source);
+  const restoresAllMembers = listedMembers.length > 0 && targets.length >= listedMembers.length;
+  const initialMembers = restoresAllMembers
+    ? listedMembers
+    : targets.map(({ member }) => member ?? UNKNOWN_SEAT);
+
+  // 2. Choose the snapshot. The log of a sound member is replayed, as it may be ahead of its `db`.
+  const preparation: string[] = [];
+  let snapshot: SnapshotSource;
+  if (source === undefined) {
+    snapshot = backup ?? { path: "BACKUP", hasHash: true };
+  } else if (sound.includes(source)) {
+    const replay = recoverCommand(source.facts);
+    preparation.push(replay.command);
+    snapshot = replay.source;
+  } else {
+    snapshot = { path: source.facts.layout.dbPath, hasHash: false };
+  }
+
+  // 3. A single member computes its revision bump itself. The bump depends on the clock, so several
+  //    members must be given one number.
+  const revision = source === undefined ? 0 : (usableContentOf(source)?.revision ?? 0);
+  const flagsWithBump = [...(snapshot.flags ?? []), ...bumpFlags(revision, clock)];
+  if (initialMembers.length > 1) snapshot = { ...snapshot, flags: flagsWithBump };
+
+  // 4. Write the commands. With the old token, an old member that comes back would be taken for a
+  //    member of the new cluster.
   const token = `restored-${cluster.id ?? "cluster"}`;
-  // A single member works the number out itself. Several members need the same one from the clock.
-  const revision = (source && usableContentOf(source)?.revision) ?? 0;
-  const flags = [...(file.flags ?? []), ...bumpFlags(revision, clock)];
-  const raised = founders.length > 1 ? { ...file, flags } : file;
-  const steps = seats.map(({ facts, self }) =>
-    restoreCommands(facts, raised, self ?? UNKNOWN_SEAT, founders, token),
+  const restores = targets.map(({ facts, member }) =>
+    restoreCommands(facts, snapshot, member ?? UNKNOWN_SEAT, initialMembers, token),
   );
-  const kept = source === undefined ? backup?.index : keptBy(cluster, source);
-  const remarks = [
-    ...(kept === undefined ? ["Replace BACKUP with the path of the newest backup."] : []),
-    ...seats
-      .filter(({ self }) => self === undefined)
-      .map(
-        ({ facts }) =>
-          `Replace NAME and URLS with the name and the peer URLs of the member of ${facts.directory}.`,
-      ),
-  ];
   const lines = [
-    ...(recover === undefined ? [] : [recover.command]),
-    ...steps.flatMap(({ make }) => make),
-    ...steps.flatMap(({ install }) => install),
+    ...preparation,
+    ...restores.flatMap(({ make }) => make),
+    ...restores.flatMap(({ install }) => install),
   ];
+
+  const keptIndex = source === undefined ? backup?.index : lastKeptIndex(cluster, source);
+  const origin = source?.facts.directory ?? backup?.path ?? "a backup";
   return {
     action: "new-cluster",
-    title: `Make a new cluster from ${source?.facts.directory ?? backup?.path ?? "a backup"}, and start it as before${isAll ? "" : `. Then ${ADD_OTHERS}`}`,
-    ...(kept === undefined
+    title: `Make a new cluster from ${origin}, and start it as before${restoresAllMembers ? "" : `. Then ${ADD_OTHERS}`}`,
+    ...(keptIndex === undefined
       ? { ...losing("since-backup", "all writes since that backup"), needs: "backup" }
-      : lossFrom(cluster, kept)),
-    ...commandsOf(remarks, lines),
+      : lossAfterIndex(cluster, keptIndex)),
+    ...commandsOf(placeholderRemarks(targets, keptIndex === undefined), lines),
   };
+}
+
+/** Returns the directories that take part in the new cluster. There is always at least one. */
+function restoreTargets(
+  { members, memberCount }: ClusterVerdict,
+  listedMembers: readonly Member[],
+  source: Examined | undefined,
+): RestoreTarget[] {
+  const areAllExamined = members.length >= memberCount;
+  const targets = members.flatMap(({ facts }) => {
+    const member =
+      listedMembers.find(({ id }) => id === ownerOf(facts)?.id) ?? inferOwner(facts, members);
+    // A member that has been removed stays out. A directory without a member ID takes part only if
+    // the directories of all members were examined.
+    const takesPart = member !== undefined || (identityOf(facts).member === null && areAllExamined);
+    return takesPart ? [{ facts, member }] : [];
+  });
+  if (targets.length > 0) return targets;
+  return [{ facts: (source ?? members[0]!).facts, member: undefined }];
+}
+
+function placeholderRemarks(targets: readonly RestoreTarget[], needsBackupPath: boolean): string[] {
+  const remarks = needsBackupPath ? ["Replace BACKUP with the path of the newest backup."] : [];
+  for (const { facts, member } of targets) {
+    if (member !== undefined) continue;
+    remarks.push(
+      `Replace NAME and URLS with the name and the peer URLs of the member of ${facts.directory}.`,
+    );
+  }
+  return remarks;
 }

@@ -1,26 +1,30 @@
-/** A way out, what it loses, and the order of several. Pure. */
+/**
+ * Defines a way out, what it loses, and the order of several ways. `doctor --json` prints a
+ * `WayOut` as it is, so the names and values of its fields are part of the manual.
+ */
 import type { IndexRange } from "../../../../storage/wal/index-ranges.ts";
 import type { Loss } from "../../../../recovery/verdict/verdict.ts";
 
-/** From the smallest loss to the largest. */
+/** The kinds of loss, from the smallest to the largest. */
 const LOSS_KINDS = ["nothing", "history", "possible", "keys", "entries", "since-backup"] as const;
 
 /**
- * What is lost, for programs:
+ * What a way loses, for programs.
  *
- * - `history` no key, but old revisions or old entries of the log
- * - `possible` writes that no file shows, if there were any
- * - `keys` what a salvage of `db` reports
- * - `entries` the writes of these entries
- * - `since-backup` all writes after the backup
+ * - `nothing`: No loss can be seen.
+ * - `history`: No key is lost, but old revisions or old entries of the log are.
+ * - `possible`: Writes that no file shows are lost, if there were any.
+ * - `keys`: The keys that a salvage of `db` reports are lost.
+ * - `entries`: The writes of known entries are lost.
+ * - `since-backup`: All writes after the backup are lost.
  */
 export interface WayLoss {
   readonly kind: (typeof LOSS_KINDS)[number];
-  /** Set for `entries`. */
+  /** The lost entries if `kind` is `entries`, and null otherwise. */
   readonly entries: IndexRange | null;
 }
 
-/** What a way out does, for programs. */
+/** What a way does, for programs. docs/reference/json.md explains the values. */
 export type WayAction =
   | "start"
   | "fix"
@@ -44,33 +48,36 @@ export type WayAction =
   | "compact"
   | "disarm";
 
-/** A way to get a serving member again. */
+/** A procedure that leads to a serving member again. */
 export interface WayOut {
   readonly action: WayAction;
+  /** What the user does, in sentences without the last full stop. */
   readonly title: string;
-  /** What is lost on this way, in words; null for nothing. */
+  /** What this way loses, in words, or null if it loses nothing. */
   readonly loses: string | null;
   readonly loss: WayLoss;
   /**
-   * What it needs that the directory does not show: a `backup` with at least the entries up to
-   * `backupIndexMin`, a running `majority` of the other members, or this member `running`.
+   * A precondition that the directory cannot show: a `backup`, a running `majority` of the other
+   * members, or this member `running`.
    */
   readonly needs?: "backup" | "majority" | "running";
+  /** The entry that the backup must have reached, if the way needs a backup. */
   readonly backupIndexMin?: number;
+  /** Shell commands that work exactly as printed. */
   readonly commands: readonly string[];
   /**
-   * Instead of `commands`, where the directory does not have all values: lines for a shell with
-   * placeholders in capitals.
+   * Shell lines with placeholders in capitals. They take the place of `commands` if the directory
+   * does not have all values.
    */
   readonly template?: readonly string[];
 }
 
-/** The loss of a way, in both forms. */
+/** The loss of a way, both in words and for programs. */
 export type StatedLoss = Pick<WayOut, "loses" | "loss">;
 
 export const LOSES_NOTHING: StatedLoss = { loses: null, loss: { kind: "nothing", entries: null } };
 
-/** A loss that is no range of entries. */
+/** States a loss that is not a range of entries. `loses` describes it in words. */
 export function losing(
   kind: Exclude<WayLoss["kind"], "nothing" | "entries">,
   loses: string,
@@ -78,7 +85,7 @@ export function losing(
   return { loses, loss: { kind, entries: null } };
 }
 
-/** @param lost null for nothing */
+/** States the loss of entries that a verdict has found. Null stands for no loss. */
 export function stateLoss(lost: Pick<Loss, "entries"> | null): StatedLoss {
   if (lost === null) return LOSES_NOTHING;
   const { entries } = lost;
@@ -88,7 +95,7 @@ export function stateLoss(lost: Pick<Loss, "entries"> | null): StatedLoss {
   };
 }
 
-/** For example `entries 12 to 17`. */
+/** Describes lost entries, for example as `entries 12 to 17`. Null stands for unknown indexes. */
 export function describeLoss(entries: IndexRange | null): string {
   if (entries === null) return "entries at the end of the log, if there were any";
   return entries.low === entries.high
@@ -97,19 +104,28 @@ export function describeLoss(entries: IndexRange | null): string {
 }
 
 /**
- * A way that uses only files which end with entry `end`: it also loses the later entries of a
- * backup.
+ * Corrects the loss of a way that uses only local files. If a backup has later entries than those
+ * files, the way is known to lose these entries, too.
+ *
+ * @param localIndex the last entry that the local files know of
+ * @param backupIndex the last entry of the backup
  */
-export function behindBackup(way: WayOut, end: number, backupIndex: number): WayOut {
-  if (backupIndex <= end) return way;
-  const later = { low: end + 1, high: backupIndex };
+export function behindBackup(way: WayOut, localIndex: number, backupIndex: number): WayOut {
+  if (backupIndex <= localIndex) return way;
+
+  const onlyInBackup = { low: localIndex + 1, high: backupIndex };
   const { kind, entries } = way.loss;
-  const own = kind === "keys" || kind === "entries" ? `${way.loses}; ` : "";
-  const { loss } = stateLoss({ entries: { ...later, low: entries?.low ?? later.low } });
-  return { ...way, loss, loses: `${own}${describeLoss(later)}, which the backup has` };
+  const knownLoss = kind === "keys" || kind === "entries" ? `${way.loses}; ` : "";
+  const { loss } = stateLoss({
+    entries: { low: entries?.low ?? onlyInBackup.low, high: backupIndex },
+  });
+  return { ...way, loss, loses: `${knownLoss}${describeLoss(onlyInBackup)}, which the backup has` };
 }
 
-/** The smallest loss first. Ways that lose the same keep their order. */
+/**
+ * Sorts ways by their loss, the smallest first. Of two ways that lose entries, the way whose loss
+ * begins later comes first. Ways with the same loss keep their order.
+ */
 export function byLoss(ways: readonly WayOut[]): WayOut[] {
   return ways.toSorted(
     ({ loss: a }, { loss: b }) =>
@@ -119,20 +135,24 @@ export function byLoss(ways: readonly WayOut[]): WayOut[] {
 }
 
 /**
- * The way for a shell in which `ETCDCTL_ENDPOINTS` is set. The commands reject `--endpoints` there,
- * as etcdctl does.
+ * Adapts a way to a shell in which `ETCDCTL_ENDPOINTS` is set. Like etcdctl, `walnut` rejects
+ * `--endpoints` there, so each command with that flag unsets the variable.
  */
 export function withoutEndpointsVariable(way: WayOut): WayOut {
-  const unset = (line: string): string =>
+  const unsetVariable = (line: string): string =>
     line.replace(/^walnut (?=.* --endpoints=)/, "env -u ETCDCTL_ENDPOINTS walnut ");
   return {
     ...way,
-    commands: way.commands.map(unset),
-    ...(way.template && { template: way.template.map(unset) }),
+    commands: way.commands.map(unsetVariable),
+    ...(way.template && { template: way.template.map(unsetVariable) }),
   };
 }
 
-/** Lines as `commands`, or as a `template` if there are remarks on placeholders. */
+/**
+ * Returns shell lines as `commands`, or as a `template` if they have placeholders.
+ *
+ * @param remarks sentences that explain the placeholders. They become comments above the lines.
+ */
 export function commandsOf(
   remarks: readonly string[],
   lines: readonly string[],

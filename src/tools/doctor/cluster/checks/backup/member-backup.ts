@@ -1,0 +1,52 @@
+/** What the parts of the check `backup` share: each member's page on its backup. */
+import { type Answering, type ClusterView, nameOf } from "../../cluster-view.ts";
+import { backupOf, type BackupPage } from "../../facts.ts";
+import { type Step, step } from "../../finding.ts";
+
+/**
+ * A member's reading of the backup storage counts only up to this age. A follower that has entries
+ * which the backup lacks reads the storage once a minute.
+ */
+export const READING_AGE_SECONDS_MAX = 120;
+
+/** The pages of the members are read some seconds apart, so their ages can be off by this much. */
+export const PAGE_SKEW_SECONDS = 3;
+
+/** A member that has a backup, with its page on that backup. */
+export interface MemberBackup {
+  readonly member: Answering;
+  readonly page: BackupPage;
+}
+
+/** Returns the backups of those members that have sent a page on their backup. */
+export function memberBackupsOf(members: readonly Answering[]): MemberBackup[] {
+  return members.flatMap((member) => {
+    const page = backupOf(member);
+    return page === undefined ? [] : [{ member, page }];
+  });
+}
+
+/** Returns the members of these backups, each once. */
+export function membersOf(backups: readonly MemberBackup[]): Answering[] {
+  return [...new Set(backups.map(({ member }) => member))];
+}
+
+/**
+ * Returns the step that moves the leadership to the first candidate that is a working voter, and
+ * whose backup has no problem. There is no step without such a candidate.
+ *
+ * @param qualification a clause that says why the new leader is expected to upload
+ */
+export function moveLeaderSteps(
+  cluster: ClusterView,
+  candidates: readonly MemberBackup[],
+  qualification: string,
+): Step[] {
+  const successor = membersOf(candidates.filter(({ page }) => page.problems.length === 0)).find(
+    (member) => !member.isLearner && cluster.current.includes(member),
+  );
+  if (successor === undefined) return [];
+
+  const command = cluster.command(["move-leader", successor.id], [cluster.leader!]);
+  return [step(`Let ${nameOf(successor)} lead, ${qualification}`, command)];
+}

@@ -1,0 +1,132 @@
+/**
+ * The part of the check `backup` that judges the members' settings. Any member may become the
+ * leader, so all of them need the same URL and the same encryption keys.
+ */
+import { isCopyId } from "../../../../../base/reports/copy-id.ts";
+import { type ClusterView, idsOf, nameOf, namesOf } from "../../cluster-view.ts";
+import { type Problem, step } from "../../finding.ts";
+import { type MemberBackup, membersOf, moveLeaderSteps } from "./member-backup.ts";
+
+/** Reports the members that have no `--backup-url`. */
+export function missingUrlProblems(
+  cluster: ClusterView,
+  backups: readonly MemberBackup[],
+): Problem[] {
+  const lacking = cluster.answering.filter(({ state }) => state.backup === null);
+  if (lacking.length === 0) return [];
+  const members = idsOf(lacking);
+
+  if (backups.length === 0) {
+    // A cluster without any backup is reported only if it is a copy. For any other such cluster,
+    // the check runs only because a member's page cannot be read, and that is reported as a gap.
+    if (!isCopyId(cluster.facts.clusterId ?? "")) return [];
+    const summary =
+      "This cluster is a copy, and nothing is backed up: a copy ignores the backup URL of its source.";
+    const advice =
+      "A drill needs no backup. To keep this cluster, restart it with a --backup-url of its own";
+    return [
+      { code: "backup-not-on-copy", severity: "warning", members, summary, steps: [step(advice)] },
+    ];
+  }
+
+  const restart = step(
+    `Restart ${namesOf(lacking)} with the --backup-* flags of the others, one at a time`,
+  );
+  const leader = lacking.find((member) => member === cluster.leader);
+  if (leader === undefined) {
+    const summary = `There is no --backup-url on ${namesOf(lacking)}: nothing is backed up while such a member leads.`;
+    return [
+      { code: "backup-not-on-member", severity: "warning", members, summary, steps: [restart] },
+    ];
+  }
+  return [
+    {
+      code: "backup-not-on-leader",
+      severity: "critical",
+      members,
+      summary: `Nothing is backed up: the leader, ${nameOf(leader)}, has no --backup-url.`,
+      steps: [...moveLeaderSteps(cluster, backups, "which has a --backup-url"), restart],
+    },
+  ];
+}
+
+export function differentUrlProblems(backups: readonly MemberBackup[]): Problem[] {
+  const urls = [...new Set(backups.flatMap(({ page }) => page.url ?? []))];
+  if (urls.length < 2) return [];
+
+  const uses = urls.map((url) => {
+    const members = membersOf(backups.filter(({ page }) => page.url === url));
+    return `${url} on ${namesOf(members)}`;
+  });
+  return [
+    {
+      code: "backup-urls-differ",
+      severity: "warning",
+      members: idsOf(membersOf(backups)),
+      summary: `The members have different backup URLs (${uses.join("; ")}). Each gets writes only while its member leads.`,
+      steps: [step("Give all members the same --backup-url, and restart them one at a time")],
+    },
+  ];
+}
+
+/** Reports a backup storage that has no conditional writes. */
+export function unconditionalProblems(backups: readonly MemberBackup[]): Problem[] {
+  const members = membersOf(backups.filter(({ page }) => page.isConditional === false));
+  if (members.length === 0) return [];
+  return [
+    {
+      code: "backup-unconditional",
+      severity: "warning",
+      members: idsOf(members),
+      summary:
+        "The backup's store has no conditional writes: a second cluster or a deposed leader can overwrite objects.",
+      steps: [step("Upgrade the store, or use one that supports If-None-Match")],
+    },
+  ];
+}
+
+export function unencryptedProblems(backups: readonly MemberBackup[]): Problem[] {
+  const members = membersOf(backups.filter(({ page }) => page.isEncrypted === false));
+  if (members.length === 0) return [];
+  return [
+    {
+      code: "backup-not-encrypted",
+      severity: "warning",
+      members: idsOf(members),
+      summary: `The backup is not encrypted on ${namesOf(members)}: whoever can read the store can read all keys and values.`,
+      steps: [
+        step(
+          "Make a key with `age-keygen -o FILE`, unless other members have one, and keep a copy of it off these machines",
+        ),
+        step(
+          `Restart ${namesOf(members)} with --backup-identity-file FILE and without --backup-recipient=none, one at a time`,
+        ),
+      ],
+    },
+  ];
+}
+
+/** Reports that the members encrypt the backup for different keys, which age calls recipients. */
+export function differentRecipientProblems(backups: readonly MemberBackup[]): Problem[] {
+  const recipientsIds = [...new Set(backups.flatMap(({ page }) => page.recipientsId ?? []))];
+  if (recipientsIds.length < 2) return [];
+
+  const groups = recipientsIds.map((id) =>
+    membersOf(backups.filter(({ page }) => page.recipientsId === id)),
+  );
+  return [
+    {
+      code: "backup-recipients-differ",
+      severity: "warning",
+      members: idsOf(groups.flat()),
+      summary:
+        `The members encrypt the backup for different recipients (${groups.map(namesOf).join("; ")}), ` +
+        "so the identity of one member may not open what another has uploaded.",
+      steps: [
+        step(
+          "Give all members the same --backup-recipient and --backup-identity-file, and restart them one at a time",
+        ),
+      ],
+    },
+  ];
+}

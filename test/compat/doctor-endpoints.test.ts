@@ -115,7 +115,7 @@ test(
       eventually<Finding>(`the finding ${code}`, WITHIN_MS, async () => {
         const report = await doctor(flags, timeout);
         const isComplete = report.checks.every(
-          ({ notChecked }) => !notChecked.includes("m1: no answer in time"),
+          ({ notChecked }) => !notChecked.includes("m1: no response in time"),
         );
         return (
           report.findings.find((each) => isComplete && each.code === code) ?? JSON.stringify(report)

@@ -105,7 +105,7 @@ const CUT_OFF: Series = {
   'walnut_backup_lag_seconds{instance="m3"}': 60,
 };
 const LOAD = { failedWrites: 0, recent: null, files: null };
-const LEADERLESS = { hasLeader: false, isLeader: false, read: { failure: "no answer in time" } };
+const LEADERLESS = { hasLeader: false, isLeader: false, read: { failure: "no response in time" } };
 
 /** One event in each of the last four minutes. */
 function withEvents(eventAt: (at: number, term: number) => MemberEvent): ClusterFacts {

@@ -23,7 +23,7 @@ test("sentences are wrapped, commands are not, and what was not checked is liste
     "A hint.",
     "",
     "Not checked:",
-    "  - m3: no answer (leader, lag, size, reclaimable, hashes, versions,",
+    "  - m3: no response (leader, lag, size, reclaimable, hashes, versions,",
     "    disks, load)",
     "",
     "Not healthy: 1 warning.",
@@ -73,7 +73,7 @@ function brief(...members: MemberChange[]): string[] {
 }
 
 test("on a terminal the verdict comes first, and one fault is one problem", () => {
-  const behind = { appliedIndex: 1, read: { failure: "no answer in time" } };
+  const behind = { appliedIndex: 1, read: { failure: "no response in time" } };
   const cases: [MemberChange, string, linesMax: number][] = [
     [{}, "Healthy.", 10],
     ["down", "Not healthy: 1 warning.", 20],

@@ -335,7 +335,7 @@ function memberLines({ members }: ClusterFacts, hidden: readonly string[] = []):
 
 function memberRow({ name, id, clientUrls, isLearner, state }: MemberFacts): string[] {
   if (!isKnown(state)) {
-    const silence = state.isUnasked === true ? "not asked" : "no answer";
+    const silence = state.isUnasked === true ? "not asked" : "no response";
     return [
       name || "-",
       id,

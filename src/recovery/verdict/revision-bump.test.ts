@@ -141,7 +141,7 @@ test("a repair that may lose writes bumps the revision, and one that loses nothi
   await disk.removeTree(layout.walDir);
   assert.match(
     (await fix(disk, await examine(disk), true)).done.at(-1)!,
-    /^Raised the revision from 13 to \d{10}/,
+    /^Bumped the revision from 13 to \d{10}/,
   );
   const after = await served(disk);
   assert.deepEqual(after.content, content);

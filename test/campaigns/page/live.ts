@@ -77,7 +77,7 @@ for (const binary of [walnut(), reference()]) {
     await checkWidths(page, "cluster with a finding");
     await cluster.restart(named!);
     await page.until(
-      `${ANSWERING} === 3 && !document.querySelector('.down') && !${contains(".finding", "not answer")}`,
+      `${ANSWERING} === 3 && !document.querySelector('.down') && !${contains(".finding", "not respond")}`,
     );
 
     const lease = 0x1234n;
@@ -173,7 +173,7 @@ test("the mark of the backup is green only while the doctor's check passes", asy
   renameSync(store, `${store}.away`);
   // An idle member looks at its store every 30 s, and the page runs its checks every 10 s, so the
   // usual wait is too short.
-  const hasFinding = `${shows(".finding", "The backup fails")} || ${shows(".finding", "The store no longer has")}`;
+  const hasFinding = `${shows(".finding", "The backup fails")} || ${shows(".finding", "The backup storage no longer has")}`;
   await page.until(hasFinding, undefined, 90_000);
   assert.equal(await page.evaluate("document.querySelector('.figure .badge.good')"), null);
   await page.until(

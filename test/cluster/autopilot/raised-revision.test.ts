@@ -34,7 +34,7 @@ async function repair(survivor: Machine, ...flags: string[]): Promise<void> {
     "--accept-loss",
     ...flags,
   );
-  assert.match(stdout, /^Raised the revision/m);
+  assert.match(stdout, /^Bumped the revision/m);
   survivor.start();
 }
 

@@ -383,7 +383,7 @@ function whyFactIsMissing(
   { state }: MemberFacts,
   factOf: ((state: MemberState) => object | Unknown) | undefined,
 ): string | undefined {
-  if (!isKnown(state)) return state.isUnasked === true ? state.unknown : "no answer";
+  if (!isKnown(state)) return state.isUnasked === true ? state.unknown : "no response";
   const fact = factOf?.(state) ?? {};
   return isKnown(fact) ? undefined : (fact as Unknown).unknown;
 }

@@ -138,7 +138,7 @@ function secure(
 
 const START = "2030-01-01T00:00:00Z";
 const ALL_EMPTY = sampleFacts([], {
-  listProblem: "no member answers",
+  listProblem: "no member responds",
   ...twoPilots({
     isServing: false,
     ...waitOf("no-answer", { unreached: { names: "m3", rest: "" } }),
@@ -233,7 +233,7 @@ const INCIDENTS: readonly (readonly [string, ClusterFacts, RegExp])[] = [
     withStoreSeen(20),
     /^Let m3 lead.* move-leader a3 --endpoints=http:..m1/,
   ],
-  ["nobody has reached the store since", withStoreSeen(100), /^Check the folder's disk.*$/],
+  ["nobody has reached the store since", withStoreSeen(100), /^Check the directory's disk.*$/],
   [
     "one member is empty, and one is down",
     sampleFacts([LEADERLESS, silent(), "down"], { autopilot: [samplePilot(1), empty(2)] }),

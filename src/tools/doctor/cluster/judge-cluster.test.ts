@@ -15,7 +15,7 @@ const hash = (value: number, compactRevision = 300): MemberChange => ({
   hash: { value, revision: 400, compactRevision },
 });
 const DENIED = { unknown: "permission denied" };
-const LEADERLESS = { hasLeader: false, isLeader: false, read: { failure: "no answer in time" } };
+const LEADERLESS = { hasLeader: false, isLeader: false, read: { failure: "no response in time" } };
 const LEARNER = {
   member: { isLearner: true },
   read: { unknown: "learner" },
@@ -87,13 +87,13 @@ const VERDICTS: readonly (readonly [
   ],
   ["there is a leader, but reads fail", all({ read: LEADERLESS.read }), "critical", "reads-fail"],
   ["no read may be tried", all({ read: DENIED }), "incomplete"],
-  ["nobody answers", facts([], { listProblem: "no member answers" }), "critical", "no-answer"],
+  ["nobody answers", facts([], { listProblem: "no member responds" }), "critical", "no-answer"],
   [
     "the member list is unknown",
     facts([{}, {}], { listProblem: "permission denied" }),
     "incomplete",
   ],
-  ["the login has failed", facts([{}], { loginProblem: "no answer in time" }), "incomplete"],
+  ["the login has failed", facts([{}], { loginProblem: "no response in time" }), "incomplete"],
   [
     "a member has never started",
     third({ member: { clientUrls: [], state: DENIED } }),
@@ -278,7 +278,7 @@ function commandsOf(given: ClusterFacts, code: string, connection = PLAIN): stri
 
 test("no check of every member is healthy while one does not answer", () => {
   const { checks } = judgeCluster(third("down"), PLAIN);
-  const lacking = checks.filter(({ notChecked }) => notChecked.includes("m3: no answer"));
+  const lacking = checks.filter(({ notChecked }) => notChecked.includes("m3: no response"));
   const names = ["leader", "lag", "size", "reclaimable", "hashes", "versions", "disks", "load"];
   assert.deepEqual(
     lacking.map(({ check, result }) => [check, result]),

@@ -164,7 +164,7 @@ function lacksOnlyBackupPage({ state }: Answering): boolean {
 
 function runCheck(check: CheckName, cluster: ClusterView): Outcome {
   if (cluster.answering.length === 0 && !CHECKS_WITHOUT_MEMBERS.includes(check)) {
-    return { seen: "", gaps: ["no member answers"] };
+    return { seen: "", gaps: ["no member responds"] };
   }
   return CHECKS[check](cluster);
 }

@@ -41,7 +41,7 @@ export function contradictionsIn({ members, findings }: Report): string[] {
           "autopilot continue",
         ]
       : []),
-    ...answering.flatMap(({ name }) => [`${name} does not run`, `${name} does not answer:`]),
+    ...answering.flatMap(({ name }) => [`${name} does not run`, `${name} does not respond:`]),
   ];
   const told = JSON.stringify(findings).toLowerCase();
   return refuted.filter((claim) => told.includes(claim));

@@ -51,7 +51,7 @@ export function whyStepIsUnsafe(
   }
   const unknown = members.filter((member) => authoritiesOf(member, port).length === 0);
   if (unknown.length > 0) {
-    return `The authorities of ${namesOf(unknown)} are unknown. Each member must answer, and issue its own certificates`;
+    return `The authorities of ${namesOf(unknown)} are unknown. Each member must respond, and issue its own certificates`;
   }
   const outdated = members.filter(
     (member) => keyOf(authoritiesOf(member, port)) !== keyOf(expected),

@@ -72,7 +72,7 @@ test("each fault of a backup is one finding, with a way out", () => {
       "warning backup-full a1",
       /Enlarge .* Do not delete files of the backup/,
     ],
-    [[failing("DISK_FULL"), {}, {}], "warning backup-disk-full a1", /Make room/],
+    [[failing("DISK_FULL"), {}, {}], "warning backup-disk-full a1", /Free some space/],
     [
       [rejected("other-owner"), {}, {}],
       "critical backup-other-cluster a1",

@@ -68,7 +68,7 @@ export function checkBackup(cluster: ClusterView): Outcome {
   if (leader !== undefined) {
     const limits = followerLimits(backups);
     const { stored = null, problems } = leader.page;
-    const unverified = `${nameOf(leader.member)}: whether the store still has what it has uploaded`;
+    const unverified = `${nameOf(leader.member)}: whether the backup storage still has what it has uploaded`;
     if (stored === null) limits.push(unverified);
     if (stored === "unknown" && problems.length === 0) gaps.push(unverified);
     return { seen: describeProgress(leader.page), findings, gaps, limits };
@@ -77,7 +77,7 @@ export function checkBackup(cluster: ClusterView): Outcome {
   // No leader is known to upload. That must not pass as healthy, even if no finding explains it.
   const isLeaderSilent = cluster.serving.length > 0 && cluster.leader === undefined;
   if (isLeaderSilent) {
-    if (gaps.length === 0) gaps.push("the leader has not answered");
+    if (gaps.length === 0) gaps.push("the leader has not responded");
     return { seen: "", findings, gaps };
   }
   if (findings.length === 0) gaps.push("no leader uploads");
@@ -112,7 +112,7 @@ export function whyOldKeyIsNeeded(
     ({ state }) => !isKnown(state) || (state.backup !== null && !isKnown(state.backup)),
   );
   if (unknown.length > 0) {
-    return `The backup keys of ${namesOf(unknown)} are unknown. Each member must answer`;
+    return `The backup keys of ${namesOf(unknown)} are unknown. Each member must respond`;
   }
   const outdated = members.filter((member) => {
     const page = backupOf(member);
@@ -152,7 +152,7 @@ function followerLimits(backups: readonly MemberBackup[]): string[] {
     backups.filter(({ member, page }) => page.duty === "none" && !member.isLearner),
   );
   if (followers.length === 0) return [];
-  return [`${namesOf(followers)}: whether the store accepts uploads from a follower`];
+  return [`${namesOf(followers)}: whether the backup storage accepts uploads from a follower`];
 }
 
 function lagProblems(
@@ -189,14 +189,14 @@ function leaderProblems(leader: MemberBackup, backups: readonly MemberBackup[]):
 function lostUploadProblems({ member, page }: MemberBackup): Problem[] {
   if (page.stored !== "no") return [];
   const advice =
-    "Check whether a share was mounted over the backup's folder, or the bucket was restored. The leader uploads a new snapshot by itself, " +
-    "unless the store now has the backup of another cluster";
+    "Check whether a share was mounted over the backup's directory, or the bucket was restored. The leader uploads a new snapshot by itself, " +
+    "unless the backup storage now has the backup of another cluster";
   return [
     {
       code: "backup-not-in-store",
       severity: "critical",
       members: [member.id],
-      summary: `The store no longer has the newest state that ${nameOf(member)} has uploaded, so the backup cannot restore it.`,
+      summary: `The backup storage no longer has the newest state that ${nameOf(member)} has uploaded, so the backup cannot restore it.`,
       steps: [step(advice)],
     },
   ];
@@ -211,13 +211,13 @@ function differentStorageProblems(
   if (members.length === 0 || leader.page.problems.length > 0) return [];
 
   const leaderName = nameOf(leader.member);
-  const advice = `Let the URL lead to the store of ${leaderName} on all machines: mount the same share, or set the same AWS_ENDPOINT_URL. The members look again within a minute`;
+  const advice = `Let the URL lead to the backup storage of ${leaderName} on all machines: mount the same share, or set the same AWS_ENDPOINT_URL. The members check again within a minute`;
   return [
     {
       code: "backup-stores-differ",
       severity: "critical",
       members: idsOf([leader.member, ...members]),
-      summary: `The backup that ${leaderName} writes is not seen by ${namesOf(members)}, so the URL leads to different stores. Each gets writes only while its member leads.`,
+      summary: `The backup that ${leaderName} writes is not seen by ${namesOf(members)}, so the URL leads to different storage locations. Each gets writes only while its member leads.`,
       steps: [step(advice)],
     },
   ];
@@ -281,7 +281,7 @@ function lostEntryProblems({ member, page }: MemberBackup): Problem[] {
       code: "backup-gap",
       severity: "warning",
       members: [member.id],
-      summary: `${nameOf(member)} found ${wholeSecondsText(gapAgeSeconds)} ago that entries or objects of the backup are lost. Some earlier moments cannot be restored.`,
+      summary: `${nameOf(member)} found ${wholeSecondsText(gapAgeSeconds)} ago that entries or objects of the backup are lost. Some earlier points in time cannot be restored.`,
       steps: [verifyStep(url), step(`The log of ${nameOf(member)} has the cause`)],
     },
   ];
@@ -289,7 +289,8 @@ function lostEntryProblems({ member, page }: MemberBackup): Problem[] {
 
 /** Returns the step that verifies the backup. It has no command if the user may not see the URL. */
 function verifyStep(url: string | null): Step {
-  const needs = "the store's credentials, and WALNUT_BACKUP_IDENTITY_FILE for an encrypted backup";
+  const needs =
+    "the credentials of the backup storage, and WALNUT_BACKUP_IDENTITY_FILE for an encrypted backup";
   const commands = url ? [`walnut archive verify ${shellWord(url)}`] : [];
   return step(`See what can be restored. This needs ${needs}`, ...commands);
 }

@@ -78,7 +78,7 @@ function withGaps(outcome: Outcome, gaps: readonly string[]): Outcome {
 
 /** Returns the gap for the URLs that are unknown because the member list could not be read. */
 function missingListGaps(cluster: ClusterView): string[] {
-  return cluster.answering.length === 0 ? ["no member answers"] : cluster.gaps(undefined, []);
+  return cluster.answering.length === 0 ? ["no member responds"] : cluster.gaps(undefined, []);
 }
 
 function checkPort(cluster: ClusterView, port: Port): Outcome {

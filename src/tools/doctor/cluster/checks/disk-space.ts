@@ -64,7 +64,7 @@ function maybeShortage(cluster: ClusterView, member: Answering): Problem | undef
     code: isFull(worst) ? "disk-full" : "disk-nearly-full",
     severity: isFull(worst) ? "critical" : "warning",
     members: [member.id],
-    summary: `The disk with ${part} of ${name} ${shortage}. ${name} stops when a write finds no room.`,
+    summary: `The disk with ${part} of ${name} ${shortage}. ${name} stops when a write finds no free space.`,
     steps: [cluster.checkAgain(advice)],
   };
 }
@@ -85,7 +85,7 @@ function maybeDiskBelowQuota(cluster: ClusterView, member: Answering): Problem |
     members: [member.id],
     summary:
       `The disk of ${name} has ${humanBytes(freeBytes)} free, too little for the log and for db to grow from ${humanBytes(fileBytes)} ` +
-      `to its quota of ${humanBytes(quotaBytes)}. ${name} stops when a write finds no room.`,
+      `to its quota of ${humanBytes(quotaBytes)}. ${name} stops when a write finds no free space.`,
     steps: [cluster.checkAgain(`${SMALL_DISK_ADVICE}. Then check again`)],
   };
 }

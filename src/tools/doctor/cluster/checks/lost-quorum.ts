@@ -127,7 +127,7 @@ function describeSurvivor(cluster: ClusterView, survivor: Answering): string {
   }
   const runningSilently = cluster.silent.filter((member) => cluster.isConnected(member));
   if (runningSilently.length > 0) {
-    text += ` There may be more entries on ${namesOf(runningSilently)}, running without an answer.`;
+    text += ` There may be more entries on ${namesOf(runningSilently)}, running without a response.`;
   }
   return text;
 }

@@ -59,8 +59,8 @@ export function checkMembers(cluster: ClusterView): Outcome {
 
 function describeResponses(cluster: ClusterView): string {
   if (cluster.facts.listProblem !== null) return "";
-  if (cluster.silent.length === 0) return "all answer";
-  return `${cluster.answering.length} of ${cluster.facts.members.length} answer`;
+  if (cluster.silent.length === 0) return "all respond";
+  return `${cluster.answering.length} of ${cluster.facts.members.length} respond`;
 }
 
 function silentMemberProblem(cluster: ClusterView, member: MemberFacts): Problem {
@@ -73,13 +73,13 @@ function silentMemberProblem(cluster: ClusterView, member: MemberFacts): Problem
 
   // A connected member may be part of the quorum, so its removal is not offered.
   if (cluster.isConnected(member)) {
-    const summary = `${name} is connected to other members, but does not answer: ${reason}.`;
+    const summary = `${name} is connected to other members, but does not respond: ${reason}.`;
     return { code: "member-unreachable", ...warning, summary, steps: [revive(cluster, member)] };
   }
 
   let summary = isUnasked(member)
-    ? `No member that answers has a connection to ${name}.`
-    : `${name} does not answer: ${reason}.`;
+    ? `No member that responds has a connection to ${name}.`
+    : `${name} does not respond: ${reason}.`;
 
   // Without a quorum the membership cannot be changed, and the check `quorum` has the steps.
   const hasQuorum = cluster.serving.length > 0;
@@ -235,7 +235,7 @@ function strayEndpointProblem(cluster: ClusterView, stray: StrayEndpoint): Probl
   if (autopilot?.isServing === false) return waitingProblem(pilotName(autopilot), []);
 
   if (!isKnown(responder)) {
-    const summary = `An endpoint does not answer: ${responder.unknown}.`;
+    const summary = `An endpoint does not respond: ${responder.unknown}.`;
     const steps = silentEndpointSteps(cluster);
     return { code: "endpoint-down", severity: "warning", members: [], summary, steps };
   }
@@ -251,7 +251,7 @@ function strayEndpointProblem(cluster: ClusterView, stray: StrayEndpoint): Probl
     code: "endpoint-foreign",
     severity: "critical",
     members: [responder.id],
-    summary: `${endpoint} answers as member ${responder.id}, ${origin}. Clients with these endpoints see different data.`,
+    summary: `${endpoint} responds as member ${responder.id}, ${origin}. Clients with these endpoints see different data.`,
     steps: [leftOverName ? stopLeftOver(cluster) : chooseCluster],
   };
 }

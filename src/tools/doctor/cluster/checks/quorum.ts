@@ -45,9 +45,9 @@ export function checkQuorum(cluster: ClusterView): Outcome {
 
 function describeResponses(cluster: ClusterView): string {
   if (cluster.facts.listProblem !== null) {
-    return counted(cluster.answering.length, "member answers", "members answer");
+    return counted(cluster.answering.length, "member responds", "members respond");
   }
-  const voters = counted(cluster.voters.length, "voter answers", "voters answer");
+  const voters = counted(cluster.voters.length, "voter responds", "voters respond");
   return `${cluster.answeringVoters.length} of ${voters}, ${cluster.majority} needed`;
 }
 
@@ -67,7 +67,7 @@ function noResponseProblem(cluster: ClusterView): Problem {
 
   const problem = { code: "no-answer", severity: "critical", members: [] } as const;
   if (waiting.length === 0) {
-    const summary = `No member answers: ${reasons.join("; ")}.`;
+    const summary = `No member responds: ${reasons.join("; ")}.`;
     return { ...problem, summary, steps: connectionSteps(cluster, failures) };
   }
   const waitReason = `autopilot waits on ${waiting.map(pilotName).join(", ")}`;
@@ -92,7 +92,7 @@ function connectionSteps(cluster: ClusterView, failures: readonly Unknown[]): St
   }
 
   const readLogs = step(
-    "The cause is unknown. Read the members' logs: one that has started without a quorum does not answer",
+    "The cause is unknown. Read the members' logs: one that has started without a quorum does not respond",
   );
   return [
     faults.includes("refused") ? cluster.start([]) : readLogs,

@@ -32,7 +32,7 @@ export function checkLeader(cluster: ClusterView): Outcome {
 
   // If no member has a leader, the check `quorum` has the steps.
   if (leaderless.length === cluster.answering.length) {
-    const summary = "No member that answers has a leader.";
+    const summary = "No member that responds has a leader.";
     const members = idsOf(leaderless);
     return {
       seen: "none",
@@ -42,7 +42,7 @@ export function checkLeader(cluster: ClusterView): Outcome {
   }
 
   return {
-    seen: leaders.length === 0 ? "a member that has not answered" : namesOf(leaders),
+    seen: leaders.length === 0 ? "a member that has not responded" : namesOf(leaders),
     findings: [
       ...(leaders.length > 1 ? [severalLeadersProblem(cluster, leaders)] : []),
       ...cluster.answering.flatMap((member) => maybeStuckEntriesProblem(cluster, member) ?? []),

@@ -130,7 +130,7 @@ function stepsBesideAutopilot(
   if (mayHaveOrphanedAlarm) return [...disarmSteps];
   return [
     cluster.checkAgain(
-      "Autopilot defragments when writes need the room, and then clears any alarm. Check again",
+      "Autopilot defragments when writes need the space, and then clears any alarm. Check again",
     ),
     inspectSizesStep(cluster),
   ];

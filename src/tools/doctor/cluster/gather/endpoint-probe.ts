@@ -314,7 +314,7 @@ export function reasonOf(error: unknown): string {
   const isTimeout =
     error instanceof Error &&
     (error.name === "TimeoutError" || error.message === "context deadline exceeded");
-  if (isTimeout) return "no answer in time";
+  if (isTimeout) return "no response in time";
 
   const text = error instanceof RpcError ? error.text : describeError(error);
   if (text.endsWith("user name is empty")) return NO_USER;

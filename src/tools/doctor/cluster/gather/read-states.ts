@@ -42,7 +42,7 @@ async function sampleAgain(visit: Visit | Unknown): Promise<SampledMember | Unkn
   if (!isKnown(latest)) return latest;
   if (latest.id === visit.sample.id) return { visit, latest };
   return {
-    unknown: `${visit.probe.endpoint}: different members answer, as behind a load balancer`,
+    unknown: `${visit.probe.endpoint}: different members respond, as behind a load balancer`,
   };
 }
 

@@ -57,7 +57,7 @@ export function rosterOf(visits: Visits): Roster {
   const isLearnerById = new Map(ownVisits.map(({ sample }) => [sample.id, sample.isLearner]));
   return {
     clusterId,
-    listProblem: (ownVisits[0]?.list as Unknown | undefined)?.unknown ?? "no member answers",
+    listProblem: (ownVisits[0]?.list as Unknown | undefined)?.unknown ?? "no member responds",
     members: [...isLearnerById]
       .map(([id, isLearner]) => ({ id, name: "", peerUrls: [], clientUrls: [], isLearner }))
       .sort(byName),
@@ -99,7 +99,7 @@ export function visitOf(member: Listed, roster: Roster, visits: Visits): Visit |
     case "shared":
       return notAsked(`several members advertise ${member.clientUrls.join(", ")}`);
     case "displaced":
-      return notAsked(`another member of the cluster answers at ${whereabouts.urls.join(", ")}`);
+      return notAsked(`another member of the cluster responds at ${whereabouts.urls.join(", ")}`);
     case "silent":
       return explainSilence(whereabouts.tried);
   }
@@ -125,7 +125,7 @@ function notAsked(reason: string): Unknown {
 /** Combines what has happened at each URL of a silent member into one reason. */
 function explainSilence(tried: readonly VisitedContact[]): Unknown {
   const reasons = tried.map(({ url, visit }): Unknown =>
-    isKnown(visit) ? { unknown: `${url}: another member answers, ${visit.sample.id}` } : visit,
+    isKnown(visit) ? { unknown: `${url}: another member responds, ${visit.sample.id}` } : visit,
   );
   // A fault at an open port shows that a process runs, so it says more than a closed port does.
   const faults = reasons.flatMap(({ connection }) => connection ?? []);

@@ -1,7 +1,7 @@
 /** Facts of a healthy cluster of m1, m2 and m3, which tests change. */
 import type { ClusterFacts, Histogram, MemberFacts, MemberState, PilotFacts } from "../facts.ts";
 
-/** Changes of one member; `down` for one that does not answer. */
+/** Changes of one member; `down` for one that does not respond. */
 export type MemberChange =
   | "down"
   | (Partial<MemberState> & { readonly member?: Partial<MemberFacts> });

@@ -61,11 +61,11 @@ function freeSpaceWay(facts: DirectoryFacts, fullDirectory: string): WayOut {
   const { leftovers } = facts.fileSystem;
   const hasLeftovers = leftovers.length > 0;
   const opening = hasLeftovers
-    ? "Remove the temporary files that the server has left, make"
-    : "Make";
+    ? "Remove the temporary files that the server has left, free"
+    : "Free";
   return {
     action: "free-space",
-    title: `${opening} room on the file system or enlarge it, and check it again`,
+    title: `${opening} some space on the file system or enlarge it, and check it again`,
     ...LOSES_NOTHING,
     commands: [
       ...(hasLeftovers ? [removeCommand(leftovers)] : []),

@@ -34,7 +34,7 @@ const PHRASES: readonly (readonly [RegExp, Action])[] = [
   [/^Stop (.*), left over/, (_, named) => stop(named)],
   [/^Restart .* on the newest data/, () => "impossible"], // the operator has no other disks
   [
-    /^Mount the share|^Check the folder's disk|^Read the backup's error/,
+    /^Mount the share|^Check the directory's disk|^Read the backup's error/,
     (site) => (site.mountStore(true) ? "done" : "no effect"),
   ],
   [

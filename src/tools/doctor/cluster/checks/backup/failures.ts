@@ -26,18 +26,18 @@ type Failure = MemberBackup & BackupProblem;
 /** The remedy for each error code. */
 const REMEDIES: Readonly<Record<string, string>> = {
   BACKUP_UNREACHABLE:
-    "Check the folder's disk or share, or the bucket's store, AWS_ENDPOINT_URL and the network. The backup catches up by itself",
+    "Check the directory's disk or share, or the bucket's server, AWS_ENDPOINT_URL and the network. The backup catches up by itself",
   BACKUP_FULL:
     "Enlarge the backup's volume or quota, or remove other data from it. Do not delete files of the backup: a shorter --backup-retention makes it smaller. The backup catches up by itself",
   BACKUP_DENIED:
-    "Mount the share again, or correct the URL, the credentials or their rights. Only for a new backup, create the bucket or folder",
+    "Mount the share again, or correct the URL, the credentials or their rights. Only for a new backup, create the bucket or directory",
   BACKUP_SETTING_INVALID: "Correct the setting, and restart the member",
   BACKUP_WRONG_KEY:
     "Keep all keys that were used in the file of --backup-identity-file. The leader uploads a snapshot for its recipients by itself",
   BACKUP_DAMAGED: "Find out what else changes or removes objects there, such as a lifecycle rule",
   BACKUP_DIFFERS:
     "See whether the check hashes names a member, and save a snapshot of another one now",
-  DISK_FULL: "Make room in the folder of --backup-scratch-dir",
+  DISK_FULL: "Free some space in the directory of --backup-scratch-dir",
 };
 
 const READ_LOG = step('The details are in the log there, in the lines about "the backup"');
@@ -118,7 +118,7 @@ function otherLeaderSteps(
   return moveLeaderSteps(
     cluster,
     recentReaders,
-    "which has read the store since the uploads stopped. Then check that it uploads",
+    "which has read the backup storage since the uploads stopped. Then check that it uploads",
   );
 }
 

@@ -79,8 +79,8 @@ export function unconditionalProblems(backups: readonly MemberBackup[]): Problem
       severity: "warning",
       members: idsOf(members),
       summary:
-        "The backup's store has no conditional writes: a second cluster or a deposed leader can overwrite objects.",
-      steps: [step("Upgrade the store, or use one that supports If-None-Match")],
+        "The backup storage has no conditional writes: a second cluster or a deposed leader can overwrite objects.",
+      steps: [step("Upgrade the backup storage, or use one that supports If-None-Match")],
     },
   ];
 }
@@ -93,7 +93,7 @@ export function unencryptedProblems(backups: readonly MemberBackup[]): Problem[]
       code: "backup-not-encrypted",
       severity: "warning",
       members: idsOf(members),
-      summary: `The backup is not encrypted on ${namesOf(members)}: whoever can read the store can read all keys and values.`,
+      summary: `The backup is not encrypted on ${namesOf(members)}: whoever can read the backup storage can read all keys and values.`,
       steps: [
         step(
           "Make a key with `age-keygen -o FILE`, unless other members have one, and keep a copy of it off these machines",

@@ -14,7 +14,7 @@ import {
   running,
 } from "../../autopilot/test-support/responses.ts";
 import { parseJournal } from "../../tools/doctor/cluster/gather/journal.ts";
-import type { PilotFacts } from "../../tools/doctor/cluster/facts.ts";
+import type { AutopilotFacts } from "../../tools/doctor/cluster/facts.ts";
 import { maybeDecision } from "../../tools/doctor/cluster/fold.ts";
 import { judgeCluster } from "../../tools/doctor/cluster/judge-cluster.ts";
 import { sampleFacts, samplePilot } from "../../tools/doctor/cluster/test-support/sample-facts.ts";
@@ -63,7 +63,7 @@ function waitOf(
 }
 
 /** The members m1, m2 and so on have one of the waits each. */
-function reportOn(all: readonly Wait[], actions: PilotFacts["actions"] = []) {
+function reportOn(all: readonly Wait[], actions: AutopilotFacts["actions"] = []) {
   const autopilot = all.map((wait, i) => {
     const page = {
       parts: [],

@@ -6,7 +6,7 @@ import {
   isKnown,
   isUnasked,
   type MemberFacts,
-  type PilotFacts,
+  type AutopilotFacts,
   versionText,
 } from "../../tools/doctor/cluster/facts.ts";
 import { columnsTable } from "../../base/display/columns.ts";
@@ -14,7 +14,7 @@ import { escapeLine } from "../../base/display/control-characters.ts";
 import { groupsOf } from "../../base/majority.ts";
 import { type Incident, REPORTED_MS } from "../../base/incidents/incidents.ts";
 import { humanBytes } from "../../base/display/human-bytes.ts";
-import { pilotName } from "../../tools/doctor/cluster/cluster-view.ts";
+import { autopilotName } from "../../tools/doctor/cluster/cluster-view.ts";
 import { type Decision, foldFindings, foldIncidents } from "../../tools/doctor/cluster/fold.ts";
 import {
   type ClusterReport,
@@ -25,7 +25,7 @@ import {
   actionSentence,
   plainWaits,
   waitSentence,
-} from "../../tools/doctor/cluster/pilot-sentences.ts";
+} from "../../tools/doctor/cluster/journal-sentences.ts";
 import {
   isAlternative,
   type Problem,
@@ -260,7 +260,7 @@ function recentActions({
   return autopilot
     .flatMap((pilot) =>
       pilot.actions.map((row) => ({
-        ...actionSentence(pilotName(pilot), row),
+        ...actionSentence(autopilotName(pilot), row),
         name: row.name,
         at: Date.parse(row.at),
       })),
@@ -274,7 +274,7 @@ function pilotSentences(facts: ClusterFacts): string[] {
   const waits = facts.autopilot.flatMap((pilot) =>
     pilot.waits
       .filter(({ needsPerson, unreached }) => !needsPerson && !(pilot.isServing && unreached))
-      .map((row) => ({ ...waitSentence(pilotName(pilot), row), name: row.name })),
+      .map((row) => ({ ...waitSentence(autopilotName(pilot), row), name: row.name })),
   );
   return [
     ...recentActions(facts)
@@ -424,13 +424,13 @@ export interface Section {
 function autopilotSections(facts: ClusterFacts): Section[] {
   const rowsOf = (
     sentenceOf: typeof actionSentence,
-    select: (pilot: PilotFacts) => PilotFacts["actions"],
+    select: (pilot: AutopilotFacts) => AutopilotFacts["actions"],
   ): string[] =>
     facts.autopilot
       .flatMap((pilot) => select(pilot).map((row) => ({ pilot, ...row })))
       .sort((a, b) => Date.parse(a.at) - Date.parse(b.at))
       .map(({ at, pilot, ...row }) => {
-        const { lead, rest } = sentenceOf(pilotName(pilot), row);
+        const { lead, rest } = sentenceOf(autopilotName(pilot), row);
         return `${at.replace(/\.\d+Z$/, "Z")} ${lead}${rest}`;
       });
   return [

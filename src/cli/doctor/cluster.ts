@@ -2,7 +2,7 @@
  * `walnut doctor --endpoints`: checks a running cluster, and prints what to do
  * (docs/operate/doctor-endpoints.md).
  */
-import { withFolderAdvice } from "../../tools/doctor/cluster/gather/folder-advice.ts";
+import { withClusterDirAdvice } from "../../tools/doctor/cluster/gather/cluster-dir-advice.ts";
 import { gatherFacts } from "../../tools/doctor/cluster/gather/gather.ts";
 import { maybeDecision } from "../../tools/doctor/cluster/fold.ts";
 import { type ClusterVerdict, judgeCluster } from "../../tools/doctor/cluster/judge-cluster.ts";
@@ -34,7 +34,7 @@ type Flags = Readonly<Record<string, unknown>>;
 export async function doctorOfCluster(flags: ClusterFlags): Promise<number> {
   const endpoints = parseEndpoints(flags.endpoints ?? "");
   const { client } = await globalsOf({ ...flags, endpoints: undefined });
-  const facts = withFolderAdvice({
+  const facts = withClusterDirAdvice({
     ...(await gatherFacts({ ...client, endpoints }, flags.skip)),
     folder: await maybeOwnFolder({ ...flags }),
   });

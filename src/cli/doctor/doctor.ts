@@ -23,7 +23,7 @@ import type { Layout } from "../../storage/data-directory/layout.ts";
 import type { Owner } from "../../recovery/verdict/read/read-file-system.ts";
 import {
   MisplacedError,
-  readWithNearbyFolders,
+  readWithNearbyDirectories,
 } from "../../tools/doctor/directory/elsewhere/find.ts";
 import { clusterWays } from "../../tools/doctor/directory/ways/new-cluster.ts";
 import type { KnownBackup } from "../../tools/doctor/directory/ways/new-directory.ts";
@@ -318,7 +318,7 @@ async function read(
 ): Promise<Examined> {
   const found = await withReadingBar("Reading db", 2, (disk) =>
     withBars({ log: "Reading the log" }, (show) =>
-      (searches ? readWithNearbyFolders : readDirectory)({ ...platform, disk }, dir, {
+      (searches ? readWithNearbyDirectories : readDirectory)({ ...platform, disk }, dir, {
         walDir,
         onProgress: (what, done, total) => {
           if (what === "log") show(what, done, total);

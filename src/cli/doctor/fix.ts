@@ -2,7 +2,7 @@
 import type { Examined } from "../../recovery/verdict/clusters.ts";
 import { conditionOf } from "../../recovery/verdict/conditions.ts";
 import { identityOf } from "../../recovery/verdict/rules/membership.ts";
-import { isSalvageUnplaced } from "../../tools/doctor/directory/salvage/ways.ts";
+import { isSalvageIndexUnknown } from "../../tools/doctor/directory/salvage/ways.ts";
 
 /**
  * For a directory that `--fix` has not changed: a sentence, or null if it is healthy.
@@ -42,7 +42,7 @@ function reasonOf({ facts, verdict }: Examined): string | null {
     return "a sign of damage proves nothing, so compare db with another copy first";
   }
   if (kind === "repairable") return "the next start repairs the directory";
-  if (isSalvageUnplaced(facts, verdict)) return "no log can continue what is left of db";
+  if (isSalvageIndexUnknown(facts, verdict)) return "no log can continue what is left of db";
   if (recovery !== undefined) {
     return "the repair loses data, or may. Add --accept-loss to repair the directory anyway";
   }

@@ -5,7 +5,7 @@ import { maybeTooOld } from "../../base/versions/mixed-cluster.ts";
 import { SWITCH_WARNINGS } from "../../base/versions/switch-warnings.ts";
 import { applyProblems, clientProblems } from "../../tools/doctor/cluster/checks/beside-etcd.ts";
 import {
-  type Answering,
+  type RespondingMember,
   type ClusterView,
   nameOf,
   namesOf,
@@ -36,7 +36,7 @@ export interface MemberReading {
   /** What `doctor` says of the cluster. */
   readonly health: ClusterReport;
   /** The member of this process; undefined if it does not answer. */
-  readonly own: Answering | undefined;
+  readonly own: RespondingMember | undefined;
   readonly dryRun: DryRun | Unknown;
 }
 
@@ -285,7 +285,7 @@ function checkCluster({ cluster, health, own }: MemberReading): Outcome {
   const findings: Problem[] = health.findings
     .filter(({ severity }) => severity !== "note")
     .map(({ check: _check, ...found }) => found);
-  const othersUp = cluster.answeringVoters.filter((member) => member !== own).length;
+  const othersUp = cluster.respondingVoters.filter((member) => member !== own).length;
   const { doubtfulVoters: doubtful } = cluster;
   const gaps = health.checks.flatMap(({ notChecked }) => notChecked);
   if (own === undefined) {
@@ -309,7 +309,7 @@ function checkCluster({ cluster, health, own }: MemberReading): Outcome {
       problem(cluster.voters.length > 2 ? "critical" : "note", "restart-interrupts", summary),
     );
   }
-  const seen = `${cluster.answering.length} of ${counted(cluster.facts.members.length, "member")} answering`;
+  const seen = `${cluster.responding.length} of ${counted(cluster.facts.members.length, "member")} answering`;
   return { seen, findings, gaps, limits: health.checks.flatMap(({ notCovered }) => notCovered) };
 }
 
@@ -322,7 +322,7 @@ const hasAuth = (member: MemberReading): boolean =>
 
 function checkVersions(member: MemberReading): Outcome {
   const { cluster, own } = member;
-  const versions = [...new Set(cluster.answering.map(({ state }) => state.version))];
+  const versions = [...new Set(cluster.responding.map(({ state }) => state.version))];
   const outcome = { seen: versions.join(", "), gaps: cluster.gaps() };
   const tooOld = maybeTooOld(versions, cluster.facts.members.length);
   if (tooOld !== undefined) {

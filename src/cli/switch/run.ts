@@ -106,7 +106,7 @@ async function readMember(
   const facts = await gatherFacts(options, ["versions", "disks", "reclaimable"]);
   const cluster = new ClusterView(facts, connection);
   const id = await maybeMemberId(platform, layout.walDir);
-  const own = cluster.answering.find((member) => member.id === id);
+  const own = cluster.responding.find((member) => member.id === id);
   const endpoint = own?.state.endpoint ?? "";
   const callTimeoutMs = context.globals.commandTimeoutGiven
     ? options.callTimeoutMs

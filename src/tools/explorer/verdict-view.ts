@@ -1,7 +1,7 @@
 /** The verdict on a data directory, from the same functions as `walnut doctor`. */
 import { judge } from "../../recovery/verdict/judge.ts";
 import type { Verdict } from "../../recovery/verdict/verdict.ts";
-import { readWithNearbyFolders } from "../doctor/directory/elsewhere/find.ts";
+import { readWithNearbyDirectories } from "../doctor/directory/elsewhere/find.ts";
 import type { DirectoryFacts } from "../../recovery/verdict/read-directory.ts";
 import { withSalvageFacts } from "../../recovery/verdict/salvage/read-salvage.ts";
 import { waysOut } from "../doctor/directory/ways-out.ts";
@@ -21,7 +21,7 @@ export async function examine(
   walDir: string | undefined,
   onProgress: OnProgress,
 ): Promise<Examined> {
-  const found = await readWithNearbyFolders(d, path, {
+  const found = await readWithNearbyDirectories(d, path, {
     walDir,
     onProgress: (what, done, total) =>
       onProgress(what === "db" ? "Reading the keys" : "Reading the log", done, total),

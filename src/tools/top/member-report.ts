@@ -3,7 +3,7 @@ import { fieldsOf, maybeJson } from "../../base/input/json.ts";
 import { fetchPage } from "../../client/http-page.ts";
 import type { ClientOptions } from "../../client/client.ts";
 import { USAGE_PATH, USAGE_TABLES, type UsagePage } from "../../server/usage/report.ts";
-import { reasonOf, timeout } from "../doctor/cluster/gather/endpoint-probe.ts";
+import { reasonOf, timeoutSignal } from "../doctor/cluster/gather/endpoint-probe.ts";
 
 /** `none`: the server keeps no report, as etcd. `mayNeedLogin`: the token is missing or has expired. */
 export type ReportAnswer =
@@ -31,7 +31,7 @@ export async function readReport(
       endpoint,
       path,
       options,
-      timeout(options.callTimeoutMs),
+      timeoutSignal(options.callTimeoutMs),
       headers,
     );
     if (status === 404) return { kind: "none" };

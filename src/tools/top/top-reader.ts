@@ -6,7 +6,7 @@ import { monotonicNow, wallNow } from "../../base/platform/node/real-time.ts";
 import { fetchPage } from "../../client/http-page.ts";
 import type { ClientOptions } from "../../client/client.ts";
 import type { UsagePage } from "../../server/usage/report.ts";
-import { reasonOf, timeout } from "../doctor/cluster/gather/endpoint-probe.ts";
+import { reasonOf, timeoutSignal } from "../doctor/cluster/gather/endpoint-probe.ts";
 import { logIn } from "../doctor/cluster/gather/log-in.ts";
 import { type Counters, countersOf, loadOfCounters } from "./etcd-metrics.ts";
 import { readReport } from "./member-report.ts";
@@ -135,7 +135,7 @@ export class TopReader {
         endpoint,
         "/metrics",
         options,
-        timeout(options.callTimeoutMs),
+        timeoutSignal(options.callTimeoutMs),
       );
       return this.#readingOfMetrics(endpoint, text);
     } catch (error) {

@@ -73,14 +73,14 @@ const EXPLANATIONS: readonly Explanation[] = [
 ];
 
 /** Whether a regular expression matches the whole code. */
-export function isAmong(pattern: string, code: string): boolean {
+export function matchesCode(pattern: string, code: string): boolean {
   return new RegExp(`^(${pattern})$`).test(code);
 }
 
 /** Whether `symptom` is a known effect of `cause`. */
 export function explains(cause: Problem, symptom: Problem): boolean {
   return EXPLANATIONS.some(({ causes, symptoms, only }) => {
-    if (!isAmong(causes, cause.code) || !isAmong(symptoms, symptom.code)) return false;
+    if (!matchesCode(causes, cause.code) || !matchesCode(symptoms, symptom.code)) return false;
     if (only === "same-members") return symptom.members.every((id) => cause.members.includes(id));
     if (only === "critical") return cause.severity === "critical";
     return true;

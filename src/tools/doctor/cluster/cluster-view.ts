@@ -17,7 +17,7 @@ import {
   isUnasked,
   type MemberFacts,
   type MemberState,
-  type PilotFacts,
+  type AutopilotFacts,
   type Unknown,
 } from "./facts.ts";
 import { type Step, step } from "./finding.ts";
@@ -26,14 +26,14 @@ import { type Step, step } from "./finding.ts";
 const CLOCK_OFFSET_MS_MAX = 60_000;
 
 /** A member that has responded, so that its state is known. */
-export interface Answering extends MemberFacts {
+export interface RespondingMember extends MemberFacts {
   readonly state: MemberState;
 }
 
 export class ClusterView {
   readonly facts: ClusterFacts;
   /** The members that have responded. */
-  readonly answering: readonly Answering[];
+  readonly responding: readonly RespondingMember[];
   /** The members that have not responded, including the members that were not asked. */
   readonly silent: readonly MemberFacts[];
   readonly voters: readonly MemberFacts[];
@@ -41,7 +41,9 @@ export class ClusterView {
 
   constructor(facts: ClusterFacts, connection: Connection) {
     this.facts = facts;
-    this.answering = facts.members.filter((member): member is Answering => isKnown(member.state));
+    this.responding = facts.members.filter((member): member is RespondingMember =>
+      isKnown(member.state),
+    );
     this.silent = facts.members.filter(({ state }) => !isKnown(state));
     this.voters = facts.members.filter(({ isLearner }) => !isLearner);
     this.#connection = connection;
@@ -49,13 +51,13 @@ export class ClusterView {
 
   // The members that respond.
 
-  get answeringVoters(): Answering[] {
-    return this.answering.filter(({ isLearner }) => !isLearner);
+  get respondingVoters(): RespondingMember[] {
+    return this.responding.filter(({ isLearner }) => !isLearner);
   }
 
   /** The responding members that are not known to be Walnut. */
-  get etcdMembers(): Answering[] {
-    return this.answering.filter(({ state }) => state.walnutVersion === null);
+  get etcdMembers(): RespondingMember[] {
+    return this.responding.filter(({ state }) => state.walnutVersion === null);
   }
 
   get hasLearner(): boolean {
@@ -63,10 +65,10 @@ export class ClusterView {
   }
 
   /** The member that claims to lead. If several do, a representative of the cluster is preferred. */
-  get leader(): Answering | undefined {
+  get leader(): RespondingMember | undefined {
     return (
-      this.current.find(({ state }) => state.isLeader) ??
-      this.answering.find(({ state }) => state.isLeader)
+      this.representatives.find(({ state }) => state.isLeader) ??
+      this.responding.find(({ state }) => state.isLeader)
     );
   }
 
@@ -76,25 +78,25 @@ export class ClusterView {
   }
 
   /** The members that have served a linearizable read. Each of them proves that there is a quorum. */
-  get serving(): Answering[] {
-    return this.answering.filter(({ state: { read } }) => isKnown(read) && read.failure === null);
+  get serving(): RespondingMember[] {
+    return this.responding.filter(({ state: { read } }) => isKnown(read) && read.failure === null);
   }
 
   /**
    * The members whose reports stand for the cluster. These are the members that serve, have a
    * leader and can write to their disks. If there are none, all responding members count.
    */
-  get current(): readonly Answering[] {
+  get representatives(): readonly RespondingMember[] {
     const working = this.serving.filter(({ state }) => state.hasLeader && !state.isStalled);
-    return working.length > 0 ? working : this.answering;
+    return working.length > 0 ? working : this.responding;
   }
 
   /**
    * Whether the member has no leader while other members serve. What such a member reports about
    * the cluster is out of date.
    */
-  isCutOff(member: Answering): boolean {
-    return !member.state.hasLeader && !this.current.includes(member);
+  isCutOff(member: RespondingMember): boolean {
+    return !member.state.hasLeader && !this.representatives.includes(member);
   }
 
   /**
@@ -102,7 +104,7 @@ export class ClusterView {
    * because they may still have an alarm that was cleared.
    */
   get alarms(): Alarm[] {
-    return this.answering
+    return this.responding
       .filter((member) => !this.isCutOff(member))
       .flatMap(({ state: { alarms } }) => (isKnown(alarms) ? alarms : []));
   }
@@ -115,7 +117,7 @@ export class ClusterView {
 
   /** Whether a responding member has a connection to this member, which proves that it runs. */
   isConnected({ id }: MemberFacts): boolean {
-    return this.answering.some(({ state }) => state.connectedPeers.includes(id));
+    return this.responding.some(({ state }) => state.connectedPeers.includes(id));
   }
 
   /**
@@ -123,7 +125,7 @@ export class ClusterView {
    * if the metrics of other members were read, and showed no connection to it.
    */
   isUnchecked(member: MemberFacts): boolean {
-    const hasWitness = this.answering.some(({ state }) => state.pagesProblem === null);
+    const hasWitness = this.responding.some(({ state }) => state.pagesProblem === null);
     return isUnasked(member) && (this.isConnected(member) || !hasWitness);
   }
 
@@ -150,7 +152,7 @@ export class ClusterView {
    * The names of the voters that have run before, and of which no process can be seen now. Without
    * a member list, the result has the endpoints at which no process responds.
    */
-  get absent(): string[] {
+  get absentNames(): string[] {
     const { listProblem, strayEndpoints, autopilot } = this.facts;
     if (listProblem !== null) {
       return strayEndpoints
@@ -169,7 +171,7 @@ export class ClusterView {
 
   /** This is false if a member has shown that authentication is disabled. */
   get mayHaveAuth(): boolean {
-    return !this.answering.some(
+    return !this.responding.some(
       ({ state }) => state.servesAnybody || state.security?.isAuthEnabled === false,
     );
   }
@@ -180,7 +182,7 @@ export class ClusterView {
    */
   get hasClusterDir(): boolean | undefined {
     if (this.facts.folder !== undefined) return true;
-    const pages = this.answering.flatMap(({ state }) => state.security ?? []);
+    const pages = this.responding.flatMap(({ state }) => state.security ?? []);
     return pages.length === 0 ? undefined : pages.some(({ folder }) => folder !== undefined);
   }
 
@@ -193,7 +195,7 @@ export class ClusterView {
     const lateMembers = this.silent.filter((member) => this.hasLateClock(member));
     if (lateMembers.length > 0) return namesOf(lateMembers);
 
-    const reporting = this.answering.filter((member) => clockAheadMs(member) !== undefined);
+    const reporting = this.responding.filter((member) => clockAheadMs(member) !== undefined);
     if (reporting.length === 0) return undefined;
 
     const differing = reporting.filter(
@@ -243,12 +245,12 @@ export class ClusterView {
   }
 
   get #clientAuthorities(): PortSecurity["authorities"] {
-    return this.answering.flatMap(({ state }) => state.security?.client.authorities ?? []);
+    return this.responding.flatMap(({ state }) => state.security?.client.authorities ?? []);
   }
 
   // Autopilot.
 
-  pilotOf({ id }: MemberFacts): PilotFacts | undefined {
+  autopilotOf({ id }: MemberFacts): AutopilotFacts | undefined {
     return this.facts.autopilot.find(({ memberId }) => memberId === id);
   }
 
@@ -256,14 +258,14 @@ export class ClusterView {
    * The names on autopilot's list of members that it cannot reach, as one text. The names need not
    * be in the cluster's member list.
    */
-  get unreached(): string | undefined {
+  get unreachedNames(): string | undefined {
     const waits = this.facts.autopilot.flatMap((autopilot) => autopilot.waits);
     return waits.find(({ unreached }) => unreached)?.unreached?.names;
   }
 
   /** Whether a member runs this part of autopilot. */
   hasAutopilot(member: MemberFacts, part: "space" | "members" | "repair"): boolean {
-    return this.pilotOf(member)?.parts.includes(part) === true;
+    return this.autopilotOf(member)?.parts.includes(part) === true;
   }
 
   /**
@@ -271,7 +273,7 @@ export class ClusterView {
    * voter asks for the leadership.
    */
   get managesMembers(): boolean {
-    return this.answeringVoters.some((member) => this.hasAutopilot(member, "members"));
+    return this.respondingVoters.some((member) => this.hasAutopilot(member, "members"));
   }
 
   /**
@@ -319,7 +321,7 @@ export class ClusterView {
   /** Returns a `walnut` command that connects to these members, with the user's connection flags. */
   command(
     words: readonly string[],
-    members: readonly Answering[],
+    members: readonly RespondingMember[],
     options?: CommandOptions,
   ): string {
     const endpoints = members.map(({ state }) => state.endpoint);
@@ -336,9 +338,9 @@ export class ClusterView {
    *
    * @param except the members that the finding's steps remove or stop
    */
-  contacts(except: readonly MemberFacts[] = []): Answering[] {
-    const candidates = this.answeringVoters.filter((member) => !except.includes(member));
-    const preferred = candidates.filter((member) => this.current.includes(member));
+  contacts(except: readonly MemberFacts[] = []): RespondingMember[] {
+    const candidates = this.respondingVoters.filter((member) => !except.includes(member));
+    const preferred = candidates.filter((member) => this.representatives.includes(member));
     return preferred.length > 0 ? preferred : candidates;
   }
 
@@ -354,7 +356,7 @@ export class ClusterView {
    *
    * @param remark words that follow the names directly, with their own space or comma
    */
-  start(names: readonly string[] = this.absent, remark = ""): Step {
+  startStep(names: readonly string[] = this.absentNames, remark = ""): Step {
     const members = names.join(" and ") || "the members that are down";
     return this.checkAgain(
       `Start ${members}${remark}. If a start fails, see its log and \`walnut doctor DIR\`. Then check again`,
@@ -365,7 +367,7 @@ export class ClusterView {
    * Returns the step that adds a removed member again. It is added as a learner, because a voter
    * that then fails to start could cost the quorum.
    */
-  addAgain(member: MemberFacts, contacts: readonly Answering[]): Step {
+  addAgainStep(member: MemberFacts, contacts: readonly RespondingMember[]): Step {
     const flags = { learner: "", "peer-urls": member.peerUrls.join(",") };
     return step(
       `Add ${nameOf(member)} again, as a learner; on another machine, change the peer URL. Start it with an empty data directory and the settings that this prints`,
@@ -375,7 +377,7 @@ export class ClusterView {
 }
 
 /** Returns how far the member's clock is ahead of this machine's, if it has reported its time. */
-function clockAheadMs({ state: { events } }: Answering): number | undefined {
+function clockAheadMs({ state: { events } }: RespondingMember): number | undefined {
   return events !== null && isKnown(events) ? events.aheadMs : undefined;
 }
 
@@ -395,7 +397,7 @@ export function nameOf({ name, id, state }: MemberFacts): string {
 }
 
 /** Returns the member name of a process that runs autopilot, or else its endpoint. */
-export function pilotName({ name, endpoint }: PilotFacts): string {
+export function autopilotName({ name, endpoint }: AutopilotFacts): string {
   return name ?? endpoint;
 }
 

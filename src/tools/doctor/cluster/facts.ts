@@ -94,13 +94,13 @@ export interface ClusterFacts {
   readonly committedBefore: number;
   readonly certificates: readonly CertificateFacts[];
   /** The report of each process that runs autopilot, whether its member serves or not. */
-  readonly autopilot: readonly PilotFacts[];
+  readonly autopilot: readonly AutopilotFacts[];
   /** The user's own cluster directory, if the check runs with `--cluster-dir`. */
-  readonly folder?: OwnFolder | undefined;
+  readonly folder?: OwnClusterDir | undefined;
 }
 
 /** The cluster directory of the user who runs the check. */
-export interface OwnFolder {
+export interface OwnClusterDir {
   /** The absolute path of the directory. */
   readonly path: string;
   readonly files: readonly ClusterDirFile[];
@@ -133,7 +133,7 @@ export interface JournalRow {
 export interface JournalWait extends JournalRow {
   /** Whether the wait lasts until a person acts. */
   readonly needsPerson: boolean;
-  readonly choices?: readonly PilotChoice[];
+  readonly choices?: readonly AutopilotChoice[];
   /**
    * The parts of `situation`. Releases before 0.7 send neither this field, nor `when` and `loses`
    * of a choice.
@@ -154,7 +154,7 @@ export interface Journal {
 }
 
 /** The journal of one process that runs autopilot, and where it was read. */
-export interface PilotFacts extends Journal {
+export interface AutopilotFacts extends Journal {
   readonly endpoint: string;
   /**
    * The member that responds at the endpoint, or else the silent member that the endpoint stands
@@ -164,7 +164,7 @@ export interface PilotFacts extends Journal {
 }
 
 /** A command that a waiting member offers. Its texts are null for a client that may not read them. */
-export interface PilotChoice {
+export interface AutopilotChoice {
   /** The subcommand of `walnut autopilot`: `continue` or `set-aside`. */
   readonly kind: string;
   readonly command: string | null;

@@ -81,7 +81,7 @@ export function isAlternative({ title }: Step): boolean {
 }
 
 /** Returns the same step as the beginning of an alternative. */
-export function or(original: Step): Step {
+export function asAlternative(original: Step): Step {
   const { title } = original;
   return { ...original, title: `Or, ${title[0]!.toLowerCase()}${title.slice(1)}` };
 }

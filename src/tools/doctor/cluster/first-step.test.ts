@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import type { Rejection } from "../../../base/reports/backup-rejection.ts";
 import type { SecurityPage } from "../../../base/reports/security-page.ts";
-import type { BackupPage, ClusterFacts, PilotFacts, Unknown } from "./facts.ts";
+import type { BackupPage, ClusterFacts, AutopilotFacts, Unknown } from "./facts.ts";
 import { isAlternative } from "./finding.ts";
 import { foldFindings } from "./fold.ts";
 import { judgeCluster } from "./judge-cluster.ts";
 import { type MemberChange, sampleFacts, samplePilot } from "./test-support/sample-facts.ts";
 
-type Wait = PilotFacts["waits"][number];
+type Wait = AutopilotFacts["waits"][number];
 
-const waitOf = (name: string, more: Partial<Wait> = {}): Partial<PilotFacts> => ({
+const waitOf = (name: string, more: Partial<Wait> = {}): Partial<AutopilotFacts> => ({
   waits: [
     {
       at: "2030-06-01T00:00:00Z",
@@ -22,7 +22,7 @@ const waitOf = (name: string, more: Partial<Wait> = {}): Partial<PilotFacts> => 
     },
   ],
 });
-const twoPilots = (more?: Partial<PilotFacts>): Pick<ClusterFacts, "autopilot"> => ({
+const twoPilots = (more?: Partial<AutopilotFacts>): Pick<ClusterFacts, "autopilot"> => ({
   autopilot: [1, 2].map((n) => samplePilot(n, more)),
 });
 const silent = (connection?: Unknown["connection"]): MemberChange => ({
@@ -144,7 +144,7 @@ const ALL_EMPTY = sampleFacts([], {
     ...waitOf("no-answer", { unreached: { names: "m3", rest: "" } }),
   }),
 });
-const empty = (number: number): PilotFacts =>
+const empty = (number: number): AutopilotFacts =>
   samplePilot(number, { isServing: false, ...waitOf("no-quorum") });
 const choices = ["set-aside", "continue"].map((kind) => ({
   kind,

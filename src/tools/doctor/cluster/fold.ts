@@ -4,7 +4,7 @@
  */
 import type { Incident } from "../../../base/incidents/incidents.ts";
 import { groupsOf } from "../../../base/majority.ts";
-import { explains, isAmong } from "./causes.ts";
+import { explains, matchesCode } from "./causes.ts";
 import { namesOf } from "./cluster-view.ts";
 import type { ClusterFacts } from "./facts.ts";
 import type { Finding } from "./finding.ts";
@@ -25,7 +25,8 @@ const MERGED_CODES = ["too-little-cpu", "disk-slow", "writes-fail", "many-open-f
 /** Leaves out redundant symptoms of other findings, and reports a shared problem only once. */
 export function foldFindings(facts: ClusterFacts, findings: readonly Finding[]): Finding[] {
   const isRedundant = (finding: Finding): boolean =>
-    isAmong(REDUNDANT_SYMPTOMS, finding.code) && findings.some((cause) => explains(cause, finding));
+    matchesCode(REDUNDANT_SYMPTOMS, finding.code) &&
+    findings.some((cause) => explains(cause, finding));
   const kept = findings.filter((finding) => !isRedundant(finding));
 
   return kept.flatMap((finding) => {
@@ -71,7 +72,7 @@ export function maybeDecision(findings: readonly Finding[]): Decision | undefine
   if (alike.some((finding) => choicesKey(finding) !== choicesKey(wait))) return undefined;
 
   const symptoms = findings.filter(
-    (finding) => explains(wait, finding) || isAmong("no-answer|no-election", finding.code),
+    (finding) => explains(wait, finding) || matchesCode("no-answer|no-election", finding.code),
   );
   const others = findings.filter(
     (finding) => finding !== wait && !alike.includes(finding) && !symptoms.includes(finding),

@@ -25,7 +25,7 @@ import { checkAutopilot } from "./checks/autopilot.ts";
 import { checkBackup } from "./checks/backup.ts";
 import { checkCertificates, checkPeerCertificates } from "./checks/certificates.ts";
 import { checkDisks } from "./checks/disks.ts";
-import { checkFolder, showsFolder } from "./checks/folder.ts";
+import { checkClusterDir, showsClusterDir } from "./checks/cluster-dir.ts";
 import { checkHashes } from "./checks/hashes.ts";
 import { checkIncidents, incidentsIn } from "./checks/incidents.ts";
 import { checkLoad, showsLoad } from "./checks/load.ts";
@@ -39,7 +39,7 @@ import { checkAlarms } from "./checks/alarms.ts";
 import { checkReclaimable, checkSize } from "./checks/space.ts";
 import { checkTimeouts, showsTimeouts } from "./checks/timeouts.ts";
 import { checkVersions } from "./checks/versions.ts";
-import { type Answering, ClusterView } from "./cluster-view.ts";
+import { type RespondingMember, ClusterView } from "./cluster-view.ts";
 import type { Connection } from "./command-lines.ts";
 import { backupOf, CHECK_NAMES, type CheckName, type ClusterFacts, isKnown } from "./facts.ts";
 import type { Finding, Outcome } from "./finding.ts";
@@ -60,7 +60,7 @@ const CHECKS: Readonly<Record<CheckName, (cluster: ClusterView) => Outcome>> = {
   certificates: checkCertificates,
   "peer-certificates": checkPeerCertificates,
   authorities: checkAuthorities,
-  folder: checkFolder,
+  folder: checkClusterDir,
   permissions: checkPermissions,
   disks: checkDisks,
   load: checkLoad,
@@ -112,7 +112,7 @@ export function judgeCluster(facts: ClusterFacts, connection: Connection): Judge
 
   // Only a member's pages and metrics show whether an optional check applies. If they cannot be
   // read, a failing backup would look like no backup. So each such check then reports a gap.
-  const unreadable = cluster.answering.filter(({ state }) => state.pagesProblem !== null);
+  const unreadable = cluster.responding.filter(({ state }) => state.pagesProblem !== null);
   const unreadableOutcome = {
     seen: "",
     gaps: cluster.gaps(({ pagesProblem }) => ({ unknown: pagesProblem }), unreadable),
@@ -140,7 +140,7 @@ function applies(check: CheckName, cluster: ClusterView): boolean {
   const { members, autopilot, clusterId } = cluster.facts;
   const optionalChecks: Partial<Record<CheckName, () => boolean>> = {
     authorities: () => members.some(issuesCertificates),
-    folder: () => members.some(showsFolder),
+    folder: () => members.some(showsClusterDir),
     quotas: () => members.some(showsQuotas),
     permissions: () => members.some((member) => deniedBy(member).length > 0),
     load: () => members.some(showsLoad),
@@ -148,7 +148,7 @@ function applies(check: CheckName, cluster: ClusterView): boolean {
     autopilot: () => autopilot.length > 0,
     backup: () =>
       members.some(backupOf) ||
-      cluster.answering.some(lacksOnlyBackupPage) ||
+      cluster.responding.some(lacksOnlyBackupPage) ||
       isCopyId(clusterId ?? ""),
   };
   return optionalChecks[check]?.() ?? true;
@@ -158,12 +158,12 @@ function applies(check: CheckName, cluster: ClusterView): boolean {
  * Whether the member's backup page could not be read, although its metrics could. A leader's page
  * waits for the backup storage, so it can time out while the other pages do not.
  */
-function lacksOnlyBackupPage({ state }: Answering): boolean {
+function lacksOnlyBackupPage({ state }: RespondingMember): boolean {
   return state.pagesProblem === null && state.backup !== null && !isKnown(state.backup);
 }
 
 function runCheck(check: CheckName, cluster: ClusterView): Outcome {
-  if (cluster.answering.length === 0 && !CHECKS_WITHOUT_MEMBERS.includes(check)) {
+  if (cluster.responding.length === 0 && !CHECKS_WITHOUT_MEMBERS.includes(check)) {
     return { seen: "", gaps: ["no member responds"] };
   }
   return CHECKS[check](cluster);

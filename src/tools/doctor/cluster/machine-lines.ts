@@ -57,7 +57,7 @@ export const DEFRAGMENT_OFFLINE: readonly string[] = [
 ];
 
 /** Returns the lines that stop a member, and move its data aside under a name with its ID. */
-export function retire(memberId: string): string[] {
+export function moveDataAsideLines(memberId: string): string[] {
   const move = `sudo mv ${DATA_DIR}/member ${DATA_DIR}/member.${memberId}`;
   return [ASSUMES_UNIT_AND_DATA_DIR, STOP, move];
 }

@@ -28,17 +28,17 @@ import {
   basisClause,
   basisFlag,
   fromFlags,
-  isSalvageUnplaced,
+  isSalvageIndexUnknown,
   laterWritesWays,
   newClusterWays,
   salvageLoss,
-  unplacedWay,
+  unknownIndexWay,
 } from "./salvage/ways.ts";
-import { restoreWays, withBackupWays } from "./ways/alone.ts";
+import { restoreWays, withBackupWays } from "./ways/single-member.ts";
 import { alarmWays, checkCommand, ownerWay, searchFlag, spaceWays } from "./ways/conditions.ts";
-import { changeLeaderWay, mayRunWithout, replaceWay } from "./ways/membership.ts";
+import { changeLeaderWay, mayPeersHaveQuorum, replaceWay } from "./ways/membership.ts";
 import type { KnownBackup } from "./ways/new-directory.ts";
-import { byLoss, LOSES_NOTHING, stateLoss, type WayOut } from "./ways/way-out.ts";
+import { sortByLoss, LOSES_NOTHING, stateLoss, type WayOut } from "./ways/way-out.ts";
 
 export { describeLoss, type WayOut } from "./ways/way-out.ts";
 
@@ -92,7 +92,7 @@ export function waysOut(
     alarm !== undefined && verdict.kind === "blocked" && !conditionOf(conditions, "no-quorum");
   if (isAlarmNext) ways.push(...alarmWays(facts, alarm));
 
-  return withOtherSalvage(byLoss(ways), facts, inferred, backup);
+  return withOtherSalvage(sortByLoss(ways), facts, inferred, backup);
 }
 
 /** Returns the ways out of damaged, lost or diverged files, not yet sorted by their loss. */
@@ -108,10 +108,10 @@ function damageWays(
   if (conditionOf(conditions, "diverged")?.isDecided === false) return [];
 
   const hasQuorum = conditionOf(conditions, "no-quorum") === undefined;
-  const isIndexUnknown = isSalvageUnplaced(facts, verdict);
+  const isIndexUnknown = isSalvageIndexUnknown(facts, verdict);
   const repairs = isIndexUnknown
-    ? [unplacedWay(facts)]
-    : repairWays(facts, verdict, hasQuorum && memberCount > 1 && mayRunWithout(facts));
+    ? [unknownIndexWay(facts)]
+    : repairWays(facts, verdict, hasQuorum && memberCount > 1 && mayPeersHaveQuorum(facts));
 
   const startsWithAllData = starts && kind !== "lossy" && kind !== "diverged";
   if (startsWithAllData) return repairs;
@@ -173,7 +173,7 @@ function withOtherSalvage(
   }
 
   const preferredPosition = ways.findIndex((way) => isSalvageOf(facts, way));
-  if (preferredPosition < 0) return byLoss([...ways, otherSalvage]);
+  if (preferredPosition < 0) return sortByLoss([...ways, otherSalvage]);
   return ways.toSpliced(preferredPosition + 1, 0, otherSalvage);
 }
 

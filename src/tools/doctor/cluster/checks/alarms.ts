@@ -3,13 +3,13 @@ import { type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
 import { isKnown } from "../facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 import { checkHashes } from "./hashes.ts";
-import { freeSpace } from "./space.ts";
+import { freeSpaceSteps } from "./space.ts";
 
 /** Reports each type of active alarm. Alarms are replicated, so one member's report is enough. */
 export function checkAlarms(cluster: ClusterView): Outcome {
-  const areAlarmsKnown = cluster.answering.some(({ state }) => isKnown(state.alarms));
+  const areAlarmsKnown = cluster.responding.some(({ state }) => isKnown(state.alarms));
   if (!areAlarmsKnown) {
-    return { seen: "", gaps: cluster.gaps(({ alarms }) => alarms, cluster.answering) };
+    return { seen: "", gaps: cluster.gaps(({ alarms }) => alarms, cluster.responding) };
   }
 
   const types = [...new Set(cluster.alarms.map(({ type }) => type))].sort();
@@ -37,7 +37,7 @@ function alarmProblem(cluster: ClusterView, type: string): Problem {
 
 function alarmSteps(cluster: ClusterView, type: string): Step[] {
   // Only a cluster with a leader can clear an alarm.
-  if (!cluster.answering.some(({ state }) => state.hasLeader)) return [];
+  if (!cluster.responding.some(({ state }) => state.hasLeader)) return [];
   return type === "NOSPACE" ? noSpaceSteps(cluster) : corruptSteps(cluster);
 }
 
@@ -46,7 +46,7 @@ function noSpaceSteps(cluster: ClusterView): Step[] {
   if (cluster.hasAlarm("CORRUPT")) {
     return [cluster.checkAgain("Deal with the alarm CORRUPT first. Then check again")];
   }
-  return freeSpace(cluster, disarmStep(cluster, "Clear the alarm"));
+  return freeSpaceSteps(cluster, disarmStep(cluster, "Clear the alarm"));
 }
 
 /** Advises clearing the alarm CORRUPT only if the hashes of all voters are known to be equal. */

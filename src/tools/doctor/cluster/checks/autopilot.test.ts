@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import type { ClusterFacts, PilotFacts } from "../facts.ts";
+import type { ClusterFacts, AutopilotFacts } from "../facts.ts";
 import { type ClusterReport, judgeCluster } from "../judge-cluster.ts";
 import { type MemberChange, sampleFacts, samplePilot } from "../test-support/sample-facts.ts";
 import { parseJournal } from "../gather/journal.ts";
@@ -13,7 +13,7 @@ const commandsOf = (facts: ClusterFacts): string =>
     .findings.flatMap(({ steps }) => steps.flatMap(({ commands }) => commands))
     .join("\n");
 
-const waiting = (needsPerson: boolean, reason: string | null): Partial<PilotFacts> => ({
+const waiting = (needsPerson: boolean, reason: string | null): Partial<AutopilotFacts> => ({
   waits: [
     { at: "2030-06-01T00:00:00Z", part: "members", name: "lists-differ", reason, needsPerson },
   ],
@@ -38,7 +38,7 @@ test("a choice is shown without a loss only if the member marks it so, whatever 
 });
 
 test("a wait for a person is one finding for all members that have it; other waits are none", () => {
-  const judged = (...autopilot: PilotFacts[]): ClusterReport =>
+  const judged = (...autopilot: AutopilotFacts[]): ClusterReport =>
     judge(sampleFacts([{}, {}, {}], { autopilot }));
   assert.ok(judged().checks.every(({ check }) => check !== "autopilot"));
   assert.equal(judged(samplePilot(1, waiting(false, "soon"))).verdict, "healthy");

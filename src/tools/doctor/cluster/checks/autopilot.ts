@@ -7,14 +7,14 @@
  */
 import { counted } from "../../../../base/display/counted.ts";
 import { groupsOf } from "../../../../base/majority.ts";
-import { type ClusterView, pilotName } from "../cluster-view.ts";
-import type { JournalWait, PilotChoice, PilotFacts } from "../facts.ts";
-import { or, type Outcome, type Problem, type Step, step } from "../finding.ts";
-import { waitSentence } from "../pilot-sentences.ts";
+import { type ClusterView, autopilotName } from "../cluster-view.ts";
+import type { JournalWait, AutopilotChoice, AutopilotFacts } from "../facts.ts";
+import { asAlternative, type Outcome, type Problem, type Step, step } from "../finding.ts";
+import { waitSentence } from "../journal-sentences.ts";
 
 /** A wait, with the process that has reported it. */
 interface ReportedWait extends JournalWait {
-  readonly autopilot: PilotFacts;
+  readonly autopilot: AutopilotFacts;
 }
 
 /** The step for a wait whose reason the report does not have. */
@@ -68,7 +68,7 @@ function needsFinding(cluster: ClusterView, wait: ReportedWait): boolean {
   if (wait.name === "backup-rejected" && cluster.hasHistoryChoice) return false;
 
   // If the member responds, the check `leader` reports whether it is still cut off.
-  const isResponding = cluster.answering.some(({ id }) => id === wait.autopilot.memberId);
+  const isResponding = cluster.responding.some(({ id }) => id === wait.autopilot.memberId);
   return !(isResponding && isRefuted(cluster, wait));
 }
 
@@ -84,7 +84,7 @@ function isRefuted(cluster: ClusterView, { name }: JournalWait): boolean {
 function waitProblem(cluster: ClusterView, group: readonly ReportedWait[]): Problem {
   const wait = group[0]!;
   const waiting = group.map(({ autopilot }) => autopilot);
-  const opening = `Autopilot on ${waiting.map(pilotName).join(", ")} waits for a person`;
+  const opening = `Autopilot on ${waiting.map(autopilotName).join(", ")} waits for a person`;
   const problem = {
     code: `autopilot-${wait.name}`,
     severity: "warning",
@@ -120,10 +120,13 @@ function waitSteps(cluster: ClusterView, wait: ReportedWait): Step[] {
   if (hasLeader && name === "backup-unread") return [DROP_FORCE_FLAG];
   if (hasLeader && name === "behind-backup") {
     const safeChoices = choices.filter(({ kind }) => kind !== "continue");
-    return [REPAIR_NETWORK, ...safeChoices.map((choice) => or(choiceStep(autopilot, choice)))];
+    return [
+      REPAIR_NETWORK,
+      ...safeChoices.map((choice) => asAlternative(choiceStep(autopilot, choice))),
+    ];
   }
   // After a lost quorum, only the check `quorum` sees enough to advise a command.
-  if (name === "no-quorum" && cluster.answering.length > 0) return [];
+  if (name === "no-quorum" && cluster.responding.length > 0) return [];
 
   // 2. The remedies that lose nothing. A member that is down may have the writes that a choice
   //    would give up.
@@ -132,18 +135,19 @@ function waitSteps(cluster: ClusterView, wait: ReportedWait): Step[] {
   const mayGiveUpWrites = choices.length > 0 || name === "two-clusters";
   if (name === "backup-unread" || name === "backup-unusable") {
     ways.push(REPAIR_BACKUP);
-  } else if (mayGiveUpWrites && !hasLeader && cluster.absent.length > 0) {
-    ways.push(cluster.start());
+  } else if (mayGiveUpWrites && !hasLeader && cluster.absentNames.length > 0) {
+    ways.push(cluster.startStep());
   }
 
   // 3. The member's choices. If it offers only one side of a conflict, add the opposite side.
   const offersOneSide = choices.length === 1;
   if (offersOneSide && name === "forked") ways.push(KEEP_WAITING_SIDE);
   ways.push(...choices.map((choice) => choiceStep(autopilot, choice)));
-  if (offersOneSide && (name === "two-clusters" || name === "replaced"))
+  if (offersOneSide && (name === "two-clusters" || name === "replaced")) {
     ways.push(KEEP_WAITING_SIDE);
+  }
 
-  return ways.map((way, i) => (i === 0 ? way : or(way)));
+  return ways.map((way, i) => (i === 0 ? way : asAlternative(way)));
 }
 
 /** Says what to do about a rejected peer certificate, as far as the facts show the cause. */
@@ -162,10 +166,10 @@ function tlsRemedy({ wrongClock, hasClusterDir, silent }: ClusterView): string {
  * choice's texts, general words and a placeholder take their place.
  */
 export function choiceStep(
-  autopilot: PilotFacts,
-  { kind, command, effect, when, loses, losesNothing }: PilotChoice,
+  autopilot: AutopilotFacts,
+  { kind, command, effect, when, loses, losesNothing }: AutopilotChoice,
 ): Step {
-  const member = pilotName(autopilot);
+  const member = autopilotName(autopilot);
   const isContinue = kind === "continue";
   const aim = isContinue ? "To continue from the data of" : "To go on without the data of";
   const generalLoss = isContinue

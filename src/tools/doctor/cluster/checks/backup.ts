@@ -44,7 +44,7 @@ const GAP_SHOWN_SECONDS = 3600;
 const STALE_STATE_SECONDS = 24 * 3600;
 
 export function checkBackup(cluster: ClusterView): Outcome {
-  const backups = memberBackupsOf(cluster.answering);
+  const backups = memberBackupsOf(cluster.responding);
   const uploading = uploaders(cluster);
   const leader = uploading.find(({ page }) => page.duty === "leader");
 
@@ -90,7 +90,7 @@ export function checkBackup(cluster: ClusterView): Outcome {
  */
 export function uploaders(cluster: ClusterView): MemberBackup[] {
   const { leader } = cluster;
-  const candidates = leader === undefined ? cluster.current : [leader];
+  const candidates = leader === undefined ? cluster.representatives : [leader];
   return memberBackupsOf(candidates).filter(({ page }) => page.duty !== "none");
 }
 

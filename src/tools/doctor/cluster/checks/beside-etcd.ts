@@ -6,17 +6,17 @@ import { isOlderVersion } from "../../../../base/versions/compare.ts";
 import { applyDifferences } from "../../../../base/versions/mixed-cluster.ts";
 import { listsMembersForAnybody } from "../../../../base/versions/patches.ts";
 import { SWITCH_WARNINGS } from "../../../../base/versions/switch-warnings.ts";
-import { type Answering, type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
+import { type RespondingMember, type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
 import { type Problem, step } from "../finding.ts";
 
 /** Reports the kinds of entries that these members of etcd would apply differently from Walnut. */
 export function applyProblems(
-  etcdMembers: readonly Answering[],
+  etcdMembers: readonly RespondingMember[],
   cluster: ClusterView,
   hasAuth: boolean,
 ): Problem[] {
   // The cluster has the version of its oldest member.
-  const versions = cluster.answering.map(({ state }) => state.version);
+  const versions = cluster.responding.map(({ state }) => state.version);
   const clusterVersion = versions.find(
     (version) => !versions.some((other) => isOlderVersion(other, version)),
   );
@@ -41,7 +41,10 @@ export function applyProblems(
 }
 
 /** Reports clients that may work with these members of etcd, but would not work with Walnut. */
-export function clientProblems(etcdMembers: readonly Answering[], hasAuth: boolean): Problem[] {
+export function clientProblems(
+  etcdMembers: readonly RespondingMember[],
+  hasAuth: boolean,
+): Problem[] {
   const problems: Problem[] = [];
 
   const withPublicList = etcdMembers.filter(({ state }) => listsMembersForAnybody(state.version));
@@ -81,7 +84,7 @@ export function clientProblems(etcdMembers: readonly Answering[], hasAuth: boole
  * Reports the warnings about a switch from etcd that members of Walnut have logged since their
  * start. They are only notes, because their cause may be gone by now.
  */
-export function loggedProblems(members: readonly Answering[]): Problem[] {
+export function loggedProblems(members: readonly RespondingMember[]): Problem[] {
   return Object.entries(SWITCH_WARNINGS).flatMap(([code, { message, advice }]): Problem[] => {
     const warned = members.filter(({ state }) => state.switchWarnings.includes(code));
     if (warned.length === 0) return [];
@@ -91,7 +94,7 @@ export function loggedProblems(members: readonly Answering[]): Problem[] {
 }
 
 /** Describes members of etcd, for example as `etcd 3.5.9 or 3.5.12 on m1 and m2`. */
-function describeReleases(members: readonly Answering[]): string {
+function describeReleases(members: readonly RespondingMember[]): string {
   const versions = new Set(members.map(({ state }) => state.version));
   return `etcd ${[...versions].join(" or ")} on ${namesOf(members)}`;
 }

@@ -5,7 +5,7 @@
  */
 import { counted } from "../../../../base/display/counted.ts";
 import { DAY_MS } from "../../../../base/units.ts";
-import { type Answering, type ClusterView, idsOf, nameOf } from "../cluster-view.ts";
+import { type RespondingMember, type ClusterView, idsOf, nameOf } from "../cluster-view.ts";
 import {
   type CertificateFacts,
   type CertificateUse,
@@ -78,7 +78,7 @@ function withGaps(outcome: Outcome, gaps: readonly string[]): Outcome {
 
 /** Returns the gap for the URLs that are unknown because the member list could not be read. */
 function missingListGaps(cluster: ClusterView): string[] {
-  return cluster.answering.length === 0 ? ["no member responds"] : cluster.gaps(undefined, []);
+  return cluster.responding.length === 0 ? ["no member responds"] : cluster.gaps(undefined, []);
 }
 
 function checkPort(cluster: ClusterView, port: Port): Outcome {
@@ -165,11 +165,12 @@ function collectCertificates(cluster: ClusterView, port: Port): CertificateFacts
 
   // 3. Add the certificates from the members' metrics. These have no subject, so only the time of
   //    expiry shows whether a certificate is listed already.
-  for (const member of cluster.answering) {
+  for (const member of cluster.responding) {
     for (const reported of member.state.certificates) {
       if (reported.port !== port) continue;
-      if (hasMatch(({ notAfter }) => Date.parse(notAfter) === Date.parse(reported.notAfter)))
+      if (hasMatch(({ notAfter }) => Date.parse(notAfter) === Date.parse(reported.notAfter))) {
         continue;
+      }
       const certificate = maybeCertificateFromMetrics(member, port, reported);
       if (certificate !== undefined) certificates.push(certificate);
     }
@@ -179,7 +180,7 @@ function collectCertificates(cluster: ClusterView, port: Port): CertificateFacts
 
 /** Describes a certificate from a member's metrics. The client port's own `client` is ignored. */
 function maybeCertificateFromMetrics(
-  member: Answering,
+  member: RespondingMember,
   port: Port,
   { use, notBefore, notAfter }: OwnCertificate,
 ): CertificateFacts | undefined {
@@ -269,8 +270,9 @@ function renewalAdvice(
   owners: readonly MemberFacts[],
 ): string {
   const lateOwner = owners.find((owner) => cluster.hasLateClock(owner));
-  if (lateOwner !== undefined)
+  if (lateOwner !== undefined) {
     return `Correct the clock of ${nameOf(lateOwner)}, which has dated it`;
+  }
   if (cluster.hasClusterDir === true) return RENEWALS_WITH_CLUSTER_DIR[use] ?? RENEWALS[use];
   return RENEWALS[use];
 }
@@ -278,7 +280,7 @@ function renewalAdvice(
 /** Whether the clock of any member has not passed `time` yet. */
 function isAnyMemberClockBefore(cluster: ClusterView, time: number): boolean {
   const now = Date.parse(cluster.facts.time);
-  return cluster.answering.some(
+  return cluster.responding.some(
     ({ state: { events } }) =>
       events !== null && isKnown(events) && now + (events.aheadMs ?? 0) <= time,
   );

@@ -6,7 +6,7 @@ import type { PartSpace } from "../../../../base/reports/host-page.ts";
 import { isDiskBelowQuota, SMALL_DISK_ADVICE } from "../../../../base/disk-space.ts";
 import { SEGMENT_BYTES } from "../../../../base/limits.ts";
 import { humanBytes } from "../../../../base/display/human-bytes.ts";
-import { type Answering, type ClusterView, nameOf, namesOf } from "../cluster-view.ts";
+import { type RespondingMember, type ClusterView, nameOf, namesOf } from "../cluster-view.ts";
 import { hostOf, isKnown, type MemberState } from "../facts.ts";
 import type { PartialOutcome, Problem } from "../finding.ts";
 
@@ -14,11 +14,11 @@ import type { PartialOutcome, Problem } from "../finding.ts";
 const FREE_BYTES_MIN = 1_000_000;
 
 export function checkDiskSpace(cluster: ClusterView): PartialOutcome {
-  const notReporting = cluster.answering.filter(
+  const notReporting = cluster.responding.filter(
     (member) => member.state.host === null || hostOf(member)?.space.length === 0,
   );
   return {
-    findings: cluster.answering.flatMap(
+    findings: cluster.responding.flatMap(
       (member) => maybeShortage(cluster, member) ?? maybeDiskBelowQuota(cluster, member) ?? [],
     ),
     gaps: cluster.gaps(({ host }) => host ?? {}),
@@ -35,7 +35,7 @@ export function quotaOf({ quota }: MemberState): number {
 }
 
 /** Whether the member has reported too little free space for its log or for `db`. */
-export function lacksSpace(member: Answering): boolean {
+export function lacksSpace(member: RespondingMember): boolean {
   return hostOf(member)?.space.some(isTooSmallToGrow) === true;
 }
 
@@ -48,7 +48,7 @@ function isTooSmallToGrow(space: PartSpace): boolean {
 }
 
 /** Reports a disk that is full, or on which the next growth of the log or of `db` will fail. */
-function maybeShortage(cluster: ClusterView, member: Answering): Problem | undefined {
+function maybeShortage(cluster: ClusterView, member: RespondingMember): Problem | undefined {
   const spaces = hostOf(member)?.space ?? [];
   const worst = spaces.find(isFull) ?? spaces.find(isTooSmallToGrow);
   if (worst === undefined) return undefined;
@@ -70,7 +70,7 @@ function maybeShortage(cluster: ClusterView, member: Answering): Problem | undef
 }
 
 /** Reports a disk that will be full before `db` reaches its quota, and raises the alarm NOSPACE. */
-function maybeDiskBelowQuota(cluster: ClusterView, member: Answering): Problem | undefined {
+function maybeDiskBelowQuota(cluster: ClusterView, member: RespondingMember): Problem | undefined {
   const freeBytes = hostOf(member)?.space.find(({ part }) => part === "db")?.freeBytes ?? Infinity;
   const quotaBytes = quotaOf(member.state);
   const fileBytes = member.state.dbBytes;

@@ -5,7 +5,7 @@
  * the last 15 minutes, and etcd those since its start.
  */
 import { RECENT_MINUTES } from "../../../../base/limits.ts";
-import { type Answering, type ClusterView, nameOf } from "../cluster-view.ts";
+import { type RespondingMember, type ClusterView, nameOf } from "../cluster-view.ts";
 import { type Histogram, isKnown } from "../facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 import { lacksSpace } from "./disk-space.ts";
@@ -25,14 +25,14 @@ const SLOW_SHARE_MAX = 0.01;
 const SLOW_COUNT_MIN = 10;
 
 export function checkDisks(cluster: ClusterView): Outcome {
-  const logSyncs = cluster.answering.flatMap(({ state: { disk } }) =>
+  const logSyncs = cluster.responding.flatMap(({ state: { disk } }) =>
     isKnown(disk) ? [disk.logSyncs] : [],
   );
   return {
     seen: describeSyncs(logSyncs),
     findings: [
       ...findLostWrites(cluster),
-      ...cluster.answering.flatMap((member) => maybeSpeedProblem(cluster, member) ?? []),
+      ...cluster.responding.flatMap((member) => maybeSpeedProblem(cluster, member) ?? []),
     ],
     gaps: cluster.gaps(({ disk }) => disk),
   };
@@ -43,7 +43,7 @@ function describeSyncs(histograms: readonly Histogram[]): string {
   if (histograms.length === 0) return "";
   if (histograms.every(({ count }) => count === 0)) return "no recent log syncs";
 
-  const worstMs = Math.max(...histograms.map(usualMs));
+  const worstMs = Math.max(...histograms.map(percentile99Ms));
   const text = `99 % of log syncs ${worstMs === Infinity ? "include some of many seconds" : `take at most ${worstMs} ms`}`;
   const areFewSlow = histograms.every(
     (histogram) => countSlowerThan(histogram, LOG_SYNC_MS_MAX) < SLOW_COUNT_MIN,
@@ -52,7 +52,7 @@ function describeSyncs(histograms: readonly Histogram[]): string {
 }
 
 /** Returns the bound of the bucket with the 99th percentile, or Infinity if it is beyond the last. */
-export function usualMs({ count, buckets }: Histogram): number {
+export function percentile99Ms({ count, buckets }: Histogram): number {
   return buckets.find((bucket) => bucket.count >= count * (1 - SLOW_SHARE_MAX))?.upToMs ?? Infinity;
 }
 
@@ -61,7 +61,7 @@ function countSlowerThan({ count, buckets }: Histogram, limitMs: number): number
 }
 
 /** Returns a clause for each kind of write that is too often slow on the member's disk. */
-function slownessClauses({ state: { disk } }: Answering): string[] {
+function slownessClauses({ state: { disk } }: RespondingMember): string[] {
   if (!isKnown(disk)) return [];
   const clausesFor = (histogram: Histogram, limitMs: number, writes: string): string[] => {
     const slowCount = countSlowerThan(histogram, limitMs);
@@ -77,7 +77,7 @@ function slownessClauses({ state: { disk } }: Answering): string[] {
 }
 
 /** Reports a disk that hangs or is slow, or the lack of CPU time that makes it seem slow. */
-function maybeSpeedProblem(cluster: ClusterView, member: Answering): Problem | undefined {
+function maybeSpeedProblem(cluster: ClusterView, member: RespondingMember): Problem | undefined {
   const { isStalled, disk } = member.state;
   const name = nameOf(member);
   const members = [member.id];
@@ -115,7 +115,7 @@ function maybeSpeedProblem(cluster: ClusterView, member: Answering): Problem | u
  * Whether a lasting lack of CPU time explains the member's slow syncs. Walnut sees the end of a
  * sync only when its thread runs again, so waiting for the CPU makes the disk seem slow.
  */
-function lacksCpu(cluster: ClusterView, member: Answering): boolean {
+function lacksCpu(cluster: ClusterView, member: RespondingMember): boolean {
   const stalls = recentStalls(cluster, member);
   const cpuStalls = stalls.filter(
     ({ cause, lackedCpu }) => lackedCpu ?? (cause === "cpu-limit" || cause === "cpu-busy"),
@@ -129,7 +129,7 @@ function lacksCpu(cluster: ClusterView, member: Answering): boolean {
 }
 
 /** Advises a leader with a slow disk to hand over, if the disk of another member keeps up. */
-function moveLeaderSteps(cluster: ClusterView, member: Answering): Step[] {
+function moveLeaderSteps(cluster: ClusterView, member: RespondingMember): Step[] {
   const successor = cluster.serving.find(hasWorkingDisk);
   if (member !== cluster.leader || successor === undefined) return [];
 
@@ -138,7 +138,7 @@ function moveLeaderSteps(cluster: ClusterView, member: Answering): Step[] {
 }
 
 /** Whether the member is known to sync its log in time, and does not lack free space. */
-function hasWorkingDisk(member: Answering): boolean {
+function hasWorkingDisk(member: RespondingMember): boolean {
   const { disk, isStalled } = member.state;
   const hasSynced = isKnown(disk) && disk.logSyncs.count > 0;
   return hasSynced && !isStalled && slownessClauses(member).length === 0 && !lacksSpace(member);

@@ -7,17 +7,23 @@
  */
 import { counted } from "../../../../base/display/counted.ts";
 import { groupsOf, maybeMajority } from "../../../../base/majority.ts";
-import { type Answering, type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.ts";
+import {
+  type RespondingMember,
+  type ClusterView,
+  idsOf,
+  nameOf,
+  namesOf,
+} from "../cluster-view.ts";
 import { LONG_COMMAND } from "../command-lines.ts";
 import { isKnown, type KeysHash } from "../facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
-import { retire } from "../machine-lines.ts";
+import { moveDataAsideLines } from "../machine-lines.ts";
 import { isDamaged } from "./lost-write.ts";
 
 /** A difference between members that should be equal. */
 interface Difference {
   /** The groups of members that are equal to each other, with the largest group first. */
-  readonly groups: readonly (readonly Answering[])[];
+  readonly groups: readonly (readonly RespondingMember[])[];
   /** A clause that says what differs. */
   readonly description: string;
 }
@@ -29,7 +35,7 @@ export function checkHashes(cluster: ClusterView): Outcome {
 
   const compared = comparableVoters(cluster);
   const gaps = cluster.gaps(({ hash }) => hash, cluster.voters);
-  const incomparable = cluster.answeringVoters.filter(
+  const incomparable = cluster.respondingVoters.filter(
     (member) => isKnown(member.state.hash) && !compared.includes(member),
   );
   if (incomparable.length > 0) {
@@ -51,26 +57,26 @@ export function checkHashes(cluster: ClusterView): Outcome {
  * Returns the members whose data may be corrupt: a larger group of members contradicts them, or the
  * alarm CORRUPT names them.
  */
-export function suspects(cluster: ClusterView): Answering[] {
+export function suspectedMembers(cluster: ClusterView): RespondingMember[] {
   const [largest = [], ...smaller] = maybeDifference(cluster)?.groups ?? [];
   const isTie = largest.length === smaller[0]?.length;
   const outvoted = isTie ? [] : smaller.flat();
   const alarmedIds = cluster.alarms
     .filter(({ type }) => type === "CORRUPT")
     .map(({ member }) => member);
-  return cluster.answering.filter(
+  return cluster.responding.filter(
     (member) => outvoted.includes(member) || alarmedIds.includes(member.id),
   );
 }
 
 /** Returns the hash of a member whose hash is known. */
-function hashOf({ state }: Answering): KeysHash {
+function hashOf({ state }: RespondingMember): KeysHash {
   return state.hash as KeysHash;
 }
 
 /** Returns the largest group of voters whose hashes cover the same revisions, if it has two or more. */
-function comparableVoters(cluster: ClusterView): readonly Answering[] {
-  const hashed = cluster.answeringVoters.filter(({ state }) => isKnown(state.hash));
+function comparableVoters(cluster: ClusterView): readonly RespondingMember[] {
+  const hashed = cluster.respondingVoters.filter(({ state }) => isKnown(state.hash));
   const [largest = []] = groupsOf(
     hashed,
     (member) => `${hashOf(member).compactRevision}-${hashOf(member).revision}`,
@@ -96,7 +102,7 @@ function maybeHashDifference(cluster: ClusterView): Difference | undefined {
  * member that has missed the last writes, although its hash up to its own revision is right.
  */
 function maybeRevisionDifference(cluster: ClusterView): Difference | undefined {
-  const steady = cluster.answering.filter(({ state }) => state.isSteady);
+  const steady = cluster.responding.filter(({ state }) => state.isSteady);
   const [atSameIndex = []] = groupsOf(steady, ({ state }) => state.appliedIndex);
   const groups = groupsOf(atSameIndex, ({ state }) => state.revision);
   if (groups.length < 2) return undefined;
@@ -127,7 +133,8 @@ function divergenceProblem(cluster: ClusterView, { groups, description }: Differ
   if (hasMajority) {
     const outvoted = smaller.flat();
     const rightMember =
-      agreeingVoters.find((member) => cluster.current.includes(member)) ?? agreeingVoters[0]!;
+      agreeingVoters.find((member) => cluster.representatives.includes(member)) ??
+      agreeingVoters[0]!;
     const steps = outvoted.some(({ isLearner }) => isLearner) ? [] : [compare];
     steps.push(...replaceSteps(cluster, outvoted[0]!, rightMember, cluster.contacts(outvoted)));
     const summary = `${opening} A majority agrees, so replace ${namesOf(outvoted)}.`;
@@ -158,9 +165,9 @@ function divergenceProblem(cluster: ClusterView, { groups, description }: Differ
  */
 function replaceSteps(
   cluster: ClusterView,
-  member: Answering,
-  rightMember: Answering,
-  contacts: readonly Answering[],
+  member: RespondingMember,
+  rightMember: RespondingMember,
+  contacts: readonly RespondingMember[],
 ): Step[] {
   const name = nameOf(member);
   if (cluster.hasAutopilot(member, "repair")) {
@@ -186,11 +193,11 @@ function replaceSteps(
     {
       ...step(`Stop ${name}, and move its data aside`),
       loses: "writes that only it has",
-      template: retire(member.id),
+      template: moveDataAsideLines(member.id),
     },
     cluster.managesMembers
       ? step(`Start ${name} with --autopilot: it joins by itself`)
-      : cluster.addAgain(member, contacts),
+      : cluster.addAgainStep(member, contacts),
     step(
       "This then prints the remaining steps, such as its promotion",
       cluster.command(["doctor"], contacts),

@@ -12,7 +12,7 @@ import { type EventRecord, eventsOf, type MemberEvent } from "../../../../base/i
 import { type Incident, incidentsOf, REPORTED_MS } from "../../../../base/incidents/incidents.ts";
 import { Records, type Period } from "../../../../base/incidents/records.ts";
 import { groupsOf } from "../../../../base/majority.ts";
-import { type Answering, type ClusterView, idsOf, nameOf } from "../cluster-view.ts";
+import { type RespondingMember, type ClusterView, idsOf, nameOf } from "../cluster-view.ts";
 import { isKnown } from "../facts.ts";
 import { type Outcome, type Problem, step } from "../finding.ts";
 
@@ -30,7 +30,7 @@ const LONG_SYNC_MS = 1_024;
 
 /** Returns the incidents of the last hour, oldest first. */
 export function incidentsIn(cluster: ClusterView): Incident[] {
-  const records = cluster.answering.flatMap((member) => eventRecordOf(member) ?? []);
+  const records = cluster.responding.flatMap((member) => eventRecordOf(member) ?? []);
   const since = Date.parse(cluster.facts.time) - REPORTED_MS;
   return incidentsOf(records, since, (id, period) => maybeRemarkFromMetrics(cluster, id, period));
 }
@@ -38,11 +38,12 @@ export function incidentsIn(cluster: ClusterView): Incident[] {
 export function checkIncidents(cluster: ClusterView): Outcome {
   const since = Date.parse(cluster.facts.time) - RECENT_MS;
   const gaps = [
-    ...cluster.gaps(({ events }) => events ?? {}, cluster.answering),
+    ...cluster.gaps(({ events }) => events ?? {}, cluster.responding),
     ...cluster.unaskedGaps,
   ];
-  if (!cluster.answering.some(eventRecordOf))
+  if (!cluster.responding.some(eventRecordOf)) {
     return { ...checkLeaderChanges(cluster, since), gaps };
+  }
 
   const recent = incidentsIn(cluster).filter(({ time, ms = 0 }) => time + ms >= since);
   const elections = recent.filter(({ kind, cause }) => kind === "election" && !isOrderly(cause));
@@ -51,15 +52,18 @@ export function checkIncidents(cluster: ClusterView): Outcome {
     seen: `${counted(elections.length, "unplanned election")} and ${counted(stalls.length, "other stall")} in 15 minutes`,
     findings: [
       ...(elections.length > ELECTIONS_MAX ? [electionsProblem(cluster, elections)] : []),
-      ...cluster.answering.flatMap((member) => maybeCrashesProblem(member, since) ?? []),
-      ...cluster.answering.flatMap((member) => maybeStallsProblem(cluster, member, recent) ?? []),
+      ...cluster.responding.flatMap((member) => maybeCrashesProblem(member, since) ?? []),
+      ...cluster.responding.flatMap((member) => maybeStallsProblem(cluster, member, recent) ?? []),
     ],
     gaps,
   };
 }
 
 /** Returns the stalls that the member has recorded in the last 15 minutes. */
-export function recentStalls({ facts }: ClusterView, member: Answering): MemberEvent<"stall">[] {
+export function recentStalls(
+  { facts }: ClusterView,
+  member: RespondingMember,
+): MemberEvent<"stall">[] {
   const since = Date.parse(facts.time) - RECENT_MS;
   return eventsOf(eventRecordOf(member), "stall").filter(({ at, ms }) => at + ms >= since);
 }
@@ -69,7 +73,7 @@ export function totalMs(periods: readonly Pick<Period, "ms">[]): number {
   return periods.reduce((total, { ms }) => total + ms, 0);
 }
 
-function eventRecordOf({ state: { events } }: Answering): EventRecord | undefined {
+function eventRecordOf({ state: { events } }: RespondingMember): EventRecord | undefined {
   return events !== null && isKnown(events) ? events : undefined;
 }
 
@@ -95,7 +99,7 @@ function electionsProblem({ facts }: ClusterView, elections: readonly Incident[]
  */
 function maybeStallsProblem(
   cluster: ClusterView,
-  member: Answering,
+  member: RespondingMember,
   recentIncidents: readonly Incident[],
 ): Problem | undefined {
   const name = nameOf(member);
@@ -123,7 +127,7 @@ function maybeStallsProblem(
 }
 
 /** Reports a member that has too often started without an orderly stop before. */
-function maybeCrashesProblem(member: Answering, since: number): Problem | undefined {
+function maybeCrashesProblem(member: RespondingMember, since: number): Problem | undefined {
   const record = eventRecordOf(member);
   if (record === undefined) return undefined;
   const uncleanStarts = eventsOf(record, "start").filter(
@@ -149,7 +153,7 @@ function maybeCrashesProblem(member: Answering, since: number): Problem | undefi
  */
 function checkLeaderChanges(cluster: ClusterView, since: number): Outcome {
   // The first leader that a member sees is not a change.
-  const runs = cluster.answering.flatMap((member) => {
+  const runs = cluster.responding.flatMap((member) => {
     const { run } = member.state;
     return run === null ? [] : [{ member, startedAt: run.startedAt, changes: run.leaders - 1 }];
   });
@@ -164,7 +168,7 @@ function checkLeaderChanges(cluster: ClusterView, since: number): Outcome {
 
   const sentences = [
     `${nameOf(unstable.member)} has seen ${unstable.changes} leader changes in the last 15 minutes. The cause is unknown.`,
-    ...cluster.answering.flatMap((member) => maybeLongSyncsSentence(member) ?? []),
+    ...cluster.responding.flatMap((member) => maybeLongSyncsSentence(member) ?? []),
   ];
   return {
     seen,
@@ -186,7 +190,7 @@ function maybeRemarkFromMetrics(
   memberId: string,
   { at }: Period,
 ): string | undefined {
-  const member = cluster.answering.find(({ id }) => id === memberId);
+  const member = cluster.responding.find(({ id }) => id === memberId);
   if (member === undefined || member.state.events !== null) return undefined;
 
   const hasRestartedSince = (member.state.run?.startedAt ?? 0) >= at;
@@ -196,7 +200,7 @@ function maybeRemarkFromMetrics(
   return `The cause is unknown, because ${nameOf(member)} records no events. ${evidence}`;
 }
 
-function maybeLongSyncsSentence(member: Answering): string | undefined {
+function maybeLongSyncsSentence(member: RespondingMember): string | undefined {
   const { disk } = member.state;
   if (!isKnown(disk)) return undefined;
 

@@ -3,7 +3,7 @@
  * purpose, so this is only a note. The check `lag` reports the learners that are behind.
  */
 import { counted } from "../../../../base/display/counted.ts";
-import { type Answering, type ClusterView, nameOf, namesOf } from "../cluster-view.ts";
+import { type RespondingMember, type ClusterView, nameOf, namesOf } from "../cluster-view.ts";
 import type { MemberFacts } from "../facts.ts";
 import { type Outcome, type Problem, step } from "../finding.ts";
 import { entriesBehind, LAG_ENTRIES_MAX } from "./replication.ts";
@@ -13,7 +13,7 @@ const PROMOTION_LOG_SHARE = 0.9;
 
 export function checkLearners(cluster: ClusterView): Outcome {
   const learners = cluster.facts.members.filter(({ isLearner }) => isLearner);
-  const readyLearners = cluster.answering.filter(
+  const readyLearners = cluster.responding.filter(
     (member) => member.isLearner && member.state.hasLeader && hasCaughtUp(cluster, member),
   );
   const hasQuorum = cluster.serving.length > 0;
@@ -29,13 +29,13 @@ function describeLearners({ facts }: ClusterView, learners: readonly MemberFacts
   return facts.listProblem === null ? "none" : "";
 }
 
-function hasCaughtUp(cluster: ClusterView, learner: Answering): boolean {
+function hasCaughtUp(cluster: ClusterView, learner: RespondingMember): boolean {
   const hasEnoughOfLog =
     learner.state.appliedIndex >= PROMOTION_LOG_SHARE * cluster.facts.committedBefore;
   return hasEnoughOfLog && entriesBehind(cluster, learner) <= LAG_ENTRIES_MAX;
 }
 
-function promotionNote(cluster: ClusterView, learner: Answering): Problem {
+function promotionNote(cluster: ClusterView, learner: RespondingMember): Problem {
   const lag = entriesBehind(cluster, learner);
   const progress =
     lag === 0

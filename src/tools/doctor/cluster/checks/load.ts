@@ -4,7 +4,7 @@
  */
 import { counted } from "../../../../base/display/counted.ts";
 import { RECENT_MINUTES } from "../../../../base/limits.ts";
-import { type Answering, type ClusterView, nameOf } from "../cluster-view.ts";
+import { type RespondingMember, type ClusterView, nameOf } from "../cluster-view.ts";
 import { isKnown, type Load, type MemberFacts } from "../facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 
@@ -23,7 +23,7 @@ export function showsLoad({ state }: MemberFacts): boolean {
 }
 
 export function checkLoad(cluster: ClusterView): Outcome {
-  const loads = cluster.answering.flatMap((member) =>
+  const loads = cluster.responding.flatMap((member) =>
     isKnown(member.state.load) ? [{ member, load: member.state.load }] : [],
   );
   const failedWrites = loads.reduce((total, { load }) => total + load.failedWrites, 0);
@@ -37,7 +37,11 @@ export function checkLoad(cluster: ClusterView): Outcome {
   };
 }
 
-function loadProblems(cluster: ClusterView, member: Answering, { recent, files }: Load): Problem[] {
+function loadProblems(
+  cluster: ClusterView,
+  member: RespondingMember,
+  { recent, files }: Load,
+): Problem[] {
   const name = nameOf(member);
   const topStep = (title: string): Step => step(title, cluster.command(["top"], [member]));
   const problems: Problem[] = [];

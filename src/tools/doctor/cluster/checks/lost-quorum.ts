@@ -7,20 +7,20 @@
  */
 import { counted } from "../../../../base/display/counted.ts";
 import {
-  type Answering,
+  type RespondingMember,
   type ClusterView,
   idsOf,
   nameOf,
   namesOf,
-  pilotName,
+  autopilotName,
 } from "../cluster-view.ts";
 import { LONG_COMMAND } from "../command-lines.ts";
 import {
   isKnown,
   isUnasked,
   type MemberFacts,
-  type PilotChoice,
-  type PilotFacts,
+  type AutopilotChoice,
+  type AutopilotFacts,
   type Unknown,
 } from "../facts.ts";
 import { type Problem, type Step, step } from "../finding.ts";
@@ -31,16 +31,16 @@ import {
   UNFORCE_WITH_KUBEADM,
 } from "../machine-lines.ts";
 import { choiceStep } from "./autopilot.ts";
-import { suspects } from "./hashes.ts";
-import { PROMOTE, revive } from "./members.ts";
+import { suspectedMembers } from "./hashes.ts";
+import { PROMOTE_TITLE, reviveStep } from "./members.ts";
 
 /** Follows the names in a step that starts members which may only be cut off. */
 export const OR_REPAIR_NETWORK = ", or repair the network";
 
 /** The offer of a member's autopilot to go on without the members that it cannot reach. */
 interface ContinueOffer {
-  readonly autopilot: PilotFacts;
-  readonly choice: PilotChoice;
+  readonly autopilot: AutopilotFacts;
+  readonly choice: AutopilotChoice;
 }
 
 /** Returns the offers to continue. A member offers that after comparing logs with those it reaches. */
@@ -66,15 +66,15 @@ export function lostQuorumProblem(cluster: ClusterView, responses: string): Prob
   // The voters that could not be asked may complete a quorum.
   const unasked = cluster.voters.filter(isUnasked);
   const mayHaveQuorum =
-    unasked.length > 0 && cluster.answeringVoters.length + unasked.length >= cluster.majority;
+    unasked.length > 0 && cluster.respondingVoters.length + unasked.length >= cluster.majority;
   if (mayHaveQuorum) {
-    const askedNames = namesOf(cluster.answering);
+    const askedNames = namesOf(cluster.responding);
     const unaskedNames = namesOf(unasked);
     const askOthers = `Run this check on the machines of ${unaskedNames}. Start the members that are down. If the others have a leader, repair the network of ${askedNames}`;
     return {
       code: "quorum-unknown",
       severity: "critical",
-      members: idsOf(cluster.answering),
+      members: idsOf(cluster.responding),
       summary: `There is no leader on ${askedNames}, so writes and linearizable reads fail there. Whether the cluster has a quorum is unknown, because ${unaskedNames} could not be asked.`,
       steps: [step(askOthers), ...lastResort],
     };
@@ -100,10 +100,10 @@ export function lostQuorumProblem(cluster: ClusterView, responses: string): Prob
  * 4. It is a voter.
  * 5. It has applied the most entries.
  */
-function bestSurvivor(cluster: ClusterView): Answering {
-  const suspected = suspects(cluster);
+function bestSurvivor(cluster: ClusterView): RespondingMember {
+  const suspected = suspectedMembers(cluster);
   const offeringId = offersToContinue(cluster)[0]?.autopilot.memberId;
-  return cluster.answering.toSorted(
+  return cluster.responding.toSorted(
     (a, b) =>
       Number(suspected.includes(a)) - Number(suspected.includes(b)) ||
       Number(b.id === offeringId) - Number(a.id === offeringId) ||
@@ -114,7 +114,7 @@ function bestSurvivor(cluster: ClusterView): Answering {
 }
 
 /** Names the best survivor, and any reason to doubt that choice, in sentences. */
-function describeSurvivor(cluster: ClusterView, survivor: Answering): string {
+function describeSurvivor(cluster: ClusterView, survivor: RespondingMember): string {
   const { endpoint, commitIndex, revision } = survivor.state;
   const qualifier =
     cluster.facts.listProblem === null
@@ -122,7 +122,7 @@ function describeSurvivor(cluster: ClusterView, survivor: Answering): string {
       : ", of those in --endpoints (name all members there)";
   let text = `The best survivor is ${nameOf(survivor)}${qualifier}: it has committed entry ${commitIndex}, revision ${revision}.`;
 
-  if (suspects(cluster).includes(survivor)) {
+  if (suspectedMembers(cluster).includes(survivor)) {
     text += " Its data may be corrupt: prefer a recent backup.";
   }
   const runningSilently = cluster.silent.filter((member) => cluster.isConnected(member));
@@ -133,9 +133,9 @@ function describeSurvivor(cluster: ClusterView, survivor: Answering): string {
 }
 
 /** Returns the steps that bring enough of the missing members back. */
-function regainQuorumSteps(cluster: ClusterView, survivor: Answering): Step[] {
+function regainQuorumSteps(cluster: ClusterView, survivor: RespondingMember): Step[] {
   const { facts } = cluster;
-  const absentNames = cluster.absent;
+  const absentNames = cluster.absentNames;
 
   // If a process has the port of a missing member, a plain start does not help.
   const absentMembers = cluster.silent.filter((member) => absentNames.includes(nameOf(member)));
@@ -143,7 +143,7 @@ function regainQuorumSteps(cluster: ClusterView, survivor: Answering): Step[] {
     const { connection } = state as Unknown;
     return connection === "tls" || connection === "other-protocol";
   });
-  if (isAnyPortOpen) return absentMembers.map((member) => revive(cluster, member));
+  if (isAnyPortOpen) return absentMembers.map((member) => reviveStep(cluster, member));
 
   // All missing members may be running already, while their autopilot waits.
   const waiting = facts.autopilot.filter(
@@ -152,22 +152,22 @@ function regainQuorumSteps(cluster: ClusterView, survivor: Answering): Step[] {
   if (absentNames.length === 0 && waiting.length > 0) {
     const areAllStuck = waiting.every(({ waits }) => waits.some(({ needsPerson }) => needsPerson));
     const advice = areAllStuck
-      ? `Restart ${waiting.map(pilotName).join(" and ")} on the newest data of their own, if that still exists`
+      ? `Restart ${waiting.map(autopilotName).join(" and ")} on the newest data of their own, if that still exists`
       : "Wait for the members that are starting";
     return [cluster.checkAgain(`${advice}. Then check again`)];
   }
 
   let remark = `${OR_REPAIR_NETWORK}; the cluster recovers by itself`;
   if (facts.listProblem === null) {
-    remark += ` with ${counted(cluster.majority - cluster.answeringVoters.length, "more voter")}`;
+    remark += ` with ${counted(cluster.majority - cluster.respondingVoters.length, "more voter")}`;
   }
   if (cluster.managesMembers) remark += ". A member counts only with its own data";
-  return [cluster.start(absentNames, remark)];
+  return [cluster.startStep(absentNames, remark)];
 }
 
 /** Returns the last resort for a survivor with autopilot: `walnut autopilot continue`. */
-function continueAloneSteps(cluster: ClusterView, survivor: Answering): Step[] {
-  const autopilot = cluster.pilotOf(survivor)!;
+function continueAloneSteps(cluster: ClusterView, survivor: RespondingMember): Step[] {
+  const autopilot = cluster.autopilotOf(survivor)!;
   const offered = offersToContinue(cluster).find((offer) => offer.autopilot === autopilot)?.choice;
 
   // A member that waits during its start rejects a command that it has not offered.
@@ -185,7 +185,7 @@ function continueAloneSteps(cluster: ClusterView, survivor: Answering): Step[] {
 }
 
 /** Returns the last resort for a survivor without autopilot: etcd's `--force-new-cluster`. */
-function forceNewClusterSteps(cluster: ClusterView, survivor: Answering): Step[] {
+function forceNewClusterSteps(cluster: ClusterView, survivor: RespondingMember): Step[] {
   const name = nameOf(survivor);
   const otherMembers = cluster.facts.members.filter((member) => member !== survivor);
   const otherNames =
@@ -214,7 +214,7 @@ function forceNewClusterSteps(cluster: ClusterView, survivor: Answering): Step[]
 }
 
 /** Returns the step that saves the survivor's data before the new cluster changes it. */
-function backupStep(cluster: ClusterView, survivor: Answering): Step {
+function backupStep(cluster: ClusterView, survivor: RespondingMember): Step {
   // A snapshot needs the same rights as a hash, and a learner serves neither.
   const canSaveSnapshot = isKnown(survivor.state.hash);
   if (!canSaveSnapshot) {
@@ -236,19 +236,20 @@ function backupStep(cluster: ClusterView, survivor: Answering): Step {
 /** Returns the steps that add the former members to the new cluster, one at a time. */
 function addMembersSteps(
   cluster: ClusterView,
-  survivor: Answering,
+  survivor: RespondingMember,
   formerMembers: readonly MemberFacts[],
 ): Step[] {
-  const promote = step(PROMOTE, cluster.command(["doctor"], [survivor]));
-  if (cluster.facts.listProblem !== null)
+  const promote = step(PROMOTE_TITLE, cluster.command(["doctor"], [survivor]));
+  if (cluster.facts.listProblem !== null) {
     return [addUnknownMembersStep(cluster, survivor), promote];
+  }
   return formerMembers
     .filter((member) => member.name !== "")
-    .flatMap((member) => [cluster.addAgain(member, [survivor]), promote]);
+    .flatMap((member) => [cluster.addAgainStep(member, [survivor]), promote]);
 }
 
 /** Returns the step that adds members whose names and URLs are unknown, with placeholders. */
-function addUnknownMembersStep(cluster: ClusterView, survivor: Answering): Step {
+function addUnknownMembersStep(cluster: ClusterView, survivor: RespondingMember): Step {
   const flags = { learner: "", "peer-urls": "URLS" };
   return {
     ...step(

@@ -3,25 +3,25 @@
  * damaged. A member finds that in a defragmentation, or after another member has rejected its
  * snapshot.
  */
-import { type Answering, type ClusterView, nameOf } from "../cluster-view.ts";
+import { type RespondingMember, type ClusterView, nameOf } from "../cluster-view.ts";
 import { hostOf } from "../facts.ts";
 import { type Problem, type Step, step } from "../finding.ts";
 
 /** Whether the member has found a wrong page checksum or a malformed page in its `db`. */
-export function isDamaged(member: Answering): boolean {
+export function isDamaged(member: RespondingMember): boolean {
   return hasWrongPageChecksum(member) || hostOf(member)?.hasDamagedPage === true;
 }
 
 /** Returns a finding for each member whose `db` is damaged. */
 export function findLostWrites(cluster: ClusterView): Problem[] {
-  return cluster.answering.filter(isDamaged).map((member) => damageProblem(cluster, member));
+  return cluster.responding.filter(isDamaged).map((member) => damageProblem(cluster, member));
 }
 
-function hasWrongPageChecksum(member: Answering): boolean {
+function hasWrongPageChecksum(member: RespondingMember): boolean {
   return hostOf(member)?.hasWrongSum === true;
 }
 
-function damageProblem(cluster: ClusterView, member: Answering): Problem {
+function damageProblem(cluster: ClusterView, member: RespondingMember): Problem {
   const name = nameOf(member);
   const steps: Step[] = [];
 

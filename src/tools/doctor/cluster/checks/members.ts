@@ -6,7 +6,7 @@
  * The removal of a member is offered only as an alternative to starting it, and never for a member
  * that is known to run.
  */
-import { type ClusterView, nameOf, pilotName } from "../cluster-view.ts";
+import { type ClusterView, nameOf, autopilotName } from "../cluster-view.ts";
 import {
   isKnown,
   isUnasked,
@@ -21,7 +21,7 @@ import { checkPeerUrls } from "./peer-urls.ts";
 import { checkRejectedPeers } from "./rejected-peers.ts";
 
 /** The title of the step that follows the addition of a learner. Its command is `walnut doctor`. */
-export const PROMOTE = "When it runs, promote it with the command that this prints";
+export const PROMOTE_TITLE = "When it runs, promote it with the command that this prints";
 
 /** With autopilot, a member leaves the cluster when it is no longer on autopilot's list. */
 const TAKE_OFF_LIST = step("Or, if it is to leave the cluster, take it off the list of members");
@@ -60,7 +60,7 @@ export function checkMembers(cluster: ClusterView): Outcome {
 function describeResponses(cluster: ClusterView): string {
   if (cluster.facts.listProblem !== null) return "";
   if (cluster.silent.length === 0) return "all respond";
-  return `${cluster.answering.length} of ${cluster.facts.members.length} respond`;
+  return `${cluster.responding.length} of ${cluster.facts.members.length} respond`;
 }
 
 function silentMemberProblem(cluster: ClusterView, member: MemberFacts): Problem {
@@ -74,7 +74,12 @@ function silentMemberProblem(cluster: ClusterView, member: MemberFacts): Problem
   // A connected member may be part of the quorum, so its removal is not offered.
   if (cluster.isConnected(member)) {
     const summary = `${name} is connected to other members, but does not respond: ${reason}.`;
-    return { code: "member-unreachable", ...warning, summary, steps: [revive(cluster, member)] };
+    return {
+      code: "member-unreachable",
+      ...warning,
+      summary,
+      steps: [reviveStep(cluster, member)],
+    };
   }
 
   let summary = isUnasked(member)
@@ -88,7 +93,7 @@ function silentMemberProblem(cluster: ClusterView, member: MemberFacts): Problem
   if (!member.isLearner && hasNoSpareVoter(cluster)) {
     summary += " If one more voter fails, the quorum is lost.";
   }
-  const steps = [revive(cluster, member), ...replaceSteps(cluster, member)];
+  const steps = [reviveStep(cluster, member), ...replaceSteps(cluster, member)];
   return { code: "member-down", ...warning, summary, steps };
 }
 
@@ -102,7 +107,7 @@ function reasonOfSilence(cluster: ClusterView, member: MemberFacts): string {
 
 /** Whether the working voters are just a majority, and no silent voter may be working as well. */
 function hasNoSpareVoter(cluster: ClusterView): boolean {
-  const working = cluster.answeringVoters.filter(
+  const working = cluster.respondingVoters.filter(
     ({ state }) => state.hasLeader && !state.isStalled,
   );
   return working.length === cluster.majority && cluster.doubtfulVoters.length === 0;
@@ -120,7 +125,7 @@ function waitingProblem(name: string, memberIds: readonly string[]): Problem {
 }
 
 /** Returns the step that brings a silent member back, according to what its port has shown. */
-export function revive(cluster: ClusterView, member: MemberFacts): Step {
+export function reviveStep(cluster: ClusterView, member: MemberFacts): Step {
   const name = nameOf(member);
   const urls = member.clientUrls.join(", ");
   const { connection } = member.state as Unknown;
@@ -137,7 +142,7 @@ export function revive(cluster: ClusterView, member: MemberFacts): Step {
     return advise(`Copy the current ${files} to ${name}: ${evidence}`);
   }
 
-  if (isUnasked(member)) return cluster.start([name], ", or repair its network");
+  if (isUnasked(member)) return cluster.startStep([name], ", or repair its network");
 
   // The member's process runs.
   if (connection === "tls") {
@@ -154,7 +159,7 @@ export function revive(cluster: ClusterView, member: MemberFacts): Step {
   }
 
   // Nothing shows that it runs. Its port is closed, or another program may have the port.
-  if (connection === "refused") return cluster.start([name]);
+  if (connection === "refused") return cluster.startStep([name]);
   const hasStrayAtUrl = cluster.facts.strayEndpoints.some(({ endpoint }) =>
     member.clientUrls.includes(endpoint),
   );
@@ -182,8 +187,8 @@ function replaceSteps(cluster: ClusterView, member: MemberFacts): Step[] {
   const remove = cluster.command(["member", "remove", member.id], contacts);
   return [
     step(`Or, only if ${name} or its data is lost for good, remove it`, remove),
-    cluster.addAgain(member, contacts),
-    cluster.checkAgain(PROMOTE),
+    cluster.addAgainStep(member, contacts),
+    cluster.checkAgain(PROMOTE_TITLE),
   ];
 }
 
@@ -218,7 +223,7 @@ function firstStartSteps(cluster: ClusterView, member: MemberFacts): Step[] {
   }
   const name = wasAddedLater ? `the member at ${member.peerUrls.join(",")}` : member.name;
   const start = {
-    ...cluster.start([name], settings),
+    ...cluster.startStep([name], settings),
     loses: settings === "" ? null : "any writes that only its old files have",
   };
 
@@ -232,7 +237,7 @@ function firstStartSteps(cluster: ClusterView, member: MemberFacts): Step[] {
 function strayEndpointProblem(cluster: ClusterView, stray: StrayEndpoint): Problem {
   const { endpoint, answer: responder, leftOverName } = stray;
   const autopilot = cluster.facts.autopilot.find((each) => each.endpoint === endpoint);
-  if (autopilot?.isServing === false) return waitingProblem(pilotName(autopilot), []);
+  if (autopilot?.isServing === false) return waitingProblem(autopilotName(autopilot), []);
 
   if (!isKnown(responder)) {
     const summary = `An endpoint does not respond: ${responder.unknown}.`;
@@ -252,18 +257,18 @@ function strayEndpointProblem(cluster: ClusterView, stray: StrayEndpoint): Probl
     severity: "critical",
     members: [responder.id],
     summary: `${endpoint} responds as member ${responder.id}, ${origin}. Clients with these endpoints see different data.`,
-    steps: [leftOverName ? stopLeftOver(cluster) : chooseCluster],
+    steps: [leftOverName ? stopLeftOverStep(cluster) : chooseCluster],
   };
 }
 
 function silentEndpointSteps(cluster: ClusterView): Step[] {
   if (cluster.facts.listProblem !== null) return [];
-  const names = cluster.unreached;
-  return [names ? cluster.start([names]) : step("Compare it with the member list")];
+  const names = cluster.unreachedNames;
+  return [names ? cluster.startStep([names]) : step("Compare it with the member list")];
 }
 
 /** Returns the step that stops the members of a former cluster which still run. */
-export function stopLeftOver(cluster: ClusterView): Step {
+export function stopLeftOverStep(cluster: ClusterView): Step {
   const names = cluster.facts.strayEndpoints
     .flatMap(({ leftOverName }) => leftOverName || [])
     .join(" and ");

@@ -7,7 +7,7 @@
  * same, so the fault would show only when a second member is to join.
  */
 import { hostOfUrl, isLoopback } from "../../../../base/addresses/addresses.ts";
-import { type Answering, type ClusterView, nameOf } from "../cluster-view.ts";
+import { type RespondingMember, type ClusterView, nameOf } from "../cluster-view.ts";
 import { hostOf } from "../facts.ts";
 import { type PartialOutcome, type Problem, step } from "../finding.ts";
 
@@ -16,12 +16,12 @@ const DEFAULT_URL = "http://localhost:2380";
 
 export function checkPeerUrls(cluster: ClusterView): PartialOutcome {
   if (cluster.facts.listProblem !== null) return { findings: [], gaps: [], limits: [] };
-  const findings = cluster.answering.flatMap((member) => maybeMismatch(cluster, member) ?? []);
+  const findings = cluster.responding.flatMap((member) => maybeMismatch(cluster, member) ?? []);
 
   // In a larger cluster, the members try each other's URLs all the time, so nothing is unchecked.
   if (!hasSingleStartedMember(cluster)) return { findings, gaps: [], limits: [] };
 
-  const member = cluster.answering[0]!;
+  const member = cluster.responding[0]!;
   const isAddressUnknown =
     member.state.host === null ||
     (differsFromList(member) && namesNoHost(configuredUrlsOf(member)));
@@ -33,7 +33,7 @@ export function checkPeerUrls(cluster: ClusterView): PartialOutcome {
   };
 }
 
-function maybeMismatch(cluster: ClusterView, member: Answering): Problem | undefined {
+function maybeMismatch(cluster: ClusterView, member: RespondingMember): Problem | undefined {
   const configuredUrls = configuredUrlsOf(member);
   if (!differsFromList(member) || namesNoHost(configuredUrls)) return undefined;
 
@@ -63,7 +63,7 @@ function hasSingleStartedMember({ facts }: ClusterView): boolean {
 }
 
 /** Returns the peer URLs in the member's settings. The list is empty if it has not reported them. */
-function configuredUrlsOf(member: Answering): readonly string[] {
+function configuredUrlsOf(member: RespondingMember): readonly string[] {
   return hostOf(member)?.peerUrls ?? [];
 }
 
@@ -77,7 +77,7 @@ function namesNoHost(urls: readonly string[]): boolean {
 }
 
 /** Whether the member's settings have peer URLs, and the member list has none of them. */
-function differsFromList(member: Answering): boolean {
+function differsFromList(member: RespondingMember): boolean {
   const configuredUrls = configuredUrlsOf(member).map(normalizeUrl);
   const listedUrls = member.peerUrls.map(normalizeUrl);
   return configuredUrls.length > 0 && !configuredUrls.some((url) => listedUrls.includes(url));

@@ -11,29 +11,31 @@
  * - `quorum-unknown`, `quorum-lost`: Too few voters respond. `lost-quorum.ts` has the steps.
  */
 import { counted } from "../../../../base/display/counted.ts";
-import { BLOCKING_WAITS, isAmong } from "../causes.ts";
-import { type ClusterView, idsOf, pilotName } from "../cluster-view.ts";
+import { BLOCKING_WAITS, matchesCode } from "../causes.ts";
+import { type ClusterView, idsOf, autopilotName } from "../cluster-view.ts";
 import { isKnown, type JournalWait, type Unknown } from "../facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 import { READ_WAIT } from "./autopilot.ts";
 import { lostQuorumProblem, offersToContinue, OR_REPAIR_NETWORK } from "./lost-quorum.ts";
 
 export function checkQuorum(cluster: ClusterView): Outcome {
-  if (cluster.answering.length === 0) return { seen: "", findings: [noResponseProblem(cluster)] };
+  if (cluster.responding.length === 0) return { seen: "", findings: [noResponseProblem(cluster)] };
 
   const hasList = cluster.facts.listProblem === null;
-  const doesMajorityRespond = hasList && cluster.answeringVoters.length >= cluster.majority;
+  const doesMajorityRespond = hasList && cluster.respondingVoters.length >= cluster.majority;
   const seen = describeResponses(cluster);
 
   if (cluster.serving.length > 0) {
     return { seen: hasList && !doesMajorityRespond ? "a quorum has confirmed a read" : seen };
   }
-  if (cluster.answering.some(({ state }) => state.hasLeader))
+  if (cluster.responding.some(({ state }) => state.hasLeader)) {
     return checkFailedReads(cluster, seen);
+  }
 
   const waits = cluster.facts.autopilot.flatMap((autopilot) => autopilot.waits);
-  if (waits.some(blocksElection))
+  if (waits.some(blocksElection)) {
     return { seen, findings: [blockedElectionProblem(cluster, waits)] };
+  }
 
   // Of the members that reach each other, only one offers to continue. So several offers show that
   // members run with their data, but are cut off from each other.
@@ -45,10 +47,10 @@ export function checkQuorum(cluster: ClusterView): Outcome {
 
 function describeResponses(cluster: ClusterView): string {
   if (cluster.facts.listProblem !== null) {
-    return counted(cluster.answering.length, "member responds", "members respond");
+    return counted(cluster.responding.length, "member responds", "members respond");
   }
   const voters = counted(cluster.voters.length, "voter responds", "voters respond");
-  return `${cluster.answeringVoters.length} of ${voters}, ${cluster.majority} needed`;
+  return `${cluster.respondingVoters.length} of ${voters}, ${cluster.majority} needed`;
 }
 
 /** Reports that no member responds. Some processes may still report that their autopilot waits. */
@@ -70,7 +72,7 @@ function noResponseProblem(cluster: ClusterView): Problem {
     const summary = `No member responds: ${reasons.join("; ")}.`;
     return { ...problem, summary, steps: connectionSteps(cluster, failures) };
   }
-  const waitReason = `autopilot waits on ${waiting.map(pilotName).join(", ")}`;
+  const waitReason = `autopilot waits on ${waiting.map(autopilotName).join(", ")}`;
   const summary = `No member serves: ${[waitReason, ...reasons].join("; ")}.`;
   return { ...problem, summary, steps: waitingClusterSteps(cluster) };
 }
@@ -95,7 +97,7 @@ function connectionSteps(cluster: ClusterView, failures: readonly Unknown[]): St
     "The cause is unknown. Read the members' logs: one that has started without a quorum does not respond",
   );
   return [
-    faults.includes("refused") ? cluster.start([]) : readLogs,
+    faults.includes("refused") ? cluster.startStep([]) : readLogs,
     step(
       "Or, if a majority is lost for good, stop the others and run `walnut doctor` on their data directories",
     ),
@@ -104,23 +106,25 @@ function connectionSteps(cluster: ClusterView, failures: readonly Unknown[]): St
 
 /** Returns the steps for a cluster in which every process that runs is waiting. */
 function waitingClusterSteps(cluster: ClusterView): Step[] {
-  const names = cluster.unreached;
-  if (names === undefined) return [cluster.absent.length > 0 ? cluster.start() : READ_WAIT];
+  const names = cluster.unreachedNames;
+  if (names === undefined) {
+    return [cluster.absentNames.length > 0 ? cluster.startStep() : READ_WAIT];
+  }
 
   const takeOffList = `Or, if a machine is gone for good, take ${names} off the list of members on the others. Empty members then restore their backup, if they have one`;
   return [
-    cluster.start([names], OR_REPAIR_NETWORK),
+    cluster.startStep([names], OR_REPAIR_NETWORK),
     { ...step(takeOffList), loses: `any writes that are only on ${names}` },
   ];
 }
 
 /** Judges a cluster that has a leader, but has served no read. An untried read is only a gap. */
 function checkFailedReads(cluster: ClusterView, seen: string): Outcome {
-  const failures = cluster.answering.flatMap(({ state: { read } }) =>
+  const failures = cluster.responding.flatMap(({ state: { read } }) =>
     isKnown(read) ? [read.failure] : [],
   );
   if (failures.length === 0) {
-    return { seen, gaps: cluster.gaps(({ read }) => read, cluster.answering) };
+    return { seen, gaps: cluster.gaps(({ read }) => read, cluster.responding) };
   }
 
   const problem: Problem = {
@@ -135,7 +139,7 @@ function checkFailedReads(cluster: ClusterView, seen: string): Outcome {
 
 /** Whether a wait of autopilot explains why there is no leader. */
 function blocksElection({ name, choices = [] }: JournalWait): boolean {
-  return isAmong(BLOCKING_WAITS, name) || (name === "no-answer" && choices.length > 0);
+  return matchesCode(BLOCKING_WAITS, name) || (name === "no-answer" && choices.length > 0);
 }
 
 function blockedElectionProblem(cluster: ClusterView, waits: readonly JournalWait[]): Problem {
@@ -145,15 +149,15 @@ function blockedElectionProblem(cluster: ClusterView, waits: readonly JournalWai
   return {
     code: "no-election",
     severity: "critical",
-    members: idsOf(cluster.answering),
+    members: idsOf(cluster.responding),
     summary: `There is no leader, because ${cause}. Writes and linearizable reads fail.`,
-    steps: cluster.absent.length > 0 ? [cluster.start()] : [],
+    steps: cluster.absentNames.length > 0 ? [cluster.startStep()] : [],
   };
 }
 
 /** Reports members that run, but do not reach each other. */
 function noElectionProblem(cluster: ClusterView, doesMajorityRespond: boolean): Problem {
-  const voters = cluster.answeringVoters;
+  const voters = cluster.respondingVoters;
   const urls = voters.flatMap(({ peerUrls }) => peerUrls).join(", ") || "their peer URLs";
   const opening = doesMajorityRespond
     ? "A majority of the voters is running, but has"

@@ -10,7 +10,13 @@ import {
   quotaShare,
 } from "../../../../base/reports/quota-page.ts";
 import { utcText } from "../../../../base/display/utc-time.ts";
-import { type Answering, type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.ts";
+import {
+  type RespondingMember,
+  type ClusterView,
+  idsOf,
+  nameOf,
+  namesOf,
+} from "../cluster-view.ts";
 import { type ClusterFacts, isKnown, type MemberFacts } from "../facts.ts";
 import { type Outcome, type Problem, step } from "../finding.ts";
 
@@ -88,7 +94,7 @@ function nearlyFullProblems(cluster: ClusterView, quotas: readonly PrefixQuota[]
 
 /** Reports nearly full quotas to a user other than root, who sees only their lines in the metrics. */
 function nearlyFullLineProblems(cluster: ClusterView): Problem[] {
-  const nearlyFull = cluster.answering
+  const nearlyFull = cluster.responding
     .filter(({ state }) => state.quotas === null)
     .flatMap((member) => member.state.quotaLines.map((quota) => ({ member, ...quota })))
     .filter(({ usedBytes, limitBytes }) => usedBytes >= limitBytes * QUOTA_WARNING_SHARE);
@@ -130,7 +136,7 @@ function invalidFileProblems(cluster: ClusterView): Problem[] {
  */
 function differentRulesProblems(cluster: ClusterView): Problem[] {
   const members = membersWithPage(cluster);
-  const rulesOf = ({ state }: Answering): string[] =>
+  const rulesOf = ({ state }: RespondingMember): string[] =>
     state.quotas!.rules.map(({ pattern, limitBytes }) => `${pattern}=${limitBytes}`).sort();
   const groups = groupsOf(members, (member) => JSON.stringify(rulesOf(member)));
   if (groups.length < 2) return [];
@@ -193,8 +199,8 @@ function unusedQuotaNotes(cluster: ClusterView, quotas: readonly PrefixQuota[]):
 }
 
 /** Returns the members that have sent their page on quotas, so that `state.quotas` is not null. */
-function membersWithPage(cluster: ClusterView): Answering[] {
-  return cluster.answering.filter(({ state }) => state.quotas !== null);
+function membersWithPage(cluster: ClusterView): RespondingMember[] {
+  return cluster.responding.filter(({ state }) => state.quotas !== null);
 }
 
 /** Joins the first few texts, and says how many more there are. */

@@ -6,7 +6,7 @@
  * finds it healthy. Only the calls of its former peers, which it rejects, show the split.
  */
 import type { RejectedPeer } from "../../../../base/reports/host-page.ts";
-import { type Answering, type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
+import { type RespondingMember, type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
 import { hostOf, isKnown } from "../facts.ts";
 import type { PartialOutcome, Problem } from "../finding.ts";
 
@@ -16,17 +16,17 @@ export function checkRejectedPeers(cluster: ClusterView): PartialOutcome {
   const reportedClusterIds = cluster.facts.strayEndpoints.flatMap(({ answer }) =>
     isKnown(answer) ? [answer.clusterId] : [],
   );
-  const callersOf = (member: Answering): RejectedPeer[] =>
+  const callersOf = (member: RespondingMember): RejectedPeer[] =>
     (hostOf(member)?.rejectedPeers ?? []).filter(
       ({ clusterId }) => !reportedClusterIds.includes(clusterId),
     );
 
-  const called = cluster.answering.filter((member) => callersOf(member).length > 0);
-  const notReporting = cluster.answering.filter(cannotReportCallers);
+  const called = cluster.responding.filter((member) => callersOf(member).length > 0);
+  const notReporting = cluster.responding.filter(cannotReportCallers);
   return {
     findings:
       called.length === 0 ? [] : [callersProblem(cluster, called, called.flatMap(callersOf))],
-    gaps: cluster.gaps(({ host }) => host ?? {}, cluster.answering),
+    gaps: cluster.gaps(({ host }) => host ?? {}, cluster.responding),
     limits:
       notReporting.length === 0
         ? []
@@ -35,13 +35,13 @@ export function checkRejectedPeers(cluster: ClusterView): PartialOutcome {
 }
 
 /** Whether the member only logs rejected callers, as etcd and earlier releases of Walnut do. */
-function cannotReportCallers({ state: { host } }: Answering): boolean {
+function cannotReportCallers({ state: { host } }: RespondingMember): boolean {
   return host === null || (isKnown(host) && host.rejectedPeers === undefined);
 }
 
 function callersProblem(
   cluster: ClusterView,
-  calledMembers: readonly Answering[],
+  calledMembers: readonly RespondingMember[],
   callers: readonly RejectedPeer[],
 ): Problem {
   const { clusterId, endpoints } = cluster.facts;

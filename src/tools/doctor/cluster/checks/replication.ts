@@ -1,6 +1,12 @@
 /** The checks `leader` and `lag`: whether all members follow one leader, and keep up with it. */
 import { counted } from "../../../../base/display/counted.ts";
-import { type Answering, type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.ts";
+import {
+  type RespondingMember,
+  type ClusterView,
+  idsOf,
+  nameOf,
+  namesOf,
+} from "../cluster-view.ts";
 import { isKnown } from "../facts.ts";
 import { type Outcome, type Problem, step } from "../finding.ts";
 
@@ -20,18 +26,18 @@ const STUCK_SECONDS_MIN = 2;
 const STEP_DOWN_SHOWN_SECONDS = 3_600;
 
 /** Returns the number of committed entries that a member has not applied. */
-export function entriesBehind(cluster: ClusterView, member: Answering): number {
+export function entriesBehind(cluster: ClusterView, member: RespondingMember): number {
   return Math.max(0, cluster.facts.committedBefore - member.state.appliedIndex);
 }
 
 /** Reports members without a leader, several leaders, and a leader whose entries are stuck. */
 export function checkLeader(cluster: ClusterView): Outcome {
-  const leaders = cluster.answering.filter(({ state }) => state.isLeader);
-  const leaderless = cluster.answering.filter(({ state }) => !state.hasLeader);
+  const leaders = cluster.responding.filter(({ state }) => state.isLeader);
+  const leaderless = cluster.responding.filter(({ state }) => !state.hasLeader);
   const gaps = cluster.gaps();
 
   // If no member has a leader, the check `quorum` has the steps.
-  if (leaderless.length === cluster.answering.length) {
+  if (leaderless.length === cluster.responding.length) {
     const summary = "No member that responds has a leader.";
     const members = idsOf(leaderless);
     return {
@@ -45,7 +51,7 @@ export function checkLeader(cluster: ClusterView): Outcome {
     seen: leaders.length === 0 ? "a member that has not responded" : namesOf(leaders),
     findings: [
       ...(leaders.length > 1 ? [severalLeadersProblem(cluster, leaders)] : []),
-      ...cluster.answering.flatMap((member) => maybeStuckEntriesProblem(cluster, member) ?? []),
+      ...cluster.responding.flatMap((member) => maybeStuckEntriesProblem(cluster, member) ?? []),
       ...leaderless.map((member) => cutOffProblem(cluster, member)),
     ],
     gaps,
@@ -56,7 +62,10 @@ export function checkLeader(cluster: ClusterView): Outcome {
  * Reports a member whose heartbeats reach the other members while its entries do not, now or within
  * the last hour. That happens on a network which drops only large packets.
  */
-function maybeStuckEntriesProblem(cluster: ClusterView, member: Answering): Problem | undefined {
+function maybeStuckEntriesProblem(
+  cluster: ClusterView,
+  member: RespondingMember,
+): Problem | undefined {
   const { stuckSeconds, steppedDownAt } = member.state.replication;
   const name = nameOf(member);
   const cause = "its heartbeats reach the other members, but its entries do not";
@@ -74,7 +83,10 @@ function maybeStuckEntriesProblem(cluster: ClusterView, member: Answering): Prob
   return { ...problem, code: "entries-were-stuck", severity: "warning", summary };
 }
 
-function severalLeadersProblem(cluster: ClusterView, leaders: readonly Answering[]): Problem {
+function severalLeadersProblem(
+  cluster: ClusterView,
+  leaders: readonly RespondingMember[],
+): Problem {
   const listCommands = leaders.map((leader) => cluster.command(["member", "list"], [leader]));
   return {
     code: "several-leaders",
@@ -91,7 +103,7 @@ function severalLeadersProblem(cluster: ClusterView, leaders: readonly Answering
   };
 }
 
-function cutOffProblem(cluster: ClusterView, member: Answering): Problem {
+function cutOffProblem(cluster: ClusterView, member: RespondingMember): Problem {
   const name = nameOf(member);
   const atUrls = member.peerUrls.length === 0 ? "" : ` at ${member.peerUrls.join(", ")}`;
   return {
@@ -109,15 +121,17 @@ function cutOffProblem(cluster: ClusterView, member: Answering): Problem {
 
 /** Reports members that are far behind, or that cannot serve a read although other members can. */
 export function checkLag(cluster: ClusterView): Outcome {
-  const largestLag = Math.max(...cluster.answering.map((member) => entriesBehind(cluster, member)));
+  const largestLag = Math.max(
+    ...cluster.responding.map((member) => entriesBehind(cluster, member)),
+  );
   return {
     seen: `at most ${counted(largestLag, "entry", "entries")}`,
-    findings: cluster.answering.flatMap((member) => maybeLagProblem(cluster, member) ?? []),
+    findings: cluster.responding.flatMap((member) => maybeLagProblem(cluster, member) ?? []),
     gaps: cluster.gaps(),
   };
 }
 
-function maybeLagProblem(cluster: ClusterView, member: Answering): Problem | undefined {
+function maybeLagProblem(cluster: ClusterView, member: RespondingMember): Problem | undefined {
   const { read, hasLeader } = member.state;
   const lag = entriesBehind(cluster, member);
 

@@ -3,7 +3,13 @@
  * it. This file also chooses the steps that shrink `db`, which the alarm NOSPACE needs as well.
  */
 import { humanBytes } from "../../../../base/display/human-bytes.ts";
-import { type Answering, type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.ts";
+import {
+  type RespondingMember,
+  type ClusterView,
+  idsOf,
+  nameOf,
+  namesOf,
+} from "../cluster-view.ts";
 import { LONG_COMMAND } from "../command-lines.ts";
 import { isKnown, type MemberState } from "../facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
@@ -19,13 +25,13 @@ const FREE_BYTES_MIN = 100_000_000;
 
 /** Reports members whose `db` is near its quota, or whose disk has too little free space. */
 export function checkSize(cluster: ClusterView): Outcome {
-  const fullest = cluster.answering.toSorted(
+  const fullest = cluster.responding.toSorted(
     (a, b) => quotaShareOf(b.state) - quotaShareOf(a.state) || b.state.dbBytes - a.state.dbBytes,
   )[0]!;
   const diskSpace = checkDiskSpace(cluster);
 
   const findings = [...diskSpace.findings];
-  const nearQuota = cluster.answering.filter(isNearQuota);
+  const nearQuota = cluster.responding.filter(isNearQuota);
   if (nearQuota.length > 0) findings.push(nearQuotaProblem(cluster, nearQuota));
 
   return {
@@ -36,7 +42,7 @@ export function checkSize(cluster: ClusterView): Outcome {
   };
 }
 
-function nearQuotaProblem(cluster: ClusterView, members: readonly Answering[]): Problem {
+function nearQuotaProblem(cluster: ClusterView, members: readonly RespondingMember[]): Problem {
   const sizes = members.map((member) => `${nameOf(member)} has ${describeSize(member.state)}`);
 
   // The finding of an alarm has the same steps, and without a quorum they would fail.
@@ -46,7 +52,7 @@ function nearQuotaProblem(cluster: ClusterView, members: readonly Answering[]): 
     severity: "warning",
     members: idsOf(members),
     summary: `Writes are rejected when db reaches its quota: ${sizes.join("; ")}.`,
-    steps: needsSteps ? freeSpace(cluster) : [],
+    steps: needsSteps ? freeSpaceSteps(cluster) : [],
   };
 }
 
@@ -58,10 +64,10 @@ function describeSize(state: MemberState): string {
 
 /** Reports members on which a defragmentation would free much space. */
 export function checkReclaimable(cluster: ClusterView): Outcome {
-  const mostFreeBytes = Math.max(...cluster.answering.map(({ state }) => freeBytesOf(state)));
+  const mostFreeBytes = Math.max(...cluster.responding.map(({ state }) => freeBytesOf(state)));
   const outcome = { seen: `at most ${humanBytes(mostFreeBytes)}`, gaps: cluster.gaps() };
 
-  const fragmented = cluster.answering.filter(
+  const fragmented = cluster.responding.filter(
     ({ state }) => freeBytesOf(state) >= Math.max(FREE_BYTES_MIN, state.dbBytes * FREE_SHARE_MAX),
   );
   if (fragmented.length === 0) return outcome;
@@ -70,7 +76,7 @@ export function checkReclaimable(cluster: ClusterView): Outcome {
     (member) =>
       `${humanBytes(freeBytesOf(member.state))} of ${humanBytes(member.state.dbBytes)} on ${nameOf(member)}`,
   );
-  const hasOtherFindingSteps = cluster.hasAlarm("NOSPACE") || cluster.answering.some(isNearQuota);
+  const hasOtherFindingSteps = cluster.hasAlarm("NOSPACE") || cluster.responding.some(isNearQuota);
   const problem: Problem = {
     code: "free-pages",
     severity: "warning",
@@ -87,8 +93,8 @@ export function checkReclaimable(cluster: ClusterView): Outcome {
  *
  * @param disarmSteps the steps that clear the alarm NOSPACE, which follow as soon as there is space
  */
-export function freeSpace(cluster: ClusterView, ...disarmSteps: readonly Step[]): Step[] {
-  const members = cluster.answering;
+export function freeSpaceSteps(cluster: ClusterView, ...disarmSteps: readonly Step[]): Step[] {
+  const members = cluster.responding;
   const fitsOnAll = (bytesOf: (state: MemberState) => number): boolean =>
     members.every(
       ({ state }) => isKnown(state.quota) && bytesOf(state) < quotaOf(state) * QUOTA_SHARE_MAX,
@@ -138,8 +144,8 @@ function stepsBesideAutopilot(
 
 /** Returns the step that compacts at the newest revision, unless that has been done already. */
 function compactSteps(cluster: ClusterView): Step[] {
-  const revision = Math.max(...cluster.answering.map(({ state }) => state.revision));
-  const isCompacted = cluster.answering.some(
+  const revision = Math.max(...cluster.responding.map(({ state }) => state.revision));
+  const isCompacted = cluster.responding.some(
     ({ state }) => (state.compactRevision ?? 0) >= revision,
   );
   if (isCompacted) return [];
@@ -155,7 +161,7 @@ function compactSteps(cluster: ClusterView): Step[] {
 }
 
 /** Returns the steps that defragment these members. A member whose disk hangs is left out. */
-function defragmentSteps(cluster: ClusterView, members: readonly Answering[]): Step[] {
+function defragmentSteps(cluster: ClusterView, members: readonly RespondingMember[]): Step[] {
   const automatic = members.filter((member) => cluster.hasAutopilot(member, "space"));
   const manual = members.filter((member) => !automatic.includes(member) && !member.state.isStalled);
   const steps: Step[] = [];
@@ -195,7 +201,7 @@ function quotaShareOf(state: MemberState): number {
   return state.dbBytes / quotaOf(state);
 }
 
-function isNearQuota({ state }: Answering): boolean {
+function isNearQuota({ state }: RespondingMember): boolean {
   return quotaShareOf(state) >= QUOTA_SHARE_MAX;
 }
 

@@ -3,7 +3,7 @@
  * Only Walnut reports these settings.
  */
 import { groupsOf } from "../../../../base/majority.ts";
-import { type Answering, type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
+import { type RespondingMember, type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
 import { isKnown, type MemberFacts } from "../facts.ts";
 import { type Outcome, step } from "../finding.ts";
 
@@ -13,7 +13,7 @@ export function showsTimeouts({ state }: MemberFacts): boolean {
 }
 
 export function checkTimeouts(cluster: ClusterView): Outcome {
-  const members = cluster.answering.filter(showsTimeouts);
+  const members = cluster.responding.filter(showsTimeouts);
   const groups = groupsOf(members, timeoutFlagsOf);
   const gaps = cluster.gaps();
   if (groups.length === 1) return { seen: `equal on ${namesOf(members)}`, gaps };
@@ -33,6 +33,6 @@ export function checkTimeouts(cluster: ClusterView): Outcome {
 }
 
 /** Writes the timeouts that a member has reported as the flags that set them. */
-function timeoutFlagsOf({ state: { timeouts } }: Answering): string {
+function timeoutFlagsOf({ state: { timeouts } }: RespondingMember): string {
   return `--election-timeout=${timeouts!.electionMs} --heartbeat-interval=${timeouts!.heartbeatMs}`;
 }

@@ -14,12 +14,12 @@ const UNSAFE_VERSIONS = /^3\.5\.[0-2](?!\d)/;
 export const PREVIOUS_RELEASE = "0.8.0";
 
 export function checkVersions(cluster: ClusterView): Outcome {
-  const versions = [...new Set(cluster.answering.map(({ state }) => state.version))];
+  const versions = [...new Set(cluster.responding.map(({ state }) => state.version))];
   return {
     seen: versions.join(", "),
     findings: [
       ...oldReleaseProblems(cluster),
-      ...loggedProblems(cluster.answering),
+      ...loggedProblems(cluster.responding),
       ...unsafeVersionProblems(cluster),
       ...differentVersionProblems(cluster, versions),
       ...mixedClusterProblems(cluster),
@@ -29,7 +29,7 @@ export function checkVersions(cluster: ClusterView): Outcome {
 }
 
 function oldReleaseProblems(cluster: ClusterView): Problem[] {
-  const members = cluster.answering.filter(
+  const members = cluster.responding.filter(
     ({ state: { walnutVersion } }) =>
       walnutVersion !== null && releaseRank(walnutVersion) < releaseRank(PREVIOUS_RELEASE),
   );
@@ -56,7 +56,7 @@ function releaseRank(release: string): number {
 }
 
 function unsafeVersionProblems(cluster: ClusterView): Problem[] {
-  const members = cluster.answering.filter(({ state }) => UNSAFE_VERSIONS.test(state.version));
+  const members = cluster.responding.filter(({ state }) => UNSAFE_VERSIONS.test(state.version));
   if (members.length === 0) return [];
   return [
     {
@@ -77,14 +77,14 @@ function differentVersionProblems(cluster: ClusterView, versions: readonly strin
 
   const minorVersions = new Set(versions.map((version) => version.split(".", 2).join(".")));
   const uses = versions.map((version) => {
-    const members = cluster.answering.filter(({ state }) => state.version === version);
+    const members = cluster.responding.filter(({ state }) => state.version === version);
     return `${version} on ${namesOf(members)}`;
   });
   return [
     {
       code: "versions-differ",
       severity: minorVersions.size > 1 ? "warning" : "note",
-      members: idsOf(cluster.answering),
+      members: idsOf(cluster.responding),
       summary: `The members have different versions: ${uses.join("; ")}.`,
       steps: [
         cluster.checkAgain(
@@ -97,7 +97,7 @@ function differentVersionProblems(cluster: ClusterView, versions: readonly strin
 
 /** Reports how the members of etcd differ from Walnut, if any member runs Walnut. */
 function mixedClusterProblems(cluster: ClusterView): Problem[] {
-  const hasWalnutMember = cluster.etcdMembers.length < cluster.answering.length;
+  const hasWalnutMember = cluster.etcdMembers.length < cluster.responding.length;
   if (!hasWalnutMember) return [];
 
   // A member whose metrics cannot be read may be Walnut, too.

@@ -276,7 +276,7 @@ export class EndpointProbe implements Disposable {
     headers: Readonly<Record<string, string>> = {},
   ): Promise<Page | Unknown> {
     try {
-      const signal = timeout(this.#options.callTimeoutMs);
+      const signal = timeoutSignal(this.#options.callTimeoutMs);
       return await fetchPage(this.endpoint, path + query, this.#options, signal, headers);
     } catch (error) {
       if (error instanceof GrpcOnlyError) return { unknown: error.message };
@@ -295,7 +295,7 @@ export function singleClient(endpoint: string, options: ClientOptions): Client {
 }
 
 /** Like `AbortSignal.timeout`, but it accepts fractions, and times that are negative or too long. */
-export function timeout(ms: number): AbortSignal {
+export function timeoutSignal(ms: number): AbortSignal {
   return AbortSignal.timeout(Math.min(Math.max(0, Math.ceil(ms)), TIMER_MS_MAX));
 }
 

@@ -18,7 +18,7 @@ import {
   type ClusterFacts,
   isKnown,
   type Journal,
-  type PilotFacts,
+  type AutopilotFacts,
   type Unknown,
 } from "../facts.ts";
 import { EndpointProbe, type Visit } from "./endpoint-probe.ts";
@@ -114,7 +114,7 @@ async function readAutopilots(
   probes: readonly EndpointProbe[],
   roster: Roster,
   visits: Visits,
-): Promise<PilotFacts[]> {
+): Promise<AutopilotFacts[]> {
   const responses = await Promise.all(
     probes.map(async (probe) => {
       const journal = await probe.journal();
@@ -152,7 +152,7 @@ function isSameWaitingProcess(a: Journal, b: Journal | undefined): boolean {
  * Keeps one journal of a member that has responded at several endpoints. A process that waits with
  * a copy of a serving member's files has the same ID, but is a different process, and is kept too.
  */
-function distinctAutopilots(autopilots: readonly PilotFacts[]): PilotFacts[] {
+function distinctAutopilots(autopilots: readonly AutopilotFacts[]): AutopilotFacts[] {
   return autopilots.filter((autopilot) => {
     const { memberId, isServing } = autopilot;
     const first = autopilots.find(

@@ -4,7 +4,7 @@
  */
 import { fieldsOf, maybeJson, textOf } from "../../../../base/input/json.ts";
 import { maybeBrief } from "../../../../base/wait-brief.ts";
-import type { Journal, JournalRow, JournalWait, PilotChoice } from "../facts.ts";
+import type { Journal, JournalRow, JournalWait, AutopilotChoice } from "../facts.ts";
 
 /** Returns undefined if the text is some other page, such as that of a proxy. */
 export function parseJournal(text: string): Journal | undefined {
@@ -44,7 +44,7 @@ function parseWait(value: unknown): JournalWait {
   };
 }
 
-function parseChoice(value: unknown): PilotChoice {
+function parseChoice(value: unknown): AutopilotChoice {
   const { kind, command, effect, when, loses, losesNothing } = fieldsOf(value);
   const hasDetails = typeof when === "string" && typeof loses === "string";
   return {

@@ -9,7 +9,7 @@ import {
 import type { ClientOptions } from "../../../../client/client.ts";
 import { parseEndpoint } from "../../../../client/endpoint.ts";
 import type { CertificateFacts, CertificateUse } from "../facts.ts";
-import { reasonOf, timeout } from "./endpoint-probe.ts";
+import { reasonOf, timeoutSignal } from "./endpoint-probe.ts";
 
 /** What the TLS handshake with one port has shown. */
 interface PortReading {
@@ -73,7 +73,7 @@ async function readPort(
   options: ClientOptions,
 ): Promise<PortReading> {
   try {
-    const chain = await certificatesAt(url, options, timeout(options.dialTimeoutMs));
+    const chain = await certificatesAt(url, options, timeoutSignal(options.dialTimeoutMs));
     return { chain, facts: chain.map((certificate, i) => factsOf(use, url, certificate, i === 0)) };
   } catch (error) {
     const validity = { unknown: `${url}: ${reasonOf(error)}` };

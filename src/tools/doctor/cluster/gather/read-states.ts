@@ -6,7 +6,7 @@
  */
 import { isKnown, type KeysHash, type MemberState, type Unknown } from "../facts.ts";
 import type { Visit } from "./endpoint-probe.ts";
-import { measuredOf, NOT_IN_METRICS } from "./measured.ts";
+import { measurementsOf, NOT_IN_METRICS } from "./measurements.ts";
 import type { Sample } from "./sample.ts";
 
 /** A member that has responded twice. */
@@ -111,7 +111,7 @@ function stateOf(
     },
     pagesProblem: isKnown(metricsOrUnknown) ? null : metricsOrUnknown.unknown,
     connectedPeers: metrics?.labelsSet("etcd_network_active_peers", "Remote") ?? [],
-    ...measuredOf(metricsOrUnknown),
+    ...measurementsOf(metricsOrUnknown),
     hash,
     run: knowsRun ? { startedAt: startSeconds * 1000, leaders } : null,
     servesAnybody: probe.servesAnybody,

@@ -10,7 +10,7 @@ import { parseEndpoint } from "../../../../client/endpoint.ts";
 import {
   isKnown,
   type MemberFacts,
-  type PilotFacts,
+  type AutopilotFacts,
   type StrayEndpoint,
   type Unknown,
 } from "../facts.ts";
@@ -21,13 +21,13 @@ import { advertisersOf, type Contact, isSameAddress, locate, urlsOfMissing } fro
 export type Visits = ReadonlyMap<string, Visit | Unknown>;
 
 /** A member as the member list has it, without its state. */
-export type Listed = Omit<MemberFacts, "state">;
+export type ListedMember = Omit<MemberFacts, "state">;
 
 /** The members of the cluster that is being checked. The fields are those of `ClusterFacts`. */
 export interface Roster {
   readonly clusterId: string | null;
   readonly listProblem: string | null;
-  readonly members: readonly Listed[];
+  readonly members: readonly ListedMember[];
 }
 
 /** Each restore of a backup bumps the revision by at least this number. */
@@ -91,7 +91,7 @@ export function urlsToVisit(roster: Roster, visits: Visits): string[] {
 }
 
 /** Returns the first visit at which the member has responded, or the reason why there is none. */
-export function visitOf(member: Listed, roster: Roster, visits: Visits): Visit | Unknown {
+export function visitOf(member: ListedMember, roster: Roster, visits: Visits): Visit | Unknown {
   const whereabouts = locate(member, roster.members, contactsOf(roster, visits));
   switch (whereabouts.kind) {
     case "answers":
@@ -140,7 +140,7 @@ export function straysAmong(
   endpoints: readonly string[],
   roster: Roster,
   visits: Visits,
-  autopilots: readonly PilotFacts[],
+  autopilots: readonly AutopilotFacts[],
 ): StrayEndpoint[] {
   return endpoints.flatMap((endpoint): StrayEndpoint[] => {
     const autopilot = autopilots.find((each) => each.endpoint === endpoint);
@@ -188,11 +188,11 @@ export function memberAt(
   roster: Roster,
   visits: Visits,
   reportedName?: string | null,
-): Listed | undefined {
+): ListedMember | undefined {
   const visit = visits.get(endpoint)!;
   if (isKnown(visit)) return roster.members.find((member) => isVisitOf(member, roster, visit));
 
-  const isSilent = (member: Listed): boolean => !isKnown(visitOf(member, roster, visits));
+  const isSilent = (member: ListedMember): boolean => !isKnown(visitOf(member, roster, visits));
   const advertisers = advertisersOf(endpoint, roster.members);
   if (advertisers.length === 1) return advertisers.find(isSilent);
   if (advertisers.length > 1) {
@@ -218,7 +218,7 @@ function isShortFor(shortUrl: string, fullUrl: string): boolean {
   return port !== undefined && target.startsWith(`${host}.`) && target.endsWith(port);
 }
 
-function isVisitOf(member: Listed, { clusterId }: Roster, visit: Visit): boolean {
+function isVisitOf(member: ListedMember, { clusterId }: Roster, visit: Visit): boolean {
   return visit.sample.id === member.id && belongsTo(clusterId, visit);
 }
 
@@ -235,6 +235,6 @@ function clusterIdOf({ sample, list }: Visit): string | null {
   return sample.clusterId ?? (isKnown(list) ? list.clusterId : null);
 }
 
-function byName(a: Listed, b: Listed): number {
+function byName(a: ListedMember, b: ListedMember): number {
   return a.name.localeCompare(b.name, "en", { numeric: true }) || a.id.localeCompare(b.id, "en");
 }

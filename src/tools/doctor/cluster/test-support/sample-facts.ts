@@ -1,5 +1,11 @@
 /** Facts of a healthy cluster of m1, m2 and m3, which tests change. */
-import type { ClusterFacts, Histogram, MemberFacts, MemberState, PilotFacts } from "../facts.ts";
+import type {
+  ClusterFacts,
+  Histogram,
+  MemberFacts,
+  MemberState,
+  AutopilotFacts,
+} from "../facts.ts";
 
 /** Changes of one member; `down` for one that does not respond. */
 export type MemberChange =
@@ -37,7 +43,7 @@ export function sampleFacts(
 }
 
 /** Autopilot with all parts on a member of `sampleFacts`, with nothing to do. */
-export function samplePilot(number: number, more: Partial<PilotFacts> = {}): PilotFacts {
+export function samplePilot(number: number, more: Partial<AutopilotFacts> = {}): AutopilotFacts {
   const name = `m${number}`;
   const place = { endpoint: `http://${name}:2379`, memberId: `a${number}` };
   return {

@@ -39,7 +39,7 @@ export class MisplacedError extends DirectoryError {}
  *
  * @throws MisplacedError, and the errors of `readDirectory`
  */
-export async function readWithNearbyFolders(
+export async function readWithNearbyDirectories(
   dependencies: Dependencies,
   path: string,
   options: ReadDirectoryOptions,

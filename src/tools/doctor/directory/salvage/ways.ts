@@ -15,7 +15,7 @@ import { identityOf } from "../../../../recovery/verdict/rules/membership.ts";
 import type { Verdict } from "../../../../recovery/verdict/verdict.ts";
 import type { DirectoryFacts } from "../../../../recovery/verdict/read-directory.ts";
 import { restoreSingleMember, unusedPath } from "../ways/new-directory.ts";
-import { losing, stateLoss, type StatedLoss, type WayOut } from "../ways/way-out.ts";
+import { lossOfKind, stateLoss, type StatedLoss, type WayOut } from "../ways/way-out.ts";
 
 /** Returns a `--from` flag for each source of the salvage, each with a space before it. */
 export function fromFlags({ salvage }: DirectoryFacts): string {
@@ -48,7 +48,7 @@ export function basisClause({ salvage }: DirectoryFacts): string {
  * @param reach the last entry that the salvaged state keeps
  */
 export function salvageLoss(facts: DirectoryFacts, loss: SalvageLoss, reach: number): StatedLoss {
-  const keyLoss = losing("keys", lossSummary(loss));
+  const keyLoss = lossOfKind("keys", lossSummary(loss));
   const entryLoss = stateLoss(lossAfter(facts, reach));
   if (entryLoss.loses === null) return keyLoss;
   return {
@@ -67,7 +67,7 @@ export function newClusterWays(facts: DirectoryFacts, { recovery }: Verdict): Wa
 
   const title =
     "Only if no other member has a whole db: make a new cluster of one from what is left of this db, then add the other members with empty directories";
-  const loss = losing("keys", `${lossSummary(lostKeys)}; writes that only other members had`);
+  const loss = lossOfKind("keys", `${lossSummary(lostKeys)}; writes that only other members had`);
   return [newClusterWay(facts, title, loss)];
 }
 
@@ -94,7 +94,7 @@ export function laterWritesWays(facts: DirectoryFacts, { recovery }: Verdict): W
  * Whether the repair is a salvage that loses keys, and neither `db` nor a log shows which entries
  * it has applied. No new log could continue such a state, so `--fix` cannot help.
  */
-export function isSalvageUnplaced(
+export function isSalvageIndexUnknown(
   facts: DirectoryFacts,
   { recovery, memberCount }: Verdict,
 ): boolean {
@@ -106,8 +106,8 @@ export function isSalvageUnplaced(
   );
 }
 
-/** Returns the way that takes the place of `--fix` if `isSalvageUnplaced` holds. */
-export function unplacedWay(facts: DirectoryFacts): WayOut {
+/** Returns the way that takes the place of `--fix` if `isSalvageIndexUnknown` holds. */
+export function unknownIndexWay(facts: DirectoryFacts): WayOut {
   const loss = salvageLoss(facts, facts.salvage!.report.loss!, 0);
   return newClusterWay(facts, "Make a new cluster of one from what is left of db", loss);
 }

@@ -10,14 +10,16 @@ import {
 import { layoutOf } from "../../../../storage/data-directory/layout.ts";
 import { listSegments } from "../../../../storage/wal/segment-files.ts";
 import type { Examined } from "../../../../recovery/verdict/clusters.ts";
-import { readWithNearbyFolders } from "../elsewhere/find.ts";
+import { readWithNearbyDirectories } from "../elsewhere/find.ts";
 import { fixDirectory } from "../fix.ts";
 import { judge } from "../../../../recovery/verdict/judge.ts";
 
 const { segmentBytes } = tinyOptions;
 
 export async function examine(disk: SimDisk, directory = DATA_DIR): Promise<Examined> {
-  const facts = await readWithNearbyFolders(machineOf(disk).platform, directory, { segmentBytes });
+  const facts = await readWithNearbyDirectories(machineOf(disk).platform, directory, {
+    segmentBytes,
+  });
   return { facts, verdict: judge(facts) };
 }
 

@@ -11,7 +11,7 @@ import { contentOf } from "../../../../recovery/verdict/rules/own-files.ts";
 import type { Verdict } from "../../../../recovery/verdict/verdict.ts";
 import type { DirectoryFacts } from "../../../../recovery/verdict/read-directory.ts";
 import { accessClause, endpointsFlag } from "./membership.ts";
-import { commandsOf, LOSES_NOTHING, losing, type WayOut } from "./way-out.ts";
+import { commandsOf, LOSES_NOTHING, lossOfKind, type WayOut } from "./way-out.ts";
 
 /** etcd's default of `--quota-backend-bytes`. */
 const QUOTA_BYTES_DEFAULT = gibibytes(2);
@@ -88,7 +88,10 @@ function removeSegmentsWays(facts: DirectoryFacts, { plan }: Verdict): WayOut[] 
     {
       action: "remove-segments",
       title: "Or remove the segments of the log that a start does not read, and check it again",
-      ...losing("history", `no key, but the entries before ${firstKeptIndex} for undo and recover`),
+      ...lossOfKind(
+        "history",
+        `no key, but the entries before ${firstKeptIndex} for undo and recover`,
+      ),
       commands: [removeCommand(paths), checkCommand(facts)],
     },
   ];
@@ -140,7 +143,7 @@ function shrinkDatabaseWay(facts: DirectoryFacts, members: readonly Member[]): W
 
   const title = `Or start ${allMembersText(members)} as before, ${hasHistory ? "compact the history, " : ""}free the unused space, and clear the alarm`;
   const loss = hasHistory
-    ? losing("history", `no key, but the revisions before ${revision}`)
+    ? lossOfKind("history", `no key, but the revisions before ${revision}`)
     : LOSES_NOTHING;
   return { action: "compact", ...disarmAfter(members, title, commands), ...loss };
 }

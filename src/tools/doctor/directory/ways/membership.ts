@@ -5,7 +5,7 @@ import { areMembersInDoubt } from "../../../../recovery/verdict/rules/choose-rec
 import { identityOf, membersOf } from "../../../../recovery/verdict/rules/membership.ts";
 import type { DirectoryFacts } from "../../../../recovery/verdict/read-directory.ts";
 import { moveAsideCommands, nameOf } from "./new-directory.ts";
-import { LOSES_NOTHING, losing, type WayOut } from "./way-out.ts";
+import { LOSES_NOTHING, lossOfKind, type WayOut } from "./way-out.ts";
 
 /** The members that a directory lists, divided into the directory's own member and its peers. */
 interface Membership {
@@ -68,7 +68,7 @@ export function changeLeaderWay(facts: DirectoryFacts, repairCommands: readonly 
  * Whether the other voters may form a quorum without this member. That is ruled out only if the
  * cluster is known to have at most two voters, and this member is not known to be a learner.
  */
-export function mayRunWithout(facts: DirectoryFacts, inferred?: Member): boolean {
+export function mayPeersHaveQuorum(facts: DirectoryFacts, inferred?: Member): boolean {
   if (areMembersInDoubt(facts)) return true;
   const voterCount = membersOf(facts).filter(({ isLearner }) => !isLearner).length;
   if (voterCount === 0 || voterCount > 2) return true;
@@ -84,7 +84,7 @@ export function mayRunWithout(facts: DirectoryFacts, inferred?: Member): boolean
 export function replaceWay(facts: DirectoryFacts, inferred: Member | undefined): WayOut {
   const { id, self, peers, endpoints } = membershipOf(facts, inferred);
   const name = self === undefined ? "NAME" : nameOf(self);
-  const mayHaveQuorum = mayRunWithout(facts, inferred);
+  const mayHaveQuorum = mayPeersHaveQuorum(facts, inferred);
 
   const inference =
     inferred === undefined
@@ -95,7 +95,7 @@ export function replaceWay(facts: DirectoryFacts, inferred: Member | undefined):
     : "These files show no majority without this member, so first check the others with walnut doctor --endpoints. If they serve, this member was removed or the cluster has grown: replace it, with an empty data directory, and leave out member add if it was added again. Only if they have no quorum, start one of them once with --force-new-cluster, then add this one again";
   const loss = mayHaveQuorum
     ? LOSES_NOTHING
-    : losing("possible", "the last writes, if the other member has not seen them committed");
+    : lossOfKind("possible", "the last writes, if the other member has not seen them committed");
   const way = {
     action: "replace-member",
     title: `${inference}${advice}, and start it with --initial-cluster-state=existing${accessClause(peers)}`,

@@ -19,15 +19,15 @@ import { accessClause, endpointsFlag } from "./membership.ts";
 import {
   recoverCommand,
   restoreCommands,
-  UNKNOWN_SEAT,
+  PLACEHOLDER_IDENTITY,
   type KnownBackup,
   type SnapshotSource,
 } from "./new-directory.ts";
 import {
-  behindBackup,
-  byLoss,
+  withLossOfBackupEntries,
+  sortByLoss,
   commandsOf,
-  losing,
+  lossOfKind,
   stateLoss,
   type StatedLoss,
   type WayOut,
@@ -69,12 +69,12 @@ export function clusterWays(
 
   const isBackupNewer =
     backup !== undefined && (source === undefined || backup.index > lastKeptIndex(cluster, source));
-  if (!isBackupNewer) return byLoss([...ways, restoreWay(cluster, clock, source)]);
+  if (!isBackupNewer) return sortByLoss([...ways, restoreWay(cluster, clock, source)]);
 
   if (source !== undefined) ways.push(restoreWay(cluster, clock, source));
   const localIndex = Math.max(...members.map(lastCommittedIndex));
-  return byLoss([
-    ...ways.map((way) => behindBackup(way, localIndex, backup.index)),
+  return sortByLoss([
+    ...ways.map((way) => withLossOfBackupEntries(way, localIndex, backup.index)),
     restoreWay(cluster, clock, undefined, backup),
   ]);
 }
@@ -99,7 +99,7 @@ function lossAfterIndex(cluster: ClusterVerdict, keptIndex: number): StatedLoss 
   if (keptIndex < committedIndex) {
     return stateLoss({ entries: { low: keptIndex + 1, high: committedIndex } });
   }
-  return losing("possible", `the writes after entry ${keptIndex}, if there were any`);
+  return lossOfKind("possible", `the writes after entry ${keptIndex}, if there were any`);
 }
 
 function forceNewClusterWay(cluster: ClusterVerdict, survivor: Examined): WayOut {
@@ -138,7 +138,7 @@ function restoreWay(
   const restoresAllMembers = listedMembers.length > 0 && targets.length >= listedMembers.length;
   const initialMembers = restoresAllMembers
     ? listedMembers
-    : targets.map(({ member }) => member ?? UNKNOWN_SEAT);
+    : targets.map(({ member }) => member ?? PLACEHOLDER_IDENTITY);
 
   // 2. Choose the snapshot. The log of a sound member is replayed, as it may be ahead of its `db`.
   const preparation: string[] = [];
@@ -163,7 +163,7 @@ function restoreWay(
   //    member of the new cluster.
   const token = `restored-${cluster.id ?? "cluster"}`;
   const restores = targets.map(({ facts, member }) =>
-    restoreCommands(facts, snapshot, member ?? UNKNOWN_SEAT, initialMembers, token),
+    restoreCommands(facts, snapshot, member ?? PLACEHOLDER_IDENTITY, initialMembers, token),
   );
   const lines = [
     ...preparation,
@@ -177,7 +177,7 @@ function restoreWay(
     action: "new-cluster",
     title: `Make a new cluster from ${origin}, and start it as before${restoresAllMembers ? "" : `. Then ${ADD_OTHERS}`}`,
     ...(keptIndex === undefined
-      ? { ...losing("since-backup", "all writes since that backup"), needs: "backup" }
+      ? { ...lossOfKind("since-backup", "all writes since that backup"), needs: "backup" }
       : lossAfterIndex(cluster, keptIndex)),
     ...commandsOf(placeholderRemarks(targets, keptIndex === undefined), lines),
   };

@@ -13,10 +13,10 @@ import { ownerOf } from "../../../../recovery/verdict/rules/membership.ts";
 import { commandsOf, type WayOut } from "./way-out.ts";
 
 /** The name and the peer URLs under which a member is restored. */
-export type Seat = Pick<Member, "name" | "peerUrls">;
+export type MemberIdentity = Pick<Member, "name" | "peerUrls">;
 
 /** The placeholders for a member that the files do not identify. */
-export const UNKNOWN_SEAT: Seat = { name: "NAME", peerUrls: ["URLS"] };
+export const PLACEHOLDER_IDENTITY: MemberIdentity = { name: "NAME", peerUrls: ["URLS"] };
 
 /** A snapshot to restore. */
 export interface SnapshotSource {
@@ -34,7 +34,7 @@ export interface KnownBackup extends Required<SnapshotSource> {
 }
 
 /** Returns a member's `--name`. Before its first start, the member list has no name for it. */
-export function nameOf({ name }: Seat): string {
+export function nameOf({ name }: MemberIdentity): string {
   return name === "" ? "default" : name;
 }
 
@@ -88,7 +88,7 @@ export function restoreSingleMember(
   { remarks = [], preparation = [], token }: SingleRestoreOptions = {},
 ): Pick<WayOut, "commands" | "template"> {
   const owner = ownerOf(facts);
-  const identity = owner ?? UNKNOWN_SEAT;
+  const identity = owner ?? PLACEHOLDER_IDENTITY;
   const { make, install } = restoreCommands(facts, source, identity, [identity], token);
 
   const allRemarks = [...remarks];
@@ -109,8 +109,8 @@ export function restoreSingleMember(
 export function restoreCommands(
   facts: DirectoryFacts,
   source: SnapshotSource,
-  self: Seat,
-  initialMembers: readonly Seat[],
+  self: MemberIdentity,
+  initialMembers: readonly MemberIdentity[],
   token?: string,
 ): { readonly make: readonly string[]; readonly install: readonly string[] } {
   const { directory, layout, walDir, fileSystem } = facts;

@@ -78,7 +78,7 @@ export type StatedLoss = Pick<WayOut, "loses" | "loss">;
 export const LOSES_NOTHING: StatedLoss = { loses: null, loss: { kind: "nothing", entries: null } };
 
 /** States a loss that is not a range of entries. `loses` describes it in words. */
-export function losing(
+export function lossOfKind(
   kind: Exclude<WayLoss["kind"], "nothing" | "entries">,
   loses: string,
 ): StatedLoss {
@@ -110,7 +110,11 @@ export function describeLoss(entries: IndexRange | null): string {
  * @param localIndex the last entry that the local files know of
  * @param backupIndex the last entry of the backup
  */
-export function behindBackup(way: WayOut, localIndex: number, backupIndex: number): WayOut {
+export function withLossOfBackupEntries(
+  way: WayOut,
+  localIndex: number,
+  backupIndex: number,
+): WayOut {
   if (backupIndex <= localIndex) return way;
 
   const onlyInBackup = { low: localIndex + 1, high: backupIndex };
@@ -126,7 +130,7 @@ export function behindBackup(way: WayOut, localIndex: number, backupIndex: numbe
  * Sorts ways by their loss, the smallest first. Of two ways that lose entries, the way whose loss
  * begins later comes first. Ways with the same loss keep their order.
  */
-export function byLoss(ways: readonly WayOut[]): WayOut[] {
+export function sortByLoss(ways: readonly WayOut[]): WayOut[] {
   return ways.toSorted(
     ({ loss: a }, { loss: b }) =>
       LOSS_KINDS.indexOf(a.kind) - LOSS_KINDS.indexOf(b.kind) ||

@@ -5,7 +5,7 @@
 import { escapeLine } from "../../../../base/display/control-characters.ts";
 import { uploaders } from "../../../doctor/cluster/checks/backup.ts";
 import { quotasOf } from "../../../doctor/cluster/checks/quotas.ts";
-import { ClusterView, namesOf, pilotName } from "../../../doctor/cluster/cluster-view.ts";
+import { ClusterView, namesOf, autopilotName } from "../../../doctor/cluster/cluster-view.ts";
 import { commandLine, type Connection } from "../../../doctor/cluster/command-lines.ts";
 import { backupOf, type ClusterFacts, isKnown } from "../../../doctor/cluster/facts.ts";
 import type { Finding } from "../../../doctor/cluster/finding.ts";
@@ -15,7 +15,7 @@ import {
   actionSentence,
   plainWaits,
   waitSentence,
-} from "../../../doctor/cluster/pilot-sentences.ts";
+} from "../../../doctor/cluster/journal-sentences.ts";
 import type { CheckupView, FindingView, PilotRowView } from "../views.ts";
 
 const PILOT_ROWS_MAX = 20;
@@ -99,12 +99,12 @@ function pilotRows(facts: ClusterFacts): PilotRowView[] {
     .flatMap((pilot) =>
       [...pilot.actions, ...plainWaits(facts, pilot)].map((row, i) => {
         const [member, name, reason] = [
-          escapeLine(pilotName(pilot)),
+          escapeLine(autopilotName(pilot)),
           escapeLine(row.name),
           escaped(row.reason),
         ];
         const isWait = i >= pilot.actions.length;
-        const { lead, rest } = (isWait ? waitSentence : actionSentence)(pilotName(pilot), row);
+        const { lead, rest } = (isWait ? waitSentence : actionSentence)(autopilotName(pilot), row);
         const sentence = { lead: escapeLine(lead), rest: escapeLine(rest) };
         return { time: Date.parse(row.at) || 0, member, name, reason, isWait, ...sentence };
       }),

@@ -12,7 +12,7 @@ import {
   urlsOfMissing,
 } from "../../../doctor/cluster/gather/discovery.ts";
 import type { Sample } from "../../../doctor/cluster/gather/sample.ts";
-import { usualMs } from "../../../doctor/cluster/checks/disks.ts";
+import { percentile99Ms } from "../../../doctor/cluster/checks/disks.ts";
 import { isSameUrl } from "../access.ts";
 import type { MemberStateView, MemberView } from "../views.ts";
 
@@ -187,7 +187,7 @@ function syncOf(syncs: readonly Histogram[]): MemberStateView["sync"] {
     upToMs,
     count: count - (oldest.buckets[i]?.count ?? 0),
   }));
-  const ms = usualMs(isRecent ? { count: newest.count - oldest.count, buckets } : newest);
+  const ms = percentile99Ms(isRecent ? { count: newest.count - oldest.count, buckets } : newest);
   const isAbove = ms === Infinity;
   return { ms: isAbove ? buckets.at(-1)!.upToMs : ms, isAbove, isRecent };
 }

@@ -9,9 +9,9 @@ import { groupsOf } from "../../../../../base/majority.ts";
 import { isKnownCause } from "../../../../../base/reports/backup-rejection.ts";
 import { type ClusterView, idsOf, namesOf } from "../../cluster-view.ts";
 import type { BackupProblem } from "../../facts.ts";
-import { or, type Problem, type Step, step } from "../../finding.ts";
+import { asAlternative, type Problem, type Step, step } from "../../finding.ts";
 import { incidentsIn } from "../incidents.ts";
-import { stopLeftOver } from "../members.ts";
+import { stopLeftOverStep } from "../members.ts";
 import {
   type MemberBackup,
   membersOf,
@@ -134,7 +134,7 @@ function rejectionSteps(cluster: ClusterView, { member, page, rejection }: Failu
   // advice.
   if (rejection === undefined || !isKnownCause(rejection.cause)) return [];
 
-  if (rejection.cause === "left-over") return [stopLeftOver(cluster)];
+  if (rejection.cause === "left-over") return [stopLeftOverStep(cluster)];
   if (rejection.cause === "copy") return [COPY_GETS_OWN_URL];
 
   // The remaining ways have commands that need the URL and the cluster ID.
@@ -160,11 +160,15 @@ function rejectionSteps(cluster: ClusterView, { member, page, rejection }: Failu
   if (hasNoOwnWrites) {
     return [
       { ...takeData, loses: `any change after revision ${revision}` },
-      or(USE_OWN_URL),
+      asAlternative(USE_OWN_URL),
       handOver,
     ];
   }
-  return [USE_OWN_URL, { ...or(takeData), loses: "the writes of this cluster" }, handOver];
+  return [
+    USE_OWN_URL,
+    { ...asAlternative(takeData), loses: "the writes of this cluster" },
+    handOver,
+  ];
 }
 
 /** Returns the step that replaces the cluster's data with the backup's. The caller adds its loss. */

@@ -1,5 +1,5 @@
 /** What the parts of the check `backup` share: each member's page on its backup. */
-import { type Answering, type ClusterView, nameOf } from "../../cluster-view.ts";
+import { type RespondingMember, type ClusterView, nameOf } from "../../cluster-view.ts";
 import { backupOf, type BackupPage } from "../../facts.ts";
 import { type Step, step } from "../../finding.ts";
 
@@ -14,12 +14,12 @@ export const PAGE_SKEW_SECONDS = 3;
 
 /** A member that has a backup, with its page on that backup. */
 export interface MemberBackup {
-  readonly member: Answering;
+  readonly member: RespondingMember;
   readonly page: BackupPage;
 }
 
 /** Returns the backups of those members that have sent a page on their backup. */
-export function memberBackupsOf(members: readonly Answering[]): MemberBackup[] {
+export function memberBackupsOf(members: readonly RespondingMember[]): MemberBackup[] {
   return members.flatMap((member) => {
     const page = backupOf(member);
     return page === undefined ? [] : [{ member, page }];
@@ -27,7 +27,7 @@ export function memberBackupsOf(members: readonly Answering[]): MemberBackup[] {
 }
 
 /** Returns the members of these backups, each once. */
-export function membersOf(backups: readonly MemberBackup[]): Answering[] {
+export function membersOf(backups: readonly MemberBackup[]): RespondingMember[] {
   return [...new Set(backups.map(({ member }) => member))];
 }
 
@@ -43,7 +43,7 @@ export function moveLeaderSteps(
   qualification: string,
 ): Step[] {
   const successor = membersOf(candidates.filter(({ page }) => page.problems.length === 0)).find(
-    (member) => !member.isLearner && cluster.current.includes(member),
+    (member) => !member.isLearner && cluster.representatives.includes(member),
   );
   if (successor === undefined) return [];
 

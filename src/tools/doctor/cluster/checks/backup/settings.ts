@@ -12,7 +12,7 @@ export function missingUrlProblems(
   cluster: ClusterView,
   backups: readonly MemberBackup[],
 ): Problem[] {
-  const lacking = cluster.answering.filter(({ state }) => state.backup === null);
+  const lacking = cluster.responding.filter(({ state }) => state.backup === null);
   if (lacking.length === 0) return [];
   const members = idsOf(lacking);
 

@@ -10,25 +10,25 @@ import { groupsOf } from "../../../../base/majority.ts";
 import type { ClusterDirFile } from "../../../../base/reports/security-page.ts";
 import { shellWord } from "../../../../base/display/shell-word.ts";
 import { type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.ts";
-import { type MemberFacts, type OwnFolder, securityOf } from "../facts.ts";
+import { type MemberFacts, type OwnClusterDir, securityOf } from "../facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 
 /** The files of one copy of the cluster directory. */
 type Files = readonly ClusterDirFile[];
 
 /** A line of the file `members`. */
-type MemberLine = OwnFolder["members"][number];
+type MemberLine = OwnClusterDir["members"][number];
 
 const MEMBERS_FILE = "members";
 const ROOT_PASSWORD_FILE = "root-password";
 
 /** Whether the member has reported a cluster directory. The check applies if any member has. */
-export function showsFolder(member: MemberFacts): boolean {
+export function showsClusterDir(member: MemberFacts): boolean {
   return filesOf(member) !== undefined;
 }
 
-export function checkFolder(cluster: ClusterView): Outcome {
-  const members = cluster.facts.members.filter(showsFolder);
+export function checkClusterDir(cluster: ClusterView): Outcome {
+  const members = cluster.facts.members.filter(showsClusterDir);
   const lineProblems = cluster.facts.members.flatMap(
     (member) => maybeLineProblem(cluster, member) ?? [],
   );

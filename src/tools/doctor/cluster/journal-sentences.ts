@@ -3,10 +3,10 @@
  * in words, but only for clients that may read the member list.
  */
 import { AUTOPILOT_ACTIONS, AUTOPILOT_WAITS } from "../../../base/reports/autopilot-codes.ts";
-import { type ClusterFacts, isKnown, type JournalRow, type PilotFacts } from "./facts.ts";
+import { type ClusterFacts, isKnown, type JournalRow, type AutopilotFacts } from "./facts.ts";
 
 /** One or more whole sentences, in two parts that can be shown differently. */
-export interface PilotSentence {
+export interface JournalSentence {
   /** The opening words, which say what a member did, or what it waits for. */
   readonly lead: string;
   /** The text that follows `lead` directly, up to the last full stop. */
@@ -16,12 +16,12 @@ export interface PilotSentence {
 type Row = Pick<JournalRow, "name" | "reason" | "unreached">;
 
 /** Describes an action, for example as `m2 promoted a learner to a voter: m3 keeps up …`. */
-export function actionSentence(member: string, row: Row): PilotSentence {
+export function actionSentence(member: string, row: Row): JournalSentence {
   return sentenceOf(member, row, AUTOPILOT_ACTIONS, `took the action "${row.name}"`);
 }
 
 /** Describes a wait, for example as `m3 cannot reach m1.` */
-export function waitSentence(member: string, row: Row): PilotSentence {
+export function waitSentence(member: string, row: Row): JournalSentence {
   if (row.unreached) {
     return {
       lead: `${member} cannot reach ${row.unreached.names}`,
@@ -42,7 +42,7 @@ function sentenceOf(
   { name, reason }: Row,
   predicates: Readonly<Record<string, string>>,
   fallback: string,
-): PilotSentence {
+): JournalSentence {
   const predicate = Object.hasOwn(predicates, name) ? predicates[name] : fallback;
   return {
     lead: `${member} ${predicate}`,
@@ -56,7 +56,7 @@ function sentenceOf(
  */
 export function plainWaits(
   { members }: ClusterFacts,
-  { waits, isServing }: PilotFacts,
+  { waits, isServing }: AutopilotFacts,
 ): JournalRow[] {
   const areAllRunning = isServing && members.every(({ state }) => isKnown(state));
   return waits

@@ -13,7 +13,7 @@ const RESTART_ADVICE =
   "or undo the change. Otherwise use that host (--endpoints)";
 
 /** Returns the facts with that advice replaced, if the user has a cluster directory. */
-export function withFolderAdvice(facts: ClusterFacts): ClusterFacts {
+export function withClusterDirAdvice(facts: ClusterFacts): ClusterFacts {
   if (facts.folder === undefined) return facts;
   return {
     ...facts,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { actionSentence, waitSentence } from "./pilot-sentences.ts";
+import { actionSentence, waitSentence } from "./journal-sentences.ts";
 
 test("a row is a sentence about its member, also without a reason and with an unknown code", () => {
   const sentences = [

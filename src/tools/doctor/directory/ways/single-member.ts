@@ -21,7 +21,7 @@ import {
   unusedPath,
   type KnownBackup,
 } from "./new-directory.ts";
-import { behindBackup, losing, stateLoss, type WayOut } from "./way-out.ts";
+import { withLossOfBackupEntries, lossOfKind, stateLoss, type WayOut } from "./way-out.ts";
 
 /** The placeholder for the path of a snapshot file. */
 const BACKUP = "BACKUP";
@@ -84,7 +84,7 @@ export function withBackupWays(
   const keptWays =
     reachWithBackup < localIndex ? ways : ways.filter(({ needs }) => needs !== "backup");
   return [
-    ...keptWays.map((way) => behindBackup(way, localIndex, backup.index)),
+    ...keptWays.map((way) => withLossOfBackupEntries(way, localIndex, backup.index)),
     ...continueWays,
     restoreWay,
   ];
@@ -206,7 +206,7 @@ function restoreSnapshotFileWay(facts: DirectoryFacts, reach: number): WayOut {
   return {
     action: "restore-backup",
     title: `Restore the newest backup${reach === 0 ? "" : `, if it is newer than entry ${reach}`}`,
-    ...losing("since-backup", "all writes since that backup"),
+    ...lossOfKind("since-backup", "all writes since that backup"),
     needs: "backup",
     backupIndexMin: reach + 1,
     ...restoreSingleMember(facts, { path: BACKUP, hasHash: true }, { remarks }),

@@ -13,7 +13,7 @@ type Measurements = Pick<MemberState, "disk" | "load" | "timeouts" | "certificat
 /** Takes the place of a fact whose metric the member does not have. */
 export const NOT_IN_METRICS: Unknown = { unknown: "/metrics does not have it" };
 
-export function measuredOf(metrics: Metrics | Unknown): Measurements {
+export function measurementsOf(metrics: Metrics | Unknown): Measurements {
   if (!isKnown(metrics)) {
     return { disk: metrics, load: metrics, timeouts: null, certificates: [], quotaLines: [] };
   }

@@ -4,7 +4,7 @@ import { adviceWithFlags } from "../../../../client/unreachable.ts";
 import type { ClusterFacts } from "../facts.ts";
 import { judgeCluster } from "../judge-cluster.ts";
 import { sampleFacts } from "../test-support/sample-facts.ts";
-import { withFolderAdvice } from "./folder-advice.ts";
+import { withClusterDirAdvice } from "./cluster-dir-advice.ts";
 
 test("a host that the certificate lacks needs a restart with a cluster directory, and another certificate without one", () => {
   const answer = {
@@ -16,7 +16,8 @@ test("a host that the certificate lacks needs a restart with a cluster directory
       strayEndpoints: [{ endpoint: "https://b:2379", answer }],
       folder,
     });
-    return judgeCluster(withFolderAdvice(facts), { flags: {}, variables: [] }).findings[0]!.summary;
+    return judgeCluster(withClusterDirAdvice(facts), { flags: {}, variables: [] }).findings[0]!
+      .summary;
   };
   assert.match(advice(undefined), /add this host to that certificate/);
   assert.match(

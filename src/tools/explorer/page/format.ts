@@ -1,24 +1,47 @@
-/** Numbers for people. */
-import { durationText } from "../../../base/display/durations.ts";
+/** Formats numbers, times and errors for people. */
 import { nounFor } from "../../../base/display/counted.ts";
+import { durationText } from "../../../base/display/durations.ts";
 import { zoneText } from "../../../base/display/utc-time.ts";
 import { now } from "./real-time.ts";
 
-export function countText(number: number, one: string, many?: string): string {
-  return `${number.toLocaleString("en")} ${nounFor(number, one, many)}`;
+/** Returns a number with separators, such as `1,200`. */
+export function numberText(number: number): string {
+  return number.toLocaleString("en");
 }
 
-/** `14:02:11 UTC+01:00` in the zone of the browser, with the date unless it is today. */
+/** Returns a count with its noun, such as `1,200 keys`. Only an irregular plural must be given. */
+export function countText(count: number, singular: string, plural?: string): string {
+  return `${numberText(count)} ${nounFor(count, singular, plural)}`;
+}
+
+/** Converts a share from 0 to 1 to a CSS percentage. */
+export function cssPercent(share: number): string {
+  return `${share * 100}%`;
+}
+
+/** Returns a time such as `14:02:11 UTC+01:00` in the browser's zone, after its date unless today. */
 export function timeText(time: number): string {
   const date = new Date(time);
-  const two = (...parts: number[]): string[] => parts.map((part) => String(part).padStart(2, "0"));
   const zone = zoneText(-date.getTimezoneOffset() * 60_000);
-  const clock = `${two(date.getHours(), date.getMinutes(), date.getSeconds()).join(":")} ${zone}`;
-  if (date.toDateString() === new Date(now()).toDateString()) return clock;
-  return `${two(date.getFullYear(), date.getMonth() + 1, date.getDate()).join("-")} ${clock}`;
+  const clock = [date.getHours(), date.getMinutes(), date.getSeconds()].map(padToTwo).join(":");
+
+  const isToday = date.toDateString() === new Date(now()).toDateString();
+  if (isToday) return `${clock} ${zone}`;
+
+  const day = [date.getFullYear(), date.getMonth() + 1, date.getDate()].map(padToTwo).join("-");
+  return `${day} ${clock} ${zone}`;
 }
 
-/** `3 min ago`. */
+/** Returns the age of a time, such as `3 min ago`. */
 export function agoText(time: number): string {
   return `${durationText(now() - time, 1)} ago`;
+}
+
+/** Returns the message of anything that was thrown. */
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
+function padToTwo(number: number): string {
+  return String(number).padStart(2, "0");
 }

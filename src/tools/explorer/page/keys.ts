@@ -1,218 +1,188 @@
-/** The view of the keys: what takes how much space, by prefix. */
+/**
+ * The view of the sizes: what takes how much space below a prefix. It has a treemap, a table of the
+ * longer prefixes, and a table of the largest keys.
+ *
+ * A part is a set of keys that has one tile and one row: all keys with a longer prefix, the keys
+ * directly below a prefix, or the keys below many small prefixes.
+ */
 import { humanBytes } from "../../../base/display/human-bytes.ts";
-import type { AmountView, FileView, KeySizeView, KeysView, Name, PartView } from "../views.ts";
+import type { AmountView, KeySizeView, KeysView, Name, PartView } from "../views.ts";
 import { linkTo } from "./address.ts";
-import { commandsOf } from "./commands.ts";
-import { element, on, place } from "./dom.ts";
-import { countText } from "./format.ts";
-import { shorten, trail } from "./trail.ts";
+import { prefixHeading, relativeName } from "./breadcrumbs.ts";
+import { element, leadParagraph, link, on } from "./dom.ts";
+import { countText, numberText } from "./format.ts";
 import { type Tile, treemap } from "./treemap.ts";
 import { previewLine, valueLink, withValuePanel } from "./value-panel.ts";
 
-/** Rows of a table that are shown at first. */
-const ROWS_SHOWN = 20;
+/** A table shows this many rows at first, and a button for the rest. */
+const FIRST_ROWS_MAX = 20;
+
+/** The parameter `mode` with which each kind of part is opened. */
+const PART_MODES = { all: undefined, directly: "directly", others: "each" } as const;
 
 export function keysPage(view: KeysView): HTMLElement[] {
   const { prefix, above, total, parts, keys } = view;
-  const isDivided = parts.length > 1;
-  const tiles = isDivided ? parts.map((part) => partTile(part, prefix)) : keyTiles(view);
-  const isRoot = prefix.id === "";
-  return [
-    ...(isRoot ? [] : [trail(above)]),
-    element(
-      "h1",
-      { tabindex: "-1", class: isRoot ? undefined : "key" },
-      isRoot ? "All keys" : prefix.text,
-    ),
-    ...(tiles.length === 0
-      ? [element("p", {}, "There are no keys here.")]
-      : [element("p", { class: "lead" }, amountText(total)), ...treemap(tiles)]),
-    ...(isDivided ? [partTable(parts, prefix)] : []),
-    ...(keys.length === 0 ? [] : [withValuePanel(keyTable(view), false)]),
-  ];
+  const page = prefixHeading(prefix, above, "keys");
+
+  // A single part would fill the whole map, so the map shows single keys in that case.
+  const hasSeveralParts = parts.length > 1;
+  const tiles = hasSeveralParts ? parts.map((part) => partTile(part, prefix)) : keyTiles(view);
+  if (tiles.length === 0) page.push(element("p", {}, "There are no keys here."));
+  else page.push(leadParagraph(amountText(total)), ...treemap(tiles));
+
+  if (hasSeveralParts) page.push(partTable(parts, prefix));
+  if (keys.length > 0) page.push(withValuePanel(keyTable(view), false));
+  return page;
 }
 
-const bytesOf = ({ liveBytes, historyBytes }: AmountView | KeySizeView): number =>
-  liveBytes + historyBytes;
+function bytesOf({ liveBytes, historyBytes }: AmountView | KeySizeView): number {
+  return liveBytes + historyBytes;
+}
 
 function amountText(amount: AmountView): string {
   const { keys, versions } = amount;
   return `${countText(keys, "key")}, ${countText(versions, "version")}, ${humanBytes(bytesOf(amount))}`;
 }
 
-function partTile(part: PartView, within: Name): Tile {
-  const name = partName(part, within);
-  const { keys, historyBytes } = part;
-  const bytes = bytesOf(part);
-  const description = `${name}: ${humanBytes(bytes)}, ${countText(keys, "key")}`;
-  return { label: name, description, bytes, historyBytes, link: partLink(part) };
-}
-
-function partName({ prefix, kind, prefixes }: PartView, within: Name): string {
-  const name = shorten(prefix, within);
+/** Names a part, relative to the prefix that the view shows. */
+function partName({ prefix, kind, prefixes }: PartView, viewPrefix: Name): string {
+  const name = relativeName(prefix, viewPrefix);
   if (kind === "all") return name;
-  const rest =
+
+  const subset =
     kind === "directly"
       ? "keys without a further /"
       : countText(prefixes, "smaller prefix", "smaller prefixes");
-  return prefix.id === within.id ? rest : `${name} (${rest})`;
+  return prefix.id === viewPrefix.id ? subset : `${name} (${subset})`;
 }
 
-function partLink({ prefix, kind }: PartView): string {
-  const mode = { all: undefined, directly: "directly", others: "each" }[kind];
-  return linkTo("keys", { key: prefix.id, mode });
+function partAddress({ prefix, kind }: PartView): string {
+  return linkTo("keys", { key: prefix.id, mode: PART_MODES[kind] });
 }
 
-/** Of a running server, only the copy has a deleted key. */
-function keyLink({ key, isDeleted }: KeySizeView): string {
+/** A deleted key is opened in the copy, because the live view of a running server lacks it. */
+function keyAddress({ key, isDeleted }: KeySizeView): string {
   return linkTo("versions", { key: key.id, copy: isDeleted ? 1 : undefined });
 }
 
-/** The largest keys, and the rest as one area. */
-function keyTiles({ keys, prefix, total }: KeysView): Tile[] {
-  const tiles = keys.map((key): Tile => {
-    const bytes = bytesOf(key);
-    const label = shorten(key.key, prefix);
-    const description = `${key.key.text}: ${humanBytes(bytes)}, ${countText(key.versions, "version")}`;
-    const link = keyLink(key);
-    return { label, description, bytes, historyBytes: key.historyBytes, link };
-  });
-  const shown = keys.reduce((sum, key) => sum + bytesOf(key), 0);
-  const rest = bytesOf(total) - shown;
-  if (rest <= 0) return tiles;
-  const historyBytes = total.historyBytes - keys.reduce((sum, key) => sum + key.historyBytes, 0);
-  const others: Tile = {
-    label: "smaller keys",
-    description: "Smaller keys",
-    bytes: rest,
-    historyBytes,
-    link: undefined,
-  };
-  return [...tiles, others].sort((a, b) => b.bytes - a.bytes);
+function partTile(part: PartView, viewPrefix: Name): Tile {
+  const label = partName(part, viewPrefix);
+  const bytes = bytesOf(part);
+  const description = `${label}: ${humanBytes(bytes)}, ${countText(part.keys, "key")}`;
+  return { label, description, bytes, historyBytes: part.historyBytes, link: partAddress(part) };
 }
 
-function partTable(parts: readonly PartView[], within: Name): HTMLElement {
+function keyTile(key: KeySizeView, viewPrefix: Name): Tile {
+  const label = relativeName(key.key, viewPrefix);
+  const bytes = bytesOf(key);
+  const description = `${key.key.text}: ${humanBytes(bytes)}, ${countText(key.versions, "version")}`;
+  return { label, description, bytes, historyBytes: key.historyBytes, link: keyAddress(key) };
+}
+
+/** Returns a tile for each of the largest keys, and one tile for all other keys. */
+function keyTiles({ keys, prefix, total }: KeysView): Tile[] {
+  const tiles = keys.map((key) => keyTile(key, prefix));
+
+  let bytes = bytesOf(total);
+  let { historyBytes } = total;
+  for (const tile of tiles) {
+    bytes -= tile.bytes;
+    historyBytes -= tile.historyBytes;
+  }
+  if (bytes <= 0) return tiles;
+
+  const description = "Smaller keys";
+  tiles.push({ label: "smaller keys", description, bytes, historyBytes, link: undefined });
+  return tiles.sort((a, b) => b.bytes - a.bytes);
+}
+
+function partTable(parts: readonly PartView[], viewPrefix: Name): HTMLElement {
   const rows = parts.map((part) => {
-    const isName = part.kind === "all" || part.prefix.id !== within.id;
-    const link = element(
-      "a",
-      { href: partLink(part), class: isName ? undefined : "text" },
-      partName(part, within),
-    );
-    return row(link, part, part.keys.toLocaleString("en"));
+    // Such a name is only words, so it is not styled as a key.
+    const isNamedInWords = part.kind !== "all" && part.prefix.id === viewPrefix.id;
+    const attributes = { href: partAddress(part), class: isNamedInWords ? "text" : undefined };
+    return sizeRow(element("a", attributes, partName(part, viewPrefix)), [], part, part.keys);
   });
-  return table("By prefix", [heading("Prefix")], "Keys", rows);
+  return sizeTable("By prefix", [columnHeading("Prefix")], "Keys", rows);
 }
 
 function keyTable({ keys, total, prefix }: KeysView): HTMLElement {
-  const rows = keys.map((key) => {
-    const name = shorten(key.key, prefix);
-    const link = key.isDeleted
-      ? element("a", { href: keyLink(key) }, name)
-      : valueLink(key.key, name);
-    const lease = element(
-      "td",
-      { class: "wide lease-cell note" },
-      key.lease === null ? "none" : key.lease,
-    );
-    return row(
-      link,
-      key,
-      key.versions.toLocaleString("en"),
-      element("td", { class: "contents" }, previewLine(key.preview)),
-      lease,
-    );
-  });
+  const caption = keys.length < total.keys ? "Largest keys" : "Keys";
   const headings = [
-    heading("Key"),
-    heading("Contents", "contents"),
-    heading("Lease", "wide lease-cell"),
+    columnHeading("Key"),
+    columnHeading("Contents", "contents"),
+    columnHeading("Lease", "wide lease-cell"),
   ];
-  return table(keys.length < total.keys ? "Largest keys" : "Keys", headings, "Versions", rows);
+  const rows = keys.map((key) => keyRow(key, prefix));
+  return sizeTable(caption, headings, "Versions", rows);
 }
 
-function row(
+function keyRow(key: KeySizeView, viewPrefix: Name): HTMLElement {
+  const name = relativeName(key.key, viewPrefix);
+  const nameLink = key.isDeleted ? link(keyAddress(key), name) : valueLink(key.key, name);
+  // The lease is undefined if the value was not read. Its cell then stays empty.
+  const leaseText = key.lease === null ? "none" : key.lease;
+  const cells = [
+    element("td", { class: "contents" }, previewLine(key.preview)),
+    element("td", { class: "wide lease-cell note" }, leaseText),
+  ];
+  return sizeRow(nameLink, cells, key, key.versions);
+}
+
+/** Creates a row with a name, further cells, the two sizes, and a count. */
+function sizeRow(
   name: HTMLElement,
+  furtherCells: readonly HTMLElement[],
   amount: AmountView | KeySizeView,
-  figure: string,
-  ...cells: readonly HTMLElement[]
+  count: number,
 ): HTMLElement {
   return element(
     "tr",
     {},
     element("th", { scope: "row", class: "key" }, name),
-    ...cells,
+    ...furtherCells,
     element("td", {}, humanBytes(bytesOf(amount))),
     element("td", { class: "wide" }, humanBytes(amount.historyBytes)),
-    element("td", { class: "wide" }, figure),
+    element("td", { class: "wide" }, numberText(count)),
   );
 }
 
-const heading = (text: string, style?: string): HTMLElement =>
-  element("th", { scope: "col", class: style }, text);
+function columnHeading(text: string, className?: string): HTMLElement {
+  return element("th", { scope: "col", class: className }, text);
+}
 
-/** @param first the headings before those of the sizes */
-function table(
+/**
+ * Creates a table for rows of `sizeRow`.
+ *
+ * @param leadingHeadings The headings of the name and of the further cells.
+ * @param countTitle The title of the last column.
+ */
+function sizeTable(
   caption: string,
-  first: readonly HTMLElement[],
-  figure: string,
+  leadingHeadings: readonly HTMLElement[],
+  countTitle: string,
   rows: readonly HTMLElement[],
 ): HTMLElement {
-  const body = element("tbody", {}, ...rows.slice(0, ROWS_SHOWN));
-  const made = element(
-    "table",
-    {},
-    element("caption", {}, caption),
-    element(
-      "thead",
-      {},
-      element(
-        "tr",
-        {},
-        ...first,
-        heading("Size"),
-        heading("Old versions", "wide"),
-        heading(figure, "wide"),
-      ),
-    ),
-    body,
-  );
-  if (rows.length <= ROWS_SHOWN) return made;
-  return element("div", {}, made, moreButton(body, rows.slice(ROWS_SHOWN)));
+  const headings = [
+    ...leadingHeadings,
+    columnHeading("Size"),
+    columnHeading("Old versions", "wide"),
+    columnHeading(countTitle, "wide"),
+  ];
+  const head = element("thead", {}, element("tr", {}, ...headings));
+  const body = element("tbody", {}, ...rows.slice(0, FIRST_ROWS_MAX));
+  const table = element("table", {}, element("caption", {}, caption), head, body);
+
+  if (rows.length <= FIRST_ROWS_MAX) return table;
+  return element("div", {}, table, moreRowsButton(body, rows.slice(FIRST_ROWS_MAX)));
 }
 
-/** A button in place of the other rows. */
-function moreButton(body: HTMLElement, rows: readonly HTMLElement[]): HTMLElement {
+/** Creates a button that appends the remaining rows to a table, and then disappears. */
+function moreRowsButton(body: HTMLElement, rows: readonly HTMLElement[]): HTMLElement {
   const button = element("button", { type: "button", class: "more" }, `Show ${rows.length} more`);
   return on(button, "click", () => {
     body.append(...rows);
     button.remove();
     rows[0]?.querySelector("a")?.focus();
   });
-}
-
-/** The whole file: what else is in it, and what to do about its size. */
-export function filePart({ bytes, history, parts, advice }: FileView): HTMLElement {
-  const bar = parts.map(({ name, bytes: part }, i) =>
-    place(element("span", { class: `part${i}`, title: `${name}: ${humanBytes(part)}` }), {
-      "flex-grow": String(part),
-    }),
-  );
-  const items = parts.map(({ name, bytes: part }, i) =>
-    element(
-      "li",
-      {},
-      element("span", { class: `swatch part${i}` }),
-      `${name}: ${humanBytes(part)}`,
-    ),
-  );
-  return element(
-    "section",
-    {},
-    element("h2", {}, "The file"),
-    element("p", {}, `${humanBytes(bytes)}, ${history}`),
-    element("div", { class: "parts", "aria-hidden": "true" }, ...bar),
-    element("ul", { class: "plain" }, ...items),
-    ...advice.map(commandsOf),
-  );
 }

@@ -1,214 +1,91 @@
-/** The page of `walnut open`: shows the view that the address names. */
+/**
+ * The script of the page that `walnut open` serves (docs/operate/open.md). It runs in the browser,
+ * and uses no framework.
+ *
+ * The page has several views, such as the keys, the timeline or the cluster. The fragment of the
+ * URL names the current view (`address.ts`). For each view, the page fetches JSON from `walnut
+ * open` (`api.ts`), and builds elements from it (`dom.ts`). `router.ts` chooses the code for a
+ * view.
+ *
+ * - A view of files, or of a copy of a database, is read once. The header says how old it is.
+ * - A live view of a running cluster is polled, and updated in place (`live/`).
+ *
+ * The page never changes a cluster or a file. Where something should be done, it shows a command
+ * for the user to copy. Keys and values may contain anything, so data never becomes HTML.
+ *
+ * This file starts the page, and connects the controls of `index.html` that all views share.
+ */
 import type { ViewerView } from "../live/views.ts";
-import type { FileView, KeysView, SourceView, VerdictView, VersionsView } from "../views.ts";
-import { addressOf, idOfText, linkTo } from "./address.ts";
-import { fetchView, forget, textOf } from "./answers.ts";
-import { clearCurrency, showAsOf } from "./currency.ts";
-import { byId, element, on } from "./dom.ts";
-import { filePart, keysPage } from "./keys.ts";
-import { showBrowse, showCounts } from "./live/browse.ts";
-import { showCluster } from "./live/cluster.ts";
-import { showLiveKey } from "./live/key.ts";
-import { showLeases } from "./live/leases.ts";
-import { mayList, showUsers, viewerPage } from "./live/users.ts";
-import { showSearch } from "./search.ts";
-import { hasTimeline, showTimeline } from "./timeline.ts";
-import { goUp } from "./trail.ts";
-import { closeValue, showValue } from "./value-panel.ts";
-import { verdictPage } from "./verdict.ts";
-import { versionsPage } from "./versions.ts";
+import type { SourceView } from "../views.ts";
+import { idOfText, linkTo } from "./address.ts";
+import { fetchView } from "./api.ts";
+import { goUp } from "./breadcrumbs.ts";
+import { byId, errorParagraph, on } from "./dom.ts";
+import { Router } from "./router.ts";
+import { isLive, keyListViewOf, type Session, showTabs } from "./session.ts";
+import { closeValue } from "./value-panel.ts";
 
-/** After this time the last view gives way to the title of the one that is being read. */
-const WAITING_MS = 300;
+/** It has these values until `start` has asked `walnut open`. */
+const session: Session = { source: { name: "", kind: "directory" }, limitedUser: null };
+const router = new Router(session);
 
-const main = byId("main");
-let source: SourceView = { name: "", kind: "directory" };
-/** Null unless the user is an application, which may read only some keys. */
-let viewer: ViewerView | null = null;
-/** Ends the reads of the view that is being left. */
-let reading = new AbortController();
-let waiting = 0;
-
-const isLive = (): boolean => source.kind === "server";
-const COUNTS_WAIT_MS = 1_500;
-
-/** The view that lists keys. */
-const keysView = (): string => (isLive() ? "browse" : "keys");
-
-const views = (): [view: string, title: string][] => {
-  if (viewer !== null) {
-    return [
-      ["browse", "Keys"],
-      ["cluster", "Cluster"],
-    ];
-  } // the others need the role root
-  const all: [view: string, title: string, isShown: boolean][] = [
-    ["cluster", "Cluster", isLive()],
-    ["verdict", "Verdict", source.kind === "directory"],
-    ["browse", "Keys", isLive()],
-    ["leases", "Leases", isLive()],
-    ["timeline", "Timeline", hasTimeline(source)],
-    ["keys", isLive() ? "Sizes" : "Keys", true],
-    ["users", "Users", isLive()],
-  ];
-  return all.filter(([, , isShown]) => isShown).map(([view, title]) => [view, title]);
-};
-
-async function show(): Promise<void> {
-  reading.abort();
-  reading = new AbortController();
-  const { signal } = reading;
-  const { view: named, parameters } = addressOf(location.hash);
-  parameters.delete("open"); // only the value beside the list depends on it
-  const view = named === "" ? views()[0]![0] : named;
-  const tab = view === "versions" || view === "search" ? keysView() : view;
-  markView(tab);
-  clearCurrency(false);
-  window.clearTimeout(waiting);
-  const title = views().find(([each]) => each === tab)?.[1] ?? "Keys";
-  waiting = window.setTimeout(
-    () => replace([element("h1", { tabindex: "-1", class: "waiting" }, title)]),
-    WAITING_MS,
-  );
-  try {
-    await showView(view, parameters, signal);
-  } catch (error) {
-    if (signal.aborted) return;
-    clearCurrency(true);
-    replace([
-      element("h1", { tabindex: "-1" }, "This cannot be shown"),
-      element("p", { class: "error" }, textOf(error)),
-    ]);
-  }
-}
-
-async function showView(
-  view: string,
-  parameters: URLSearchParams,
-  signal: AbortSignal,
-): Promise<void> {
-  const shown = { parameters, signal, replace };
-  if (view === "timeline") return showTimeline(parameters, isLive(), signal, replace);
-  if (view === "search") return showSearch(shown, isLive(), viewer !== null);
-  if (view === "verdict") {
-    return replace(
-      verdictPage(await fetchView<VerdictView>("verdict", parameters, signal, showAsOf)),
-    );
-  }
-  if (view === "versions") return showVersions(parameters, signal);
-  if (isLive() && view === "cluster") return showCluster(shown);
-  if (viewer !== null && view === "browse" && !mayList(viewer, parameters.get("key") ?? "")) {
-    return replace(viewerPage(viewer));
-  }
-  if (isLive() && view === "users") return showUsers(shown);
-  if (isLive() && view === "browse") return showBrowse(shown);
-  if (isLive() && view === "leases") return showLeases(shown);
-  return showKeys(parameters, signal);
-}
-
-/**
- * Puts a new view on the page. Its title has the focus, so that the keyboard and screen readers
- * continue there.
- */
-function replace(elements: readonly HTMLElement[]): void {
-  window.clearTimeout(waiting);
-  main.replaceChildren(...elements);
-  const title = main.querySelector("h1");
-  document.title = `${title?.textContent ?? ""} · Walnut`;
-  title?.focus({ preventScroll: true });
-  scrollTo(0, 0);
-  showValue();
-}
-
-/** `find` is the text that the user has entered: if it names no key, it is searched for. */
-async function showVersions(parameters: URLSearchParams, signal: AbortSignal): Promise<void> {
-  const text = parameters.get("find");
-  const search =
-    text === null ? undefined : (): void => location.replace(linkTo("search", { text }));
-  if (isLive() && !parameters.has("copy")) {
-    return showLiveKey({ parameters, signal, replace }, search);
-  }
-  const view = await fetchView<VersionsView>("versions", parameters, signal, showAsOf);
-  if (view.total === 0 && search !== undefined) search();
-  else replace(versionsPage(view, isLive()));
-}
-
-/**
- * The sizes of a running server need a copy of its database. Until that is read, the numbers of its
- * keys are shown.
- */
-async function showKeys(parameters: URLSearchParams, signal: AbortSignal): Promise<void> {
-  const counting = new AbortController();
-  signal.addEventListener("abort", () => counting.abort());
-  if (isLive()) await beginCounts(parameters, counting.signal);
-  const sizes = fetchView<KeysView>("keys", parameters, signal, showAsOf);
-  replace(keysPage(await sizes.finally(() => counting.abort())));
-  if (parameters.size > 0) return;
-  main.append(filePart(await fetchView<FileView>("file", parameters, signal)));
-}
-
-/**
- * Resolves when the numbers are shown, or soon without them: a snapshot that began earlier would
- * delay them.
- */
-function beginCounts(parameters: URLSearchParams, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    window.setTimeout(resolve, COUNTS_WAIT_MS);
-    const show = (elements: readonly HTMLElement[]): void => {
-      replace(elements);
-      resolve();
-    };
-    void showCounts({ parameters, signal, replace: show });
-  });
-}
-
-function markView(current: string): void {
-  for (const link of byId("views").children) {
-    if (link.getAttribute("href") === linkTo(current)) link.setAttribute("aria-current", "page");
-    else link.removeAttribute("aria-current");
-  }
-}
-
-function start(): void {
-  on(byId("skip"), "click", () => main.focus());
+function connectControls(): void {
+  on(byId("skip"), "click", () => byId("main").focus());
   on(byId("find"), "submit", (event) => {
     event.preventDefault();
-    const text = (byId("key") as HTMLInputElement).value;
-    const key = idOfText(text);
-    if (text !== "") {
-      location.hash = text.endsWith("/")
-        ? linkTo(keysView(), { key })
-        : linkTo("versions", { key, find: text });
-    }
+    findKey((byId("key") as HTMLInputElement).value);
   });
-  on(byId("again"), "click", () => {
-    reading.abort();
-    void forget().then(show, show);
-  });
+  on(byId("again"), "click", () => router.reload());
   addEventListener("keydown", (event) => {
-    if (event.key !== "Escape" || event.defaultPrevented) return;
-    if (document.activeElement instanceof HTMLInputElement) main.focus();
-    else if (!closeValue()) goUp();
+    if (event.key === "Escape" && !event.defaultPrevented) handleEscape();
   });
-  addEventListener("hashchange", () => void show());
+  addEventListener("hashchange", () => void router.showCurrentAddress());
 }
 
-/** An application with a single permission begins at its prefix. */
-async function open(): Promise<void> {
-  const ask = <View>(view: string): Promise<View> =>
-    fetchView<View>(view, new URLSearchParams(), new AbortController().signal);
-  source = await ask<SourceView>("source");
-  byId("source").title = source.name;
-  byId("source").textContent = source.name;
-  if (isLive()) viewer = await ask<ViewerView | null>("viewer");
-  if (viewer?.permissions.length === 1 && location.hash === "") {
-    history.replaceState(null, "", linkTo("browse", { key: viewer.prefixes[0] }));
+/**
+ * Opens what the user has typed into the search field. A text that ends with a slash is a prefix.
+ * Any other text is opened as a key, and the parameter `find` turns that into a search if there is
+ * none.
+ */
+function findKey(text: string): void {
+  if (text === "") return;
+  const key = idOfText(text);
+  if (text.endsWith("/")) location.hash = linkTo(keyListViewOf(session), { key });
+  else location.hash = linkTo("versions", { key, find: text });
+}
+
+/** Leaves the innermost thing that the user is in: an input field, an open value, or a prefix. */
+function handleEscape(): void {
+  if (document.activeElement instanceof HTMLInputElement) {
+    byId("main").focus();
+    return;
   }
-  byId("views").append(
-    ...views().map(([view, title]) => element("a", { href: linkTo(view) }, title)),
-  );
-  await show();
+  const wasValueOpen = closeValue();
+  if (!wasValueOpen) goUp();
 }
 
-start();
-open().catch((error: unknown) => replace([element("p", { class: "error" }, textOf(error))]));
+/** Asks what was opened and by whom, and then shows the first view. */
+async function start(): Promise<void> {
+  session.source = await fetchWithoutParameters<SourceView>("source");
+  byId("source").title = session.source.name;
+  byId("source").textContent = session.source.name;
+  if (isLive(session)) {
+    session.limitedUser = await fetchWithoutParameters<ViewerView | null>("viewer");
+  }
+
+  // A user with a single permission has nothing to choose from, and begins at that prefix.
+  const { limitedUser } = session;
+  if (limitedUser?.permissions.length === 1 && location.hash === "") {
+    history.replaceState(null, "", linkTo("browse", { key: limitedUser.prefixes[0] }));
+  }
+
+  showTabs(session);
+  await router.showCurrentAddress();
+}
+
+function fetchWithoutParameters<View>(view: string): Promise<View> {
+  return fetchView<View>(view, new URLSearchParams(), new AbortController().signal);
+}
+
+connectControls();
+start().catch((error: unknown) => router.replaceContent([errorParagraph(error)]));

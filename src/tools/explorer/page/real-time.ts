@@ -1,14 +1,18 @@
-/** The page's one source of time: the browser's clock, set to that of `walnut open`. */
+/**
+ * The page's only source of time. All times in the views come from the clock of `walnut open`,
+ * which may run on another machine. So the browser's clock is corrected by the difference between
+ * the two.
+ */
 
-/** The clock of `walnut open` minus that of the browser. */
+/** The time of `walnut open` minus the time of the browser. */
 let clockOffsetMs = 0;
 
-/** Notes the time of `walnut open`, to which all times of the views refer. */
+/** Adjusts the clock to the time that `walnut open` has just reported. */
 export function setClock(time: number): void {
   clockOffsetMs = time - Date.now();
 }
 
-/** The time of `walnut open`, in milliseconds since 1970. */
+/** Returns the current time of `walnut open`, in milliseconds since 1970. */
 export function now(): number {
   return Date.now() + clockOffsetMs;
 }

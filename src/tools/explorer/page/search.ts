@@ -1,102 +1,126 @@
 /**
- * The view of a search: the keys that contain a text. Each step is bounded, and the user asks for
- * the next.
+ * The view of a search for the keys that contain a text. A database may have millions of keys, so
+ * each request searches only a bounded number of them, and the user asks for more with a button.
  */
 import type { SearchView } from "../views.ts";
 import { idOfText, linkTo } from "./address.ts";
-import { fetchView, textOf } from "./answers.ts";
-import { showAsOf } from "./currency.ts";
-import { type Child, element, on } from "./dom.ts";
-import { countText } from "./format.ts";
-import type { Shown } from "./live/follow.ts";
+import { fetchView } from "./api.ts";
+import { type Child, element, link, noteParagraph, on, viewTitle } from "./dom.ts";
+import { countText, messageOf, numberText } from "./format.ts";
+import { showAsOf } from "./freshness.ts";
+import { isLive, type Session } from "./session.ts";
 import { valueLink, withValuePanel } from "./value-panel.ts";
+import type { ViewContext } from "./view-context.ts";
 
-/** Reads the first step, and shows it. @param isLimited whether the user may read only some keys */
-export async function showSearch(
-  { parameters, signal, replace }: Shown,
-  isLive: boolean,
-  isLimited: boolean,
-): Promise<void> {
-  const text = parameters.get("text") ?? "";
-  const summary = element("p", { class: "lead", role: "status" });
-  const list = element("ul", { class: "found card" });
-  const more = element("button", { type: "button", class: "more" }, "Search further");
-  let [searched, from, time]: [number, string, number | null] = [0, "", null];
-  const step = async (): Promise<void> => {
-    const query = new URLSearchParams({ text, key: parameters.get("key") ?? "", from });
-    const view = await fetchView<SearchView>("search", query, signal, showAsOf);
-    searched += view.searched;
-    from = view.next ?? "";
-    time ??= view.time;
-    if (time !== null) showAsOf({ how: "read", time, revision: null });
-    for (const { key, isDeleted } of view.keys) {
-      const name = marked(key.text, text);
-      const link = isDeleted
-        ? element("a", { href: linkTo("versions", { key: key.id }), class: "key" }, ...name)
-        : valueLink(key, ...name);
-      list.append(element("li", {}, link, isDeleted ? " (deleted)" : undefined));
-    }
-    summary.textContent = summaryOf(list.childElementCount, searched, view, isLive, isLimited);
-    list.hidden = list.childElementCount === 0;
-    more.hidden = view.next === null;
-  };
-  on(more, "click", () => {
-    more.disabled = true;
-    step()
-      .catch((error: unknown) => {
-        summary.textContent = textOf(error);
-      })
-      .finally(() => {
-        more.disabled = false;
-      });
-  });
-  await step();
-  const exact = element(
-    "a",
-    { href: linkTo("versions", { key: idOfText(text) }) },
-    "Open exactly this key",
-  );
-  replace([
-    element("h1", { tabindex: "-1" }, "Keys that contain ", element("code", {}, text)),
-    summary,
-    withValuePanel(list, isLive),
-    more,
-    ...(isLive
-      ? [
-          element(
-            "p",
-            { class: "note" },
-            exact,
-            " to see it appear, or to look for deleted versions.",
-          ),
-        ]
-      : []),
+/** Searches the first part of the keys, and shows the matches. */
+export async function showSearch(context: ViewContext, session: Session): Promise<void> {
+  const search = new Search(context, session);
+  await search.searchNextPart();
+  context.replaceContent([
+    viewTitle(undefined, "Keys that contain ", element("code", {}, search.text)),
+    search.summary,
+    withValuePanel(search.matchList, isLive(session)),
+    search.moreButton,
+    isLive(session) ? exactKeyHint(search.text) : undefined,
   ]);
 }
 
-function summaryOf(
-  found: number,
-  searched: number,
-  { next, unsearched }: SearchView,
-  isLive: boolean,
-  isLimited: boolean,
-): string {
-  // A damaged file may have had more.
-  const all = isLive
-    ? `all ${countText(searched, "key")}${isLimited ? " that this user may read" : ""}`
-    : `the ${countText(searched, "key")} that were read, deleted ones included`;
-  if (next === null) return `${countText(found, "match", "matches")} among ${all}.`;
-  const rest = unsearched === null ? "More keys" : `${unsearched.toLocaleString("en")} more`;
-  return `Partial result: ${countText(found, "match", "matches")} among the first ${countText(searched, "key")}. ${rest} were not searched yet.`;
+/** A search in progress, with the elements that each further part updates. */
+class Search {
+  readonly text: string;
+  readonly summary = element("p", { class: "lead", role: "status" });
+  readonly matchList = element("ul", { class: "found card" });
+  readonly moreButton = element("button", { type: "button", class: "more" }, "Search further");
+
+  readonly #context: ViewContext;
+  readonly #session: Session;
+  #searchedCount = 0;
+  /** The ID of the key at which the next part begins. Empty at the beginning. */
+  #nextKeyId = "";
+  /** When the first part was read from a running server. The whole result is labelled with it. */
+  #firstReadAt: number | null = null;
+
+  constructor(context: ViewContext, session: Session) {
+    this.#context = context;
+    this.#session = session;
+    this.text = context.parameters.get("text") ?? "";
+    on(this.moreButton, "click", () => void this.#searchFurther());
+  }
+
+  /** Searches the next part of the keys, and appends its matches to the list. */
+  async searchNextPart(): Promise<void> {
+    const { parameters, signal } = this.#context;
+    const key = parameters.get("key") ?? "";
+    const query = new URLSearchParams({ text: this.text, key, from: this.#nextKeyId });
+    const part = await fetchView<SearchView>("search", query, signal, showAsOf);
+
+    this.#searchedCount += part.searched;
+    this.#nextKeyId = part.next ?? "";
+    this.#firstReadAt ??= part.time;
+    if (this.#firstReadAt !== null) {
+      showAsOf({ how: "read", time: this.#firstReadAt, revision: null });
+    }
+
+    for (const match of part.keys) this.matchList.append(matchItem(match, this.text));
+    this.summary.textContent = this.#summaryText(part);
+    this.matchList.hidden = this.matchList.childElementCount === 0;
+    this.moreButton.hidden = part.next === null;
+  }
+
+  /** Handles the button. A failure replaces the summary, and leaves the earlier matches in place. */
+  async #searchFurther(): Promise<void> {
+    this.moreButton.disabled = true;
+    try {
+      await this.searchNextPart();
+    } catch (error) {
+      this.summary.textContent = messageOf(error);
+    } finally {
+      this.moreButton.disabled = false;
+    }
+  }
+
+  #summaryText({ next, unsearched }: SearchView): string {
+    const matches = countText(this.matchList.childElementCount, "match", "matches");
+    const keys = countText(this.#searchedCount, "key");
+    if (next !== null) {
+      const rest = unsearched === null ? "More keys" : `${numberText(unsearched)} more`;
+      return `Partial result: ${matches} among the first ${keys}. ${rest} were not searched yet.`;
+    }
+
+    // A damaged file may have had more keys, so this sentence does not claim to cover all.
+    if (!isLive(this.#session)) {
+      return `${matches} among the ${keys} that were read, deleted ones included.`;
+    }
+    const restriction = this.#session.limitedUser === null ? "" : " that this user may read";
+    return `${matches} among all ${keys}${restriction}.`;
+  }
 }
 
-function marked(name: string, text: string): Child[] {
-  const lower = name.toLowerCase();
-  const at = lower.length === name.length ? lower.indexOf(text.toLowerCase()) : -1;
-  if (at < 0) return [name];
-  return [
-    name.slice(0, at),
-    element("mark", {}, name.slice(at, at + text.length)),
-    name.slice(at + text.length),
-  ];
+/** A deleted key has no value to open beside the list, so it links to its versions. */
+function matchItem({ key, isDeleted }: SearchView["keys"][number], text: string): HTMLElement {
+  const name = withMatchMarked(key.text, text);
+  if (!isDeleted) return element("li", {}, valueLink(key, ...name));
+
+  const href = linkTo("versions", { key: key.id });
+  return element("li", {}, element("a", { href, class: "key" }, ...name), " (deleted)");
+}
+
+/** Marks the first occurrence of `text` in a key's name, ignoring case. */
+function withMatchMarked(name: string, text: string): Child[] {
+  // Lowercasing makes some characters longer. A position in the result would then be wrong.
+  const lowercaseName = name.toLowerCase();
+  if (lowercaseName.length !== name.length) return [name];
+
+  const start = lowercaseName.indexOf(text.toLowerCase());
+  if (start < 0) return [name];
+  const end = start + text.length;
+  return [name.slice(0, start), element("mark", {}, name.slice(start, end)), name.slice(end)];
+}
+
+/** A search of a running server finds only keys that exist now, so this offers the key's own view. */
+function exactKeyHint(text: string): HTMLElement {
+  return noteParagraph(
+    link(linkTo("versions", { key: idOfText(text) }), "Open exactly this key"),
+    " to see it appear, or to look for deleted versions.",
+  );
 }

@@ -1,274 +1,276 @@
 /**
- * The Timeline: a chart of the changes, the requests beside it, and the commands for a chosen
- * range. The address has the choice.
+ * The timeline helps a user find out when things went wrong, and how to go back. It has four parts:
+ *
+ * - a chart of the changes over time, in which the user chooses a range of requests;
+ * - the list of the requests in that range;
+ * - a panel with the commands that undo the range;
+ * - for a data directory, a section that recovers the whole database as of a point in time.
+ *
+ * This file fetches the data, and keeps the parts consistent with the user's choice. The choice is
+ * also kept in the address, so that it survives a reload and can be bookmarked.
  */
 import type { ActivityView, DamageView, MomentView, RangeView } from "../timeline/views.ts";
 import type { SourceView } from "../views.ts";
-import { linkTo } from "./address.ts";
-import { fetchView } from "./answers.ts";
-import { showAsOf } from "./currency.ts";
-import { element } from "./dom.ts";
+import { linkTo, type Query, searchParamsOf } from "./address.ts";
+import { fetchView } from "./api.ts";
+import { element, errorParagraph, link, viewTitle } from "./dom.ts";
+import { showAsOf } from "./freshness.ts";
 import { ChangeList } from "./timeline/change-list.ts";
 import { Chart } from "./timeline/chart.ts";
-import { type Choice, choiceOf, type Query, queryOf } from "./timeline/choice.ts";
-import { damageOf, filesPart } from "./timeline/files.ts";
-import { momentForms, momentOf } from "./timeline/moment.ts";
+import { type Choice, maybeChoiceOf } from "./timeline/choice.ts";
+import { damageParagraph, filesDetails } from "./timeline/files.ts";
+import { LatestRequest } from "./timeline/latest-request.ts";
+import { pointInTimeContent, pointInTimeForms } from "./timeline/point-in-time.ts";
 import { RangePanel } from "./timeline/range-panel.ts";
-import { deletionList, errorOf, totalsOf } from "./timeline/summary.ts";
+import { deletionList, totalsLegend } from "./timeline/summary.ts";
+import type { ViewContext } from "./view-context.ts";
 
-const SERVER_HISTORY = "Changes in the server's db";
+const SERVER_HISTORY_LABEL = "Changes in the server's db";
 
-/** Whether the page has a Timeline for this source: every kind has one. */
-export function hasTimeline(_source: SourceView): boolean {
-  return true;
-}
+/** Whether an action scrolls its result into view. A drag must not, or its chart would move away. */
+type Scrolling = "scroll" | "stay";
 
 /**
- * Reads and shows the Timeline. A large source is shown while it is read.
+ * Reads and shows the timeline. A large source is read in parts, and the chart grows with each
+ * part.
  *
- * @param isLive whether the source is a running server
- * @param signal ends its reads when the view is left
- * @param replace puts it on the page
+ * @param isLive Whether the source is a running server.
  */
 export async function showTimeline(
-  parameters: URLSearchParams,
+  { parameters, signal, replaceContent }: ViewContext,
   isLive: boolean,
-  signal: AbortSignal,
-  replace: (elements: readonly HTMLElement[]) => void,
 ): Promise<void> {
   const page = new TimelinePage(parameters, signal);
   if (isLive && !parameters.has("of")) page.offerServerHistory();
-  replace([page.element]);
-  let view = await page.readActivity();
-  while (view.progress !== null) view = await page.readActivity();
-  await page.showChosen();
-}
+  replaceContent([page.element]);
 
-/** Reads of which only the newest one counts. */
-class LatestRead {
-  readonly #leaving: AbortSignal;
-  #own = new AbortController();
-
-  constructor(leaving: AbortSignal) {
-    this.#leaving = leaving;
-    leaving.addEventListener("abort", () => this.#own.abort());
-  }
-
-  async run<View>(
-    view: string,
-    query: Query,
-    show: (result: View) => void,
-    fail: (error: unknown) => void,
-  ): Promise<void> {
-    if (this.#leaving.aborted) return;
-    this.#own.abort();
-    this.#own = new AbortController();
-    const { signal } = this.#own;
-    try {
-      show(await fetchView<View>(view, queryOf(query), signal));
-    } catch (error) {
-      if (!signal.aborted) fail(error);
-    }
-  }
+  let activity = await page.readActivity();
+  while (activity.progress !== null) activity = await page.readActivity();
+  await page.showChoiceOfAddress();
 }
 
 class TimelinePage {
   readonly element: HTMLElement;
+
+  /** Aborted when the user leaves the timeline. */
   readonly #signal: AbortSignal;
-  /** What the chart shows: `of`, `axis`, `first` and `last`. */
-  readonly #shown: Query;
+  /**
+   * The parameters that say what the chart shows: `of` selects the source of the changes, `axis`
+   * the unit of the horizontal axis, and `first` and `last` the range to which the user has
+   * zoomed.
+   */
+  readonly #chartQuery: Query;
   #choice: Choice | undefined;
-  /** The moment for `recover`: `index` or `time`. */
-  #moment: Query | undefined;
-  #view: ActivityView | undefined;
-  readonly #ranges: LatestRead;
-  readonly #moments: LatestRead;
-  readonly #copy = element("p", { class: "tl-copy" });
+  /** The point in time for `walnut recover`, as the parameter `index` or `time`. */
+  #pointInTime: Query | undefined;
+  /** What the chart shows. Undefined until the first response. */
+  #activity: ActivityView | undefined;
+
+  readonly #rangeRequest: LatestRequest;
+  readonly #pointInTimeRequest: LatestRequest;
+
+  /** Says what was read, and when. */
+  readonly #sourceNote = element("p", { class: "tl-copy" });
   readonly #warnings = element("div", {});
   readonly #damage = element("div", {});
-  readonly #head = element("div", { class: "tl-head" });
-  readonly #foot = element("div", { class: "tl-foot" });
-  readonly #recovery = element("section", { class: "tl-recovery" });
-  readonly #momentPanel = element("div", { "aria-live": "polite" });
-  readonly #chart = new Chart(
-    (range) => this.#choose(range && { range, filter: {} }),
-    (choice) => this.#choose(choice, true),
-  );
-  readonly #list = new ChangeList(
-    (after) => void this.#readRange(after),
-    (range) => this.#choose({ range, filter: {} }),
-  );
-  readonly #panel = new RangePanel({
-    choose: (choice) => this.#choose(choice),
-    zoomLink: ({ from, to }) => linkTo("timeline", { ...this.#address(), first: from, last: to }),
-    recover: (index) => void this.#showMoment({ index }, true),
+  readonly #chartHeader = element("div", { class: "tl-head" });
+  readonly #chartFooter = element("div", { class: "tl-foot" });
+  readonly #recoverySection = element("section", { class: "tl-recovery" });
+  readonly #pointInTimePanel = element("div", { "aria-live": "polite" });
+
+  readonly #chart = new Chart({
+    chooseRange: (range) => this.#choose(range && { range, filter: {} }, "stay"),
+    chooseDeletion: (choice) => this.#choose(choice, "scroll"),
+  });
+  readonly #changeList = new ChangeList({
+    read: (afterIndex) => void this.#readRange(afterIndex, "stay"),
+    choose: (range) => this.#choose({ range, filter: {} }, "stay"),
+  });
+  readonly #rangePanel = new RangePanel({
+    choose: (choice) => this.#choose(choice, "stay"),
+    zoomAddress: ({ from, to }) => linkTo("timeline", { ...this.#query(), first: from, last: to }),
+    recover: (index) => void this.#showPointInTime({ index }, "scroll"),
   });
 
+  /** @throws Error with a message for the user, if the range in the address is invalid. */
   constructor(parameters: URLSearchParams, signal: AbortSignal) {
-    const pick = (...names: string[]): Query =>
-      Object.fromEntries(names.map((name) => [name, parameters.get(name) ?? undefined]));
     this.#signal = signal;
-    this.#shown = pick("of", "axis", "first", "last");
-    this.#choice = choiceOf(parameters);
-    this.#moment =
-      parameters.has("index") || parameters.has("time") ? pick("index", "time") : undefined;
-    this.#ranges = new LatestRead(signal);
-    this.#moments = new LatestRead(signal);
-    const chart = element(
-      "section",
-      { class: "tl-card tl-activity", "aria-label": "Changes" },
-      this.#head,
-      this.#chart.element,
-      this.#foot,
-    );
-    this.element = element(
-      "div",
-      { class: "tl" },
-      element(
-        "div",
-        { class: "tl-title" },
-        element("h1", { tabindex: "-1" }, "Timeline"),
-        this.#copy,
-      ),
-      this.#warnings,
-      this.#damage,
-      element("div", { class: "tl-grid" }, chart, this.#panel.element, this.#list.element),
-      this.#recovery,
-    );
-    this.#panel.showWaiting();
+    this.#chartQuery = pickParameters(parameters, ["of", "axis", "first", "last"]);
+    this.#choice = maybeChoiceOf(parameters);
+    if (parameters.has("index") || parameters.has("time")) {
+      this.#pointInTime = pickParameters(parameters, ["index", "time"]);
+    }
+    this.#rangeRequest = new LatestRequest(signal);
+    this.#pointInTimeRequest = new LatestRequest(signal);
+
+    this.element = this.#assemble();
+    this.#rangePanel.showWaiting();
   }
 
   /**
-   * A store that hangs is given minutes, because it may only be slow. The link stays until the
-   * chart appears.
+   * Links to the history in the server's own database, until the chart appears. By default the
+   * chart of a server comes from its backup. Backup storage that hangs may merely be slow, so that
+   * read waits for minutes, and the user needs an alternative meanwhile.
    */
   offerServerHistory(): void {
-    const link = element("a", { href: linkTo("timeline", { of: "db" }) }, SERVER_HISTORY);
-    this.#head.replaceChildren(element("p", { class: "tl-switches" }, link));
+    const serverLink = link(linkTo("timeline", { of: "db" }), SERVER_HISTORY_LABEL);
+    this.#chartHeader.replaceChildren(element("p", { class: "tl-switches" }, serverLink));
   }
 
+  /** Lets `walnut open` read the next part of the source, and draws all that is known so far. */
   async readActivity(): Promise<ActivityView> {
-    const view = await fetchView<ActivityView>("activity", queryOf(this.#shown), this.#signal);
-    this.#view = view;
-    showAsOf(view.asOf);
-    this.#copy.textContent = view.copy;
+    const query = searchParamsOf(this.#chartQuery);
+    const activity = await fetchView<ActivityView>("activity", query, this.#signal);
+    this.#activity = activity;
+
+    showAsOf(activity.asOf);
+    this.#sourceNote.textContent = activity.copy;
     this.#warnings.replaceChildren(
-      ...view.warnings.map((text) => element("p", { class: "tl-warning" }, text)),
+      ...activity.warnings.map((text) => element("p", { class: "tl-warning" }, text)),
     );
-    this.#showDamage(view.damage);
-    this.#head.replaceChildren(totalsOf(view.total), this.#switches(view));
-    this.#chart.show(view);
+    this.#showDamage(activity.damage);
+
+    this.#chartHeader.replaceChildren(totalsLegend(activity.total), this.#chartLinks(activity));
+    this.#chart.show(activity);
     this.#chart.select(this.#choice?.range);
-    this.#foot.replaceChildren(
-      ...deletionList(view, (choice) => this.#choose(choice, true)),
-      element("p", { class: "tl-notes" }, view.notes.join(" ")),
+    this.#chartFooter.replaceChildren(
+      ...deletionList(activity, (choice) => this.#choose(choice, "scroll")),
+      element("p", { class: "tl-notes" }, activity.notes.join(" ")),
     );
-    return view;
+    return activity;
   }
 
-  /** Shows what the address names. Call it when all is read. */
-  async showChosen(): Promise<void> {
-    await this.#readRange(undefined);
-    const view = this.#view!;
-    const { kind } = await fetchView<SourceView>("source", new URLSearchParams(), this.#signal);
+  /** Shows the range and the point in time of the address. Call it when the whole source is read. */
+  async showChoiceOfAddress(): Promise<void> {
+    await this.#readRange(undefined, "stay");
 
-    if (kind !== "directory" || view.unit !== "entry") return;
-    this.#panel.offerRecovery();
-    this.#recovery.append(
+    // `walnut recover` is offered only for the log of a data directory.
+    const activity = this.#activity!;
+    const source = await fetchView<SourceView>("source", new URLSearchParams(), this.#signal);
+    if (source.kind !== "directory" || activity.unit !== "entry") return;
+
+    this.#rangePanel.offerRecovery();
+    this.#recoverySection.append(
       element("h2", {}, "Recover the whole database as of a moment"),
-      momentForms(view, (moment) => void this.#showMoment(moment, false)),
-      this.#momentPanel,
-      filesPart(this.#signal, (damage) => this.#showDamage(damage)),
+      pointInTimeForms(activity, (point) => void this.#showPointInTime(point, "stay")),
+      this.#pointInTimePanel,
+      filesDetails(this.#signal, (damage) => this.#showDamage(damage)),
     );
-    if (this.#moment !== undefined) await this.#showMoment(this.#moment, true);
+    if (this.#pointInTime !== undefined) await this.#showPointInTime(this.#pointInTime, "scroll");
   }
 
-  #address(): Query {
-    return { ...this.#shown, ...this.#choice?.range, ...this.#choice?.filter, ...this.#moment };
+  #assemble(): HTMLElement {
+    const chartCard = element(
+      "section",
+      { class: "tl-card tl-activity", "aria-label": "Changes" },
+      this.#chartHeader,
+      this.#chart.element,
+      this.#chartFooter,
+    );
+    const cards = [chartCard, this.#rangePanel.element, this.#changeList.element];
+    return element(
+      "div",
+      { class: "tl" },
+      element("div", { class: "tl-title" }, viewTitle(undefined, "Timeline"), this.#sourceNote),
+      this.#warnings,
+      this.#damage,
+      element("div", { class: "tl-grid" }, ...cards),
+      this.#recoverySection,
+    );
   }
 
-  /** A choice gets an address of its own, without an entry in the browser's history for each. */
-  #keepAddress(): void {
-    if (!this.#signal.aborted) {
-      history.replaceState(undefined, "", linkTo("timeline", this.#address()));
-    }
+  /** Returns the parameters of an address that leads back to the current state of the page. */
+  #query(): Query {
+    const choice = this.#choice;
+    return { ...this.#chartQuery, ...choice?.range, ...choice?.filter, ...this.#pointInTime };
   }
 
-  /** @param scrolls brings the commands into view, which a drag must not do to its chart */
-  #choose(choice: Choice | undefined, scrolls = false): void {
+  /** Writes the current state into the address, without adding an entry to the browser's history. */
+  #updateAddress(): void {
+    if (this.#signal.aborted) return;
+    history.replaceState(undefined, "", linkTo("timeline", this.#query()));
+  }
+
+  /** Takes a new choice from any part of the page, and updates all parts. Undefined clears it. */
+  #choose(choice: Choice | undefined, scrolling: Scrolling): void {
     this.#choice = choice;
-    this.#keepAddress();
+    this.#updateAddress();
     this.#chart.select(choice?.range);
-    if (this.#view?.progress !== null) return;
-    this.#panel.markOutdated();
-    void this.#readRange(undefined, scrolls);
+
+    // While the source is still being read, `showChoiceOfAddress` will fetch the range at the end.
+    const isSourceRead = this.#activity?.progress === null;
+    if (!isSourceRead) return;
+    this.#rangePanel.markOutdated();
+    void this.#readRange(undefined, scrolling);
   }
 
-  /** @param after continues the list after this request */
-  #readRange(after: number | undefined, scrolls = false): Promise<void> {
-    const [choice, view] = [this.#choice, this.#view!];
-    const { of, first, last } = this.#shown;
+  /**
+   * Fetches the chosen range, or the latest requests if nothing is chosen, and shows the result.
+   *
+   * @param afterIndex If given, only the list is continued, after the request with this index.
+   */
+  #readRange(afterIndex: number | undefined, scrolling: Scrolling): Promise<void> {
+    const choice = this.#choice;
+    const activity = this.#activity!;
+    const { of, first, last } = this.#chartQuery;
     const range =
       choice === undefined
         ? { from: first, to: last, latest: 1 }
         : { ...choice.range, ...choice.filter };
-    const query = { of, ...range, after, only: this.#list.onlyDeletes ? "deletes" : undefined };
+    const only = this.#changeList.showsOnlyDeletes ? "deletes" : undefined;
+
     const show = (result: RangeView): void => {
-      this.#list.show(result, {
-        isChosen: choice !== undefined,
-        isContinued: after !== undefined,
-        unit: view.unit,
-      });
-      if (after === undefined) this.#panel.show(view, choice, result);
-      if (scrolls) this.#panel.element.scrollIntoView({ block: "nearest" });
+      const isChosen = choice !== undefined;
+      const isContinued = afterIndex !== undefined;
+      this.#changeList.show(result, { isChosen, isContinued, unit: activity.unit });
+      if (!isContinued) this.#rangePanel.show(activity, choice, result);
+      if (scrolling === "scroll") this.#rangePanel.element.scrollIntoView({ block: "nearest" });
     };
-    return this.#ranges.run("range", query, show, (error) => this.#panel.showError(error));
+    const showError = (error: unknown): void => this.#rangePanel.showError(error);
+    const query = { of, ...range, after: afterIndex, only };
+    return this.#rangeRequest.send("range", query, show, showError);
   }
 
-  #showMoment(moment: Query, scrolls: boolean): Promise<void> {
+  /** Fetches and shows the commands that recover the database as of an `index` or a `time`. */
+  #showPointInTime(point: Query, scrolling: Scrolling): Promise<void> {
     const show = (result: MomentView): void => {
-      this.#moment = { index: result.index };
-      this.#keepAddress();
-      this.#momentPanel.replaceChildren(...momentOf(result));
-      if (scrolls) this.#recovery.scrollIntoView({ block: "nearest" });
+      this.#pointInTime = { index: result.index };
+      this.#updateAddress();
+      this.#pointInTimePanel.replaceChildren(...pointInTimeContent(result));
+      if (scrolling === "scroll") this.#recoverySection.scrollIntoView({ block: "nearest" });
     };
-    return this.#moments.run("moment", moment, show, (error) =>
-      this.#momentPanel.replaceChildren(errorOf(error)),
-    );
+    const showError = (error: unknown): void =>
+      this.#pointInTimePanel.replaceChildren(errorParagraph(error));
+    return this.#pointInTimeRequest.send("moment", point, show, showError);
   }
 
   #showDamage(damage: readonly DamageView[]): void {
-    this.#damage.replaceChildren(...damage.map(damageOf));
+    this.#damage.replaceChildren(...damage.map(damageParagraph));
   }
 
-  /** Links to the other ways of showing the chart. */
-  #switches({ axis, hasTimes, hasOlderRevisions, hasServer }: ActivityView): HTMLElement {
-    const { of, first, last } = this.#shown;
-    const link = (text: string, query: Query): HTMLElement =>
-      element("a", { href: linkTo("timeline", query) }, text);
-    const changed = (query: Query): Query => ({
-      ...this.#address(),
-      index: undefined,
-      time: undefined,
-      ...query,
-    });
-    const isTime = axis === "time";
-    return element(
-      "p",
-      { class: "tl-switches" },
-      (first ?? last) === undefined
-        ? undefined
-        : link("Zoom out", changed({ first: undefined, last: undefined })),
-      hasTimes
-        ? link(
-            isTime ? "Hide pauses" : "Show by time",
-            changed({ axis: isTime ? "revision" : undefined }),
-          )
-        : undefined,
-      hasServer || hasOlderRevisions
-        ? link(hasServer ? SERVER_HISTORY : "Older changes in db", { of: "db" })
-        : undefined,
-      of === "db" ? link("Back to the log", {}) : undefined,
-    );
+  /** Creates the links to the other ways of showing the chart. */
+  #chartLinks({ axis, hasTimes, hasOlderRevisions, hasServer }: ActivityView): HTMLElement {
+    const { of, first, last } = this.#chartQuery;
+    const links = element("p", { class: "tl-switches" });
+    const addLink = (text: string, query: Query): void =>
+      links.append(link(linkTo("timeline", query), text));
+
+    // Links that stay with the same source keep the chosen range, but not the point in time.
+    const current = { ...this.#query(), index: undefined, time: undefined };
+    const isZoomed = first !== undefined || last !== undefined;
+    if (isZoomed) addLink("Zoom out", { ...current, first: undefined, last: undefined });
+    if (hasTimes) {
+      if (axis === "time") addLink("Hide pauses", { ...current, axis: "revision" });
+      else addLink("Show by time", { ...current, axis: undefined });
+    }
+
+    if (hasServer) addLink(SERVER_HISTORY_LABEL, { of: "db" });
+    else if (hasOlderRevisions) addLink("Older changes in db", { of: "db" });
+    if (of === "db") addLink("Back to the log", {});
+    return links;
   }
+}
+
+function pickParameters(parameters: URLSearchParams, names: readonly string[]): Query {
+  return Object.fromEntries(names.map((name) => [name, parameters.get(name) ?? undefined]));
 }

@@ -1,9 +1,12 @@
 /**
- * Divides a rectangle into areas that are proportional to sizes, each as close to a square as
+ * Divides a rectangle into areas that are proportional to given sizes, each as close to a square as
  * possible (Bruls, Huizing and van Wijk, "Squarified treemaps").
+ *
+ * The areas are laid out in rows along the shorter side of the free space. A row takes one more
+ * area as long as that does not make its most elongated area worse.
  */
 
-/** Position and size, in the unit of the divided rectangle. */
+/** A rectangle, in the same unit as the rectangle that is divided. */
 export interface Area {
   readonly left: number;
   readonly top: number;
@@ -11,62 +14,77 @@ export interface Area {
   readonly height: number;
 }
 
-/** @param sizes positive, the largest first */
+/**
+ * Returns an area for each size, or no areas if there is nothing to divide.
+ *
+ * @param sizes Positive numbers in descending order.
+ */
 export function divide(sizes: readonly number[], width: number, height: number): Area[] {
+  const totalSize = totalOf(sizes);
+  if (totalSize <= 0 || width <= 0 || height <= 0) return [];
+  const scale = (width * height) / totalSize;
+  const surfaces = sizes.map((size) => size * scale);
+
   const areas: Area[] = [];
-  const total = sizes.reduce((sum, size) => sum + size, 0);
-  if (total <= 0 || width <= 0 || height <= 0) return areas;
-  const scale = (width * height) / total;
-  let free: Area = { left: 0, top: 0, width, height };
-  for (let from = 0; from < sizes.length;) {
-    const side = Math.min(free.width, free.height);
-    let to = from + 1;
-    let sum = sizes[from]! * scale;
-    while (to < sizes.length) {
-      const more = sum + sizes[to]! * scale;
-      const first = sizes[from]! * scale;
-      if (
-        worst(first, sizes[to]! * scale, more, side) >
-        worst(first, sizes[to - 1]! * scale, sum, side)
-      ) {
-        break;
-      }
-      sum = more;
-      to++;
-    }
-    free = fill(
-      areas,
-      sizes.slice(from, to).map((size) => size * scale),
-      sum,
-      free,
-    );
-    from = to;
+  let freeSpace: Area = { left: 0, top: 0, width, height };
+  while (areas.length < surfaces.length) {
+    const rowLength = Math.min(freeSpace.width, freeSpace.height);
+    const row = nextRow(surfaces, areas.length, rowLength);
+    freeSpace = layOutRow(row, freeSpace, areas);
   }
   return areas;
 }
 
-/** The ratio of the longest rectangle in a row along `side`. */
-function worst(largest: number, smallest: number, sum: number, side: number): number {
-  const square = side * side;
-  return Math.max((square * largest) / (sum * sum), (sum * sum) / (square * smallest));
+/** Returns the surfaces, from `start` on, that form the best row of this length. */
+function nextRow(surfaces: readonly number[], start: number, rowLength: number): number[] {
+  const largest = surfaces[start]!;
+  let rowSurface = largest;
+  let end = start + 1;
+  while (end < surfaces.length) {
+    const candidate = surfaces[end]!;
+    const ratioWithout = worstAspectRatio(largest, surfaces[end - 1]!, rowSurface, rowLength);
+    const ratioWith = worstAspectRatio(largest, candidate, rowSurface + candidate, rowLength);
+    if (ratioWith > ratioWithout) break;
+    rowSurface += candidate;
+    end++;
+  }
+  return surfaces.slice(start, end);
 }
 
-/** Adds a row along the shorter side; returns what is left. */
-function fill(areas: Area[], row: readonly number[], sum: number, free: Area): Area {
-  const { left, top, width, height } = free;
-  const isColumn = width >= height;
-  const depth = sum / (isColumn ? height : width);
-  let at = isColumn ? top : left;
-  for (const size of row) {
-    const length = size / depth;
-    areas.push(
-      isColumn
-        ? { left, top: at, width: depth, height: length }
-        : { left: at, top, width: length, height: depth },
-    );
-    at += length;
+/** Returns the aspect ratio of a row's most elongated area, which is its largest or its smallest. */
+function worstAspectRatio(
+  largest: number,
+  smallest: number,
+  rowSurface: number,
+  rowLength: number,
+): number {
+  const squaredLength = rowLength * rowLength;
+  const squaredSurface = rowSurface * rowSurface;
+  return Math.max(
+    (squaredLength * largest) / squaredSurface,
+    squaredSurface / (squaredLength * smallest),
+  );
+}
+
+/** Appends a row along the shorter side of the free space to `areas`. Returns the remaining space. */
+function layOutRow(row: readonly number[], freeSpace: Area, areas: Area[]): Area {
+  const { left, top, width, height } = freeSpace;
+  const isVertical = width >= height;
+  const thickness = totalOf(row) / (isVertical ? height : width);
+
+  let position = isVertical ? top : left;
+  for (const surface of row) {
+    const length = surface / thickness;
+    if (isVertical) areas.push({ left, top: position, width: thickness, height: length });
+    else areas.push({ left: position, top, width: length, height: thickness });
+    position += length;
   }
-  return isColumn
-    ? { left: left + depth, top, width: Math.max(0, width - depth), height }
-    : { left, top: top + depth, width, height: Math.max(0, height - depth) };
+
+  return isVertical
+    ? { left: left + thickness, top, width: Math.max(0, width - thickness), height }
+    : { left, top: top + thickness, width, height: Math.max(0, height - thickness) };
+}
+
+function totalOf(numbers: readonly number[]): number {
+  return numbers.reduce((total, number) => total + number, 0);
 }

@@ -1,27 +1,28 @@
 /**
- * Areas in proportion to sizes, which can be clicked into. One stop of the Tab key; the arrow keys
- * move inside.
+ * Draws a treemap: a tile for each prefix or key, with an area in proportion to its size. A click
+ * on a tile opens it. The whole map is one stop for the Tab key, and the arrow keys move between
+ * its tiles.
  */
 import { humanBytes } from "../../../base/display/human-bytes.ts";
-import { element, place } from "./dom.ts";
+import { type Child, element, type MaybeElement, setStyle } from "./dom.ts";
 import { divide } from "./treemap-layout.ts";
 
 export interface Tile {
   readonly label: string;
-  /** For the tooltip and screen readers. */
+  /** The text for the tooltip and for screen readers. */
   readonly description: string;
   readonly bytes: number;
-  /** The part of the bytes that belongs to older versions. */
+  /** The part of `bytes` that belongs to older versions. It is drawn in another colour. */
   readonly historyBytes: number;
-  /** Undefined for an area that has nothing inside. */
+  /** The address that the tile opens. Undefined if it cannot be opened. */
   readonly link: string | undefined;
 }
 
 /**
- * The styles that are tried in turn until a label fits. No label is cut: an area that is too small
- * has only its tooltip.
+ * The CSS classes that are tried in turn until a tile's label fits. A label is never cut off: a
+ * tile that is too small for all of them has only its tooltip.
  */
-const FITS = [
+const LABEL_STYLES = [
   "",
   "small",
   "small tight",
@@ -31,101 +32,137 @@ const FITS = [
   "small broken low",
   "unlabelled",
 ];
-const FORWARD = ["ArrowRight", "ArrowDown"];
-const BACK = ["ArrowLeft", "ArrowUp"];
 
-/** The legend and the areas. @param tiles the largest first */
-export function treemap(tiles: readonly Tile[]): HTMLElement[] {
-  const shown = tiles.filter(({ bytes }) => bytes > 0);
-  const shared = sharedPrefix(shown);
-  const made = shown.map((tile) => tileOf(tile, shared));
+/** How far each arrow key moves the focus in the list of tiles. */
+const FOCUS_STEPS: ReadonlyMap<string, number> = new Map([
+  ["ArrowRight", 1],
+  ["ArrowDown", 1],
+  ["ArrowLeft", -1],
+  ["ArrowUp", -1],
+]);
+
+/**
+ * Returns the legend and the map. The map lays its tiles out whenever its size changes.
+ *
+ * @param allTiles The tiles, the largest first. Empty tiles are left out.
+ */
+export function treemap(allTiles: readonly Tile[]): HTMLElement[] {
+  const tiles = allTiles.filter(({ bytes }) => bytes > 0);
+  const omittedPrefix = dominantPrefixOf(tiles);
+  const tileElements = tiles.map((tile) => tileElement(tile, omittedPrefix));
   const map = element(
     "div",
     { class: "treemap", role: "group", "aria-label": "Sizes, the largest first" },
-    ...made,
+    ...tileElements,
   );
-  const links = made.filter((tile) => tile.hasAttribute("href"));
-  for (const [i, link] of links.entries()) link.tabIndex = i === 0 ? 0 : -1;
-  map.addEventListener("keydown", (event) => {
-    let step = 0;
-    if (FORWARD.includes(event.key)) step = 1;
-    else if (BACK.includes(event.key)) step = -1;
-    const at = links.findIndex((link) => link === document.activeElement);
-    const next = links[at + step];
-    if (step === 0 || at < 0 || next === undefined) return;
-    event.preventDefault();
-    links[at]!.tabIndex = -1;
-    next.tabIndex = 0;
-    next.focus();
-  });
-  new ResizeObserver(() => arrange(map, shown, made)).observe(map);
-  return [legend(shared), map];
+
+  const links = tileElements.filter((tile) => tile.hasAttribute("href"));
+  enableArrowKeys(map, links);
+  new ResizeObserver(() => layOut(map, tiles, tileElements)).observe(map);
+  return [legend(omittedPrefix), map];
 }
 
-function legend(shared: string): HTMLElement {
+/** Lets the arrow keys move the focus. Only one link at a time can be reached with the Tab key. */
+function enableArrowKeys(map: HTMLElement, links: readonly HTMLElement[]): void {
+  for (const [i, link] of links.entries()) link.tabIndex = i === 0 ? 0 : -1;
+
+  map.addEventListener("keydown", (event) => {
+    const step = FOCUS_STEPS.get(event.key);
+    const focusedIndex = links.findIndex((link) => link === document.activeElement);
+    if (step === undefined || focusedIndex < 0) return;
+    const nextLink = links[focusedIndex + step];
+    if (nextLink === undefined) return;
+
+    event.preventDefault();
+    links[focusedIndex]!.tabIndex = -1;
+    nextLink.tabIndex = 0;
+    nextLink.focus();
+  });
+}
+
+function legend(omittedPrefix: string): HTMLElement {
   return element(
     "p",
     { class: "legend" },
     element("span", { class: "newest" }, "newest values"),
     element("span", { class: "older" }, "older versions and deleted keys"),
-    shared === ""
-      ? undefined
-      : element("span", {}, "The labels leave out ", element("code", {}, shared), "."),
+    omittedPrefixNote(omittedPrefix),
   );
+}
+
+function omittedPrefixNote(prefix: string): MaybeElement {
+  if (prefix === "") return undefined;
+  return element("span", {}, "The labels leave out ", element("code", {}, prefix), ".");
 }
 
 /**
- * The longest prefix that several labels share and that covers most of the map, such as
- * `/registry/`.
+ * Returns the longest prefix that several labels share and that covers most of the map, such as
+ * `/registry/`. The labels leave it out to save space. It is empty if there is no such prefix.
  */
-function sharedPrefix(tiles: readonly Tile[]): string {
-  const bytesOf = (some: readonly Tile[]): number =>
-    some.reduce((sum, { bytes }) => sum + bytes, 0);
-  const named = tiles.filter(({ label }) => label.includes("/"));
-  const parents = new Set(
-    named.map(({ label }) => label.slice(0, label.lastIndexOf("/", label.length - 2) + 1)),
-  );
-  const covering = [...parents].filter((prefix) => {
-    const below = named.filter(({ label }) => label.startsWith(prefix));
-    return prefix.length > 1 && below.length > 1 && 2 * bytesOf(below) > bytesOf(named);
+function dominantPrefixOf(tiles: readonly Tile[]): string {
+  const pathTiles = tiles.filter(({ label }) => label.includes("/"));
+  const parents = new Set(pathTiles.map(({ label }) => parentOf(label)));
+
+  const dominantParents = [...parents].filter((parent) => {
+    const tilesBelow = pathTiles.filter(({ label }) => label.startsWith(parent));
+    const coversMost = 2 * totalBytesOf(tilesBelow) > totalBytesOf(pathTiles);
+    return parent.length > 1 && tilesBelow.length > 1 && coversMost;
   });
-  return covering.sort((a, b) => b.length - a.length)[0] ?? "";
+  return dominantParents.sort((a, b) => b.length - a.length)[0] ?? "";
 }
 
-function tileOf(
-  { label, description, bytes, historyBytes, link }: Tile,
-  shared: string,
-): HTMLElement {
-  const name = (label.startsWith(shared) && label.slice(shared.length)) || label;
-  // A line may break after punctuation, and inside a word as long as a hash.
-  const words = name
-    .split(/(?<=[/.:_])|(\w{24})/)
-    .flatMap((word) => (word ? [word, element("wbr", {})] : []));
-  const tile = element(
+/** Returns `/a/` for both `/a/b` and `/a/b/`. */
+function parentOf(label: string): string {
+  return label.slice(0, label.lastIndexOf("/", label.length - 2) + 1);
+}
+
+function totalBytesOf(tiles: readonly Tile[]): number {
+  return tiles.reduce((total, { bytes }) => total + bytes, 0);
+}
+
+function tileElement(tile: Tile, omittedPrefix: string): HTMLElement {
+  const { label, description, bytes, historyBytes, link } = tile;
+  const isBelowPrefix = label.startsWith(omittedPrefix) && label !== omittedPrefix;
+  const name = isBelowPrefix ? label.slice(omittedPrefix.length) : label;
+
+  const box = element(
     link === undefined ? "div" : "a",
     { class: "tile", href: link, title: description, "aria-label": description },
-    element("span", { class: "label" }, ...words),
+    element("span", { class: "label" }, ...withBreakOpportunities(name)),
     element("span", { class: "size" }, humanBytes(bytes)),
   );
-  return place(tile, { "--old": `${Math.round((historyBytes / bytes) * 100)}%` });
+  return setStyle(box, { "--old": `${Math.round((historyBytes / bytes) * 100)}%` });
 }
 
-function arrange(map: HTMLElement, tiles: readonly Tile[], made: readonly HTMLElement[]): void {
-  const areas = divide(
-    tiles.map(({ bytes }) => bytes),
-    map.clientWidth,
-    map.clientHeight,
-  );
+/** Lets a line break after punctuation, and inside a word that is as long as a hash. */
+function withBreakOpportunities(name: string): Child[] {
+  // Where the pattern's group does not match, `split` returns undefined among the words.
+  const words = name.split(/(?<=[/.:_])|(\w{24})/).filter(Boolean);
+  return words.flatMap((word) => [word, element("wbr", {})]);
+}
+
+/** Positions the tiles in the current size of the map, and fits their labels into them. */
+function layOut(map: HTMLElement, tiles: readonly Tile[], boxes: readonly HTMLElement[]): void {
+  const sizes = tiles.map(({ bytes }) => bytes);
+  const areas = divide(sizes, map.clientWidth, map.clientHeight);
   for (const [i, { left, top, width, height }] of areas.entries()) {
-    const tile = made[i]!;
-    place(tile, { left: `${left}px`, top: `${top}px`, width: `${width}px`, height: `${height}px` });
+    const box = boxes[i]!;
+    setStyle(box, {
+      left: `${left}px`,
+      top: `${top}px`,
+      width: `${width}px`,
+      height: `${height}px`,
+    });
   }
-  // All areas are changed before any is measured, so that each style costs one layout.
-  let tooSmall = made;
-  for (const fit of FITS) {
-    for (const tile of tooSmall) tile.className = `tile ${fit}`;
-    tooSmall = tooSmall.filter(
-      (tile) => tile.scrollWidth > tile.clientWidth || tile.scrollHeight > tile.clientHeight,
-    );
+
+  // Restyle all boxes before measuring any, so that each style costs the browser only one layout.
+  let overflowingBoxes = boxes;
+  for (const labelStyle of LABEL_STYLES) {
+    for (const box of overflowingBoxes) box.className = `tile ${labelStyle}`;
+    overflowingBoxes = overflowingBoxes.filter(isOverflowing);
   }
+}
+
+function isOverflowing(box: HTMLElement): boolean {
+  return box.scrollWidth > box.clientWidth || box.scrollHeight > box.clientHeight;
 }

@@ -1,34 +1,42 @@
 /**
- * The value of a key beside a list. The address names that key as `open`, and the list keeps its
- * scroll position and the focus.
+ * The panel that shows the value of a key beside a list of keys.
+ *
+ * The parameter `open` of the address names that key. It is changed without navigating, so the list
+ * is not built again, and keeps its scroll position and the focus.
  */
 import type { LiveKeyView } from "../live/views.ts";
 import type { Name, PreviewView, ValueView } from "../views.ts";
 import { addressOf, linkTo } from "./address.ts";
-import { fetchQuietly, fetchView, textOf } from "./answers.ts";
-import { type Child, element, on } from "./dom.ts";
-import { INTERVAL_MS, pause } from "./live/follow.ts";
+import { fetchQuietly, fetchView } from "./api.ts";
+import { button, type Child, element, errorParagraph, link, noteParagraph } from "./dom.ts";
+import { messageOf } from "./format.ts";
 import { morph } from "./live/morph.ts";
-import { valueOf } from "./versions.ts";
+import { POLL_INTERVAL_MS, waitForNextPoll } from "./live/polling.ts";
+import { valueDetails } from "./value-details.ts";
 
 /**
- * A narrower window has no room beside the list, so a key opens as a view of its own. As in
- * live.css.
+ * Such a window has no space beside the list, so a key opens as a view of its own there. `live.css`
+ * has the same limit.
  */
-const NARROW = "(max-width: 56rem)";
+const NARROW_WINDOW = "(max-width: 56rem)";
 
-let reading = new AbortController();
+/** Until the first value or failure has arrived, a live value is polled this often. */
+const FIRST_POLL_INTERVAL_MS = POLL_INTERVAL_MS / 5;
 
-const openId = (): string | null => addressOf(location.hash).parameters.get("open");
+/** Aborts the reads of the value that is shown now. */
+let currentRead = new AbortController();
 
 /**
- * A list with the place for a value. @param isLive whether values come from the running server @param
- * others shown while no value is open
+ * Puts an empty panel beside a list. `showOpenValue` fills it, and the updates of a live view leave
+ * it alone.
+ *
+ * @param isLive Whether values are polled from the running server. Otherwise they are read once.
+ * @param fallback What is shown in place of the panel while no value is open.
  */
 export function withValuePanel(
   list: HTMLElement,
   isLive: boolean,
-  others?: HTMLElement,
+  fallback?: HTMLElement,
 ): HTMLElement {
   const panel = element("aside", {
     id: "value",
@@ -37,137 +45,156 @@ export function withValuePanel(
     "data-live": isLive,
     "data-unchanged": true,
   });
-  return element("div", { class: "beside" }, element("div", {}, list), panel, others);
+  return element("div", { class: "beside" }, element("div", {}, list), panel, fallback);
 }
 
-/** A link that opens a value beside its list, or the versions of the key in a new tab. */
-export function valueLink({ id }: Name, ...text: readonly Child[]): HTMLElement {
+/**
+ * Creates a link that opens a key's value in the panel. With a modifier key, or in a narrow window,
+ * it is an ordinary link to the versions of the key.
+ */
+export function valueLink({ id }: Name, ...label: readonly Child[]): HTMLElement {
   const href = linkTo("versions", { key: id });
-  const link = element(
+  const ariaCurrent = id === openKeyId() ? "true" : undefined;
+  const anchor = element(
     "a",
-    { href, class: "key", "data-key": id, "aria-current": id === openId() && "true" },
-    ...text,
+    { href, class: "key", "data-key": id, "aria-current": ariaCurrent },
+    ...label,
   );
-  link.addEventListener("click", (event) => {
-    if (event.ctrlKey || event.metaKey || event.shiftKey || matchMedia(NARROW).matches) return;
+
+  anchor.addEventListener("click", (event) => {
+    const hasModifier = event.ctrlKey || event.metaKey || event.shiftKey;
+    if (hasModifier || matchMedia(NARROW_WINDOW).matches) return;
     event.preventDefault();
-    if (id === openId()) document.querySelector<HTMLElement>("#value pre")?.focus();
-    else choose(id);
+
+    // Following the link of the open key again moves the focus into its value.
+    if (id === openKeyId()) document.querySelector<HTMLElement>("#value pre")?.focus();
+    else setOpenKey(id);
   });
-  return link;
+  return anchor;
 }
 
-/** A value in one line. @param preview null while it is read */
+/** Shows a value in one line of a list. The preview is null while the value is being read. */
 export function previewLine(preview: PreviewView | null): HTMLElement {
   if (preview === null) return element("span", { class: "preview note" }, "…");
   const { form, kind, text } = preview;
-  return element(
-    "span",
-    { class: `preview ${form}`, title: text },
-    kind && element("strong", {}, `${kind} `),
-    text,
-  );
+  const kindLabel = kind ? element("strong", {}, `${kind} `) : undefined;
+  return element("span", { class: `preview ${form}`, title: text }, kindLabel, text);
 }
 
-/** Closes the value, and returns the focus to its row. Returns false if none is open. */
+/** Closes the value, and returns the focus to its row. Returns false if no value was open. */
 export function closeValue(): boolean {
-  if (openId() === null) return false;
+  if (openKeyId() === null) return false;
   document.querySelector<HTMLElement>("a[data-key][aria-current]")?.focus();
-  choose(undefined);
+  setOpenKey(undefined);
   return true;
 }
 
-function choose(id: string | undefined): void {
+/** Shows the value that the address names, or empties the panel. Call it for each new view. */
+export function showOpenValue(): void {
+  currentRead.abort();
+  currentRead = new AbortController();
+  const { signal } = currentRead;
+
+  const panel = document.getElementById("value");
+  if (panel === null) return;
+  const keyId = openKeyId();
+  if (keyId === null) {
+    panel.replaceChildren();
+    return;
+  }
+
+  panel.replaceChildren(panelHeader("…"));
+  const query = new URLSearchParams({ key: keyId });
+  if (panel.hasAttribute("data-live")) void pollValue(panel, query, signal);
+  else void readValueOnce(panel, query, signal);
+}
+
+function openKeyId(): string | null {
+  return addressOf(location.hash).parameters.get("open");
+}
+
+/** Opens the value of a key, or closes the panel. It adds no entry to the browser's history. */
+function setOpenKey(id: string | undefined): void {
   const { view, parameters } = addressOf(location.hash);
   history.replaceState(null, "", linkTo(view, { ...Object.fromEntries(parameters), open: id }));
-  for (const link of document.querySelectorAll<HTMLElement>("a[data-key]")) {
-    link.ariaCurrent = link.dataset["key"] === id ? "true" : null;
+  for (const anchor of document.querySelectorAll<HTMLElement>("a[data-key]")) {
+    anchor.ariaCurrent = anchor.dataset["key"] === id ? "true" : null;
   }
-  showValue();
+  showOpenValue();
 }
 
-/** Shows the value that the address names. Call it for each new view. */
-export function showValue(): void {
-  reading.abort();
-  reading = new AbortController();
-  const [panel, key, { signal }] = [document.getElementById("value"), openId(), reading];
-  if (panel === null || key === null) return panel?.replaceChildren();
-  panel.replaceChildren(head("…"));
-  const query = new URLSearchParams({ key });
-  if (panel.hasAttribute("data-live")) void followValue(panel, query, signal);
-  else void readValue(panel, query, signal);
-}
-
-async function readValue(
+async function readValueOnce(
   panel: HTMLElement,
   query: URLSearchParams,
   signal: AbortSignal,
 ): Promise<void> {
   try {
-    morph(panel, contentOf(await fetchView<ValueView>("value", query, signal)));
+    const value = await fetchView<ValueView>("value", query, signal);
+    morph(panel, valueContent(value));
   } catch (error) {
     if (signal.aborted) return;
-    const again = on(
-      element("button", { type: "button", class: "again" }, "Try again"),
-      "click",
-      showValue,
-    );
-    morph(panel, [...failureOf(textOf(error)), again]);
+    const retryButton = button("Try again", showOpenValue, "again");
+    morph(panel, [...failureContent(messageOf(error)), retryButton]);
   }
 }
 
-/** Keeps asking after a failure, as the list beside it does. */
-async function followValue(
+/**
+ * Keeps a live value current. It goes on after a failure, as the list beside it does.
+ *
+ * Each request carries the `stamp` of the value that is shown, and `walnut open` sends a value only
+ * if it has another stamp.
+ */
+async function pollValue(
   panel: HTMLElement,
   query: URLSearchParams,
   signal: AbortSignal,
 ): Promise<void> {
   while (!signal.aborted) {
-    const problem = await updateValue(panel, query, signal).catch(textOf);
+    const problem = await updateValue(panel, query, signal).catch(messageOf);
     if (problem !== null && !signal.aborted) {
-      // Without its stamp, the value is sent again with the next response.
+      // The message replaces the value, so the next response must contain the value again.
       query.set("stamp", "");
-      morph(panel, failureOf(problem));
+      morph(panel, failureContent(problem));
     }
-    await pause(query.has("stamp") ? INTERVAL_MS : INTERVAL_MS / 5);
+    await waitForNextPoll(query.has("stamp") ? POLL_INTERVAL_MS : FIRST_POLL_INTERVAL_MS);
   }
 }
 
-/** Returns why the value is not current; null if it is. */
+/** Polls a live value once. Returns the reason why the value is not current, or null if it is. */
 async function updateValue(
   panel: HTMLElement,
   query: URLSearchParams,
   signal: AbortSignal,
 ): Promise<string | null> {
-  const { following, key, stamp } = await fetchQuietly<LiveKeyView>("key", query, signal);
-  if (key !== null) {
+  const { following, key: changed, stamp } = await fetchQuietly<LiveKeyView>("key", query, signal);
+  if (changed !== null) {
     query.set("stamp", stamp);
-    morph(panel, contentOf({ key: key.key, newest: key.versions[0] ?? null }));
+    morph(panel, valueContent({ key: changed.key, newest: changed.versions[0] ?? null }));
   }
   return following.problem;
 }
 
-function head(title: string): HTMLElement {
-  const close = on(element("button", { type: "button" }, "Close"), "click", closeValue);
-  return element("header", {}, element("h2", { class: "key" }, title), close);
+function panelHeader(title: string): HTMLElement {
+  const heading = element("h2", { class: "key" }, title);
+  return element("header", {}, heading, button("Close", closeValue));
 }
 
-function failureOf(message: string): HTMLElement[] {
-  return [head("This value cannot be shown"), element("p", { class: "error" }, message)];
+function failureContent(message: string): HTMLElement[] {
+  return [panelHeader("This value cannot be shown"), errorParagraph(message)];
 }
 
-function contentOf({ key, newest }: ValueView): HTMLElement[] {
-  const exists = newest !== null && newest.value !== null;
-  const href = linkTo("versions", {
-    key: key.id,
-    deleted: exists ? undefined : (newest?.revision ?? undefined),
-  });
-  const state = exists
-    ? `It was written at revision ${newest.revision}. `
-    : "There is no such key now. ";
+function valueContent({ key, newest }: ValueView): HTMLElement[] {
+  const versionsLink = (deleted?: number): HTMLElement =>
+    link(linkTo("versions", { key: key.id, deleted }), "Show its versions");
+
+  if (newest === null || newest.value === null) {
+    const deletedAt = newest?.revision ?? undefined;
+    const note = noteParagraph("There is no such key now. ", versionsLink(deletedAt));
+    return [panelHeader(key.text), note];
+  }
   return [
-    head(key.text),
-    element("p", { class: "note" }, state, element("a", { href }, "Show its versions")),
-    ...(exists ? [valueOf(newest, newest.value, true)] : []),
+    panelHeader(key.text),
+    noteParagraph(`It was written at revision ${newest.revision}. `, versionsLink()),
+    valueDetails(newest, newest.value, true),
   ];
 }

@@ -1,171 +1,143 @@
-/** The view of a key: its versions with their differences, the newest first. */
-import { humanBytes } from "../../../base/display/human-bytes.ts";
-import type { Name, RequestView, ShownVersion, VersionsView, VersionView } from "../views.ts";
+/**
+ * The view of one key: its versions, the newest first. Each version has a card that says who made
+ * it, what it changed, and how to undo it.
+ */
+import type { Name, RequestView, VersionsView, VersionView } from "../views.ts";
 import { linkTo } from "./address.ts";
-import { commandsOf, copyable } from "./commands.ts";
-import { element } from "./dom.ts";
+import { breadcrumbs } from "./breadcrumbs.ts";
+import { commandsSection } from "./commands.ts";
+import {
+  element,
+  leadParagraph,
+  link,
+  type MaybeElement,
+  noteParagraph,
+  viewTitle,
+} from "./dom.ts";
 import { countText } from "./format.ts";
-import { highlighted } from "./highlight.ts";
-import { trail } from "./trail.ts";
+import { valueDetails } from "./value-details.ts";
 
-/** @param isCopy whether it is of a running server, which has a live view of the key, too */
-export function versionsPage(view: VersionsView, isCopy: boolean): HTMLElement[] {
-  const { key, above, versions, skipped, total, notes, canReplay } = view;
-  const older = skipped + versions.length;
-  const copy = isCopy ? 1 : undefined;
+/**
+ * Builds the view from a file or from a copy. `live/key.ts` has the live view of a key.
+ *
+ * @param isCopyOfServer Whether the versions come from a copy of a running server's database.
+ */
+export function versionsPage(view: VersionsView, isCopyOfServer: boolean): MaybeElement[] {
+  const { key, above, total, notes, canReplay } = view;
   return [
-    trail(above),
-    element("h1", { tabindex: "-1", class: "key" }, key.text),
-    total === 0
-      ? unknownKey(key, isCopy)
-      : element("p", { class: "lead" }, countText(total, "version")),
-    ...notes.map((note) => element("p", { class: "note" }, note)),
-    ...(canReplay
-      ? [
-          element(
-            "p",
-            {},
-            element(
-              "a",
-              { href: linkTo("versions", { key: key.id, replay: 1 }) },
-              "Replay the log",
-            ),
-            " to see who made each change and when, where that is missing or uncertain. A long log can take minutes.",
-          ),
-        ]
-      : []),
-    ...versionList(view),
-    ...(older < total
-      ? [
-          element(
-            "p",
-            {},
-            element(
-              "a",
-              { href: linkTo("versions", { key: key.id, skip: older, copy }) },
-              "Older versions",
-            ),
-          ),
-        ]
-      : []),
+    breadcrumbs(above),
+    viewTitle("key", key.text),
+    total === 0 ? missingKeyNote(key, isCopyOfServer) : leadParagraph(countText(total, "version")),
+    ...notes.map((note) => noteParagraph(note)),
+    canReplay ? replayOffer(key) : undefined,
+    ...versionCards(view),
+    olderVersionsLink(view, isCopyOfServer),
   ];
 }
 
-/** An element for each version. The newest value is open. */
-export function versionList({ versions, skipped }: VersionsView): HTMLElement[] {
-  // Otherwise the notes say why.
-  const hasRequests = versions.some(({ request }) => request !== null);
-  const open = skipped === 0 ? versions.find(({ value }) => value !== null) : undefined;
-  return versions.map((version) => versionOf(version, version === open, hasRequests));
+/** Creates a card for each version. On the first page, the newest value is unfolded. */
+export function versionCards({ versions, skipped }: VersionsView): HTMLElement[] {
+  // If no version has a request, the notes of the view explain that once for all cards.
+  const hasAnyRequest = versions.some(({ request }) => request !== null);
+  const unfoldedVersion = skipped === 0 ? versions.find(({ value }) => value !== null) : undefined;
+  return versions.map((version) =>
+    versionCard(version, version === unfoldedVersion, hasAnyRequest),
+  );
 }
 
-function unknownKey({ id }: Name, isCopy: boolean): HTMLElement {
-  const link = element(
-    "a",
-    { href: linkTo("keys", { key: id }) },
-    "Show the keys that begin with it",
-  );
-  const text = isCopy
+function missingKeyNote({ id }: Name, isCopyOfServer: boolean): HTMLElement {
+  const text = isCopyOfServer
     ? "This copy has no such key. Reload makes a new copy. "
     : "No such key was found. ";
-  return element("p", {}, text, link);
+  const prefixLink = link(linkTo("keys", { key: id }), "Show the keys that begin with it");
+  return element("p", {}, text, prefixLink);
 }
 
-function versionOf(version: VersionView, isOpen: boolean, hasRequests: boolean): HTMLElement {
-  const { revision, what, isCertain, request, changes, value, managers, undo } = version;
-  const title = `${revision === null ? "Revision unknown" : `Revision ${revision}`}: ${what}`;
+function replayOffer(key: Name): HTMLElement {
   return element(
-    "article",
-    {
-      class: `card version${what === "deleted" ? " deleted" : ""}`,
-      "data-id": revision ?? undefined,
-    },
-    element("h2", {}, title),
-    request === null ? undefined : whoOf(request),
-    request === null && hasRequests
-      ? element("p", { class: "note" }, "Its request is not in the log, or not certain.")
-      : undefined,
-    isCertain
-      ? undefined
-      : element("p", { class: "note" }, "Uncertain: the request may have been rejected."),
-    changes.length === 0 ? undefined : changesOf(changes),
-    managers.length === 0 ? undefined : managersOf(managers),
-    value === null ? undefined : valueOf(version, value, isOpen),
-    undo === null
-      ? undefined
-      : element(
-          "details",
-          { class: "undo", open: what === "deleted" },
-          element("summary", {}, "Undo"),
-          commandsOf(undo),
-        ),
+    "p",
+    {},
+    link(linkTo("versions", { key: key.id, replay: 1 }), "Replay the log"),
+    " to see who made each change and when, where that is missing or uncertain. A long log can take minutes.",
   );
 }
 
-function whoOf({ index, time, member, user, text }: RequestView): HTMLElement {
+/** Links to the next page of versions, if there is one. */
+function olderVersionsLink(view: VersionsView, isCopyOfServer: boolean): MaybeElement {
+  const skip = view.skipped + view.versions.length;
+  if (skip >= view.total) return undefined;
+  const copy = isCopyOfServer ? 1 : undefined;
+  const href = linkTo("versions", { key: view.key.id, skip, copy });
+  return element("p", {}, link(href, "Older versions"));
+}
+
+function versionCard(
+  version: VersionView,
+  isValueUnfolded: boolean,
+  hasAnyRequest: boolean,
+): HTMLElement {
+  const { revision, what, isCertain, request, changes, value, managers, undo } = version;
+  const isDeletion = what === "deleted";
+  const revisionText = revision === null ? "Revision unknown" : `Revision ${revision}`;
+  const card = element(
+    "article",
+    {
+      class: isDeletion ? "card version deleted" : "card version",
+      "data-id": revision ?? undefined,
+    },
+    element("h2", {}, `${revisionText}: ${what}`),
+  );
+
+  if (request !== null) {
+    card.append(requestParagraph(request));
+  } else if (hasAnyRequest) {
+    card.append(noteParagraph("Its request is not in the log, or not certain."));
+  }
+  if (!isCertain) card.append(noteParagraph("Uncertain: the request may have been rejected."));
+  if (changes.length > 0) card.append(changeList(changes));
+  if (managers.length > 0) card.append(fieldManagerList(managers));
+  if (value !== null) card.append(valueDetails(version, value, isValueUnfolded));
+  if (undo !== null) {
+    const summary = element("summary", {}, "Undo");
+    const commands = commandsSection(undo);
+    card.append(element("details", { class: "undo", open: isDeletion }, summary, commands));
+  }
+  return card;
+}
+
+/** Says when, by whom and through which member a request was sent, and links to its log entry. */
+function requestParagraph({ index, time, member, user, text }: RequestView): HTMLElement {
+  const memberText = member === "-" ? "an unknown member" : `member ${member}`;
   return element(
     "p",
     { class: "who" },
     element("strong", {}, time),
     user === "" ? undefined : ` by ${user}`,
-    ` on ${member === "-" ? "an unknown member" : `member ${member}`}, `,
-    element("a", { href: linkTo("timeline", { index }) }, `entry ${index}`),
+    ` on ${memberText}, `,
+    link(linkTo("timeline", { index }), `entry ${index}`),
     `: ${text}`,
   );
 }
 
-/** Lines that begin with `+` and `-` are those of a text. */
-function changesOf(changes: readonly string[]): HTMLElement {
-  const lines = changes.map((line) => {
-    let kind: string | undefined;
-    if (line.startsWith("+ ")) kind = "added";
-    else if (line.startsWith("- ")) kind = "removed";
-    return element("li", { class: kind }, line);
-  });
-  return element("ul", { class: "changes", "aria-label": "Changes" }, ...lines);
+/** Lists what has changed since the previous version. */
+function changeList(changes: readonly string[]): HTMLElement {
+  const items = changes.map((line) => element("li", { class: diffClassOf(line) }, line));
+  return element("ul", { class: "changes", "aria-label": "Changes" }, ...items);
 }
 
-function managersOf(managers: readonly string[]): HTMLElement {
+/** The changes of a text value are the lines of a diff, which begin with `+` or `-`. */
+function diffClassOf(line: string): string | undefined {
+  if (line.startsWith("+ ")) return "added";
+  if (line.startsWith("- ")) return "removed";
+  return undefined;
+}
+
+/** Lists the clients that have set the fields of a Kubernetes object. */
+function fieldManagerList(managers: readonly string[]): HTMLElement {
   return element(
     "details",
     {},
     element("summary", {}, "Who set its fields"),
     element("ul", { class: "plain" }, ...managers.map((line) => element("li", {}, line))),
-  );
-}
-
-/** A highlighted value with its size, ready to copy. */
-export function valueOf(
-  { valueBytes, isCut, isMasked, syntax, stored }: ShownVersion,
-  value: string,
-  isOpen: boolean,
-): HTMLElement {
-  const facts = [
-    humanBytes(valueBytes),
-    ...(isCut ? ["the beginning is shown"] : []),
-    ...(isMasked ? ["credentials are masked"] : []),
-  ];
-  const code = element(
-    "pre",
-    { class: syntax, tabindex: "0", "aria-label": "Value" },
-    ...highlighted(value, syntax),
-  );
-  return element(
-    "details",
-    { open: isOpen },
-    element("summary", {}, `Value (${facts.join(", ")})`),
-    copyable(code),
-    stored === null ? undefined : storedOf(stored),
-  );
-}
-
-/** Formatting changes spaces and escapes, and can reorder or merge fields. */
-function storedOf(text: string): HTMLElement {
-  const code = element("pre", { tabindex: "0", "aria-label": "Value as stored" }, text);
-  return element(
-    "details",
-    { class: "stored" },
-    element("summary", {}, "As stored"),
-    copyable(code),
   );
 }

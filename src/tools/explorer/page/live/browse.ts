@@ -1,167 +1,181 @@
-/** The live view of the keys: what is directly below a prefix, and the changes there as they happen. */
+/**
+ * The live view of the keys. Like a directory listing, it shows the keys and the longer prefixes
+ * directly below a prefix. A feed beside the list shows the changes there as they happen.
+ */
 import { humanBytes } from "../../../../base/display/human-bytes.ts";
-import type { BrowseView, ChangeView, RowView } from "../../live/views.ts";
+import type { BrowseView, ChangeView, LeaseView, RowView } from "../../live/views.ts";
 import type { Name } from "../../views.ts";
 import { linkTo } from "../address.ts";
-import { type Child, element } from "../dom.ts";
-import { countText, timeText } from "../format.ts";
+import { prefixHeading, relativeName } from "../breadcrumbs.ts";
+import { element, leadParagraph, link, type MaybeElement, noteSpan } from "../dom.ts";
+import { countText, numberText, timeText } from "../format.ts";
 import { now } from "../real-time.ts";
-import { shorten, trail } from "../trail.ts";
 import { previewLine, valueLink, withValuePanel } from "../value-panel.ts";
-import { follow, leaseLeft, type Shown } from "./follow.ts";
-import { badge, card, meter, nothing, rowsTable } from "./parts.ts";
+import type { ViewContext } from "../view-context.ts";
+import {
+  badge,
+  card,
+  cardNote,
+  cardTable,
+  type Cell,
+  type Column,
+  emptyCard,
+  meter,
+  timeLeftText,
+  type Tone,
+  untitledCard,
+} from "./parts.ts";
+import { pollView } from "./polling.ts";
 
-/** A row that has changed stands out for this time. */
-const FRESH_MS = 1_500;
-const PREFIX_COLUMNS = [
+/** The view that a prefix in the list links to. */
+type LinkedView = "browse" | "keys";
+
+/** A row is highlighted for this long after it has changed. */
+const HIGHLIGHT_MS = 1_500;
+
+const PREFIX_COLUMNS: readonly Column[] = [
   ["Name", "key"],
   ["Contents", "contents"],
-] as const;
-const KEY_COLUMNS = [
+];
+const KEY_COLUMNS: readonly Column[] = [
   ...PREFIX_COLUMNS,
   ["Size", "number"],
   ["Lease", "number lease-cell"],
-] as const;
+];
 
-/** Shows it until it is left. */
-export function showBrowse(shown: Shown): Promise<void> {
-  return follow<BrowseView>("browse", shown, (view) => {
-    const { following, total } = view;
-    const content = withValuePanel(rowsCard(view, "browse"), true, changesCard(view));
-    return {
-      following,
-      elements:
-        total === null
-          ? undefined
-          : [
-              ...head(view, "browse"),
-              element("p", { class: "lead" }, countText(total, "key")),
-              content,
-            ],
-    };
+const CHANGE_TONES: Readonly<Record<ChangeView["what"], Tone>> = {
+  created: "good",
+  changed: "neutral",
+  deleted: "critical",
+};
+
+/** Shows the keys below a prefix until the user leaves the view. */
+export function showBrowse(context: ViewContext): Promise<void> {
+  return pollView<BrowseView>("browse", context, (view) => {
+    const { following, total, prefix, above } = view;
+    if (total === null) return { following, elements: undefined };
+
+    const elements = [
+      ...prefixHeading(prefix, above, "browse"),
+      leadParagraph(countText(total, "key")),
+      withValuePanel(listingCard(view, "browse"), true, changesCard(view)),
+    ];
+    return { following, elements };
   });
 }
 
 /**
- * What can be said of the sizes at once: the numbers of the keys. A failure is left to the read of
- * the sizes.
+ * Shows the same listing as a stand-in for the view of the sizes. The numbers of keys are known at
+ * once, whereas the sizes need a copy of the database. It never rejects.
  */
-export async function showCounts(shown: Shown): Promise<void> {
-  const text =
+export async function showKeyCounts(context: ViewContext): Promise<void> {
+  const explanation =
     ". The sizes follow when a copy of the database has been read; until then, these are the numbers of the keys.";
-  await follow<BrowseView>("browse", shown, (view) => {
-    const { following, total } = view;
-    return {
-      following,
-      elements:
-        total === null
-          ? undefined
-          : [
-              ...head(view, "keys"),
-              element("p", { class: "lead" }, countText(total, "key"), text),
-              withValuePanel(rowsCard(view, "keys"), true),
-            ],
-    };
-  }).catch(() => undefined);
-}
+  try {
+    await pollView<BrowseView>("browse", context, (view) => {
+      const { following, total, prefix, above } = view;
+      if (total === null) return { following, elements: undefined };
 
-function head({ prefix, above }: BrowseView, view: string): (HTMLElement | undefined)[] {
-  const isRoot = prefix.id === "";
-  return [
-    isRoot ? undefined : trail(above, view),
-    element(
-      "h1",
-      { tabindex: "-1", class: isRoot ? undefined : "key" },
-      isRoot ? "All keys" : prefix.text,
-    ),
-  ];
-}
-
-/** @param view that of the prefixes in it */
-function rowsCard({ rows, prefix, next, total, following }: BrowseView, view: string): HTMLElement {
-  const most = Math.max(1, ...rows.map((row) => (row.kind === "prefix" ? row.keys : 0)));
-  const made = rows.map((row) => ({
-    id: row.name.id,
-    style: `${row.kind}-row${row.changedAt !== null && now() - row.changedAt < FRESH_MS ? " fresh" : ""}`,
-    cells: cellsOf(row, prefix, view, most),
-  }));
-  const further =
-    next === null
-      ? undefined
-      : element("a", { href: linkTo("browse", { key: prefix.id, from: next }) }, "Next page");
-  return element(
-    "section",
-    { class: "card", "aria-label": "Keys" },
-    rows.length === 0
-      ? nothing(...withoutRows(total, next, prefix))
-      : rowsTable(
-          "listing",
-          rows.some(({ kind }) => kind === "key") ? KEY_COLUMNS : PREFIX_COLUMNS,
-          made,
-        ),
-    following.state === "reading" ? nothing("Reading further.") : further && nothing(further),
-  );
-}
-
-function withoutRows(total: number | null, next: string | null, prefix: Name): Child[] {
-  if (total === 0) return ["There are no keys here."];
-  if (next !== null) return ["The keys of this page were deleted. Reading the next ones."];
-  return [
-    "There are no further keys. ",
-    element("a", { href: linkTo("browse", { key: prefix.id }) }, "First page"),
-  ];
-}
-
-function cellsOf(row: RowView, within: Name, view: string, most: number): (Child | Child[])[] {
-  const name = shorten(row.name, within);
-  if (row.kind === "prefix") {
-    const link = element("a", { href: linkTo(view, { key: row.name.id }) }, name);
-    return [link, [meter(row.keys / most, "neutral"), countText(row.keys, "key")]];
+      const elements = [
+        ...prefixHeading(prefix, above, "keys"),
+        leadParagraph(countText(total, "key"), explanation),
+        withValuePanel(listingCard(view, "keys"), true),
+      ];
+      return { following, elements };
+    });
+  } catch {
+    // The counts are optional. If the cluster cannot be read, the read of the sizes reports that.
   }
-  const { preview, lease } = row;
-  return [
-    valueLink(row.name, name),
-    previewLine(preview),
-    preview === null || preview.bytes === null ? "" : humanBytes(preview.bytes),
-    lease === null
-      ? element("span", { class: "note" }, "none")
-      : element("span", { class: "badge lease", title: `Lease ${lease.id}` }, leaseLeft(lease)),
-  ];
 }
 
+function listingCard(view: BrowseView, linkedView: LinkedView): HTMLElement {
+  const content = view.rows.length === 0 ? emptyListingNote(view) : listingTable(view, linkedView);
+  return untitledCard("Keys", content, listingFooter(view));
+}
+
+function emptyListingNote({ total, next, prefix }: BrowseView): HTMLElement {
+  if (total === 0) return cardNote("There are no keys here.");
+  if (next !== null) return cardNote("The keys of this page were deleted. Reading the next ones.");
+  const firstPageLink = link(linkTo("browse", { key: prefix.id }), "First page");
+  return cardNote("There are no further keys. ", firstPageLink);
+}
+
+function listingFooter({ following, next, prefix }: BrowseView): MaybeElement {
+  if (following.state === "reading") return cardNote("Reading further.");
+  if (next === null) return undefined;
+  return cardNote(link(linkTo("browse", { key: prefix.id, from: next }), "Next page"));
+}
+
+function listingTable({ rows, prefix }: BrowseView, linkedView: LinkedView): HTMLElement {
+  // The meter of each prefix compares its number of keys with the largest prefix on the page.
+  const mostKeys = Math.max(1, ...rows.map((row) => (row.kind === "prefix" ? row.keys : 0)));
+  const tableRows = rows.map((row) => {
+    const name = relativeName(row.name, prefix);
+    const cells =
+      row.kind === "prefix" ? prefixCells(row, name, linkedView, mostKeys) : keyCells(row, name);
+    return { id: row.name.id, className: rowClassOf(row), cells };
+  });
+
+  const hasKeys = rows.some(({ kind }) => kind === "key");
+  return cardTable("listing", hasKeys ? KEY_COLUMNS : PREFIX_COLUMNS, tableRows);
+}
+
+function rowClassOf({ kind, changedAt }: RowView): string {
+  const hasJustChanged = changedAt !== null && now() - changedAt < HIGHLIGHT_MS;
+  return hasJustChanged ? `${kind}-row fresh` : `${kind}-row`;
+}
+
+function prefixCells(
+  row: Extract<RowView, { kind: "prefix" }>,
+  name: string,
+  linkedView: LinkedView,
+  mostKeys: number,
+): Cell[] {
+  const nameLink = link(linkTo(linkedView, { key: row.name.id }), name);
+  return [nameLink, [meter(row.keys / mostKeys, "neutral"), countText(row.keys, "key")]];
+}
+
+function keyCells(row: Extract<RowView, { kind: "key" }>, name: string): Cell[] {
+  const valueBytes = row.preview?.bytes ?? null;
+  const sizeText = valueBytes === null ? "" : humanBytes(valueBytes);
+  return [valueLink(row.name, name), previewLine(row.preview), sizeText, leaseCell(row.lease)];
+}
+
+function leaseCell(lease: LeaseView | null): HTMLElement {
+  if (lease === null) return noteSpan("none");
+  return element("span", { class: "badge lease", title: `Lease ${lease.id}` }, timeLeftText(lease));
+}
+
+/** Creates the feed of the changes since the view was opened. */
 function changesCard({ changes, prefix }: BrowseView): HTMLElement {
   if (changes.length === 0) {
-    return card(
-      "Changes",
-      undefined,
-      nothing("No key has changed here since this view was opened."),
-    );
+    return emptyCard("Changes", "No key has changed here since this view was opened.");
   }
-  // Rows that move cannot be clicked.
-  const isHeld = document.querySelector(".feed:hover, .feed:focus-within") !== null;
+
+  // Nobody can click on a row that keeps moving. So the feed freezes under the pointer or the
+  // focus.
+  const isFrozen = document.querySelector(".feed:hover, .feed:focus-within") !== null;
+  const items = changes.map((change) => changeItem(change, prefix));
   return card(
     "Changes",
-    isHeld ? "held while you point at it" : "the newest first",
-    element(
-      "ol",
-      { class: "feed", "data-unchanged": isHeld },
-      ...changes.map((change) => changeOf(change, prefix)),
-    ),
+    isFrozen ? "held while you point at it" : "the newest first",
+    element("ol", { class: "feed", "data-unchanged": isFrozen }, ...items),
   );
 }
 
-function changeOf({ what, key, revision, time, others }: ChangeView, within: Name): HTMLElement {
-  const href = linkTo("versions", {
-    key: key.id,
-    deleted: what === "deleted" ? revision : undefined,
-  });
-  const more =
-    others === 0 ? undefined : element("strong", {}, ` and ${others.toLocaleString("en")} more`);
+function changeItem(change: ChangeView, viewPrefix: Name): HTMLElement {
+  const { what, key, revision, time, others } = change;
+  const deleted = what === "deleted" ? revision : undefined;
+  const href = linkTo("versions", { key: key.id, deleted });
+  const keyLink = element("a", { href, class: "key" }, relativeName(key, viewPrefix));
+  const keys = element("span", {}, keyLink);
+  if (others > 0) keys.append(element("strong", {}, ` and ${numberText(others)} more`));
+
   return element(
     "li",
     { "data-id": `${revision} ${key.id}` },
-    badge(({ created: "good", changed: "neutral", deleted: "critical" } as const)[what], what),
-    element("span", {}, element("a", { href, class: "key" }, shorten(key, within)), more),
+    badge(CHANGE_TONES[what], what),
+    keys,
     element("time", { title: `Revision ${revision}` }, timeText(time)),
   );
 }

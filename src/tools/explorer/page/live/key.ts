@@ -1,69 +1,98 @@
-/** The live view of a key: its versions as they are made, and the time that its lease has left. */
-import type { LiveKeyView } from "../../live/views.ts";
-import type { VersionsView } from "../../views.ts";
+/**
+ * The live view of a key: its versions as they are written, and the time that its lease has left.
+ *
+ * Values may be large, so they are sent and drawn only when they change. Each poll carries the
+ * `stamp` of the versions on the page, and a response leaves the versions out if they still have
+ * that stamp.
+ */
+import type { LeaseView, LiveKeyView } from "../../live/views.ts";
+import type { Name, VersionsView } from "../../views.ts";
 import { linkTo } from "../address.ts";
-import { element } from "../dom.ts";
+import { breadcrumbs } from "../breadcrumbs.ts";
+import {
+  element,
+  leadParagraph,
+  link,
+  type MaybeElement,
+  noteParagraph,
+  viewTitle,
+} from "../dom.ts";
 import { countText } from "../format.ts";
 import { now } from "../real-time.ts";
-import { trail } from "../trail.ts";
-import { versionList } from "../versions.ts";
-import { follow, leaseLeft, type Shown } from "./follow.ts";
+import { versionCards } from "../versions.ts";
+import type { ViewContext } from "../view-context.ts";
+import { timeLeftText } from "./parts.ts";
+import { pollView } from "./polling.ts";
 
 /**
- * Shows it until it is left. @param onMissing called instead if there is no such key at first, or
- * the user may not read it
+ * Shows a key until the user leaves the view.
+ *
+ * @param onMissing If given, it is called in place of showing a key that does not exist at first,
+ *   or that the user may not read.
  */
-export function showLiveKey(shown: Shown, onMissing: (() => void) | undefined): Promise<void> {
-  const parameters = new URLSearchParams(shown.parameters);
+export function showLiveKey(
+  context: ViewContext,
+  onMissing: (() => void) | undefined,
+): Promise<void> {
+  const parameters = new URLSearchParams(context.parameters);
   parameters.delete("stamp");
-  let known: VersionsView | undefined;
-  return follow<LiveKeyView>("key", { ...shown, parameters }, (view) => {
-    const { following, key, stamp } = view;
-    const isMissing = key?.total === 0 || following.problem?.endsWith("permission denied") === true;
-    if (known === undefined && isMissing && onMissing !== undefined) {
+  let knownVersions: VersionsView | undefined;
+
+  return pollView<LiveKeyView>("key", { ...context, parameters }, (view) => {
+    const { following, key: changedVersions, stamp } = view;
+    const isDenied = following.problem?.endsWith("permission denied") === true;
+    const isMissing = changedVersions?.total === 0 || isDenied;
+    if (knownVersions === undefined && isMissing && onMissing !== undefined) {
       onMissing();
       return { following, elements: undefined };
     }
-    known = key ?? known;
-    // Values may be large: they are sent and drawn only when they change.
-    if (key !== null) parameters.set("stamp", stamp);
-    return { following, elements: known && keyPage(known, view) };
+
+    if (changedVersions !== null) {
+      knownVersions = changedVersions;
+      parameters.set("stamp", stamp);
+    }
+    return { following, elements: knownVersions && liveKeyPage(knownVersions, view) };
   });
 }
 
-function keyPage(
-  versions: VersionsView,
-  { key: changed, olderThan, lease }: LiveKeyView,
-): (HTMLElement | undefined)[] {
+/** Builds the view from the latest versions that have arrived, and from the latest response. */
+function liveKeyPage(versions: VersionsView, response: LiveKeyView): HTMLElement[] {
   const { key, above, total, notes } = versions;
-  const left =
-    lease === null
-      ? undefined
-      : element("span", { class: "badge lease" }, `lease ${lease.id}: ${leaseLeft(lease)}`);
-  const count =
+  const { key: changedVersions, olderThan, lease } = response;
+  const countSentence =
     total === 0
       ? "There is no such key now. It appears here when it is created."
       : countText(total, olderThan === null ? "version" : "newest version");
-  const older = element(
-    "a",
-    { href: linkTo("versions", { key: key.id, before: olderThan ?? 0 }) },
-    "Older versions",
-  );
-  // A copy that another view has made earlier would lack the newest versions.
-  const copyAddress = linkTo("versions", { key: key.id, copy: 1, since: Math.floor(now()) });
-  const copy = element("a", { href: copyAddress }, "Read a copy of the database");
-  const list =
-    changed === null
+
+  // If the versions have not changed, an empty element with `data-unchanged` keeps the old cards.
+  const versionList =
+    changedVersions === null
       ? element("div", { "data-id": "versions", "data-unchanged": true })
-      : element("div", { "data-id": "versions" }, ...versionList(versions));
+      : element("div", { "data-id": "versions" }, ...versionCards(versions));
+
   return [
-    trail(above, "browse"),
-    element("h1", { tabindex: "-1", class: "key" }, key.text),
-    element("p", { class: "lead" }, count, " ", left),
-    list,
-    ...notes.map((note) => element("p", { class: "note" }, note)),
-    olderThan === null
-      ? element("p", { class: "note" }, copy, " for versions from before a deletion.")
-      : element("p", {}, older),
+    breadcrumbs(above, "browse"),
+    viewTitle("key", key.text),
+    leadParagraph(countSentence, " ", leaseBadge(lease)),
+    versionList,
+    ...notes.map((note) => noteParagraph(note)),
+    olderThan === null ? copyOffer(key) : olderVersionsLink(key, olderThan),
   ];
+}
+
+function leaseBadge(lease: LeaseView | null): MaybeElement {
+  if (lease === null) return undefined;
+  return element("span", { class: "badge lease" }, `lease ${lease.id}: ${timeLeftText(lease)}`);
+}
+
+function olderVersionsLink(key: Name, before: number): HTMLElement {
+  return element("p", {}, link(linkTo("versions", { key: key.id, before }), "Older versions"));
+}
+
+/** Links to the key in a copy of the database, which also has the versions before a deletion. */
+function copyOffer(key: Name): HTMLElement {
+  // `since` asks for a new copy. A copy that another view has made earlier would lack new versions.
+  const href = linkTo("versions", { key: key.id, copy: 1, since: Math.floor(now()) });
+  const copyLink = link(href, "Read a copy of the database");
+  return noteParagraph(copyLink, " for versions from before a deletion.");
 }

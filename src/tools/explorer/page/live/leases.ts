@@ -1,68 +1,84 @@
-/** The live view of the leases: the time that each has left, and its keys. */
+/** The live view of the leases: the time that each lease has left, and the keys attached to it. */
 import { durationText } from "../../../../base/display/durations.ts";
 import type { LeasesView } from "../../live/views.ts";
 import { linkTo } from "../address.ts";
-import { type Child, element } from "../dom.ts";
-import { countText } from "../format.ts";
+import { element, leadParagraph, link, noteSpan, viewTitle } from "../dom.ts";
+import { countText, numberText } from "../format.ts";
 import { now } from "../real-time.ts";
-import { follow, leaseLeft, type Shown } from "./follow.ts";
-import { meter, nothing, rowsTable } from "./parts.ts";
+import type { ViewContext } from "../view-context.ts";
+import {
+  cardNote,
+  cardTable,
+  type Column,
+  meter,
+  type Row,
+  timeLeftText,
+  untitledCard,
+} from "./parts.ts";
+import { pollView } from "./polling.ts";
 
-/** Below this share of its time, a lease has missed a renewal. */
-const LOW_SHARE = 0.25;
+type Lease = LeasesView["leases"][number];
 
-/** Shows it until it is left. */
-export function showLeases(shown: Shown): Promise<void> {
-  return follow<LeasesView>("leases", shown, (view) => ({
-    following: view.following,
-    elements: view.following.asOf === null ? undefined : leasesPage(view),
-  }));
+/** A lease with less than this share of its TTL left has missed a renewal, and gets a warning. */
+const OVERDUE_SHARE = 0.25;
+
+const COLUMNS: readonly Column[] = [
+  ["Lease", "key"],
+  ["Time left", "size"],
+  ["Granted", "number"],
+  ["Keys"],
+];
+
+/** Shows one page of the leases until the user leaves the view. */
+export function showLeases(context: ViewContext): Promise<void> {
+  return pollView<LeasesView>("leases", context, (view) => {
+    const { following } = view;
+    const wasRead = following.asOf !== null;
+    return { following, elements: wasRead ? leasesPage(view) : undefined };
+  });
 }
 
 function leasesPage({ total, skipped, leases }: LeasesView): HTMLElement[] {
-  const end = skipped + leases.length;
-  const part =
-    leases.length < total && leases.length > 0 ? `; these are ${skipped + 1} to ${end}, by ID` : "";
-  const columns = [
-    ["Lease", "key"],
-    ["Time left", "size"],
-    ["Granted", "number"],
-    ["Keys"],
-  ] as const;
-  const rows = leases.map((lease) => ({ id: lease.id, cells: cellsOf(lease) }));
-  return [
-    element("h1", { tabindex: "-1" }, "Leases"),
-    element("p", { class: "lead" }, `${countText(total, "lease")}${part}`),
-    element(
-      "section",
-      { class: "card", "aria-label": "Leases" },
-      leases.length === 0
-        ? nothing(skipped > 0 ? "There are no further leases." : "There are no leases here.")
-        : rowsTable("leases", columns, rows),
-      skipped > 0 ? nothing(element("a", { href: linkTo("leases") }, "First page")) : undefined,
-      end < total
-        ? nothing(element("a", { href: linkTo("leases", { skip: end }) }, "Next page"))
-        : undefined,
-    ),
-  ];
+  const pageEnd = skipped + leases.length;
+  let summary = countText(total, "lease");
+  const showsOnlySome = leases.length > 0 && leases.length < total;
+  if (showsOnlySome) summary += `; these are ${skipped + 1} to ${pageEnd}, by ID`;
+
+  const emptyText = skipped > 0 ? "There are no further leases." : "There are no leases here.";
+  const leasesCard = untitledCard(
+    "Leases",
+    leases.length === 0 ? cardNote(emptyText) : cardTable("leases", COLUMNS, leases.map(leaseRow)),
+    skipped > 0 ? cardNote(link(linkTo("leases"), "First page")) : undefined,
+    pageEnd < total ? cardNote(link(linkTo("leases", { skip: pageEnd }), "Next page")) : undefined,
+  );
+  return [viewTitle(undefined, "Leases"), leadParagraph(summary), leasesCard];
 }
 
-function cellsOf(lease: LeasesView["leases"][number]): (Child | Child[])[] {
-  const { id, endsAt, grantedSeconds, keys, keyCount } = lease;
-  const share = endsAt === null || !grantedSeconds ? 0 : (endsAt - now()) / (grantedSeconds * 1000);
-  const links = keys.map((key) =>
+function leaseRow(lease: Lease): Row {
+  const { id, grantedSeconds, keys } = lease;
+  const share = shareOfTimeLeft(lease);
+  const timeLeftCell = [
+    element("span", {}, timeLeftText(lease)),
+    meter(share, share < OVERDUE_SHARE ? "warning" : "good"),
+  ];
+  const grantedCell = grantedSeconds === null ? "…" : durationText(grantedSeconds * 1000);
+  const keyLinks = keys.map((key) =>
     element("a", { href: linkTo("versions", { key: key.id }), class: "key" }, key.text),
   );
-  let more = "";
-  if (keyCount === null) more = "…";
-  else if (keyCount === 0) more = "none";
-  else if (keyCount > keys.length) {
-    more = `and ${(keyCount - keys.length).toLocaleString("en")} more`;
-  }
-  return [
-    id,
-    [element("span", {}, leaseLeft(lease)), meter(share, share < LOW_SHARE ? "warning" : "good")],
-    grantedSeconds === null ? "…" : durationText(grantedSeconds * 1000),
-    [...links, element("span", { class: "note" }, more)],
-  ];
+  const keysCell = [...keyLinks, noteSpan(unlistedKeysText(lease))];
+  return { id, cells: [id, timeLeftCell, grantedCell, keysCell] };
+}
+
+/** Returns the time that a lease has left as a share of its TTL, or 0 while either is unknown. */
+function shareOfTimeLeft({ endsAt, grantedSeconds }: Lease): number {
+  if (endsAt === null || grantedSeconds === null || grantedSeconds === 0) return 0;
+  return (endsAt - now()) / (grantedSeconds * 1000);
+}
+
+/** Returns the words after the first keys of a lease. They are empty if all its keys are listed. */
+function unlistedKeysText({ keys, keyCount }: Lease): string {
+  if (keyCount === null) return "…";
+  if (keyCount === 0) return "none";
+  if (keyCount > keys.length) return `and ${numberText(keyCount - keys.length)} more`;
+  return "";
 }

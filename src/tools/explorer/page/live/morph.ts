@@ -1,49 +1,82 @@
 /**
- * Changes the elements on the page until they equal new ones, so that the focus, a selection and an
- * opened `details` survive an update.
+ * Updates the page in place. A live view builds all its elements anew for each response. Replacing
+ * the old elements would lose the focus, the selection of text and every unfolded `details`. So
+ * `morph` changes the old elements until they equal the new elements.
  *
- * Children with the same `data-id` are the same; others are paired in their order. An element that
- * stays keeps its listeners. It stays as it is if the new one has `data-unchanged`.
+ * - An old child is matched with a new child that has the same tag and the same `data-id`. Several
+ *   such children are matched in their order.
+ * - A matched element stays on the page with its own listeners. The new element's listeners are
+ *   lost.
+ * - If the new element has the attribute `data-unchanged`, the old element is left as it is.
  */
 
-const idOf = (node: Node): string | undefined =>
-  node instanceof HTMLElement ? node.dataset["id"] : undefined;
-
-/** Makes the children of `parent` equal to `wanted`, which it takes apart. */
-export function morph(parent: Node, wanted: readonly Node[]): void {
-  const unused = new Map<string, ChildNode[]>();
-  const nameOf = (node: Node): string => `${node.nodeName} ${idOf(node) ?? ""}`;
-  for (const child of parent.childNodes) {
-    unused.set(nameOf(child), [...(unused.get(nameOf(child)) ?? []), child]);
-  }
-  const nodes = wanted.map((node) => {
-    const old = unused.get(nameOf(node))?.shift();
-    if (old !== undefined) update(old, node);
-    return old ?? node;
+/** Makes the children of `parent` equal to `newChildren`, which are used up in the process. */
+export function morph(parent: Node, newChildren: readonly Node[]): void {
+  // 1. Update each old child that has a match. A new child without a match is used as it is.
+  const unmatchedChildren = groupByMatchKey(parent.childNodes);
+  const children = newChildren.map((newChild) => {
+    const oldChild = unmatchedChildren.get(matchKeyOf(newChild))?.shift();
+    if (oldChild === undefined) return newChild;
+    updateNode(oldChild, newChild);
+    return oldChild;
   });
-  // First, so that the nodes that stay need not move: that would take the focus from them.
-  for (const child of [...unused.values()].flat()) child.remove();
-  let next = parent.firstChild;
-  for (const node of nodes) {
-    if (node === next) next = next.nextSibling;
-    else parent.insertBefore(node, next);
+
+  // 2. Remove the other old children first, so that the children that stay need not move. Moving an
+  //    element takes the focus from it.
+  for (const child of [...unmatchedChildren.values()].flat()) child.remove();
+
+  // 3. Insert or move only the children that are not in their position yet.
+  let childAtPosition = parent.firstChild;
+  for (const child of children) {
+    if (child === childAtPosition) childAtPosition = childAtPosition.nextSibling;
+    else parent.insertBefore(child, childAtPosition);
   }
 }
 
-function update(old: Node, wanted: Node): void {
-  if (old.isEqualNode(wanted)) return;
-  if (!(old instanceof Element && wanted instanceof Element)) {
-    old.nodeValue = wanted.nodeValue;
-    return;
+function groupByMatchKey(nodes: Iterable<ChildNode>): Map<string, ChildNode[]> {
+  const groups = new Map<string, ChildNode[]>();
+  for (const node of nodes) {
+    const key = matchKeyOf(node);
+    const group = groups.get(key);
+    if (group === undefined) groups.set(key, [node]);
+    else group.push(node);
   }
-  if (wanted.hasAttribute("data-unchanged")) return;
-  for (const name of new Set([...old.getAttributeNames(), ...wanted.getAttributeNames()])) {
-    const value = wanted.getAttribute(name);
-    if (name === "open" || value === old.getAttribute(name)) continue;
-    // The security policy forbids the attribute.
-    if (name === "style" && old instanceof HTMLElement) old.style.cssText = value ?? "";
-    else if (value === null) old.removeAttribute(name);
-    else old.setAttribute(name, value);
+  return groups;
+}
+
+function matchKeyOf(node: Node): string {
+  const id = node instanceof HTMLElement ? node.dataset["id"] : undefined;
+  return `${node.nodeName} ${id ?? ""}`;
+}
+
+function updateNode(oldNode: Node, newNode: Node): void {
+  if (oldNode.isEqualNode(newNode)) return;
+
+  if (oldNode instanceof Element && newNode instanceof Element) {
+    if (newNode.hasAttribute("data-unchanged")) return;
+    updateAttributes(oldNode, newNode);
+    morph(oldNode, [...newNode.childNodes]);
+  } else {
+    oldNode.nodeValue = newNode.nodeValue;
   }
-  morph(old, [...wanted.childNodes]);
+}
+
+function updateAttributes(oldElement: Element, newElement: Element): void {
+  const names = new Set([...oldElement.getAttributeNames(), ...newElement.getAttributeNames()]);
+  // The user decides whether a `details` is unfolded.
+  names.delete("open");
+
+  for (const name of names) {
+    const value = newElement.getAttribute(name);
+    if (value === oldElement.getAttribute(name)) continue;
+
+    if (name === "style" && oldElement instanceof HTMLElement) {
+      // The content security policy forbids setting this attribute, but allows the property.
+      oldElement.style.cssText = value ?? "";
+    } else if (value === null) {
+      oldElement.removeAttribute(name);
+    } else {
+      oldElement.setAttribute(name, value);
+    }
+  }
 }

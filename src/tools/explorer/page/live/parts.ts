@@ -1,76 +1,106 @@
-/** Small parts that the live views share. */
-import { type Child, element, place } from "../dom.ts";
+/** The small building blocks that the live views share: badges, meters, cards and tables. */
+import { durationText } from "../../../../base/display/durations.ts";
+import type { LeaseView } from "../../live/views.ts";
+import { type Child, element, noteSpan, setStyle } from "../dom.ts";
+import { now } from "../real-time.ts";
 
-/** How good something is; also the name of its colour. */
+/** How good a state is. Each tone is also the CSS class of its colour. */
 export type Tone = "good" | "warning" | "critical" | "neutral";
 
-/** A word on a coloured ground. */
+/** A column of a `cardTable`: its title, and the CSS class of its cells. */
+export type Column = readonly [title: string, className?: string];
+
+/** The content of a cell in a `cardTable`. */
+export type Cell = Child | readonly Child[];
+
+export interface Row {
+  /** Identifies the row from one update to the next. See `morph`. */
+  readonly id: string;
+  readonly className?: string | undefined;
+  /** If there are fewer cells than columns, the last cell spans the remaining columns. */
+  readonly cells: readonly Cell[];
+}
+
+/** Creates a word on a coloured background. */
 export function badge(tone: Tone, text: string): HTMLElement {
   return element("span", { class: `badge ${tone}` }, text);
 }
 
-/** A bar. @param share from 0 to 1 @param faintShare a larger share, which is drawn behind it */
+/**
+ * Creates a horizontal bar that is filled to `share`, from 0 to 1.
+ *
+ * @param faintShare A larger share, which is drawn faintly behind the first.
+ */
 export function meter(share: number, tone: Tone, faintShare = 0): HTMLElement {
-  const bar = (part: number, name: string): HTMLElement =>
-    place(element("span", { class: name }), {
-      width: `${(Math.min(1, Math.max(0, part)) * 100).toFixed(1)}%`,
-    });
   return element(
     "span",
     { class: `meter ${tone}`, "aria-hidden": "true" },
-    bar(faintShare, "behind"),
-    bar(share, "before"),
+    meterFill(faintShare, "behind"),
+    meterFill(share, "before"),
   );
 }
 
-/** A box with a title. @param aside stands beside the title */
-export function card(title: string, aside: Child, ...content: readonly Child[]): HTMLElement {
-  const head = element(
-    "div",
-    { class: "card-head" },
-    element("h2", {}, title),
-    element("span", { class: "note" }, aside),
-  );
-  return element("section", { class: "card", "data-id": title }, head, ...content);
+/** Creates a box with a title, and optionally a remark beside the title. */
+export function card(title: string, remark: Child, ...content: readonly Child[]): HTMLElement {
+  const header = element("div", { class: "card-head" }, element("h2", {}, title), noteSpan(remark));
+  return element("section", { class: "card", "data-id": title }, header, ...content);
 }
 
-/** A sentence in place of the rows of a card. */
-export function nothing(...text: readonly Child[]): HTMLElement {
+/** Creates a box whose title only screen readers announce. */
+export function untitledCard(label: string, ...content: readonly Child[]): HTMLElement {
+  return element("section", { class: "card", "aria-label": label }, ...content);
+}
+
+/** Creates a sentence in a card, which stands in place of its rows or below them. */
+export function cardNote(...text: readonly Child[]): HTMLElement {
   return element("p", { class: "nothing" }, ...text);
 }
 
-/** A table of a card. @param columns their titles and the classes of their cells */
-export function rowsTable(
-  name: string,
-  columns: readonly (readonly [title: string, style?: string])[],
-  rows: readonly {
-    readonly id: string;
-    readonly style?: string | undefined;
-    readonly cells: readonly (Child | readonly Child[])[];
-  }[],
+/** Creates a card that has only a title and one sentence, because there are no rows to show. */
+export function emptyCard(title: string, ...text: readonly Child[]): HTMLElement {
+  return card(title, undefined, cardNote(...text));
+}
+
+/** Creates a table for a card. The first cell of each row is that row's heading. */
+export function cardTable(
+  className: string,
+  columns: readonly Column[],
+  rows: readonly Row[],
 ): HTMLElement {
-  const head = columns.map(([title, style]) =>
-    element("th", { scope: "col", class: style }, title),
+  const headings = columns.map(([title, columnClass]) =>
+    element("th", { scope: "col", class: columnClass }, title),
   );
-  const body = rows.map(({ id, style, cells }) => {
-    const made = cells.map((cell, i) => {
-      const [label, own] = columns[i]!;
-      const span =
-        i === cells.length - 1 && cells.length < columns.length ? columns.length - i : undefined;
-      const attributes =
-        span === undefined ? { class: own, "data-label": label } : { class: "rest", colspan: span };
-      return element(
-        i === 0 ? "th" : "td",
-        { ...attributes, scope: i === 0 && "row" },
-        ...[cell].flat(),
-      );
-    });
-    return element("tr", { "data-id": id, class: style }, ...made);
-  });
   return element(
     "table",
-    { class: `rows ${name}` },
-    element("thead", {}, element("tr", {}, ...head)),
-    element("tbody", {}, ...body),
+    { class: `rows ${className}` },
+    element("thead", {}, element("tr", {}, ...headings)),
+    element("tbody", {}, ...rows.map((row) => tableRow(row, columns))),
   );
+}
+
+/** Says how much time a lease has left, such as `12 s left`. */
+export function timeLeftText({ endsAt }: LeaseView): string {
+  if (endsAt === null) return "…";
+  return endsAt === 0 ? "ended" : `${durationText(endsAt - now())} left`;
+}
+
+function meterFill(share: number, className: string): HTMLElement {
+  const percent = Math.min(1, Math.max(0, share)) * 100;
+  return setStyle(element("span", { class: className }), { width: `${percent.toFixed(1)}%` });
+}
+
+function tableRow({ id, className, cells }: Row, columns: readonly Column[]): HTMLElement {
+  const cellElements = cells.map((cell, i) => {
+    const [title, columnClass] = columns[i]!;
+    const spansRest = i === cells.length - 1 && cells.length < columns.length;
+    // In a narrow window, each row becomes a block, and CSS shows `data-label` beside each cell.
+    const attributes = spansRest
+      ? { class: "rest", colspan: columns.length - i }
+      : { class: columnClass, "data-label": title };
+
+    const content = [cell].flat();
+    if (i === 0) return element("th", { ...attributes, scope: "row" }, ...content);
+    return element("td", attributes, ...content);
+  });
+  return element("tr", { "data-id": id, class: className }, ...cellElements);
 }

@@ -1,56 +1,65 @@
-/** The requests beside the chart: those of the chosen range, or the latest ones. */
+/** The list beside the chart. It has the requests of the chosen range, or else the latest requests. */
 import type { ActivityView, ChangeView, Range, RangeView } from "../../timeline/views.ts";
 import { linkTo } from "../address.ts";
-import { element, on } from "../dom.ts";
-import { outcomeOf } from "./outcome.ts";
-import { countsText, KINDS, numberText } from "./summary.ts";
+import { element, type MaybeElement, on } from "../dom.ts";
+import { numberText } from "../format.ts";
+import { outcomeLabel } from "./outcome.ts";
+import { CHANGE_KINDS, countsText } from "./summary.ts";
+
+/** What the list asks of its page. */
+export interface ListActions {
+  /** Fetches the list again, or with an index, the part that follows that request. */
+  read(afterIndex: number | undefined): void;
+  choose(range: Range): void;
+}
 
 export interface ListOptions {
+  /** Whether the requests are those of a chosen range. Otherwise they are the latest requests. */
   readonly isChosen: boolean;
-  /** The changes follow those that are shown. */
+  /** Whether the requests are appended to the list. Otherwise they replace it. */
   readonly isContinued: boolean;
+  /** Whether the items are log entries or, for a source without a log, revisions. */
   readonly unit: ActivityView["unit"];
 }
 
 export class ChangeList {
   readonly element: HTMLElement;
-  readonly #choose: (range: Range) => void;
+  readonly #actions: ListActions;
+  /** The index of the last request in the list, after which "Show more" continues. */
+  #lastIndex = 0;
+
   readonly #title = element("h2", {}, "Requests");
-  readonly #only = element("input", { type: "checkbox" });
+  readonly #onlyDeletesCheckbox = element("input", { type: "checkbox" });
   readonly #items = element("ol", { class: "tl-changes" });
-  readonly #more = element("button", { type: "button", hidden: true }, "Show more");
-  readonly #none = element("p", { class: "tl-notes", hidden: true }, "There are none.");
+  readonly #moreButton = element("button", { type: "button", hidden: true }, "Show more");
+  readonly #emptyNote = element("p", { class: "tl-notes", hidden: true }, "There are none.");
   readonly #scroller = element(
     "div",
     { class: "tl-scroller" },
     this.#items,
-    this.#none,
-    this.#more,
+    this.#emptyNote,
+    this.#moreButton,
   );
-  #last = 0;
 
-  /** @param read reads the list again, or its continuation after a request */
-  constructor(read: (after: number | undefined) => void, choose: (range: Range) => void) {
-    this.#choose = choose;
-    on(this.#only, "change", () => read(undefined));
-    on(this.#more, "click", () => read(this.#last));
-    const head = element(
-      "div",
-      { class: "tl-head" },
-      this.#title,
-      element("label", {}, this.#only, " Only deletes"),
-    );
-    this.element = element("section", { class: "tl-card tl-list" }, head, this.#scroller);
+  constructor(actions: ListActions) {
+    this.#actions = actions;
+    on(this.#onlyDeletesCheckbox, "change", () => actions.read(undefined));
+    on(this.#moreButton, "click", () => actions.read(this.#lastIndex));
+
+    const filter = element("label", {}, this.#onlyDeletesCheckbox, " Only deletes");
+    const header = element("div", { class: "tl-head" }, this.#title, filter);
+    this.element = element("section", { class: "tl-card tl-list" }, header, this.#scroller);
   }
 
-  get onlyDeletes(): boolean {
-    return this.#only.checked;
+  get showsOnlyDeletes(): boolean {
+    return this.#onlyDeletesCheckbox.checked;
   }
 
   show({ changes, hasMore }: RangeView, { isChosen, isContinued, unit }: ListOptions): void {
-    const what = unit === "entry" ? "requests" : "revisions";
-    this.#title.textContent = isChosen ? `Chosen ${what}` : `Latest ${what}`;
-    const items = changes.map((change) => this.#itemOf(change, unit));
+    const noun = unit === "entry" ? "requests" : "revisions";
+    this.#title.textContent = isChosen ? `Chosen ${noun}` : `Latest ${noun}`;
+
+    const items = changes.map((change) => this.#listItem(change, unit));
     if (isContinued) {
       this.#items.append(...items);
       items[0]?.querySelector("button")?.focus();
@@ -58,46 +67,64 @@ export class ChangeList {
       this.#items.replaceChildren(...items);
       this.#scroller.scrollTop = 0;
     }
-    this.#last = changes.at(-1)?.index ?? 0;
-    this.#more.hidden = !(hasMore && isChosen);
-    this.#none.hidden = this.#items.childElementCount > 0;
+
+    this.#lastIndex = changes.at(-1)?.index ?? 0;
+    this.#moreButton.hidden = !(hasMore && isChosen);
+    this.#emptyNote.hidden = this.#items.childElementCount > 0;
   }
 
-  #itemOf(change: ChangeView, unit: ActivityView["unit"]): HTMLElement {
-    const { index, revision, time, by } = change;
-    const title = `Choose ${unit} ${index}${unit === "entry" && revision !== null ? `, revision ${revision}` : ""}`;
-    const button = element("button", { type: "button", title, "aria-label": title }, String(index));
-    const kind =
-      KINDS.findLast(([each]) => change[each] > 0)?.[1] ??
-      (change.isLowerBound ? "deleted" : "unchanged");
+  #listItem(change: ChangeView, unit: ActivityView["unit"]): HTMLElement {
     return element(
       "li",
-      { class: `tl-${kind}` },
-      element("span", { class: "tl-verb" }, verbOf(change)),
-      on(button, "click", () => this.#choose({ from: index, to: index })),
-      keyOf(change),
-      time === ""
-        ? undefined
-        : element("span", { class: "tl-when" }, time, element("span", { class: "tl-by" }, by)),
-      outcomeOf(change),
+      { class: `tl-${colourOf(change)}` },
+      element("span", { class: "tl-verb" }, effectText(change)),
+      this.#chooseButton(change, unit),
+      keyLabel(change),
+      timeAndSender(change),
+      outcomeLabel(change),
     );
+  }
+
+  /** Creates the button with a request's index, which chooses that request alone. */
+  #chooseButton({ index, revision }: ChangeView, unit: ActivityView["unit"]): HTMLElement {
+    let title = `Choose ${unit} ${index}`;
+    if (unit === "entry" && revision !== null) title += `, revision ${revision}`;
+    const button = element("button", { type: "button", title, "aria-label": title }, String(index));
+    return on(button, "click", () => this.#actions.choose({ from: index, to: index }));
   }
 }
 
-function verbOf(change: ChangeView): string {
+/** Returns the name of a request's colour. Its most destructive kind of change decides. */
+function colourOf(change: ChangeView): string {
+  const kind = CHANGE_KINDS.findLast(({ field }) => change[field] > 0);
+  if (kind !== undefined) return kind.word;
+  return change.isLowerBound ? "deleted" : "unchanged";
+}
+
+/** Says what a request did, such as `updated` or `3 created, 120 deleted`. */
+function effectText(change: ChangeView): string {
   const { creates, updates, deletes, isLowerBound, isLeaseEnd } = change;
   if (change.outcome === "rejected") return "no effect";
   if (isLowerBound) {
     return deletes === 0 ? "unknown number deleted" : `at least ${numberText(deletes)} deleted`;
   }
-  const text = countsText(change);
-  if (isLeaseEnd) return `lease ended, ${text}`;
-  return creates + updates + deletes === 1 ? KINDS.find(([kind]) => change[kind] > 0)![1] : text;
+  if (isLeaseEnd) return `lease ended, ${countsText(change)}`;
+
+  const changesOneKey = creates + updates + deletes === 1;
+  if (changesOneKey) return CHANGE_KINDS.find(({ field }) => change[field] > 0)!.word;
+  return countsText(change);
 }
 
-function keyOf({ key: { id, text }, isPrefix }: ChangeView): HTMLElement | undefined {
+/** Links to the key or prefix of a request. A key that was cut off has no ID, and gets no link. */
+function keyLabel({ key: { id, text }, isPrefix }: ChangeView): MaybeElement {
   if (text === "") return undefined;
   if (id === "") return element("span", { class: "tl-key" }, text);
   const href = linkTo(isPrefix ? "keys" : "versions", { key: id });
   return element("a", { class: "tl-key", href }, isPrefix ? `${text}…` : text);
+}
+
+/** Says when and by whom a request was sent. Only a log has these facts. */
+function timeAndSender({ time, by }: ChangeView): MaybeElement {
+  if (time === "") return undefined;
+  return element("span", { class: "tl-when" }, time, element("span", { class: "tl-by" }, by));
 }

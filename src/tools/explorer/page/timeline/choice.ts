@@ -1,40 +1,40 @@
-/** What is chosen on the Timeline, and its form in addresses. */
+/** The requests that the user has chosen on the timeline, and how an address names them. */
 import type { Filter, Range } from "../../timeline/views.ts";
 
+/** The requests in `range` that pass `filter`. */
 export interface Choice {
   readonly range: Range;
   readonly filter: Filter;
 }
 
-/** Parameters of an address. Those without a value are left out. */
-export type Query = Readonly<Record<string, string | number | undefined>>;
-
-export function queryOf(query: Query): URLSearchParams {
-  const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== "");
-  return new URLSearchParams(given.map(([name, value]) => [name, String(value)]));
-}
-
 /**
- * `from` and `to`, or the one entry `index` that other views link to.
+ * Reads the choice from an address. That has either a range as `from` and `to`, or the `index` of a
+ * single entry, to which other views link.
  *
- * @throws Error with a message for the user
+ * @throws Error with a message for the user, if the range is invalid.
  */
-export function choiceOf(parameters: URLSearchParams): Choice | undefined {
-  const isRange = parameters.has("from") || parameters.has("to");
-  if (!isRange && !parameters.has("index")) return undefined;
-  const numberOf = (name: string): number =>
-    Number(/^\d{1,15}$/.exec(parameters.get(isRange ? name : "index") ?? "")?.[0]);
-  const range = { from: numberOf("from"), to: numberOf("to") };
-  if (!(range.from <= range.to)) {
+export function maybeChoiceOf(parameters: URLSearchParams): Choice | undefined {
+  const hasRange = parameters.has("from") || parameters.has("to");
+  if (!hasRange && !parameters.has("index")) return undefined;
+
+  const from = maybeIndexOf(parameters.get(hasRange ? "from" : "index"));
+  const to = maybeIndexOf(parameters.get(hasRange ? "to" : "index"));
+  if (from === undefined || to === undefined || from > to) {
     throw new Error(
       "The range in the address is invalid: it needs two numbers, the smaller one first. Open the Timeline from the top of the page.",
     );
   }
+
   const namespace = parameters.get("namespace");
   const deletion = parameters.get("deletion");
   const filter = {
     ...(namespace === null ? {} : { namespace }),
     ...(deletion === null ? {} : { deletion: Number(deletion) }),
   };
-  return { range, filter };
+  return { range: { from, to }, filter };
+}
+
+/** Parses an index or a revision. It accepts up to 15 digits, which a number holds exactly. */
+function maybeIndexOf(text: string | null): number | undefined {
+  return text !== null && /^\d{1,15}$/.test(text) ? Number(text) : undefined;
 }

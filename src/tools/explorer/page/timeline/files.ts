@@ -1,80 +1,79 @@
-/** The files of the log: segments, snapshots and damage. */
+/** Shows the files behind the timeline: the WAL segments, the snapshots, and any damage in them. */
 import { humanBytes } from "../../../../base/display/human-bytes.ts";
 import type { DamageView, TimelineView } from "../../timeline/views.ts";
 import { linkTo } from "../address.ts";
-import { fetchView } from "../answers.ts";
-import { element, on } from "../dom.ts";
-import { errorOf } from "./summary.ts";
+import { fetchView } from "../api.ts";
+import { button, element, errorParagraph, link } from "../dom.ts";
 
-export function damageOf({ index, place, reason }: DamageView): HTMLElement {
-  const link = element("a", { href: linkTo("timeline", { index }) }, `after entry ${index}`);
-  return element("p", { class: "error" }, "Damaged ", link, `: ${place}: ${reason}`);
+/** Reports a damaged part of the log, with a link to the last entry before it. */
+export function damageParagraph({ index, place, reason }: DamageView): HTMLElement {
+  const entryLink = link(linkTo("timeline", { index }), `after entry ${index}`);
+  return element("p", { class: "error" }, "Damaged ", entryLink, `: ${place}: ${reason}`);
 }
 
 /**
- * They are read when the part is opened, since that checks the whole directory.
+ * Creates a folded block with the files. They are fetched only when the user unfolds it, because
+ * that request checks the whole data directory.
  *
- * @param onDamage receives all damage that this check has found
+ * @param onDamage Called with all damage that this check has found.
  */
-export function filesPart(
+export function filesDetails(
   signal: AbortSignal,
   onDamage: (damage: readonly DamageView[]) => void,
 ): HTMLElement {
   const details = element("details", {}, element("summary", {}, "Segments and snapshots"));
-  const read = async (): Promise<void> => {
+
+  async function readFiles(): Promise<void> {
     try {
-      const view = await fetchView<TimelineView>("timeline", new URLSearchParams(), signal);
-      details.append(...filesOf(view));
-      onDamage(view.damage);
+      const files = await fetchView<TimelineView>("timeline", new URLSearchParams(), signal);
+      details.append(segmentTable(files.segments), snapshotsParagraph(files));
+      onDamage(files.damage);
     } catch (error) {
-      if (signal.aborted) return;
-      const again = element("button", { type: "button" }, "Try again");
-      const failure = element("div", {}, errorOf(error), again);
-      on(again, "click", () => {
-        failure.remove();
-        void read();
-      });
-      details.append(failure);
+      if (!signal.aborted) details.append(failureWithRetry(error, readFiles));
     }
-  };
-  details.addEventListener("toggle", () => void read(), { once: true });
+  }
+
+  details.addEventListener("toggle", () => void readFiles(), { once: true });
   return details;
 }
 
-function filesOf({ segments, snapshots, db }: TimelineView): HTMLElement[] {
+/** Shows an error with a button, which removes the error and calls `retry`. */
+function failureWithRetry(error: unknown, retry: () => Promise<void>): HTMLElement {
+  const failure = element("div", {}, errorParagraph(error));
+  const retryButton = button("Try again", () => {
+    failure.remove();
+    void retry();
+  });
+  failure.append(retryButton);
+  return failure;
+}
+
+function segmentTable(segments: TimelineView["segments"]): HTMLElement {
+  const headings = ["Segment", "First entry", "Size"].map((text) =>
+    element("th", { scope: "col" }, text),
+  );
   const rows = segments.map(({ name, first, bytes }) =>
     element(
       "tr",
       {},
       element("th", { scope: "row", class: "key" }, name),
-      element(
-        "td",
-        {},
-        element("a", { href: linkTo("timeline", { index: first }) }, String(first)),
-      ),
+      element("td", {}, link(linkTo("timeline", { index: first }), String(first))),
       element("td", {}, humanBytes(bytes)),
     ),
   );
-  const headings = ["Segment", "First entry", "Size"].map((text) =>
-    element("th", { scope: "col" }, text),
-  );
-  const names = snapshots.map(({ index, state }) =>
+  const head = element("thead", {}, element("tr", {}, ...headings));
+  return element("table", {}, head, element("tbody", {}, ...rows));
+}
+
+/** Says at which entries the snapshots and `db` are. */
+function snapshotsParagraph({ snapshots, db }: TimelineView): HTMLElement {
+  const labels = snapshots.map(({ index, state }) =>
     state === "usable" ? String(index) : `${index} (${state})`,
   );
-  return [
-    element(
-      "table",
-      {},
-      element("thead", {}, element("tr", {}, ...headings)),
-      element("tbody", {}, ...rows),
-    ),
-    element(
-      "p",
-      {},
-      names.length === 0
-        ? "There are no snapshots."
-        : `Snapshots after the entries ${names.join(", ")}.`,
-      db === null ? "" : ` db has the entries up to ${db}.`,
-    ),
-  ];
+  const snapshotsText =
+    labels.length === 0
+      ? "There are no snapshots."
+      : `Snapshots after the entries ${labels.join(", ")}.`;
+  const dbText = db === null ? "" : ` db has the entries up to ${db}.`;
+  return element("p", {}, snapshotsText, dbText);
 }

@@ -1,9 +1,12 @@
-/** The mark of a request that was rejected, took its other branch, or whose outcome is not known. */
+/** Labels a request that did not simply do what it says. */
 import type { OutcomeView } from "../../views.ts";
-import { element } from "../dom.ts";
+import { element, type MaybeElement } from "../dom.ts";
 
-export function outcomeOf({ outcome, outcomeText }: OutcomeView): HTMLElement | undefined {
-  return outcomeText === ""
-    ? undefined
-    : element("span", { class: `tl-outcome tl-${outcome}` }, outcomeText);
+/**
+ * Returns a label for a request that was rejected, for a transaction that took its `else` branch,
+ * and for a request whose outcome is not known. Any other request gets none.
+ */
+export function outcomeLabel({ outcome, outcomeText }: OutcomeView): MaybeElement {
+  if (outcomeText === "") return undefined;
+  return element("span", { class: `tl-outcome tl-${outcome}` }, outcomeText);
 }

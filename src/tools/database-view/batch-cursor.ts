@@ -1,9 +1,10 @@
 /**
- * Two sorted lists that are compared: each arrives in batches, and is read item by item, without a
- * promise for each.
+ * Cursors for walking through two sorted lists in step, as in a merge join. Each list arrives in
+ * batches from an async generator. A cursor needs a promise only for each batch, not for each
+ * item.
  */
 
-/** The items of all batches, one after another. */
+/** Steps through the items of all batches. No batch may be empty. */
 export class BatchCursor<Item> {
   readonly #batches: AsyncGenerator<readonly Item[]>;
   #batch: readonly Item[] = [];
@@ -13,19 +14,19 @@ export class BatchCursor<Item> {
     this.#batches = batches;
   }
 
-  /** A cursor on the first item. */
+  /** Reads the first batch, and returns a cursor on its first item. */
   static async open<Item>(batches: AsyncGenerator<readonly Item[]>): Promise<BatchCursor<Item>> {
     const cursor = new BatchCursor(batches);
     await cursor.#load();
     return cursor;
   }
 
-  /** The current item; undefined after the last one. */
+  /** The current item, or undefined at the end of the list. */
   get item(): Item | undefined {
     return this.#batch[this.#at];
   }
 
-  /** Moves to the next item; returns a promise when it must be read first. */
+  /** Moves to the next item. If it returns a promise, await that before reading `item`. */
   advance(): Promise<void> | undefined {
     this.#at++;
     return this.#at < this.#batch.length ? undefined : this.#load();
@@ -36,7 +37,8 @@ export class BatchCursor<Item> {
   }
 
   async #load(): Promise<void> {
-    this.#batch = []; // the next batch needs the memory
+    // Release the old batch first, because the next batch needs its memory.
+    this.#batch = [];
     const { done, value } = await this.#batches.next();
     this.#batch = done === true ? [] : value;
     this.#at = 0;
@@ -44,10 +46,10 @@ export class BatchCursor<Item> {
 }
 
 /**
- * Moves past the smaller one of two current items, or past both if they are equal.
+ * Advances the cursor whose current item is smaller, or both cursors if their items are equal. If
+ * it returns a promise, await that before reading the items.
  *
- * @param order negative if the left one is smaller
- * @returns a promise when a batch must be read first
+ * @param order Negative if the left item is smaller, positive if the right item is, and otherwise 0.
  */
 export function advancePair(
   left: BatchCursor<unknown>,

@@ -1,9 +1,10 @@
 /**
- * Keeps memory low while gigabytes are read. Each page that is read gets a new buffer outside of
- * the garbage-collected heap. Node collects garbage when that heap has grown, and the few small
- * objects that belong to a large buffer hardly make it grow: hundreds of megabytes of unused
- * buffers would accumulate. The C library, in turn, keeps the memory of freed buffers until it is
- * asked to return it.
+ * Keeps the memory of the process low while it reads gigabytes, by running the garbage collector.
+ *
+ * Each page that is read gets a new buffer outside the JavaScript heap. V8 collects garbage when
+ * that heap has grown, but the few small objects that belong to a large buffer hardly make it grow.
+ * So hundreds of megabytes of unused buffers would pile up. The C library, in turn, keeps the
+ * memory of freed buffers until it is asked to return it to the system.
  */
 import { setFlagsFromString } from "node:v8";
 import { mebibytes } from "../../base/units.ts";
@@ -14,33 +15,36 @@ import {
 } from "../../base/platform/node/process/garbage.ts";
 import { IS_NODE } from "../../base/platform/node/runtime.ts";
 
-/** Bytes that are read between two collections, each of which takes about a millisecond. */
+/** A collection runs whenever this many bytes have been read. It takes about a millisecond. */
 const BYTES_PER_COLLECTION = mebibytes(16);
 
 /**
- * Returning memory to the system takes longer the more the process has, so that not every
- * collection is followed by it.
+ * Returning memory to the system takes longer the more memory the process has. So it is done only
+ * once in this many collections.
  */
 const COLLECTIONS_PER_RETURN = 4;
 
+/** Counts the bytes that are read, and collects the young generation at regular intervals. */
 export class BufferCollector {
-  #bytes = 0;
-  #collections = 0;
+  #bytesSinceCollection = 0;
+  #collectionCount = 0;
 
-  /** Call it after bytes were read that may be unused by now. */
+  /** Counts bytes that were read and may be garbage by now. It collects if there are enough. */
   note(bytes: number): void {
-    this.#bytes += bytes;
-    if (this.#bytes < BYTES_PER_COLLECTION) return;
-    this.#bytes = 0;
-    if (this.#collections === 0) keepBatchesYoung();
+    this.#bytesSinceCollection += bytes;
+    if (this.#bytesSinceCollection < BYTES_PER_COLLECTION) return;
+    this.#bytesSinceCollection = 0;
+
+    if (this.#collectionCount === 0) keepBatchesYoung();
     collectYoungGarbage();
-    if (++this.#collections % COLLECTIONS_PER_RETURN === 0) returnFreedMemory();
+    this.#collectionCount++;
+    if (this.#collectionCount % COLLECTIONS_PER_RETURN === 0) returnFreedMemory();
   }
 }
 
 /**
- * Frees all that is unused, and returns it to the system. For the moment between two steps that
- * each need much memory.
+ * Collects all garbage, and returns its memory to the system. Call it between two phases that each
+ * need much memory.
  */
 export function releaseMemory(): void {
   keepBatchesYoung();
@@ -48,8 +52,9 @@ export function releaseMemory(): void {
 }
 
 /**
- * Batches survive a collection, so V8 would allocate later ones as old objects, which collections
- * of the young generation do not free.
+ * Turns V8's pretenuring off. A batch that is in use survives a collection. V8 would conclude that
+ * batches live long, and allocate later batches in the old generation, where a collection of the
+ * young generation does not free them.
  */
 function keepBatchesYoung(): void {
   if (IS_NODE) setFlagsFromString("--no-allocation-site-pretenuring");

@@ -1,129 +1,149 @@
 /**
  * Compares what two databases did at each revision, byte by byte.
  *
- * Members of one cluster, and their backups, have the same history: at each revision the same keys
- * were changed in the same way. One may have more revisions than the other, and a compaction may
- * have removed old versions from only one of them. Anything else means that they have parted.
+ * The members of one cluster, and their backups, have the same history: at each revision the same
+ * keys were changed in the same way. Two kinds of difference are harmless. One database may have
+ * more revisions than the other, and a compaction may have removed old versions from only one of
+ * them. Any other difference means that the histories have diverged.
  */
 import { advancePair, BatchCursor } from "./batch-cursor.ts";
-import type { DatabaseFile, Version, VersionRow } from "./database-file.ts";
+import type { DatabaseFile, Version } from "./database-file.ts";
+import type { VersionRow } from "./key-bucket.ts";
 import { hasPrefix, type PairOptions } from "./pair-source.ts";
 
 export interface HistoryComparison {
-  /** The first revision at which the databases did different things; undefined if there is none. */
-  readonly partedAt: number | undefined;
-  /** Whether both have the same versions, older ones included. */
+  /** The first revision at which the databases did different things. Undefined if there is none. */
+  readonly divergedAt: number | undefined;
+  /** Whether both databases store exactly the same versions, including the older versions. */
   readonly isIdentical: boolean;
-  /** Whether both have this revision and did the same at it. */
+  /** Whether both databases have reached this revision, and the comparison found no conflict at it. */
   isSameAt(revision: number): boolean;
 }
 
-/** Revisions with differences that are remembered one by one. */
-const DIFFERENT_MAX = 100_000;
+/** The comparison ends after this many conflicting revisions, which bounds its memory. */
+const CONFLICTING_REVISIONS_MAX = 100_000;
 
+/** `changesAt` reads only this many changes, since one request can delete millions of keys. */
+const CHANGES_MAX = 1_000;
+
+/** Walks through the rows of both databases in step. Differences outside `prefix` are ignored. */
 export async function compareHistories(
   a: DatabaseFile,
   b: DatabaseFile,
   { prefix }: PairOptions = {},
-  onProgress: (revision: number, last: number) => void = () => undefined,
+  onProgress: (revision: number, lastRevision: number) => void = () => undefined,
 ): Promise<HistoryComparison> {
-  const lastCommon = Math.min(a.revision, b.revision);
-  const different = new Set<number>();
-  /** From here on, nothing is known. */
-  let end = lastCommon + 1;
-  let partedAt: number | undefined;
+  const lastCommonRevision = Math.min(a.revision, b.revision);
+  const conflictingRevisions = new Set<number>();
+  let firstUncomparedRevision = lastCommonRevision + 1;
+  let divergedAt: number | undefined;
   let isIdentical = true;
-  const [left, right] = [await BatchCursor.open(a.rows()), await BatchCursor.open(b.rows())];
-  for (;;) {
-    const [rowA, rowB] = [left.item, right.item];
-    if (rowA === undefined && rowB === undefined) break;
-    const order = compareRevisions(rowA, rowB);
-    const row = order <= 0 ? rowA! : rowB!;
-    const revision = row.modRevision;
-    if (order !== 0 || !isSameRow(rowA!, rowB!)) {
-      const isConcerned =
-        (order <= 0 && isBelow(prefix, a, rowA!)) || (order >= 0 && isBelow(prefix, b, rowB!));
-      if (isConcerned) isIdentical = false;
-      // Above the last common revision, one of them is only ahead. A version that the other's
-      // compaction may have removed proves nothing.
-      const isMissing = order !== 0 && revision > (order < 0 ? b : a).compactRevision;
-      const isParted = revision <= lastCommon && (order === 0 || isMissing);
-      if (isConcerned && isParted) {
-        partedAt ??= revision;
-        different.add(revision);
+
+  const cursorA = await BatchCursor.open(a.rows());
+  const cursorB = await BatchCursor.open(b.rows());
+  while (cursorA.item !== undefined || cursorB.item !== undefined) {
+    // Take the row with the lowest revision, from one database or from both.
+    const order = compareRevisions(cursorA.item, cursorB.item);
+    const rowA = order <= 0 ? cursorA.item : undefined;
+    const rowB = order >= 0 ? cursorB.item : undefined;
+    const revision = (rowA ?? rowB)!.modRevision;
+
+    if (rowA === undefined || rowB === undefined || !isSameRow(rowA, rowB)) {
+      const isSelected = hasKeyWithPrefix(a, rowA, prefix) || hasKeyWithPrefix(b, rowB, prefix);
+      if (isSelected) isIdentical = false;
+
+      // A missing row proves nothing if its database is merely behind, or may have compacted it.
+      const isBeyondCommonHistory = revision > lastCommonRevision;
+      const mayBeCompacted =
+        (rowA === undefined && revision <= a.compactRevision) ||
+        (rowB === undefined && revision <= b.compactRevision);
+      if (isSelected && !isBeyondCommonHistory && !mayBeCompacted) {
+        divergedAt ??= revision;
+        conflictingRevisions.add(revision);
       }
-      if (different.size === DIFFERENT_MAX) end = revision;
-      if ((revision > lastCommon && !isIdentical) || different.size === DIFFERENT_MAX) break;
+
+      if (conflictingRevisions.size === CONFLICTING_REVISIONS_MAX) {
+        firstUncomparedRevision = revision;
+        break;
+      }
+      // Later rows could only show that the databases are not identical, which is known.
+      if (isBeyondCommonHistory && !isIdentical) break;
     }
-    const loading = advancePair(left, right, order);
-    if (loading === undefined) continue;
-    await loading;
-    onProgress(revision, lastCommon);
+
+    const loading = advancePair(cursorA, cursorB, order);
+    if (loading !== undefined) {
+      await loading;
+      onProgress(revision, lastCommonRevision);
+    }
   }
+
   return {
-    partedAt,
+    divergedAt,
     isIdentical,
-    isSameAt: (revision) => revision < end && !different.has(revision),
+    isSameAt: (revision) =>
+      revision < firstUncomparedRevision && !conflictingRevisions.has(revision),
   };
 }
 
-/** Changes of one revision that are compared: a single request can delete millions of keys. */
-const CHANGES_MAX = 1_000;
-
-/** What only one of two databases did at a revision. */
+/** Returns, for each of two databases, the changes at a revision that the other database lacks. */
 export async function changesAt(
   a: DatabaseFile,
   b: DatabaseFile,
   revision: number,
   options: PairOptions,
 ): Promise<{ readonly a: readonly Version[]; readonly b: readonly Version[] }> {
-  const [ofA, ofB] = [
-    await firstChanges(a, revision, options),
-    await firstChanges(b, revision, options),
-  ];
-  const textOf = (version: Version): string =>
-    [version.key, version.value].map((bytes) => Buffer.from(bytes).toString("base64")).join() +
-    [
-      version.sub,
-      version.isDeletion,
-      version.createRevision,
-      version.version,
-      version.lease,
-    ].join();
-  const onlyIn = (own: readonly Version[], other: readonly Version[]): readonly Version[] => {
-    const texts = new Set(other.map(textOf));
-    return own.filter((version) => !texts.has(textOf(version)));
-  };
-  return { a: onlyIn(ofA, ofB), b: onlyIn(ofB, ofA) };
+  const changesA = await readFirstChanges(a, revision, options);
+  const changesB = await readFirstChanges(b, revision, options);
+  return { a: subtractChanges(changesA, changesB), b: subtractChanges(changesB, changesA) };
 }
 
-async function firstChanges(
+/** Reads the first `CHANGES_MAX` changes of a revision. */
+async function readFirstChanges(
   database: DatabaseFile,
   revision: number,
   options: PairOptions,
 ): Promise<Version[]> {
-  const found: Version[] = [];
+  const changes: Version[] = [];
   for await (const versions of database.versions({ ...options, from: revision })) {
-    found.push(...versions.filter(({ modRevision }) => modRevision === revision));
-    if (versions.at(-1)!.modRevision > revision || found.length >= CHANGES_MAX) break;
+    changes.push(...versions.filter(({ modRevision }) => modRevision === revision));
+    const isPastRevision = versions.at(-1)!.modRevision > revision;
+    if (isPastRevision || changes.length >= CHANGES_MAX) break;
   }
-  return found.slice(0, CHANGES_MAX);
+  return changes.slice(0, CHANGES_MAX);
 }
 
-/** Whether the row's key has the prefix. */
-function isBelow(prefix: Uint8Array | undefined, database: DatabaseFile, row: VersionRow): boolean {
+function subtractChanges(changes: readonly Version[], removed: readonly Version[]): Version[] {
+  const removedIdentities = new Set(removed.map(identityOf));
+  return changes.filter((change) => !removedIdentities.has(identityOf(change)));
+}
+
+/** Returns a text by which equal changes of one revision can be found in a set. */
+function identityOf(change: Version): string {
+  const { key, value, sub, isDeletion, createRevision, version, lease } = change;
+  const content = [key, value].map((bytes) => Buffer.from(bytes).toString("base64"));
+  return content.join() + [sub, isDeletion, createRevision, version, lease].join();
+}
+
+/** Whether there is a row, and its key begins with the prefix. */
+function hasKeyWithPrefix(
+  database: DatabaseFile,
+  row: VersionRow | undefined,
+  prefix: Uint8Array | undefined,
+): boolean {
+  if (row === undefined) return false;
   if (prefix === undefined) return true;
   const { key } = database.decode(row);
   return hasPrefix(key, 0, key.length, prefix);
 }
 
+/** Orders rows by revision. A database that has no more rows comes last. */
 function compareRevisions(a: VersionRow | undefined, b: VersionRow | undefined): number {
   if (a === undefined) return 1;
   if (b === undefined) return -1;
   return a.modRevision - b.modRevision || a.sub - b.sub;
 }
 
-/** All versions of etcd, and Walnut, encode the same pair as the same bytes. */
+/** Compares rows without decoding them. Walnut and all versions of etcd encode a key-value alike. */
 function isSameRow(a: VersionRow, b: VersionRow): boolean {
   return a.isDeletion === b.isDeletion && Buffer.compare(a.stored, b.stored) === 0;
 }

@@ -1,4 +1,4 @@
-/** Compares the keys of two databases: those that exist, with their newest values. */
+/** Compares the current state of two databases: the keys that exist, with their newest versions. */
 import { compareBytes, equalBytes } from "../../base/binary/bytes.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 import { advancePair, BatchCursor } from "./batch-cursor.ts";
@@ -7,19 +7,21 @@ import type { DatabaseFile } from "./database-file.ts";
 import type { KeyHistory } from "./key-sorter.ts";
 import type { PairOptions } from "./pair-source.ts";
 
-/**
- * A key that differs: it exists only in one, has another value, or has the same value with other
- * revisions, another version or another lease. `a` or `b` is undefined where the key does not
- * exist.
- */
+/** A key whose newest versions in the two databases differ. */
 export interface KeyDifference {
   readonly key: Uint8Array;
+  /**
+   * - `only-a`, `only-b`: the key exists only in that database.
+   * - `value`: the values differ.
+   * - `metadata`: the values are equal, but a revision, the version or the lease differs.
+   */
   readonly kind: "only-a" | "only-b" | "value" | "metadata";
+  /** The key-value in each database, or undefined if the key does not exist there. */
   readonly a: KeyValue | undefined;
   readonly b: KeyValue | undefined;
   /**
-   * Whether it proves that the databases parted before a compaction, which has removed the revision
-   * at which they did.
+   * Whether this difference proves that the histories diverged before a compaction. The compaction
+   * has removed the revision at which they did, so comparing the histories cannot find it.
    */
   readonly isFromBeforeCompaction: boolean;
 }
@@ -27,92 +29,113 @@ export interface KeyDifference {
 /**
  * Yields the keys that differ, in ascending order.
  *
- * @param histories of the same two databases: what they have in common need not be read again
+ * @param comparison The comparison of the same databases' histories. A version that it has found in
+ *   both databases need not be read again.
  */
 export async function* compareKeys(
   a: DatabaseFile,
   b: DatabaseFile,
-  histories: HistoryComparison,
+  comparison: HistoryComparison,
   options: PairOptions = {},
   onProgress: (done: number, total: number) => void = () => undefined,
 ): AsyncGenerator<KeyDifference> {
-  const part = (begin: number) => (done: number, total: number) =>
-    onProgress(begin + done / total, 2);
-  const left = await BatchCursor.open(a.histories(options, part(0)));
-  const right = await BatchCursor.open(b.histories(options, part(1)));
+  // Sorting the keys of each database is half of the work.
+  const cursorA = await BatchCursor.open(
+    a.histories(options, (done, total) => onProgress(done / total, 2)),
+  );
+  const cursorB = await BatchCursor.open(
+    b.histories(options, (done, total) => onProgress(1 + done / total, 2)),
+  );
+
   try {
-    for (;;) {
-      const [keyA, keyB] = [left.item, right.item];
-      if (keyA === undefined && keyB === undefined) return;
-      let order: number;
-      if (keyA === undefined) order = 1;
-      else if (keyB === undefined) order = -1;
-      else order = compareBytes(keyA.key, keyB.key);
-      const found = difference(
-        a,
-        b,
-        histories,
-        order <= 0 ? keyA : undefined,
-        order >= 0 ? keyB : undefined,
-      );
-      if (found !== undefined) yield found;
-      const loading = advancePair(left, right, order);
+    while (cursorA.item !== undefined || cursorB.item !== undefined) {
+      // Take the smallest key, from one database or from both.
+      const order = compareByKey(cursorA.item, cursorB.item);
+      const historyA = order <= 0 ? cursorA.item : undefined;
+      const historyB = order >= 0 ? cursorB.item : undefined;
+      const difference = maybeDifference(a, b, comparison, historyA, historyB);
+      if (difference !== undefined) yield difference;
+
+      const loading = advancePair(cursorA, cursorB, order);
       if (loading !== undefined) await loading;
     }
   } finally {
-    await left.close();
-    await right.close();
+    await cursorA.close();
+    await cursorB.close();
   }
 }
 
-function difference(
+/** Orders by key. A database that has no more keys comes last. */
+function compareByKey(a: KeyHistory | undefined, b: KeyHistory | undefined): number {
+  if (a === undefined) return 1;
+  if (b === undefined) return -1;
+  return compareBytes(a.key, b.key);
+}
+
+/** Compares one key. Its history is undefined for a database that has no version of it. */
+function maybeDifference(
   a: DatabaseFile,
   b: DatabaseFile,
-  histories: HistoryComparison,
-  keyA: KeyHistory | undefined,
-  keyB: KeyHistory | undefined,
+  comparison: HistoryComparison,
+  historyA: KeyHistory | undefined,
+  historyB: KeyHistory | undefined,
 ): KeyDifference | undefined {
-  const existsA = keyA?.isDeletion === false;
-  const existsB = keyB?.isDeletion === false;
-  if (!existsA && !existsB) return undefined;
-  const isSameRevision = existsA && existsB && keyA.main === keyB.main && keyA.sub === keyB.sub;
-  if (isSameRevision && histories.isSameAt(keyA.main)) return undefined;
-  const { key } = (keyA ?? keyB)!;
-  const pairA = existsA ? a.newest(keyA) : undefined;
-  const pairB = existsB ? b.newest(keyB) : undefined;
-  const isFromBeforeCompaction = isLostIn(b, keyB, a, keyA) || isLostIn(a, keyA, b, keyB);
-  const found = { key, a: pairA, b: pairB, isFromBeforeCompaction };
-  if (pairA === undefined || pairB === undefined) {
-    return { ...found, kind: pairB === undefined ? "only-a" : "only-b" };
-  }
-  if (!equalBytes(pairA.value, pairB.value)) return { ...found, kind: "value" };
-  const isSame =
-    pairA.createRevision === pairB.createRevision &&
-    pairA.modRevision === pairB.modRevision &&
-    pairA.version === pairB.version &&
-    pairA.lease === pairB.lease;
-  return isSame ? undefined : { ...found, kind: "metadata" };
+  const existsInA = historyA?.isDeletion === false;
+  const existsInB = historyB?.isDeletion === false;
+  if (!existsInA && !existsInB) return undefined;
+
+  const isSameRevision =
+    existsInA && existsInB && historyA.main === historyB.main && historyA.sub === historyB.sub;
+  if (isSameRevision && comparison.isSameAt(historyA.main)) return undefined;
+
+  const keyValueA = existsInA ? a.newest(historyA) : undefined;
+  const keyValueB = existsInB ? b.newest(historyB) : undefined;
+  const kind = maybeKindOfDifference(keyValueA, keyValueB);
+  if (kind === undefined) return undefined;
+
+  const { key } = (historyA ?? historyB)!;
+  const isFromBeforeCompaction =
+    lacksSurvivingVersion(b, historyB, a, historyA) ||
+    lacksSurvivingVersion(a, historyA, b, historyB);
+  return { key, a: keyValueA, b: keyValueB, isFromBeforeCompaction, kind };
+}
+
+function maybeKindOfDifference(
+  a: KeyValue | undefined,
+  b: KeyValue | undefined,
+): KeyDifference["kind"] | undefined {
+  if (b === undefined) return "only-a";
+  if (a === undefined) return "only-b";
+  if (!equalBytes(a.value, b.value)) return "value";
+
+  const hasSameMetadata =
+    a.createRevision === b.createRevision &&
+    a.modRevision === b.modRevision &&
+    a.version === b.version &&
+    a.lease === b.lease;
+  return hasSameMetadata ? undefined : "metadata";
 }
 
 /**
- * Whether `database` would still have the newest version that `other` has, if their histories were
- * the same: that version was the newest one at the compaction of `database`, too, and a compaction
- * keeps it.
+ * Whether `database` lacks a version of a key that must have survived its compaction.
+ *
+ * A compaction keeps the version of each key that is current at the compacted revision. Suppose
+ * that `other` has reached that revision, and its newest version of the key is from that time or
+ * earlier. With the same history, `database` would have the same version, or a change after the
+ * compaction.
  */
-function isLostIn(
+function lacksSurvivingVersion(
   database: DatabaseFile,
-  found: KeyHistory | undefined,
+  history: KeyHistory | undefined,
   other: DatabaseFile,
-  expected: KeyHistory | undefined,
+  otherHistory: KeyHistory | undefined,
 ): boolean {
-  const compacted = database.compactRevision;
-  if (
-    expected === undefined ||
-    expected.isDeletion ||
-    expected.main > compacted ||
-    other.revision < compacted
-  ) {
-    return false;
-  }
-  return found === undefined || (found.main <= compacted && found.main !== expected.main);
+  const { compactRevision } = database;
+  if (otherHistory === undefined || otherHistory.isDeletion) return false;
+  const wasCurrentAtCompaction =
+    otherHistory.main <= compactRevision && other.revision >= compactRevision;
+  if (!wasCurrentAtCompaction) return false;
+
+  if (history === undefined) return true;
+  return history.main <= compactRevision && history.main !== otherHistory.main;
 }

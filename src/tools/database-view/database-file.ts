@@ -1,68 +1,55 @@
 /**
- * A database file, read only: its versions in the order of their revisions, as they are stored, and
- * its keys in the order of the keys.
+ * A read-only view of an etcd database file. It can be read in two orders:
  *
- * Memory is bounded whatever the size of the file. Everything comes in batches of at most 1,000
- * versions and about 1 MiB (at least one version); a batch remains valid after the next one was
- * read.
+ * - `rows` and `versions` yield every stored change in the order of the revisions, which is the
+ *   order of the file.
+ * - `histories` and `keyValues` yield each key once, in the order of the keys. A server gets that
+ *   order from its key index, which needs memory for every key. The view instead scans the file and
+ *   sorts the keys externally (`key-sorter.ts`).
+ *
+ * Memory is bounded, whatever the size of the file. All results come in batches of at most 1,000
+ * versions and about 1 MiB, with at least one version each. A batch stays valid after the next
+ * batch has been read.
+ *
+ * If the caller passes `onDamage`, the view survives damaged pages. At the first damage it salvages
+ * the readable rows into a temporary copy, and continues in that copy. It does so only once: damage
+ * in the copy is an error. The original file is never written.
  */
-import { mebibytes } from "../../base/units.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.ts";
-import { MEMBERS_BUCKET, MEMBERS_REMOVED_BUCKET } from "../../storage/membership/buckets.ts";
-import { ELEMENT_BYTES } from "../../storage/bolt/format/format.ts";
+import type { Clock } from "../../base/platform/clock.ts";
+import type { Disk, DiskFile } from "../../base/platform/disk.ts";
+import type { Log } from "../../base/platform/log.ts";
+import { decodeKeyValue } from "../../base/proto/fast/key-value.ts";
+import { AlarmMember, AlarmType } from "../../base/proto/generated/etcdserverpb/maintenance.ts";
+import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
+import { mebibytes } from "../../base/units.ts";
 import type { OnProgress } from "../../storage/bolt/check/check.ts";
-import type { BoltDatabase } from "../../storage/bolt/database.ts";
 import { type BoltFileReport, boltStats } from "../../storage/bolt/check/offline.ts";
+import type { BoltDatabase } from "../../storage/bolt/database.ts";
 import { openBolt } from "../../storage/bolt/open.ts";
 import type { ReadTransaction } from "../../storage/bolt/transaction.ts";
 import { databasePoint } from "../../storage/data-directory/database-facts.ts";
 import type { AppliedIndex } from "../../storage/data-directory/progress.ts";
+import { MEMBERS_BUCKET, MEMBERS_REMOVED_BUCKET } from "../../storage/membership/buckets.ts";
 import { META_KEYS } from "../../storage/mvcc/backend/meta-keys.ts";
 import { compactedError, futureRevisionError, MvccError } from "../../storage/mvcc/errors.ts";
-import {
-  isRevisionKey,
-  isTombstoneKey,
-  mainOf,
-  revisionBytes,
-  subOf,
-} from "../../storage/mvcc/revisions/revision.ts";
-import type { Clock } from "../../base/platform/clock.ts";
-import type { Disk, DiskFile } from "../../base/platform/disk.ts";
-import type { Log } from "../../base/platform/log.ts";
-import { StoredKeyValue } from "../../base/proto/fast/stored-key-value.ts";
-import { bytesFieldSize, varint64Size, varintSize } from "../../base/proto/fast/varint.ts";
-import { decodeKeyValue } from "../../base/proto/fast/key-value.ts";
-import { AlarmMember, AlarmType } from "../../base/proto/generated/etcdserverpb/maintenance.ts";
-import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
+import { mainOf, revisionBytes } from "../../storage/mvcc/revisions/revision.ts";
 import { BufferCollector } from "./buffer-collector.ts";
+import { BATCH_BYTES_MAX, KeyBucket, type VersionRevision, type VersionRow } from "./key-bucket.ts";
 import { type KeyHistory, KeySorter, type SorterLimits } from "./key-sorter.ts";
 import { oneFileDisk } from "./one-file-disk.ts";
 import { hasPrefix, type PairOptions, type PairSource } from "./pair-source.ts";
-import { type LocatedRow, maybeOffsetOf, readRows } from "./row-reader.ts";
 import { isDamage, maybeSalvage, type OnDamage } from "./salvaged-file.ts";
 import type { StableFile } from "./stable-file.ts";
 
-/** When a key was changed. */
-interface VersionRevision {
-  /** The transaction that made the change, and the position of the change in it, from 0. */
-  readonly modRevision: number;
-  readonly sub: number;
-  readonly isDeletion: boolean;
-}
-
-/** One change of a key, as it is stored: an encoded `KeyValue`. */
-export interface VersionRow extends VersionRevision {
-  readonly stored: Uint8Array;
-}
-
-/** One change of a key. Of a deletion only key and revision are known. */
+/** One change of a key, decoded. A deletion has only its key and its revision. */
 export interface Version extends VersionRevision {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly createRevision: number;
-  /** Number of changes since the key was created; 0 for a deletion. */
+  /** The number of changes since the key was created, or 0 for a deletion. */
   readonly version: number;
-  /** 0 for none. */
+  /** The ID of the key's lease, or 0 if it has none. */
   readonly lease: bigint;
 }
 
@@ -71,176 +58,163 @@ export interface VersionOptions extends PairOptions {
   readonly from?: number;
 }
 
-/** Everything that an open file needs. */
 export interface DatabaseFileDependencies {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly log: Log;
+  /** The directory for sorted keys that do not fit into memory, and for a salvaged copy. */
   readonly temporaryFolder: string;
-  /** See `KeySorter`. */
+  /** Smaller memory limits for sorting, for tests. */
   readonly sorterLimits?: SorterLimits;
-  /** With it, a damaged file is read as far as that is possible. Without it, damage is an error. */
+  /** If this is given, a damaged file is read as far as possible. Otherwise damage is an error. */
   readonly onDamage?: OnDamage;
 }
 
-/** An open bolt file. */
-interface Opened {
+/** A bolt file with the one read transaction that serves all reads of it. */
+interface OpenBoltFile {
   readonly file: DiskFile;
   readonly database: BoltDatabase;
-  readonly read: ReadTransaction;
+  readonly transaction: ReadTransaction;
+  readonly keyBucket: KeyBucket;
 }
 
-/** @throws BoltError, also for damage in the pages that `databasePoint` reads */
-async function openPages(
-  d: DatabaseFileDependencies,
-  name: string,
-  file: DiskFile,
-): Promise<Opened> {
-  const options = { readOnly: true, loadFreeList: false, cacheBytes: CACHE_BYTES };
-  const database = await openBolt({ ...d, disk: oneFileDisk(file) }, name, options);
-  const read = database.beginRead();
-  try {
-    databasePoint(read);
-    return { file, database, read };
-  } catch (error) {
-    read.end();
-    await database.close();
-    throw error;
-  }
-}
-
-const BATCH_VERSIONS = 1_000;
-/** Fewer, because formatting pairs causes many garbage collections, and each copies the batch. */
-const BATCH_PAIRS = 128;
-const BATCH_BYTES = mebibytes(1);
-const CACHE_BYTES = mebibytes(16);
-/** Revisions, and their bytes, that are scanned between two calls of `onProgress`. */
-const SCAN_ROWS = 20_000;
-const SCAN_BYTES = mebibytes(16);
 /**
- * A value that is read out of the order of the file takes a page of its own, of this size or a
- * larger one.
+ * Batches of key-values are smaller than batches of rows. Formatting key-values causes many garbage
+ * collections, and each of them copies the batch.
  */
-const PAGE_BYTES = 4096;
+const BATCH_KEY_VALUES_MAX = 128;
+const PAGE_CACHE_BYTES = mebibytes(16);
 
-const KEY_BUCKET = bytesFromLatin1("key");
 const META_BUCKET = bytesFromLatin1("meta");
 const ALARM_BUCKET = bytesFromLatin1("alarm");
 
-/** The revision of a database, and how far its history reaches back. */
+/** Says how far the history of a database reaches, such as `revision 12, never compacted`. */
 export function historyText({
   revision,
   compactRevision,
   isCompactionKnown,
 }: Pick<DatabaseFile, "revision" | "compactRevision" | "isCompactionKnown">): string {
   if (!isCompactionKnown) return "revision unknown, older versions cannot be read";
-  return `revision ${revision}, ${compactRevision === 0 ? "never compacted" : `compacted up to ${compactRevision}`}`;
+  if (compactRevision === 0) return `revision ${revision}, never compacted`;
+  return `revision ${revision}, compacted up to ${compactRevision}`;
 }
 
 export class DatabaseFile implements PairSource {
   readonly name: string;
   readonly revision: number;
-  /** Versions that a read at this revision does not see may be missing; 0 without a compaction. */
+  /**
+   * The revision of the last compaction, or 0 if there was none. Versions that were already
+   * replaced or deleted at this revision may be missing.
+   */
   readonly compactRevision: number;
   /**
-   * False if damage has hidden the last compaction. Only the newest versions can then be read, and
+   * False if damage hides the last compaction. Only the newest versions can then be read, and
    * `revision` is only an upper bound.
    */
   readonly isCompactionKnown: boolean;
-  /** The last entry of the log whose effects it has. */
+  /** The last log entry whose effects the database has. */
   readonly applied: AppliedIndex;
   /** Whether this is a copy of a database that a running server has open. */
   readonly isInUse: boolean;
-  readonly #d: DatabaseFileDependencies;
-  /**
-   * The original, and after it the copy of what is left of it, once damage was found. The last one
-   * is read.
-   */
-  readonly #opened: Opened[];
-  #salvaging: Promise<boolean> | undefined;
-  readonly #sorters = new Set<KeySorter>();
-  readonly #collector = new BufferCollector();
 
-  private constructor(d: DatabaseFileDependencies, name: string, isInUse: boolean, opened: Opened) {
-    this.#d = d;
+  readonly #dependencies: DatabaseFileDependencies;
+  readonly #collector: BufferCollector;
+  readonly #original: OpenBoltFile;
+  /** The readable rest of `#original`, once a read has found damage. It then serves all reads. */
+  #salvagedCopy: OpenBoltFile | undefined;
+  /** The one attempt to make that copy. It resolves to whether there is a copy. */
+  #salvageAttempt: Promise<boolean> | undefined;
+  /** The sorters of unfinished reads, so that `close` can free their temporary files. */
+  readonly #sorters = new Set<KeySorter>();
+
+  private constructor(
+    dependencies: DatabaseFileDependencies,
+    name: string,
+    isInUse: boolean,
+    original: OpenBoltFile,
+    collector: BufferCollector,
+  ) {
+    this.#dependencies = dependencies;
+    this.#collector = collector;
+    this.#original = original;
     this.name = name;
     this.isInUse = isInUse;
-    this.#opened = [opened];
-    const point = databasePoint(opened.read);
+
+    const { transaction } = original;
+    const point = databasePoint(transaction);
+    this.revision = point.revision;
     this.compactRevision = point.compactRevision;
     this.isCompactionKnown =
-      opened.read.bucket(META_BUCKET)?.get(META_KEYS.unknownCompaction) === undefined;
-    this.revision = point.revision;
+      transaction.bucket(META_BUCKET)?.get(META_KEYS.unknownCompaction) === undefined;
     this.applied = { consistentIndex: point.consistentIndex, term: point.term };
   }
 
   /**
-   * Takes over an open file: it is closed with the view, or when this fails.
+   * Opens a view of a file, and takes ownership of the file. The file is closed when the view is
+   * closed, or when this call fails.
    *
-   * @param name of the file, for messages
-   * @throws BoltError for a file that is not a database, or damaged
+   * @param name The name of the file in messages.
+   * @throws BoltError if the file is not a database, or is damaged and cannot be salvaged.
    */
   static async open(
-    d: DatabaseFileDependencies,
+    dependencies: DatabaseFileDependencies,
     name: string,
-    stable: StableFile,
+    { file, isInUse }: StableFile,
   ): Promise<DatabaseFile> {
-    const { file, isInUse } = stable;
     try {
-      return new DatabaseFile(d, name, isInUse, await openPages(d, name, file));
+      const collector = new BufferCollector();
+      const original = await openBoltFile(dependencies, name, file, collector);
+      return new DatabaseFile(dependencies, name, isInUse, original, collector);
     } catch (error) {
       let copy: DiskFile | undefined;
       try {
-        if (isDamage(error)) copy = await maybeSalvage(d, name, file);
+        if (isDamage(error)) copy = await maybeSalvage(dependencies, name, file);
       } finally {
         await file.close();
       }
       if (copy === undefined) throw error;
-      const { onDamage: _, ...strict } = d;
-      return DatabaseFile.open(strict, name, { file: copy, isInUse });
+
+      // Open the copy without `onDamage`, so that it is not salvaged in its turn.
+      const { onDamage: _, ...strictDependencies } = dependencies;
+      return DatabaseFile.open(strictDependencies, name, { file: copy, isInUse });
     }
   }
 
-  /** A disk on which every path is the file as it was opened. */
+  /** A disk on which every path opens this file as it was opened, not a copy salvaged later. */
   get view(): Disk {
-    return oneFileDisk(this.#opened[0]!.file);
+    return oneFileDisk(this.#original.file);
   }
 
-  get #read(): ReadTransaction {
-    return this.#opened.at(-1)!.read;
-  }
-
-  get #file(): DiskFile {
-    return this.#opened.at(-1)!.file;
-  }
-
-  /** Goes on with what is left of the file. Returns false if that is not wanted, or not possible. */
-  #salvage(onProgress?: OnProgress): Promise<boolean> {
-    this.#salvaging ??= this.#openSalvagedCopy(onProgress);
-    return this.#salvaging;
-  }
-
-  async #openSalvagedCopy(onProgress?: OnProgress): Promise<boolean> {
-    const copy = await maybeSalvage(this.#d, this.name, this.#file, onProgress);
-    if (copy !== undefined) this.#opened.push(await openPages(this.#d, this.name, copy));
-    return copy !== undefined;
+  /** Whether the alarm NOSPACE is active, so that the cluster rejects writes. */
+  get hasSpaceAlarm(): boolean {
+    let isActive = false;
+    this.#current.transaction.bucket(ALARM_BUCKET)?.forEach(undefined, undefined, (key) => {
+      isActive ||= AlarmMember.decode(key).alarm === AlarmType.NOSPACE;
+    });
+    return isActive;
   }
 
   /**
-   * After this the failed read can be repeated. @param read the transaction in which it failed @throws
-   * the error otherwise
+   * Returns the IDs of all members, including removed members, as they are stored. Returns an empty
+   * list if damage hides them.
    */
-  async #recoverFrom(
-    error: unknown,
-    read: ReadTransaction,
-    onProgress?: OnProgress,
-  ): Promise<void> {
-    if (!isDamage(error) || read !== this.#opened[0]!.read || !(await this.#salvage(onProgress))) {
+  memberIds(): string[] {
+    const ids: string[] = [];
+    try {
+      for (const bucketName of [MEMBERS_BUCKET, MEMBERS_REMOVED_BUCKET]) {
+        const bucket = this.#current.transaction.bucket(bytesFromLatin1(bucketName));
+        bucket?.forEach(undefined, undefined, (id) => {
+          ids.push(latin1FromBytes(id));
+        });
+      }
+    } catch (error) {
+      if (isDamage(error)) return [];
       throw error;
     }
+    return ids;
   }
 
-  /** All stored versions from a revision on, in the order of the revisions. */
+  /** Yields the stored versions from a revision on, in the order of the revisions. */
   async *versions({ from = 0, prefix }: VersionOptions = {}): AsyncGenerator<readonly Version[]> {
     for await (const rows of this.rows(from)) {
       const versions = rows
@@ -250,110 +224,56 @@ export class DatabaseFile implements PairSource {
     }
   }
 
-  /** The same, without decoding what is stored. */
+  /** Yields the stored versions of all keys from a revision on, without decoding them. */
   async *rows(from = 0): AsyncGenerator<readonly VersionRow[]> {
-    const read = this.#read;
-    let last: VersionRow | undefined;
+    const boltFile = this.#current;
+    let lastRow: VersionRow | undefined;
     try {
-      for (const batch of this.#rowsFrom(revisionBytes(from, 0))) {
-        last = batch.at(-1);
+      for (const batch of boltFile.keyBucket.rowsFrom(revisionBytes(from, 0))) {
+        lastRow = batch.at(-1);
         yield batch;
       }
     } catch (error) {
-      await this.#recoverFrom(error, read);
-      yield* this.#rowsFrom(
-        last === undefined ? revisionBytes(from, 0) : revisionBytes(last.modRevision, last.sub + 1),
-      );
+      await this.#salvageOrRethrow(error, boltFile);
+      // Continue in the salvaged copy, after the last row that the caller has received.
+      const resumeAt =
+        lastRow === undefined
+          ? revisionBytes(from, 0)
+          : revisionBytes(lastRow.modRevision, lastRow.sub + 1);
+      yield* this.#current.keyBucket.rowsFrom(resumeAt);
     }
   }
 
-  *#rowsFrom(from: Uint8Array): Generator<readonly VersionRow[]> {
-    const bucket = this.#read.bucket(KEY_BUCKET);
-    if (bucket === undefined) return;
-    let next: Uint8Array | undefined = from;
-    while (next !== undefined) {
-      const start: Uint8Array = next;
-      const batch: VersionRow[] = [];
-      let bytes = 0;
-      next = undefined;
-      bucket.forEach(start, undefined, (key, stored) => {
-        if (
-          batch.length === BATCH_VERSIONS ||
-          (batch.length > 0 && bytes + stored.length > BATCH_BYTES)
-        ) {
-          next = key.slice();
-          return false;
-        }
-        bytes += stored.length;
-        if (!isRevisionKey(key)) throw this.#corrupt("a key that is not a revision");
-        // A restore that raised the revision has left an empty row.
-        if (stored.length > 0) {
-          batch.push({
-            modRevision: mainOf(key),
-            sub: subOf(key),
-            isDeletion: isTombstoneKey(key),
-            stored,
-          });
-        }
-        return true;
-      });
-      if (batch.length > 0) yield batch;
-      this.#collector.note(bytes);
-    }
-  }
-
-  /** @throws WireError for a damaged row */
+  /**
+   * Decodes a row that `rows` has yielded.
+   *
+   * @throws WireError if the row is damaged.
+   */
   decode({ stored, ...revision }: VersionRow): Version {
     const { key, value, createRevision, version, lease } = decodeKeyValue(stored);
     return { key, value, ...revision, createRevision, version, lease };
   }
 
   /**
-   * The number and size of the stored versions of each key, deleted ones included, in the order of
-   * the keys.
+   * Yields each key with the number and size of its stored versions, in the order of the keys.
+   * Deleted keys are included.
+   *
+   * @param onProgress Called with the revision that the scan has reached, before the first batch.
    */
   async *histories(
     options: PairOptions = {},
-    onProgress: (revision: number, last: number) => void = () => undefined,
+    onProgress: (revision: number, lastRevision: number) => void = () => undefined,
   ): AsyncGenerator<readonly KeyHistory[]> {
     const { revision = this.revision } = options;
-    if (revision > this.revision) throw futureRevisionError(revision, this.revision);
-    if (revision < this.compactRevision) {
-      if (this.isCompactionKnown) throw compactedError(revision, this.compactRevision);
-      throw new MvccError(
-        "MVCC_CORRUPT",
-        `${this.name} is damaged: it has only the newest versions, not revision ${revision}`,
-      );
-    }
-    const read = this.#read;
-    try {
-      yield* this.#sortedHistories(options, revision, onProgress);
-    } catch (error) {
-      // All pages are read before the first history is returned.
-      await this.#recoverFrom(error, read, onProgress);
-      yield* this.#sortedHistories(options, revision, onProgress);
-    }
-  }
+    this.#checkIsReadable(revision);
 
-  async *#sortedHistories(
-    options: PairOptions,
-    revision: number,
-    onProgress: OnProgress,
-  ): AsyncGenerator<readonly KeyHistory[]> {
-    const sorter = new KeySorter(this.#d.disk, this.#d.temporaryFolder, this.#d.sorterLimits);
-    this.#sorters.add(sorter);
+    const boltFile = this.#current;
     try {
-      let next: Uint8Array | undefined = revisionBytes(0, 0);
-      while (next !== undefined) {
-        next = this.#collect(sorter, next, options);
-        await sorter.relieve();
-        if (next !== undefined) onProgress(mainOf(next), revision);
-        await this.#d.clock.yield();
-      }
-      yield* sorter.sorted();
-    } finally {
-      this.#sorters.delete(sorter);
-      await sorter.close();
+      yield* this.#scanAndSort(options, revision, onProgress);
+    } catch (error) {
+      // The scan reads all pages before the first batch, so starting again repeats no key.
+      await this.#salvageOrRethrow(error, boltFile, onProgress);
+      yield* this.#scanAndSort(options, revision, onProgress);
     }
   }
 
@@ -362,161 +282,160 @@ export class DatabaseFile implements PairSource {
     onProgress?: OnProgress,
   ): AsyncGenerator<readonly KeyValue[]> {
     let batch: KeyHistory[] = [];
-    let bytes = 0;
+    let batchBytes = 0;
     for await (const histories of this.histories(options, onProgress)) {
       for (const history of histories) {
         if (history.isDeletion) continue;
-        if (
-          batch.length === BATCH_PAIRS ||
-          (batch.length > 0 && bytes + history.newestBytes > BATCH_BYTES)
-        ) {
-          yield this.#newestOf(batch);
-          this.#collector.note(bytes);
+
+        const isTooLarge = batch.length > 0 && batchBytes + history.newestBytes > BATCH_BYTES_MAX;
+        if (batch.length === BATCH_KEY_VALUES_MAX || isTooLarge) {
+          yield this.#current.keyBucket.readNewestVersions(batch);
+          this.#collector.note(batchBytes);
           batch = [];
-          bytes = 0;
+          batchBytes = 0;
         }
         batch.push(history);
-        bytes += history.newestBytes;
+        batchBytes += history.newestBytes;
       }
     }
-    if (batch.length > 0) yield this.#newestOf(batch);
+    if (batch.length > 0) yield this.#current.keyBucket.readNewestVersions(batch);
   }
 
-  /** The newest version of a key that `histories` has returned; undefined for a deletion. */
+  /** Reads the newest version of a key that `histories` has yielded. Undefined if it is deleted. */
   newest(history: Pick<KeyHistory, "main" | "sub" | "isDeletion">): KeyValue | undefined {
     if (history.isDeletion) return undefined;
-    const row = this.#read.bucket(KEY_BUCKET)?.getNear(revisionBytes(history.main, history.sub));
-    this.#collector.note(PAGE_BYTES + (row?.length ?? 0));
-    return row === undefined ? undefined : decodeKeyValue(row);
+    return this.#current.keyBucket.maybeReadVersion(history.main, history.sub);
   }
 
   /**
-   * Whether a member has rejected writes because its quota was reached, and the alarm is still
-   * active.
-   */
-  get hasSpaceAlarm(): boolean {
-    let isActive = false;
-    this.#read.bucket(ALARM_BUCKET)?.forEach(undefined, undefined, (key) => {
-      isActive ||= AlarmMember.decode(key).alarm === AlarmType.NOSPACE;
-    });
-    return isActive;
-  }
-
-  /** The IDs of the members, former ones included, as they are stored. None if damage hides them. */
-  memberIds(): string[] {
-    const ids: string[] = [];
-    try {
-      for (const name of [MEMBERS_BUCKET, MEMBERS_REMOVED_BUCKET]) {
-        this.#read
-          .bucket(bytesFromLatin1(name))
-          ?.forEach(undefined, undefined, (id) => void ids.push(latin1FromBytes(id)));
-      }
-    } catch (error) {
-      if (isDamage(error)) return [];
-      throw error;
-    }
-    return ids;
-  }
-
-  /**
-   * Size of the file, of its buckets and of its free pages, and the damage found. Reads the whole
-   * file.
+   * Reads the whole file, and reports its size, its buckets, its free pages and any damage. If the
+   * file gets salvaged, the sizes describe the copy, and the problems describe the original.
    */
   async pages(onProgress?: OnProgress): Promise<BoltFileReport> {
-    const measure = (): Promise<BoltFileReport> =>
-      boltStats({ disk: oneFileDisk(this.#file), clock: this.#d.clock }, this.name, onProgress);
+    const measure = (): Promise<BoltFileReport> => {
+      const disk = oneFileDisk(this.#current.file);
+      return boltStats({ disk, clock: this.#dependencies.clock }, this.name, onProgress);
+    };
+
     const report = await measure();
-    if (report.problems.length === 0 || !(await this.#salvage(onProgress))) return report;
+    if (report.problems.length === 0) return report;
+    const isSalvaged = await this.#salvage(onProgress);
+    if (!isSalvaged) return report;
     return { ...(await measure()), problems: report.problems };
   }
 
   async close(): Promise<void> {
-    for (const { read } of this.#opened) read.end();
+    this.#original.transaction.end();
+    this.#salvagedCopy?.transaction.end();
     for (const sorter of this.#sorters) await sorter.close();
-    for (const { database, file } of this.#opened) {
-      await database.close();
-      await file.close();
+    await closeBoltFile(this.#original);
+    if (this.#salvagedCopy !== undefined) await closeBoltFile(this.#salvagedCopy);
+  }
+
+  /** The file that serves new reads. */
+  get #current(): OpenBoltFile {
+    return this.#salvagedCopy ?? this.#original;
+  }
+
+  /** Throws unless the file has the complete state at `revision`. */
+  #checkIsReadable(revision: number): void {
+    if (revision > this.revision) throw futureRevisionError(revision, this.revision);
+    if (revision >= this.compactRevision) return;
+
+    if (this.isCompactionKnown) throw compactedError(revision, this.compactRevision);
+    throw new MvccError(
+      "MVCC_CORRUPT",
+      `${this.name} is damaged: it has only the newest versions, not revision ${revision}`,
+    );
+  }
+
+  /** Feeds all selected versions into a sorter, pausing between the parts, and yields its keys. */
+  async *#scanAndSort(
+    options: PairOptions,
+    lastRevision: number,
+    onProgress: OnProgress,
+  ): AsyncGenerator<readonly KeyHistory[]> {
+    const { disk, clock, temporaryFolder, sorterLimits } = this.#dependencies;
+    const sorter = new KeySorter(disk, temporaryFolder, sorterLimits);
+    this.#sorters.add(sorter);
+    try {
+      let nextStart: Uint8Array | undefined = revisionBytes(0, 0);
+      while (nextStart !== undefined) {
+        nextStart = this.#current.keyBucket.scanIntoSorter(sorter, nextStart, options);
+        await sorter.relieve();
+        if (nextStart !== undefined) onProgress(mainOf(nextStart), lastRevision);
+        await clock.yield();
+      }
+      yield* sorter.sorted();
+    } finally {
+      this.#sorters.delete(sorter);
+      await sorter.close();
     }
   }
 
-  /** Adds versions to the sorter; returns the key of the first one that is left. */
-  #collect(
-    sorter: KeySorter,
-    from: Uint8Array,
-    { prefix, revision }: PairOptions,
-  ): Uint8Array | undefined {
-    const pair = new StoredKeyValue();
-    const { pageSize } = this.#opened.at(-1)!.database;
-    let [rows, scanned] = [0, 0];
-    let next: Uint8Array | undefined;
-    this.#read
-      .bucket(KEY_BUCKET)
-      ?.forEachLent(from, (bytes, start, end, value, valueStart, valueEnd) => {
-        if (rows++ === SCAN_ROWS || scanned >= SCAN_BYTES) {
-          next = bytes.slice(start, end);
-          return false;
-        }
-        scanned += valueEnd - valueStart;
-        if (valueStart === valueEnd) return true; // left by a restore that raised the revision
-        if (!isRevisionKey(bytes, start, end)) throw this.#corrupt("a key that is not a revision");
-        if (revision !== undefined && mainOf(bytes, start) > revision) return false;
-        pair.read(value, valueStart, valueEnd);
-        if (!hasPrefix(pair.bytes, pair.keyStart, pair.keyEnd, prefix)) return true;
-        const isDeletion = isTombstoneKey(bytes, start, end);
-        const stored = ELEMENT_BYTES + end - start + valueEnd - valueStart;
-        const valueBytes = isDeletion ? 0 : valueBytesOf(pair, valueEnd - valueStart);
-        sorter.add(
-          pair.bytes,
-          pair.keyStart,
-          pair.keyEnd,
-          mainOf(bytes, start),
-          subOf(bytes, start),
-          isDeletion,
-          stored,
-          valueBytes,
-          maybeOffsetOf(bytes, start, pageSize),
-        );
-        return true;
-      });
-    this.#collector.note(scanned);
-    return next;
+  /**
+   * Handles the error of a read. If it returns, the read can be repeated in the salvaged copy.
+   *
+   * @param failedFile The file in which the read has begun.
+   * @throws The error itself, unless it is damage of the original and the salvage succeeds.
+   */
+  async #salvageOrRethrow(
+    error: unknown,
+    failedFile: OpenBoltFile,
+    onProgress?: OnProgress,
+  ): Promise<void> {
+    const isDamageOfOriginal = isDamage(error) && failedFile === this.#original;
+    if (!isDamageOfOriginal) throw error;
+    const isSalvaged = await this.#salvage(onProgress);
+    if (!isSalvaged) throw error;
   }
 
-  /** Reads the newest versions of keys that are not deleted. */
-  #newestOf(histories: readonly KeyHistory[]): readonly KeyValue[] {
-    const rows = histories.every(
-      (history): history is KeyHistory & LocatedRow => history.offset !== undefined,
-    )
-      ? readRows(this.#file, histories)
-      : histories.map(({ main, sub }) =>
-          this.#read.bucket(KEY_BUCKET)!.get(revisionBytes(main, sub)),
-        );
-    return rows.map((row) => {
-      if (row === undefined) throw this.#corrupt("a revision that was there before is missing");
-      return decodeKeyValue(row);
-    });
+  /**
+   * Switches to a salvaged copy. Resolves to false if the caller has passed no `onDamage`, or if
+   * nothing can be salvaged. All reads share one attempt.
+   */
+  #salvage(onProgress?: OnProgress): Promise<boolean> {
+    this.#salvageAttempt ??= this.#openSalvagedCopy(onProgress);
+    return this.#salvageAttempt;
   }
 
-  #corrupt(what: string): MvccError {
-    return new MvccError(
-      "MVCC_CORRUPT",
-      `${this.name}: the bucket key has ${what}; run 'walnut db check' on the file`,
-    );
+  async #openSalvagedCopy(onProgress?: OnProgress): Promise<boolean> {
+    const copy = await maybeSalvage(this.#dependencies, this.name, this.#original.file, onProgress);
+    if (copy === undefined) return false;
+    this.#salvagedCopy = await openBoltFile(this.#dependencies, this.name, copy, this.#collector);
+    return true;
   }
 }
 
-/** Size of the value in an encoded pair of `size` bytes. */
-function valueBytesOf(pair: StoredKeyValue, size: number): number {
-  const integer = (value: number): number => (value === 0 ? 0 : 1 + varintSize(value));
-  const others =
-    bytesFieldSize(pair.keyEnd - pair.keyStart) +
-    integer(pair.createRevision) +
-    integer(pair.modRevision) +
-    integer(pair.version) +
-    (pair.lease === 0n ? 0 : 1 + varint64Size(pair.lease));
-  const field = size - others;
-  if (field <= 0) return 0;
-  for (let prefix = 1; ; prefix++) {
-    if (varintSize(field - 1 - prefix) <= prefix) return field - 1 - prefix;
+/**
+ * Opens a file as a bolt database, and begins a read transaction.
+ *
+ * @throws BoltError if the file is no database, or if the pages that hold its revision are damaged.
+ */
+async function openBoltFile(
+  dependencies: DatabaseFileDependencies,
+  name: string,
+  file: DiskFile,
+  collector: BufferCollector,
+): Promise<OpenBoltFile> {
+  const options = { readOnly: true, loadFreeList: false, cacheBytes: PAGE_CACHE_BYTES };
+  const database = await openBolt({ ...dependencies, disk: oneFileDisk(file) }, name, options);
+  const transaction = database.beginRead();
+  try {
+    // Read the revision once here, where a failure can still close the database.
+    databasePoint(transaction);
+  } catch (error) {
+    transaction.end();
+    await database.close();
+    throw error;
   }
+
+  const { pageSize } = database;
+  const keyBucket = new KeyBucket({ name, file, pageSize, transaction }, collector);
+  return { file, database, transaction, keyBucket };
+}
+
+async function closeBoltFile({ database, file }: OpenBoltFile): Promise<void> {
+  await database.close();
+  await file.close();
 }

@@ -1,28 +1,39 @@
-/** Finds out where two databases differ: members of a cluster, backups, or one of each. */
-import { changesAt, compareHistories } from "./compare-histories.ts";
+/**
+ * Finds out how two databases differ, for `walnut diff`. Each may be a member's or a backup's.
+ *
+ * A list of different keys does not tell the user whether something is wrong, because one database
+ * may simply be behind. So the diff answers two questions:
+ *
+ * 1. Do the databases have the same history? `compare-histories.ts` compares them revision by
+ *    revision.
+ * 2. Which keys differ now? `compare-keys.ts` compares the newest versions, and reads only the
+ *    values that step 1 has not already shown to be equal.
+ */
+import { changesAt, compareHistories, type HistoryComparison } from "./compare-histories.ts";
 import { compareKeys, type KeyDifference } from "./compare-keys.ts";
 import type { DatabaseFile, Version } from "./database-file.ts";
 import type { PairOptions } from "./pair-source.ts";
 
-/**
- * How the histories relate:
- *
- * - `same`: both are at the same revision, and did the same at each
- * - `a-ahead`, `b-ahead`: one continues the history of the other
- * - `parted`: they did different things at `revision`, or only one has it although both have
- *   applied the same entries
- * - `unknown`: one is older than all history that a compaction of the other has left
- */
+/** How the histories of two databases relate. */
 export interface HistoryRelation {
+  /**
+   * - `same`: both are at the same revision, and did the same at each revision.
+   * - `a-ahead`, `b-ahead`: that database continues the history of the other database.
+   * - `parted`: the histories have diverged. The databases did different things at `revision`, or
+   *   only one of them has that revision although both have applied the same log entries.
+   * - `unknown`: one database ends before the compaction of the other, so they cannot be compared.
+   *
+   * These words appear in the JSON of `walnut diff`.
+   */
   readonly kind: "same" | "a-ahead" | "b-ahead" | "parted" | "unknown";
-  /** The first revision at which they have parted; otherwise the last one that both have. */
+  /** For `parted`, the first revision that differs. Otherwise the last revision that both have. */
   readonly revision: number;
   /**
-   * The last entry that both have applied, if they are at different revisions all the same: one has
-   * skipped entries, or repeated them.
+   * Set if both databases have applied the log up to this index, but are at different revisions.
+   * One of them has then skipped or repeated entries.
    */
   readonly sameIndex?: number;
-  /** What only one of them did at `revision`, if they have parted there. */
+  /** For `parted`, the changes at `revision` that only `a` or only `b` has made. */
   readonly changes: { readonly a: readonly Version[]; readonly b: readonly Version[] } | undefined;
 }
 
@@ -32,12 +43,17 @@ export interface DatabaseDifferences {
   readonly keys: AsyncIterable<KeyDifference>;
 }
 
-/** Called with the work done and its total. */
+/** Called with the work that is done and the total work, in the same unit. */
 export type OnDiffProgress = (done: number, total: number) => void;
 
+/** The progress has one unit for comparing the histories, and one for sorting each database. */
+const PROGRESS_UNITS = 3;
+
 /**
- * @param options limits the comparison to some keys; the relation is then that of the changes to
- *   these keys
+ * Compares the histories at once, and the keys when the caller reads them.
+ *
+ * @param options Limits the comparison to some keys. The relation then describes only the changes
+ *   to these keys.
  */
 export async function diffDatabases(
   a: DatabaseFile,
@@ -45,59 +61,81 @@ export async function diffDatabases(
   options: PairOptions = {},
   onProgress: OnDiffProgress = () => undefined,
 ): Promise<DatabaseDifferences> {
-  const histories = await compareHistories(a, b, options, (done, total) =>
-    onProgress(done / total, 3),
-  );
-  const { isIdentical } = histories;
-  const hasSkipped = a.revision !== b.revision && isAtSameEntry(a, b);
-  const onlyInOne =
-    hasSkipped && (options.prefix === undefined || !isIdentical)
-      ? Math.min(a.revision, b.revision) + 1
-      : undefined;
-  const partedAt = histories.partedAt ?? onlyInOne;
-  const keys = isIdentical
-    ? nothing()
-    : compareKeys(a, b, histories, options, (done, total) => onProgress(1 + (done / total) * 2, 3));
-  const revision = partedAt ?? Math.min(a.revision, b.revision);
-  const changes = partedAt === undefined ? undefined : await changesAt(a, b, partedAt, options);
-  const sameIndex = onlyInOne === undefined ? {} : { sameIndex: a.applied.consistentIndex };
-  return { history: { kind: relationOf(a, b, partedAt), revision, changes, ...sameIndex }, keys };
+  const onHistoryProgress: OnDiffProgress = (done, total) =>
+    onProgress(done / total, PROGRESS_UNITS);
+  const onKeyProgress: OnDiffProgress = (done, total) =>
+    onProgress(1 + (done / total) * 2, PROGRESS_UNITS);
+
+  const comparison = await compareHistories(a, b, options, onHistoryProgress);
+  const history = await relateHistories(a, b, comparison, options);
+  const keys = comparison.isIdentical
+    ? noDifferences()
+    : compareKeys(a, b, comparison, options, onKeyProgress);
+  return { history, keys };
 }
 
 /**
- * Whether they are of different clusters, and not even a restore connects them: they share no
- * member, and differ in the first change that both still have. Without such a change it is not
- * known: a restore compacts all that it shares with its origin.
+ * Whether two databases belong to different clusters that not even a restore connects. That is so
+ * if they share no member, and already differ in the first change that both still have.
+ *
+ * Without such a change the result is false, because nothing is known: a restore compacts all
+ * history that it shares with its origin.
  */
 export async function areUnrelated(a: DatabaseFile, b: DatabaseFile): Promise<boolean> {
-  const [ofA, ofB] = [a.memberIds(), b.memberIds()];
-  if (ofA.length === 0 || ofB.length === 0 || ofA.some((id) => ofB.includes(id))) return false;
-  const compacted = Math.max(a.compactRevision, b.compactRevision, 1);
-  const { kind, revision } = (await diffDatabases(a, b)).history;
-  return kind === "parted" && revision <= compacted + 1;
+  const membersA = a.memberIds();
+  const membersB = b.memberIds();
+  const areMembersKnown = membersA.length > 0 && membersB.length > 0;
+  if (!areMembersKnown || membersA.some((id) => membersB.includes(id))) return false;
+
+  // A new database is at revision 1, so its first change has revision 2.
+  const firstComparableRevision = Math.max(a.compactRevision, b.compactRevision, 1) + 1;
+  const { history } = await diffDatabases(a, b);
+  return history.kind === "parted" && history.revision <= firstComparableRevision;
 }
 
-/** Every restored database is at the same entry of term 1, whatever its snapshot was. */
-function isAtSameEntry({ applied: a }: DatabaseFile, { applied: b }: DatabaseFile): boolean {
-  return (
-    a.consistentIndex > 0 &&
-    a.consistentIndex === b.consistentIndex &&
-    a.term === b.term &&
-    a.term !== 1
-  );
-}
-
-function relationOf(
+async function relateHistories(
   a: DatabaseFile,
   b: DatabaseFile,
-  partedAt: number | undefined,
-): HistoryRelation["kind"] {
-  if (partedAt !== undefined) return "parted";
-  if (Math.min(a.revision, b.revision) < Math.max(a.compactRevision, b.compactRevision)) {
-    return "unknown";
+  comparison: HistoryComparison,
+  options: PairOptions,
+): Promise<HistoryRelation> {
+  const lastCommonRevision = Math.min(a.revision, b.revision);
+
+  // The same entries must lead to the same revision, so neither database is merely ahead here. With
+  // a prefix, that counts only if the keys with the prefix differ.
+  const concernsSelectedKeys = options.prefix === undefined || !comparison.isIdentical;
+  const hasRevisionMismatch =
+    a.revision !== b.revision && haveAppliedSameEntries(a, b) && concernsSelectedKeys;
+
+  if (comparison.divergedAt === undefined && !hasRevisionMismatch) {
+    return { kind: kindWithoutConflict(a, b), revision: lastCommonRevision, changes: undefined };
   }
+
+  const revision = comparison.divergedAt ?? lastCommonRevision + 1;
+  const changes = await changesAt(a, b, revision, options);
+  const relation = { kind: "parted", revision, changes } as const;
+  return hasRevisionMismatch ? { ...relation, sameIndex: a.applied.consistentIndex } : relation;
+}
+
+/**
+ * Whether both databases have applied the log up to the same entry. Term 1 proves nothing: every
+ * restored database is at the same entry of that term, whatever its snapshot was.
+ */
+function haveAppliedSameEntries(
+  { applied: a }: DatabaseFile,
+  { applied: b }: DatabaseFile,
+): boolean {
+  const isSameEntry = a.consistentIndex === b.consistentIndex && a.term === b.term;
+  return isSameEntry && a.consistentIndex > 0 && a.term !== 1;
+}
+
+/** Classifies two histories in which no conflict was found. */
+function kindWithoutConflict(a: DatabaseFile, b: DatabaseFile): HistoryRelation["kind"] {
+  const lastCommonRevision = Math.min(a.revision, b.revision);
+  const latestCompaction = Math.max(a.compactRevision, b.compactRevision);
+  if (lastCommonRevision < latestCompaction) return "unknown";
   if (a.revision === b.revision) return "same";
   return a.revision > b.revision ? "a-ahead" : "b-ahead";
 }
 
-async function* nothing(): AsyncGenerator<never> {}
+async function* noDifferences(): AsyncGenerator<never> {}

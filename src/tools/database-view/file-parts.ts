@@ -1,25 +1,22 @@
-/** What a database file consists of. */
+/** The categories into which `walnut sizes` and `walnut open` divide the bytes of a database file. */
 
-/** The parts of the file, in bytes. Their sum is the size of the file. */
+/** The size of each category, in bytes. Together they are the size of the file. */
 export interface FileParts {
   /** The newest versions of the keys that exist. */
   readonly live: number;
   /** Older versions, and deleted keys. A compaction removes them. */
   readonly history: number;
-  /** Space that is left in the pages of the keys, and the pages by which they are found. */
+  /** The unused space in the leaf pages of the keys, and the branch pages above them. */
   readonly overhead: number;
-  /**
-   * Leases, users, members and the other tables of the server, and the pages that describe the
-   * file.
-   */
+  /** The buckets of leases, users, members and so on, and the pages that describe the file itself. */
   readonly other: number;
-  /** Pages that new data will use first. A defragmentation removes them. */
+  /** Free pages, which new data will use first. A defragmentation removes them. */
   readonly free: number;
   /** The end of the file, reserved for growth. */
   readonly reserved: number;
 }
 
-/** The parts of a database file with their names, in the order in which they are shown. */
+/** Each category with its label, in the order in which they are shown. */
 export const FILE_PARTS = [
   ["live", "newest values"],
   ["history", "older versions and deleted keys"],

@@ -1,89 +1,98 @@
 /**
- * A sorted list of keys with what is known of their versions, packed into blocks of about 64 KiB,
- * each in memory or in a temporary file.
+ * A run is a sorted list of distinct keys, each with a summary of its versions. It is packed into
+ * blocks of about 64 KiB, each of which is in memory or in a temporary file.
  *
- * Keys are in ascending order and occur once. An entry stores only the part of its key that differs
- * from the one before (from nothing, at the beginning of a block):
+ * Neighbouring keys usually share a long prefix. So, as in LevelDB's tables, an entry stores only
+ * the part of its key that differs from the previous key. The first entry of a block stores its
+ * whole key. All numbers are varints:
  *
- *     shared bytes, other bytes (varints) | the other bytes | the numbers of `KeyFacts` in their order (varints)
+ *     length of the shared prefix | length of the suffix | suffix | the numbers of `KeyFacts`
+ *
+ * `sub` and `isDeletion` share one number, and an unknown `offset` is stored as 0.
  */
 import { kibibytes } from "../../base/units.ts";
 import type { DiskFile } from "../../base/platform/disk.ts";
 import { varintAt, varintSize, writeVarint } from "../../base/proto/fast/varint.ts";
 
-/** What is known of a key after a range of revisions. */
+/** A summary of the versions that one key has in a range of revisions. */
 export interface KeyFacts {
-  /** The newest version: its revision, and whether it is a deletion. */
+  /** The revision of the newest version, and its position in that revision's transaction. */
   main: number;
   sub: number;
+  /** Whether the newest version is a deletion. */
   isDeletion: boolean;
-  /** Bytes of the newest version in the file: its revision, the key, the value and the other fields. */
+  /** The bytes that the newest version takes in the file, including its revision and all fields. */
   newestBytes: number;
-  /** Bytes of the newest value. */
+  /** The length of the newest value. */
   valueBytes: number;
-  /** Number of versions, deletions included. */
+  /** The number of versions, including deletions. */
   versions: number;
-  /** Bytes of all versions in the file. */
+  /** The bytes that all versions take in the file. */
   totalBytes: number;
-  /** Offset of the newest version in the file, if it is known. Never 0. */
+  /** The offset of the newest version in the file, if it is known. It is never 0. */
   offset?: number | undefined;
 }
 
 const BLOCK_BYTES = kibibytes(64);
-/** Limit of an entry's numbers: nine varints. */
+/** An entry has nine varints, each of at most eight bytes. */
 const NUMBERS_BYTES_MAX = 9 * 8;
 
+/** The bytes of a finished block, or their location in the temporary file. */
 type Block =
   | Uint8Array
   | { readonly file: DiskFile; readonly offset: number; readonly size: number };
 
 export class KeyRun {
   readonly #blocks: Block[] = [];
-  #block = new Uint8Array(BLOCK_BYTES);
-  #end = 0;
-  #last: Uint8Array = new Uint8Array(0);
+  /** The block that is being filled. Its entries are `#openBlock[0, #openBlockEnd)`. */
+  #openBlock = new Uint8Array(BLOCK_BYTES);
+  #openBlockEnd = 0;
+  #previousKey: Uint8Array = new Uint8Array(0);
   #memoryBytes = 0;
 
-  /** Memory of the blocks that are not in a file. */
+  /** The size of the finished blocks that are still in memory. */
   get memoryBytes(): number {
     return this.#memoryBytes;
   }
 
   /**
-   * Adds a key that is greater than the ones before. The key is kept: its bytes must not change
-   * until the next call.
+   * Appends a key, which must be greater than all earlier keys. The run keeps a reference to `key`,
+   * so its bytes must not change until the next call.
    */
   add(key: Uint8Array, facts: KeyFacts): void {
-    const needed = key.length + NUMBERS_BYTES_MAX;
-    if (this.#end + needed > this.#block.length) {
+    const entryBytesMax = key.length + NUMBERS_BYTES_MAX;
+    if (this.#openBlockEnd + entryBytesMax > this.#openBlock.length) {
       this.seal();
-      this.#block = new Uint8Array(Math.max(BLOCK_BYTES, needed));
+      this.#openBlock = new Uint8Array(Math.max(BLOCK_BYTES, entryBytesMax));
     }
-    const block = this.#block;
-    const shared = this.#end === 0 ? 0 : sharedBytes(this.#last, key);
-    let at = writeVarint(block, this.#end, shared);
-    at = writeVarint(block, at, key.length - shared);
-    for (let i = shared; i < key.length; i++) block[at++] = key[i]!;
+
+    const block = this.#openBlock;
+    const isFirstEntry = this.#openBlockEnd === 0;
+    const sharedLength = isFirstEntry ? 0 : commonPrefixLength(this.#previousKey, key);
+    let at = writeVarint(block, this.#openBlockEnd, sharedLength);
+    at = writeVarint(block, at, key.length - sharedLength);
+    for (let i = sharedLength; i < key.length; i++) block[at++] = key[i]!;
+
     at = writeVarint(block, at, facts.main);
     at = writeVarint(block, at, facts.sub * 2 + (facts.isDeletion ? 1 : 0));
     at = writeVarint(block, at, facts.newestBytes);
     at = writeVarint(block, at, facts.valueBytes);
     at = writeVarint(block, at, facts.versions);
     at = writeVarint(block, at, facts.totalBytes);
-    this.#end = writeVarint(block, at, facts.offset ?? 0);
-    this.#last = key;
+    this.#openBlockEnd = writeVarint(block, at, facts.offset ?? 0);
+    this.#previousKey = key;
   }
 
-  /** Ends the current block. Call it after the last key. */
+  /** Finishes the open block, so that readers see its entries. Call it after the last key. */
   seal(): void {
-    if (this.#end === 0) return;
-    this.#blocks.push(this.#block.slice(0, this.#end));
-    this.#memoryBytes += this.#end;
-    this.#end = 0;
-    this.#block = new Uint8Array(0);
+    if (this.#openBlockEnd === 0) return;
+    this.#blocks.push(this.#openBlock.slice(0, this.#openBlockEnd));
+    this.#memoryBytes += this.#openBlockEnd;
+    this.#openBlockEnd = 0;
+    this.#openBlock = new Uint8Array(0);
   }
 
-  /** Moves the blocks to a file; returns the offset after them. */
+  /** Moves the finished blocks from memory to a file, and returns the offset after them. */
   async moveTo(file: DiskFile, start: number): Promise<number> {
     let offset = start;
     for (const [index, block] of this.#blocks.entries()) {
@@ -96,17 +105,21 @@ export class KeyRun {
     return offset;
   }
 
-  /** A reader at the beginning, before the first key. */
+  /** Returns a reader that stands before the first key. `order` becomes `KeyRunReader.order`. */
   reader(order: number): KeyRunReader {
     return new KeyRunReader(this.#blocks, order);
   }
 }
 
-/** Reads a run. `key` and `facts` are overwritten by each step. */
+/**
+ * A cursor on a run. Call `next` to move on, and `load` whenever `next` returns false. So only the
+ * step to another block needs a promise. Each step overwrites `key` and `facts`, and allocates
+ * nothing.
+ */
 export class KeyRunReader {
-  /** Position of the run among others: later ones have later revisions. */
+  /** The position of the run among all runs. A run with a higher number has later versions. */
   readonly order: number;
-  /** The key is `key[0, keyLength)`. */
+  /** The current key is `key[0, keyLength)`. */
   key = new Uint8Array(256);
   keyLength = 0;
   readonly facts: KeyFacts = {
@@ -120,9 +133,11 @@ export class KeyRunReader {
     offset: undefined,
   };
   #keyView = new DataView(this.key.buffer);
+
   readonly #blocks: readonly Block[];
-  #next = 0;
-  #bytes = new Uint8Array(0);
+  #nextBlockIndex = 0;
+  /** The current block, and the position of the next byte to decode in it. */
+  #block = new Uint8Array(0);
   #at = 0;
 
   constructor(blocks: readonly Block[], order: number) {
@@ -130,46 +145,45 @@ export class KeyRunReader {
     this.order = order;
   }
 
-  /** Moves to the next key of the current block; false at its end. */
+  /** Moves to the next key of the current block. Returns false at the end of the block. */
   next(): boolean {
-    if (this.#at >= this.#bytes.length) return false;
-    const shared = this.#number();
-    const other = this.#number();
-    this.keyLength = shared + other;
-    if (this.keyLength > this.key.length) {
-      const grown = new Uint8Array(this.keyLength * 2);
-      grown.set(this.key.subarray(0, shared));
-      this.key = grown;
-      this.#keyView = new DataView(grown.buffer);
-    }
-    for (let i = shared; i < this.keyLength; i++) this.key[i] = this.#bytes[this.#at++]!;
+    if (this.#at >= this.#block.length) return false;
+
+    const sharedLength = this.#readVarint();
+    const suffixLength = this.#readVarint();
+    this.keyLength = sharedLength + suffixLength;
+    if (this.keyLength > this.key.length) this.#growKey(sharedLength);
+    for (let i = sharedLength; i < this.keyLength; i++) this.key[i] = this.#block[this.#at++]!;
+
     const { facts } = this;
-    facts.main = this.#number();
-    const sub = this.#number();
-    facts.isDeletion = sub % 2 === 1;
-    facts.sub = Math.floor(sub / 2);
-    facts.newestBytes = this.#number();
-    facts.valueBytes = this.#number();
-    facts.versions = this.#number();
-    facts.totalBytes = this.#number();
-    facts.offset = this.#number() || undefined;
+    facts.main = this.#readVarint();
+    const subAndDeletion = this.#readVarint();
+    facts.isDeletion = subAndDeletion % 2 === 1;
+    facts.sub = Math.floor(subAndDeletion / 2);
+    facts.newestBytes = this.#readVarint();
+    facts.valueBytes = this.#readVarint();
+    facts.versions = this.#readVarint();
+    facts.totalBytes = this.#readVarint();
+    facts.offset = this.#readVarint() || undefined;
     return true;
   }
 
-  /** Loads the next block and moves to its first key; false after the last one. */
+  /** Loads the next block, and moves to its first key. Returns false if no block is left. */
   async load(): Promise<boolean> {
-    const block = this.#blocks[this.#next++];
+    const block = this.#blocks[this.#nextBlockIndex++];
     if (block === undefined) return false;
-    if (block instanceof Uint8Array) this.#bytes = block as Uint8Array<ArrayBuffer>;
-    else {
-      this.#bytes = new Uint8Array(block.size);
-      await block.file.read(this.#bytes, block.offset);
+
+    if (block instanceof Uint8Array) {
+      this.#block = block as Uint8Array<ArrayBuffer>;
+    } else {
+      this.#block = new Uint8Array(block.size);
+      await block.file.read(this.#block, block.offset);
     }
     this.#at = 0;
     return this.next();
   }
 
-  /** Negative when this reader's key, or for equal keys its run, comes first. */
+  /** Orders readers by their current keys. For equal keys, the reader of the older run is first. */
   compare(other: KeyRunReader): number {
     return (
       compareKeyBytes(this.#keyView, 0, this.keyLength, other.#keyView, 0, other.keyLength) ||
@@ -177,7 +191,7 @@ export class KeyRunReader {
     );
   }
 
-  /** Compares the key with `key[0, length)`. */
+  /** Returns a negative number if the current key comes before `key[0, length)`, and 0 if equal. */
   compareKey(key: Uint8Array, length: number): number {
     const shared = Math.min(this.keyLength, length);
     for (let i = 0; i < shared; i++) {
@@ -187,23 +201,31 @@ export class KeyRunReader {
     return this.keyLength - length;
   }
 
-  /** Whether this is the current key. It compares from the end, where neighbours differ. */
+  /** Whether `key` is the current key. It compares from the end, where neighbouring keys differ. */
   hasKey(key: Uint8Array): boolean {
     if (key.length !== this.keyLength) return false;
     for (let i = key.length - 1; i >= 0; i--) if (this.key[i] !== key[i]) return false;
     return true;
   }
 
-  #number(): number {
-    const value = varintAt(this.#bytes, this.#at);
+  /** Replaces `key` by a buffer that fits `keyLength`, and keeps its first `keptLength` bytes. */
+  #growKey(keptLength: number): void {
+    const grownKey = new Uint8Array(this.keyLength * 2);
+    grownKey.set(this.key.subarray(0, keptLength));
+    this.key = grownKey;
+    this.#keyView = new DataView(grownKey.buffer);
+  }
+
+  #readVarint(): number {
+    const value = varintAt(this.#block, this.#at);
     this.#at += varintSize(value);
     return value;
   }
 }
 
 /**
- * Negative when key `a` comes first. It compares four bytes at a time, because most keys have a
- * long prefix in common.
+ * Compares two keys, and returns a negative number if key `a` comes first. It skips equal bytes
+ * four at a time, because most keys have a long prefix in common.
  */
 export function compareKeyBytes(
   a: DataView,
@@ -225,8 +247,8 @@ export function compareKeyBytes(
   return lengthA - lengthB;
 }
 
-/** Adds later versions of the same key. */
-export function addLater(facts: KeyFacts, later: KeyFacts): void {
+/** Extends the summary `facts` by the summary of later versions of the same key. */
+export function addLaterVersions(facts: KeyFacts, later: KeyFacts): void {
   facts.main = later.main;
   facts.sub = later.sub;
   facts.isDeletion = later.isDeletion;
@@ -237,7 +259,7 @@ export function addLater(facts: KeyFacts, later: KeyFacts): void {
   facts.offset = later.offset;
 }
 
-function sharedBytes(a: Uint8Array, b: Uint8Array): number {
+function commonPrefixLength(a: Uint8Array, b: Uint8Array): number {
   const length = Math.min(a.length, b.length);
   let at = 0;
   while (at < length && a[at] === b[at]) at++;

@@ -1,64 +1,73 @@
 /**
- * Brings the keys of a database, which stores them in the order of their revisions, into the order
- * of the keys, with bounded memory.
+ * An external merge sort for the keys of a database. A database stores its versions in the order of
+ * their revisions, and the sorter turns them into one item for each key, in the order of the keys.
+ * It keeps only keys and a few numbers, never values, and its memory is bounded.
  *
- * Versions are collected until their keys take 16 MiB, sorted, and packed into a run
- * (`key-run.ts`). When the runs take more than 24 MiB they move to a temporary file. At the end the
- * runs are merged.
+ * 1. Versions are collected in a buffer, until it has 16 MiB of keys or `SORTED_KEYS_MAX` versions.
+ * 2. The buffer is sorted, and packed into a run (`key-run.ts`). When the runs take more than 24
+ *    MiB, they are spilled to a temporary file.
+ * 3. At the end, all runs are merged.
  */
 import { mebibytes } from "../../base/units.ts";
 import type { Disk } from "../../base/platform/disk.ts";
-import { addLater, compareKeyBytes, type KeyFacts, KeyRun, type KeyRunReader } from "./key-run.ts";
+import { addLaterVersions, compareKeyBytes, type KeyFacts, KeyRun } from "./key-run.ts";
 import { RunFile } from "./run-file.ts";
+import { RunReaderHeap } from "./run-reader-heap.ts";
 import { SORTED_KEYS_MAX, sortKeys } from "./sort-keys.ts";
 
-/** Limits of memory, which tests make smaller. */
+/** The memory limits of a sorter. */
 export interface SorterLimits {
-  /** Bytes of the keys that are sorted at once. */
+  /** The size of the buffer for the keys that are sorted at once. */
   readonly collectedBytes: number;
-  /** Bytes of all sorted runs in memory. */
+  /** The memory that all sorted runs may take before they are spilled to the disk. */
   readonly runBytes: number;
 }
 
-/** `diff` has two sorters, and stays below 300 MB. */
-const LIMITS: SorterLimits = { collectedBytes: mebibytes(16), runBytes: mebibytes(24) };
-/** Numbers of each collected version. */
-const NUMBERS = 6;
-/**
- * Few, so that a batch is no longer in use when the garbage collector runs, which would have to
- * copy it.
- */
-const BATCH_KEYS = 128;
+/** With these limits `walnut diff`, which has two sorters, stays below 300 MB. */
+const DEFAULT_LIMITS: SorterLimits = { collectedBytes: mebibytes(16), runBytes: mebibytes(24) };
 
-/** A key with what is known of its versions. */
+/** The positions of a collected version's numbers in its record in `#records`. */
+const MAIN = 0;
+const SUB = 1;
+const IS_DELETION = 2;
+const STORED_BYTES = 3;
+const VALUE_BYTES = 4;
+const OFFSET = 5;
+const RECORD_LENGTH = 6;
+
+/** Batches are small, so that few objects are still in use when the garbage collector copies them. */
+const BATCH_KEYS_MAX = 128;
+
+/** A key with a summary of its stored versions. */
 export interface KeyHistory extends Readonly<KeyFacts> {
   readonly key: Uint8Array;
 }
 
 export class KeySorter {
+  /** The sorted runs, the oldest first. A later run has later versions. */
   readonly #runs: KeyRun[] = [];
-  readonly #file: RunFile;
+  readonly #runFile: RunFile;
 
   /**
-   * The keys of the collected versions, one after another; version `n` has `[#starts[n], #starts[n +
-   * 1])`.
+   * The keys of the collected versions, one after another. Version `n` has the key
+   * `#keys[#keyStarts[n], #keyStarts[n + 1])`. Typed arrays avoid an object for each version.
    */
   #keys: Uint8Array;
-  #starts = new Uint32Array(SORTED_KEYS_MAX + 1);
-  #numbers = new Float64Array(SORTED_KEYS_MAX * NUMBERS);
-  #count = 0;
+  #keyStarts = new Uint32Array(SORTED_KEYS_MAX + 1);
+  /** A record of `RECORD_LENGTH` numbers for each collected version. */
+  #records = new Float64Array(SORTED_KEYS_MAX * RECORD_LENGTH);
+  #collectedCount = 0;
 
-  /** @param folder for the temporary file, which exists only if the keys need it, and has no name */
-  constructor(disk: Disk, folder: string, limits: SorterLimits = LIMITS) {
-    this.#file = new RunFile(disk, folder, limits.runBytes);
+  /** @param directory Where the unlinked temporary file is created, if the keys need one. */
+  constructor(disk: Disk, directory: string, limits: SorterLimits = DEFAULT_LIMITS) {
+    this.#runFile = new RunFile(disk, directory, limits.runBytes);
     this.#keys = new Uint8Array(limits.collectedBytes);
   }
 
   /**
-   * Adds a version of the key `bytes[start, end)`. Versions of the same key must be added in the
-   * order of their revisions.
-   *
-   * @param storedBytes see `KeyFacts.newestBytes`
+   * Adds a version of the key `bytes[start, end)`, and copies that key. Versions of the same key
+   * must be added in the order of their revisions. The other parameters are described in
+   * `KeyFacts`, where `storedBytes` is called `newestBytes`.
    */
   add(
     bytes: Uint8Array,
@@ -71,186 +80,139 @@ export class KeySorter {
     valueBytes: number,
     offset: number | undefined,
   ): void {
-    const length = end - start;
-    let at = this.#starts[this.#count]!;
-    if (this.#count === SORTED_KEYS_MAX || at + length > this.#keys.length) {
-      this.#sort();
+    const keyLength = end - start;
+    let at = this.#keyStarts[this.#collectedCount]!;
+    const isFull = this.#collectedCount === SORTED_KEYS_MAX || at + keyLength > this.#keys.length;
+    if (isFull) {
+      this.#packCollectedIntoRun();
       at = 0;
-      if (length > this.#keys.length) this.#keys = new Uint8Array(length);
+      if (keyLength > this.#keys.length) this.#keys = new Uint8Array(keyLength);
     }
     for (let i = start; i < end; i++) this.#keys[at++] = bytes[i]!;
-    const number = this.#count * NUMBERS;
-    const numbers = this.#numbers;
-    numbers[number] = main;
-    numbers[number + 1] = sub;
-    numbers[number + 2] = isDeletion ? 1 : 0;
-    numbers[number + 3] = storedBytes;
-    numbers[number + 4] = valueBytes;
-    numbers[number + 5] = offset ?? 0;
-    this.#starts[++this.#count] = at;
+
+    const records = this.#records;
+    const record = this.#collectedCount * RECORD_LENGTH;
+    records[record + MAIN] = main;
+    records[record + SUB] = sub;
+    records[record + IS_DELETION] = isDeletion ? 1 : 0;
+    records[record + STORED_BYTES] = storedBytes;
+    records[record + VALUE_BYTES] = valueBytes;
+    records[record + OFFSET] = offset ?? 0;
+
+    this.#collectedCount++;
+    this.#keyStarts[this.#collectedCount] = at;
   }
 
   /**
-   * Moves runs to the temporary file if they take too much memory. Call it after each batch of
-   * versions.
+   * Moves the runs to the temporary file if they take too much memory. `add` is synchronous and
+   * cannot do that, so call this after each batch of versions.
    */
   relieve(): Promise<void> {
-    return this.#file.relieve(this.#runs);
+    return this.#runFile.relieve(this.#runs);
   }
 
-  /** All keys in ascending order, in batches. Call it once, after the last `add`. */
+  /** Yields all keys in ascending order, in batches. Call it once, after the last `add`. */
   async *sorted(): AsyncGenerator<readonly KeyHistory[]> {
-    this.#sort();
-    // Their memory is needed for other things now.
+    this.#packCollectedIntoRun();
+    // Release the buffers, because the caller needs that memory for the results.
     this.#keys = new Uint8Array(0);
-    this.#starts = new Uint32Array(0);
-    this.#numbers = new Float64Array(0);
-    const heap = new ReaderHeap();
+    this.#keyStarts = new Uint32Array(0);
+    this.#records = new Float64Array(0);
+
+    const heap = new RunReaderHeap();
     for (const [order, run] of this.#runs.entries()) {
       const reader = run.reader(order);
       if (await reader.load()) heap.add(reader);
     }
+
     let batch: KeyHistory[] = [];
     for (let top = heap.top; top !== undefined; top = heap.top) {
-      const key = top.key.slice(0, top.keyLength);
-      // Field by field, which is several times as fast as a spread.
-      const { main, sub, isDeletion, newestBytes, valueBytes, versions, totalBytes, offset } =
-        top.facts;
-      const history = {
-        key,
-        main,
-        sub,
-        isDeletion,
-        newestBytes,
-        valueBytes,
-        versions,
-        totalBytes,
-        offset,
-      };
+      const history = copyKeyHistory(top.key.slice(0, top.keyLength), top.facts);
       let loading = heap.advance();
       if (loading !== undefined) await loading;
-      for (let same = heap.top; same?.hasKey(key) === true; same = heap.top) {
-        addLater(history, same.facts);
+
+      // Later runs may have further versions of the same key.
+      for (let next = heap.top; next?.hasKey(history.key) === true; next = heap.top) {
+        addLaterVersions(history, next.facts);
         loading = heap.advance();
         if (loading !== undefined) await loading;
       }
+
       batch.push(history);
-      if (batch.length < BATCH_KEYS) continue;
-      yield batch;
-      batch = [];
+      if (batch.length === BATCH_KEYS_MAX) {
+        yield batch;
+        batch = [];
+      }
     }
     if (batch.length > 0) yield batch;
   }
 
   /** Frees the temporary file. */
   close(): Promise<void> {
-    return this.#file.close();
+    return this.#runFile.close();
   }
 
-  /** Packs the collected versions into a run. */
-  #sort(): void {
-    if (this.#count === 0) return;
+  /** Sorts the collected versions, writes one item for each key into a new run, and starts afresh. */
+  #packCollectedIntoRun(): void {
+    if (this.#collectedCount === 0) return;
     const keys = new DataView(this.#keys.buffer);
-    const order = sortKeys(keys, this.#starts, this.#count);
+    const order = sortKeys(keys, this.#keyStarts, this.#collectedCount);
+
+    // The sort is stable, so the versions of a key are adjacent and in the order of their
+    // revisions.
     const run = new KeyRun();
-    let previous = order[0]!;
-    let facts = this.#factsOf(previous);
+    let previousVersion = order[0]!;
+    let keyFacts = this.#factsOf(previousVersion);
     for (let i = 1; i < order.length; i++) {
       const version = order[i]!;
-      const next = this.#factsOf(version);
-      if (this.#compare(keys, previous, version) === 0) addLater(facts, next);
-      else {
-        run.add(this.#keyOf(previous), facts);
-        facts = next;
+      const versionFacts = this.#factsOf(version);
+      if (this.#haveSameKey(keys, previousVersion, version)) {
+        addLaterVersions(keyFacts, versionFacts);
+      } else {
+        run.add(this.#keyOf(previousVersion), keyFacts);
+        keyFacts = versionFacts;
       }
-      previous = version;
+      previousVersion = version;
     }
-    run.add(this.#keyOf(previous), facts);
+    run.add(this.#keyOf(previousVersion), keyFacts);
     run.seal();
+
     this.#runs.push(run);
-    this.#count = 0;
+    this.#collectedCount = 0;
   }
 
-  #compare(keys: DataView, a: number, b: number): number {
-    const starts = this.#starts;
-    return compareKeyBytes(
-      keys,
-      starts[a]!,
-      starts[a + 1]! - starts[a]!,
-      keys,
-      starts[b]!,
-      starts[b + 1]! - starts[b]!,
-    );
+  #haveSameKey(keys: DataView, versionA: number, versionB: number): boolean {
+    const starts = this.#keyStarts;
+    const startA = starts[versionA]!;
+    const startB = starts[versionB]!;
+    const lengthA = starts[versionA + 1]! - startA;
+    const lengthB = starts[versionB + 1]! - startB;
+    return compareKeyBytes(keys, startA, lengthA, keys, startB, lengthB) === 0;
   }
 
   #keyOf(version: number): Uint8Array {
-    return this.#keys.subarray(this.#starts[version], this.#starts[version + 1]);
+    return this.#keys.subarray(this.#keyStarts[version], this.#keyStarts[version + 1]);
   }
 
+  /** Returns the facts of a key that has only this one collected version. */
   #factsOf(version: number): KeyFacts {
-    const at = version * NUMBERS;
-    const numbers = this.#numbers;
+    const records = this.#records;
+    const record = version * RECORD_LENGTH;
     return {
-      main: numbers[at]!,
-      sub: numbers[at + 1]!,
-      isDeletion: numbers[at + 2] === 1,
-      newestBytes: numbers[at + 3]!,
-      valueBytes: numbers[at + 4]!,
+      main: records[record + MAIN]!,
+      sub: records[record + SUB]!,
+      isDeletion: records[record + IS_DELETION] === 1,
+      newestBytes: records[record + STORED_BYTES]!,
+      valueBytes: records[record + VALUE_BYTES]!,
       versions: 1,
-      totalBytes: numbers[at + 3]!,
-      offset: numbers[at + 5]! || undefined,
+      totalBytes: records[record + STORED_BYTES]!,
+      offset: records[record + OFFSET]! || undefined,
     };
   }
 }
 
-/** The readers of all runs; the one with the smallest key is on top. */
-class ReaderHeap {
-  readonly #readers: KeyRunReader[] = [];
-
-  get top(): KeyRunReader | undefined {
-    return this.#readers[0];
-  }
-
-  add(reader: KeyRunReader): void {
-    const readers = this.#readers;
-    let at = readers.push(reader) - 1;
-    while (at > 0) {
-      const parent = (at - 1) >> 1;
-      if (readers[parent]!.compare(reader) <= 0) break;
-      readers[at] = readers[parent]!;
-      at = parent;
-    }
-    readers[at] = reader;
-  }
-
-  /** Moves the top reader to its next key. */
-  advance(): Promise<void> | undefined {
-    if (!this.#readers[0]!.next()) return this.#load();
-    this.#sink();
-    return undefined;
-  }
-
-  async #load(): Promise<void> {
-    if (!(await this.#readers[0]!.load())) {
-      const last = this.#readers.pop()!;
-      if (this.#readers.length === 0) return;
-      this.#readers[0] = last;
-    }
-    this.#sink();
-  }
-
-  #sink(): void {
-    const readers = this.#readers;
-    const reader = readers[0]!;
-    let at = 0;
-    for (;;) {
-      let child = at * 2 + 1;
-      if (child >= readers.length) break;
-      if (child + 1 < readers.length && readers[child + 1]!.compare(readers[child]!) < 0) child++;
-      if (reader.compare(readers[child]!) <= 0) break;
-      readers[at] = readers[child]!;
-      at = child;
-    }
-    readers[at] = reader;
-  }
+/** Copies a reader's facts field by field, which is several times as fast as a spread. */
+function copyKeyHistory(key: Uint8Array, facts: KeyFacts): KeyFacts & { readonly key: Uint8Array } {
+  const { main, sub, isDeletion, newestBytes, valueBytes, versions, totalBytes, offset } = facts;
+  return { key, main, sub, isDeletion, newestBytes, valueBytes, versions, totalBytes, offset };
 }

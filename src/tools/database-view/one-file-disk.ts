@@ -1,14 +1,15 @@
 /**
- * Passes an open file to code that expects a disk and a path. For files without a name, and to open
- * a file only once.
+ * An adapter that passes an open file to code that expects a disk and a path. A temporary file
+ * needs it because it is unlinked and has no path. For other files, it avoids opening them a second
+ * time.
  */
 import { BorrowedFile } from "../../base/platform/borrowed-file.ts";
 import type { Disk, DiskFile } from "../../base/platform/disk.ts";
 import { diskErrorOf } from "../../base/platform/disk-error.ts";
 
 /**
- * A disk on which every path is `file`. Its locks are the owner's concern, and only the owner
- * closes it. It cannot be written.
+ * Returns a read-only disk on which every path opens `file`. The caller keeps ownership of the
+ * file: code that uses the disk can neither lock nor close it.
  */
 export function oneFileDisk(file: DiskFile): Disk {
   const reject = (path: string): Promise<never> =>

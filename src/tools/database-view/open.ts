@@ -1,14 +1,20 @@
 /**
- * Opens a view of a database: of a data directory, a `db` file, a saved snapshot, or a running
- * server.
- *
- * The view is read-only, and yields the keys in batches:
+ * Opens a read-only view of the keys in a data directory, a `db` file, a saved snapshot or a
+ * running server. Commands such as `export`, `diff` and `sizes` read all these sources through it:
  *
  * ```ts
  * const database = await openDatabase(platform, { path: "/var/lib/etcd" });
- * for await (const pairs of database.pairs({ prefix })) print(pairs);
+ * for await (const batch of database.keyValues({ prefix })) print(batch);
  * await database.close();
  * ```
+ *
+ * People run these commands on the machine of a member, often on a bad day. So a view copes with
+ * three dangers, and never writes to its source:
+ *
+ * - The member may be running, and change the file during the read. The view then reads a clone or
+ *   a copy (`stable-file.ts`).
+ * - The database may have gigabytes. The view needs bounded memory (`database-file.ts`).
+ * - The file may be damaged. On request, the view reads what is left of it (`salvaged-file.ts`).
  */
 import { tmpdir } from "node:os";
 import type { Client } from "../../client/client.ts";
@@ -26,76 +32,76 @@ import { ServerPairs } from "./server-pairs.ts";
 import { fetchSnapshot } from "./server-snapshot.ts";
 import { type CloneFile, cloneFile, openStable } from "./stable-file.ts";
 
-/** What a view needs. */
 export interface ViewDependencies {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly log: Log;
   /**
-   * Folder for temporary files, which have no name and vanish with the process; that of the system
-   * when omitted.
+   * The directory for temporary files, by default the system's. The files are unlinked at once, so
+   * they vanish with the process.
    */
   readonly temporaryFolder?: string;
-  /** Makes a copy-on-write clone. */
+  /** Replaces the function that makes a copy-on-write clone of a file. */
   readonly clone?: CloneFile;
-  /** Limits of memory, for tests. */
+  /** Smaller memory limits for sorting, for tests. */
   readonly sorterLimits?: SorterLimits;
-  /** With it, a damaged file is read as far as that is possible. Without it, damage is an error. */
+  /** If this is given, a damaged file is read as far as possible. Otherwise damage is an error. */
   readonly onDamage?: OnDamage;
 }
 
-/**
- * Where a database is. A path may be that of any source with a database
- * (`tools/inspect/source.ts`).
- */
+/** Where a database is. */
 export type DatabaseLocation =
-  /** `name` is shown instead of the path of a temporary file. */
+  /**
+   * Any local source that has a database (`tools/inspect/source.ts`). Messages show `name` instead
+   * of the path, which is useful for a temporary file.
+   */
   | { readonly path: string; readonly name?: string }
-  /** The client stays open: it belongs to the caller. */
+  /** A running server. The client belongs to the caller, so the view does not close it. */
   | { readonly client: Client; readonly endpoint: string };
 
 /**
- * Opens the whole database, with all versions. That of a running server is copied to a temporary
- * file first; of a server with authentication, only `root` may do that.
+ * Opens a whole database, with all its versions. The database of a running server is first
+ * downloaded into a temporary file. If authentication is enabled, only `root` may do that.
  *
- * @throws SourceError where there is no database; ViewError; BoltError for damage; RpcError
+ * @param onCopy Called with the progress of a download or a copy.
+ * @throws SourceError if the path has no database, ViewError if no copy can be made, BoltError for
+ *   damage, and RpcError if the server fails.
  */
 export async function openDatabase(
-  d: ViewDependencies,
-  place: DatabaseLocation,
+  givenDependencies: ViewDependencies,
+  location: DatabaseLocation,
   onCopy?: OnCopyProgress,
 ): Promise<DatabaseFile> {
   const dependencies = {
-    ...d,
-    temporaryFolder: d.temporaryFolder ?? tmpdir(),
-    clone: d.clone ?? cloneFile,
+    ...givenDependencies,
+    temporaryFolder: givenDependencies.temporaryFolder ?? tmpdir(),
+    clone: givenDependencies.clone ?? cloneFile,
   };
-  if ("client" in place) {
-    const file = await fetchSnapshot(place.client, place.endpoint, dependencies, onCopy);
-    return DatabaseFile.open(dependencies, place.endpoint, { file, isInUse: true });
+
+  if ("client" in location) {
+    const file = await fetchSnapshot(location.client, location.endpoint, dependencies, onCopy);
+    return DatabaseFile.open(dependencies, location.endpoint, { file, isInUse: true });
   }
-  const { path } = await databaseOf(d.disk, await findSource(d.disk, place.path));
-  const stable = await openStable(path, {
-    ...dependencies,
-    ...(onCopy === undefined ? {} : { onProgress: onCopy }),
-  });
-  return DatabaseFile.open(dependencies, place.name ?? path, stable);
+
+  const source = await findSource(dependencies.disk, location.path);
+  const { path } = await databaseOf(dependencies.disk, source);
+  const stableFile = await openStable(path, { ...dependencies, onProgress: onCopy });
+  return DatabaseFile.open(dependencies, location.name ?? path, stableFile);
 }
 
 /**
- * Opens only the newest versions. Those of a running server are read key by key, without a copy of
- * its database.
+ * Opens a database for a caller that needs only one version of each key. A running server is then
+ * read with range requests, which needs no copy of its database.
  *
- * @param options the keys that will be read; see `ServerPairs.open`
- * @throws as `openDatabase`
+ * @param options The keys that will be read. See `ServerPairs.open`.
+ * @throws The same errors as `openDatabase`.
  */
 export function openPairs(
-  d: ViewDependencies,
-  place: DatabaseLocation,
+  dependencies: ViewDependencies,
+  location: DatabaseLocation,
   options?: PairOptions,
   onCopy?: OnCopyProgress,
 ): Promise<PairSource> {
-  return "client" in place
-    ? ServerPairs.open(place.client, place.endpoint, options)
-    : openDatabase(d, place, onCopy);
+  if ("client" in location) return ServerPairs.open(location.client, location.endpoint, options);
+  return openDatabase(dependencies, location, onCopy);
 }

@@ -1,37 +1,38 @@
 /**
- * Where the newest version of each key can be read in the order of the keys: a database file, or a
- * running server.
+ * The interface that a database file and a running server have in common. Both can list their
+ * key-values at one revision, in the order of the keys.
  */
 import type { OnProgress } from "../../storage/bolt/check/check.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 
+/** Selects what is read. */
 export interface PairOptions {
-  /** Only keys that begin with it. */
+  /** Reads only the keys that begin with this prefix. */
   readonly prefix?: Uint8Array;
   /**
-   * Read the versions at this revision instead of the newest ones. One that is compacted or does
-   * not exist yet is an error.
+   * Reads the state at this revision instead of the newest state. A revision that is compacted, or
+   * does not exist yet, is an error.
    */
   readonly revision?: number;
 }
 
 export interface PairSource {
-  /** What was opened, for people: a path or a URL. */
+  /** The path or URL that was opened, for messages. */
   readonly name: string;
-  /** The revision at which everything is read. */
+  /** The newest revision when the source was opened. Reads use it unless they name another. */
   readonly revision: number;
   /**
-   * The newest version of each key that exists, in ascending order of the keys, in batches.
+   * Yields the key-value of each key that exists, in ascending order of the keys, in batches.
    *
-   * @param onProgress a file calls it while it sorts its keys, before the first batch. A server
-   *   calls it for each batch
+   * @param onProgress A file calls this while it sorts its keys, before the first batch. A server
+   *   calls it for each batch.
    */
   pairs(options?: PairOptions, onProgress?: OnProgress): AsyncIterable<readonly KeyValue[]>;
   /** Ends all reads and removes temporary files. Further calls have no effect. */
   close(): Promise<void>;
 }
 
-/** Whether a key begins with a prefix. */
+/** Whether the key `bytes[start, end)` begins with the prefix. Without a prefix, every key does. */
 export function hasPrefix(
   bytes: Uint8Array,
   start: number,
@@ -40,6 +41,8 @@ export function hasPrefix(
 ): boolean {
   if (prefix === undefined) return true;
   if (end - start < prefix.length) return false;
-  for (let i = 0; i < prefix.length; i++) if (bytes[start + i] !== prefix[i]) return false;
+  for (let i = 0; i < prefix.length; i++) {
+    if (bytes[start + i] !== prefix[i]) return false;
+  }
   return true;
 }

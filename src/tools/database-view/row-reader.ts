@@ -1,9 +1,10 @@
 /**
- * Reads rows of the bucket `key` again, at the offsets at which a scan has found them. A search in
- * the tree would cost more for each row the larger the file is, because its branches no longer fit
- * into the cache.
+ * Reads rows of the bucket `key` directly from the file, at the offsets at which a scan has found
+ * them. Searching the B+tree for each row would get slower as the file grows, because its branch
+ * pages would no longer fit into the cache.
  *
- * The scan has checked the pages, and the file does not change (`stable-file.ts`).
+ * Bypassing the tree is safe, because the scan has checked the pages, and the file does not change
+ * (`stable-file.ts`).
  */
 import { ELEMENT_BYTES, readUint64LE } from "../../storage/bolt/format/format.ts";
 import { mainOf, REVISION_BYTES, subOf } from "../../storage/mvcc/revisions/revision.ts";
@@ -18,63 +19,70 @@ export type LocatedRow = Pick<KeyFacts, "main" | "sub" | "newestBytes"> & {
   readonly offset: number;
 };
 
-/**
- * Offset in the file of byte `at` of a leaf. Undefined for the leaf of a small bucket, which is
- * stored inside another page and has the id 0.
- */
-export function maybeOffsetOf(leaf: Uint8Array, at: number, pageSize: number): number | undefined {
-  const id = readUint64LE(leaf, 0);
-  return id === 0 ? undefined : id * pageSize + at;
+/** The bytes `[start, end)` of the file, which are read with one system call. */
+interface FileRange {
+  readonly start: number;
+  end: number;
+  /** The rows in this range, as indexes into the caller's list. */
+  readonly rowIndexes: number[];
 }
 
 /**
- * The encoded pair of each row, as views of one new buffer; undefined where the file does not have
- * that revision.
+ * Returns the offset in the file of byte `at` of a leaf page. Returns undefined for the leaf of an
+ * inline bucket, which is stored inside another page and has the page ID 0.
+ */
+export function maybeOffsetOf(leaf: Uint8Array, at: number, pageSize: number): number | undefined {
+  const pageId = readUint64LE(leaf, 0);
+  return pageId === 0 ? undefined : pageId * pageSize + at;
+}
+
+/**
+ * Returns the encoded `KeyValue` of each row, in the order of `rows`, as views of one new buffer.
+ * An item is undefined if the file does not have the expected revision at the row's offset.
  */
 export function readRows(file: DiskFile, rows: readonly LocatedRow[]): (Uint8Array | undefined)[] {
-  const spans = spansOf(rows);
-  const buffer = new Uint8Array(spans.reduce((sum, { start, end }) => sum + end - start, 0));
-  const found = rows.map((): Uint8Array | undefined => undefined);
+  const ranges = rangesCovering(rows);
+  const buffer = new Uint8Array(ranges.reduce((bytes, { start, end }) => bytes + end - start, 0));
+  const encodedRows = rows.map((): Uint8Array | undefined => undefined);
+
+  // The ranges lie one after another in the buffer. The current range begins at `at`.
   let at = 0;
-  for (const { start, end, indexes } of spans) {
-    const readEnd = at + file.readNow(buffer.subarray(at, at + end - start), start);
-    for (const index of indexes) {
+  for (const { start, end, rowIndexes } of ranges) {
+    const bytesRead = file.readNow(buffer.subarray(at, at + end - start), start);
+    for (const index of rowIndexes) {
       const row = rows[index]!;
-      const from = at + row.offset - start;
-      const to = at + endOf(row) - start;
-      if (to > readEnd || mainOf(buffer, from) !== row.main || subOf(buffer, from) !== row.sub) {
-        continue;
-      }
-      found[index] = buffer.subarray(from + REVISION_BYTES, to);
+      const rowStart = at + row.offset - start;
+      const rowEnd = at + endOf(row) - start;
+      const isExpectedRow =
+        rowEnd <= at + bytesRead &&
+        mainOf(buffer, rowStart) === row.main &&
+        subOf(buffer, rowStart) === row.sub;
+      if (isExpectedRow) encodedRows[index] = buffer.subarray(rowStart + REVISION_BYTES, rowEnd);
     }
     at += end - start;
   }
-  return found;
+  return encodedRows;
 }
 
-/** The bytes `[start, end)` of the file, and the rows in them. */
-interface Span {
-  readonly start: number;
-  end: number;
-  readonly indexes: number[];
-}
-
-function spansOf(rows: readonly LocatedRow[]): Span[] {
-  const spans: Span[] = [];
-  let last: Span | undefined;
-  for (const index of rows.map((_, i) => i).sort((a, b) => rows[a]!.offset - rows[b]!.offset)) {
+/** Groups rows that are close to each other in the file, and returns the ranges in file order. */
+function rangesCovering(rows: readonly LocatedRow[]): FileRange[] {
+  const indexesByOffset = rows.map((_, i) => i).sort((a, b) => rows[a]!.offset - rows[b]!.offset);
+  const ranges: FileRange[] = [];
+  let lastRange: FileRange | undefined;
+  for (const index of indexesByOffset) {
     const row = rows[index]!;
-    if (last !== undefined && row.offset - last.end <= GAP_BYTES_MAX) {
-      last.end = endOf(row);
-      last.indexes.push(index);
+    if (lastRange !== undefined && row.offset - lastRange.end <= GAP_BYTES_MAX) {
+      lastRange.end = endOf(row);
+      lastRange.rowIndexes.push(index);
     } else {
-      last = { start: row.offset, end: endOf(row), indexes: [index] };
-      spans.push(last);
+      lastRange = { start: row.offset, end: endOf(row), rowIndexes: [index] };
+      ranges.push(lastRange);
     }
   }
-  return spans;
+  return ranges;
 }
 
+/** Returns the offset after a row. `newestBytes` includes the row's entry in the page header. */
 function endOf({ offset, newestBytes }: LocatedRow): number {
   return offset + newestBytes - ELEMENT_BYTES;
 }

@@ -1,6 +1,6 @@
 /**
- * Moves runs of keys that take too much memory to a temporary file without a name, which exists
- * only if it is needed.
+ * Spills runs of keys to an unlinked temporary file when they take too much memory. The file is
+ * created by the first spill, so a small database never needs one.
  */
 import type { Disk, DiskFile } from "../../base/platform/disk.ts";
 import type { KeyRun } from "./key-run.ts";
@@ -8,29 +8,31 @@ import { createTemporary } from "./temporary-file.ts";
 
 export class RunFile {
   readonly #disk: Disk;
-  readonly #folder: string;
-  readonly #memoryMax: number;
+  readonly #directory: string;
+  readonly #memoryBytesMax: number;
   #file: DiskFile | undefined;
-  #end = 0;
+  #fileEnd = 0;
 
-  /** @param memoryMax bytes that all runs together may take in memory */
-  constructor(disk: Disk, folder: string, memoryMax: number) {
+  /** @param memoryBytesMax The memory that all runs together may take. */
+  constructor(disk: Disk, directory: string, memoryBytesMax: number) {
     this.#disk = disk;
-    this.#folder = folder;
-    this.#memoryMax = memoryMax;
+    this.#directory = directory;
+    this.#memoryBytesMax = memoryBytesMax;
   }
 
-  /** Moves the runs to the file if they take more memory than they may. */
+  /** Moves all runs to the file if together they exceed the memory limit. */
   async relieve(runs: readonly KeyRun[]): Promise<void> {
-    let memory = 0;
-    for (const run of runs) memory += run.memoryBytes;
-    if (memory <= this.#memoryMax) return;
-    this.#file ??= await createTemporary(this.#disk, this.#folder);
+    let memoryBytes = 0;
+    for (const run of runs) memoryBytes += run.memoryBytes;
+    if (memoryBytes <= this.#memoryBytesMax) return;
+
+    this.#file ??= await createTemporary(this.#disk, this.#directory);
     for (const run of runs) {
-      if (run.memoryBytes > 0) this.#end = await run.moveTo(this.#file, this.#end);
+      if (run.memoryBytes > 0) this.#fileEnd = await run.moveTo(this.#file, this.#fileEnd);
     }
   }
 
+  /** Frees the file. The runs that were spilled cannot be read afterwards. */
   async close(): Promise<void> {
     await this.#file?.close();
   }

@@ -1,4 +1,7 @@
-/** A temporary copy of what is left of a damaged database, for commands that only read. */
+/**
+ * Lets commands that only read work on a damaged database. The salvage (`recovery/salvage/`) writes
+ * the rows that are still readable into a new file, and the command reads that copy instead.
+ */
 import { WireError } from "../../base/binary/wire.ts";
 import type { OnProgress } from "../../storage/bolt/check/check.ts";
 import { BoltError } from "../../storage/bolt/errors.ts";
@@ -9,7 +12,7 @@ import type { SalvageReport } from "../../recovery/salvage/report.ts";
 import { oneFileDisk } from "./one-file-disk.ts";
 import { createTemporary } from "./temporary-file.ts";
 
-/** Called when a damaged file is read, with its name and with what is missing or in doubt. */
+/** Called when a damaged file has been salvaged. The report says what is missing or in doubt. */
 export type OnDamage = (name: string, report: SalvageReport) => void;
 
 interface SalvagedFileDependencies {
@@ -19,23 +22,23 @@ interface SalvagedFileDependencies {
   readonly onDamage?: OnDamage;
 }
 
-/** Whether reading failed because of what is in the file. */
+/** Whether a read has failed because the content of the file is damaged. */
 export function isDamage(error: unknown): boolean {
   if (error instanceof BoltError) {
-    return (
-      error.code !== "BOLT_LOCKED" && error.code !== "BOLT_CLOSED" && error.code !== "BOLT_VERSION"
-    );
+    const { code } = error;
+    return code !== "BOLT_LOCKED" && code !== "BOLT_CLOSED" && code !== "BOLT_VERSION";
   }
-  return (
-    error instanceof WireError || (error instanceof MvccError && error.code === "MVCC_CORRUPT")
-  );
+  if (error instanceof MvccError) return error.code === "MVCC_CORRUPT";
+  return error instanceof WireError;
 }
 
 /**
- * Writes the copy, and tells `onDamage`. Undefined without `onDamage`, and if the file has no
- * damaged page or no readable one.
+ * Writes the readable rows of a damaged file into a copy, calls `onDamage`, and returns the open
+ * copy. Returns undefined if there is no `onDamage`, if no page is damaged, or if no page is
+ * readable.
  *
- * @param target path of the copy; without it the copy has no name
+ * @param name The name of the file in messages.
+ * @param copyPath Where to write the copy. By default it is an unlinked temporary file.
  * @throws DiskError
  */
 export async function maybeSalvage(
@@ -43,11 +46,12 @@ export async function maybeSalvage(
   name: string,
   file: DiskFile,
   onProgress: OnProgress = () => undefined,
-  target?: string,
+  copyPath?: string,
 ): Promise<DiskFile | undefined> {
   if (onDamage === undefined) return undefined;
   const { SalvageError } = await import("../../recovery/salvage/errors.ts");
   const { withSalvage } = await import("../../recovery/salvage/salvage.ts");
+
   let copy: DiskFile | undefined;
   try {
     const options = {
@@ -56,9 +60,8 @@ export async function maybeSalvage(
     };
     await withSalvage({ disk: oneFileDisk(file), clock }, options, async (salvage) => {
       if (salvage.report.damage.length === 0) return;
-      copy = await (target === undefined
-        ? createTemporary(disk, temporaryFolder)
-        : disk.open(target, "replace"));
+      if (copyPath === undefined) copy = await createTemporary(disk, temporaryFolder);
+      else copy = await disk.open(copyPath, "replace");
       await salvage.writeForReading(copy);
       onDamage(name, salvage.report);
     });

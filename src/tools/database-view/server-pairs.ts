@@ -1,4 +1,7 @@
-/** The keys of a running server, read through its client API in pages, all at the same revision. */
+/**
+ * Reads the key-values of a running server with range requests, page by page. All pages are read at
+ * the same revision, so the result is consistent while clients keep writing.
+ */
 import { mebibytes } from "../../base/units.ts";
 import { prefixRange } from "../../base/key-ranges.ts";
 import { RangeRequest } from "../../base/proto/generated/etcdserverpb/kv.ts";
@@ -8,14 +11,14 @@ import type { OnProgress } from "../../storage/bolt/check/check.ts";
 import type { PairOptions, PairSource } from "./pair-source.ts";
 
 /**
- * Size of a page that is aimed at, and the number of its keys: values are known only when they have
- * arrived.
+ * A page should have about this size. But a request can limit only the number of keys, so that
+ * limit is estimated from the sizes in the previous page.
  */
-const PAGE_BYTES = mebibytes(2);
-const PAGE_KEYS_FIRST = 50;
+const PAGE_BYTES_TARGET = mebibytes(2);
+const FIRST_PAGE_KEYS = 50;
 const PAGE_KEYS_MAX = 1_000;
-/** A page has at most this many times the keys of the one before. */
-const GROWTH_MAX = 4;
+/** The limit grows at most by this factor from one page to the next. */
+const GROWTH_FACTOR_MAX = 4;
 
 export class ServerPairs implements PairSource {
   readonly name: string;
@@ -29,9 +32,10 @@ export class ServerPairs implements PairSource {
   }
 
   /**
-   * Reads the server's current revision.
+   * Asks the server for its current revision, at which the source will read.
    *
-   * @param prefix the keys that will be read: a user with few permissions may not read others
+   * @param prefix The prefix of the keys that will be read. The request names only these keys,
+   *   because the user may have no permission for others.
    * @throws RpcError
    */
   static async open(
@@ -48,31 +52,42 @@ export class ServerPairs implements PairSource {
     { prefix, revision = this.revision }: PairOptions = {},
     onProgress?: OnProgress,
   ): AsyncGenerator<readonly KeyValue[]> {
-    const { key: first, rangeEnd } = prefixRange(prefix ?? new Uint8Array(0));
-    let key = first;
-    let limit = PAGE_KEYS_FIRST;
-    let doneKeys = 0;
+    const { key: firstKey, rangeEnd } = prefixRange(prefix ?? new Uint8Array(0));
+    let key = firstKey;
+    let limit = FIRST_PAGE_KEYS;
+    let keysRead = 0;
     for (;;) {
-      const { kvs, more, count } = await this.#client.range(
-        RangeRequest.create({ key, rangeEnd, limit, revision }),
-      );
-      // The count is that of the keys from this page on.
-      onProgress?.(doneKeys + kvs.length, doneKeys + count);
-      doneKeys += kvs.length;
-      if (kvs.length > 0) yield kvs;
-      const last = kvs.at(-1);
-      if (!more || last === undefined) return;
-      key = new Uint8Array(last.key.length + 1); // the smallest key after it
-      key.set(last.key);
-      let bytes = 0;
-      for (const pair of kvs) bytes += pair.key.length + pair.value.length;
-      const fitting = Math.floor((kvs.length * PAGE_BYTES) / Math.max(bytes, 1));
-      limit = Math.max(1, Math.min(fitting, limit * GROWTH_MAX, PAGE_KEYS_MAX));
+      const request = RangeRequest.create({ key, rangeEnd, limit, revision });
+      const { kvs, more, count } = await this.#client.range(request);
+      // `count` is the number of keys in this page and in all later pages.
+      onProgress?.(keysRead + kvs.length, keysRead + count);
+      keysRead += kvs.length;
+      if (kvs.length === 0) return;
+
+      yield kvs;
+      if (!more) return;
+      key = smallestKeyAfter(kvs.at(-1)!.key);
+      limit = nextPageLimit(kvs, limit);
     }
   }
 
-  /** The client stays open: it belongs to the caller. */
+  /** Does nothing, because the client belongs to the caller. */
   close(): Promise<void> {
     return Promise.resolve();
   }
+}
+
+/** Returns the key with a zero byte appended. */
+function smallestKeyAfter(key: Uint8Array): Uint8Array {
+  const nextKey = new Uint8Array(key.length + 1);
+  nextKey.set(key);
+  return nextKey;
+}
+
+/** Estimates how many keys fill the next page, if they are as large as the keys of this page. */
+function nextPageLimit(page: readonly KeyValue[], limit: number): number {
+  let pageBytes = 0;
+  for (const { key, value } of page) pageBytes += key.length + value.length;
+  const fittingKeys = Math.floor((page.length * PAGE_BYTES_TARGET) / Math.max(pageBytes, 1));
+  return Math.max(1, Math.min(fittingKeys, limit * GROWTH_FACTOR_MAX, PAGE_KEYS_MAX));
 }

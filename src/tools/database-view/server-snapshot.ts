@@ -7,8 +7,10 @@ import { ViewError } from "./errors.ts";
 import { createTemporary } from "./temporary-file.ts";
 
 /**
- * @param onProgress called with the bytes received and their total
- * @throws ViewError `VIEW_TRANSFER`, `VIEW_NO_SPACE`; RpcError
+ * Downloads a snapshot, and verifies its checksum. Closing the returned file frees its space.
+ *
+ * @param onProgress Called with the bytes received so far and the size of the snapshot.
+ * @throws ViewError `VIEW_TRANSFER` or `VIEW_NO_SPACE`, or RpcError.
  */
 export async function fetchSnapshot(
   client: Client,
@@ -31,7 +33,9 @@ export async function fetchSnapshot(
     );
   } catch (error) {
     await file.close();
-    if (!(error instanceof DiskError) || error.code !== "DISK_FULL") throw error;
+    const isDiskFull = error instanceof DiskError && error.code === "DISK_FULL";
+    if (!isDiskFull) throw error;
+
     const detail = `${temporaryFolder} has no space for the database of ${endpoint}: set TMPDIR to a folder with enough space`;
     throw new ViewError("VIEW_NO_SPACE", detail, { cause: error });
   }

@@ -1,68 +1,74 @@
-/** What to do about a large database. */
+/** Turns the sizes of a database into the commands that shrink it, or let it accept writes again. */
 import { shellWord } from "../../base/display/shell-word.ts";
 import { gibibytes, mebibytes } from "../../base/units.ts";
 import type { SizesReport } from "./sizes.ts";
 
+/** One step that the user should take. */
 export interface Advice {
   readonly reason: "compact" | "defragment" | "quota" | "alarm";
-  /** Bytes that the command frees, or the current limit. */
+  /** The bytes that the command frees. For `quota` it is the default quota, and for `alarm` 0. */
   readonly bytes: number;
-  /** The exact command line, or the flag of the server. */
+  /** The exact command line. For `quota` it is the flag for the server. */
   readonly command: string;
 }
 
-/**
- * How commands reach the database: the flag for a running server, or the data directory of a
- * stopped one.
- */
+/** How the advised commands reach the database. */
 export interface AdviceTarget {
-  /** Such as `--endpoints=http://10.0.0.1:2379`; empty for the default endpoint. */
+  /** A flag such as `--endpoints=http://10.0.0.1:2379`, or empty for the default endpoint. */
   readonly endpointFlag: string;
-  /** Of a stopped server; undefined for a running one, and for a copy. */
+  /** The data directory of a stopped server. Undefined for a running server, and for a copy. */
   readonly stoppedPath: string | undefined;
 }
 
 /** etcd's default for `--quota-backend-bytes`, and the largest value that it recommends. */
 const QUOTA_DEFAULT = gibibytes(2);
 const QUOTA_MAX = gibibytes(8);
-const NEAR_QUOTA = 0.8;
-/** Smaller gains are not worth a command. */
-const SHARE_MIN = 0.1;
-const BYTES_MIN = mebibytes(1);
+/** A larger quota is advised from this share of the default quota on. */
+const NEAR_QUOTA_SHARE = 0.8;
 
-/** In the order in which the commands should be run. */
+/** A command is worth running only if it frees both this share of the file and this many bytes. */
+const GAIN_SHARE_MIN = 0.1;
+const GAIN_BYTES_MIN = mebibytes(1);
+
+/** Returns the steps in the order in which the user should take them. */
 export function adviseOnSizes(
-  report: SizesReport,
+  { bytes, file, revision, hasSpaceAlarm }: SizesReport,
   { endpointFlag, stoppedPath }: AdviceTarget,
 ): readonly Advice[] {
-  const { bytes, file, revision, hasSpaceAlarm } = report;
-  const isWorth = (gain: number): boolean => gain >= BYTES_MIN && gain >= bytes * SHARE_MIN;
-  const running = (command: string): string =>
-    `walnut ${command}${endpointFlag === "" ? "" : ` ${endpointFlag}`}`;
+  const isWorthwhile = (gain: number): boolean =>
+    gain >= GAIN_BYTES_MIN && gain >= bytes * GAIN_SHARE_MIN;
+  const serverCommand = (command: string): string =>
+    endpointFlag === "" ? `walnut ${command}` : `walnut ${command} ${endpointFlag}`;
   const advice: Advice[] = [];
-  if (isWorth(file.history)) {
-    advice.push({
-      reason: "compact",
-      bytes: file.history,
-      command: running(`compaction --physical ${revision}`),
-    });
+
+  // 1. A compaction turns the old versions into free pages.
+  const shouldCompact = isWorthwhile(file.history);
+  if (shouldCompact) {
+    const command = serverCommand(`compaction --physical ${revision}`);
+    advice.push({ reason: "compact", bytes: file.history, command });
   }
-  const freed = file.free + (isWorth(file.history) ? file.history : 0);
-  if (isWorth(freed)) {
-    const isStopped = stoppedPath !== undefined && !isWorth(file.history);
-    const command = isStopped
-      ? `walnut defrag --data-dir=${shellWord(stoppedPath)}`
-      : running("defrag");
-    advice.push({ reason: "defragment", bytes: freed, command });
+
+  // 2. A defragmentation removes the free pages. After a compaction the server is running, so the
+  //    offline command is advised only without one.
+  const reclaimableBytes = file.free + (shouldCompact ? file.history : 0);
+  if (isWorthwhile(reclaimableBytes)) {
+    const command =
+      stoppedPath !== undefined && !shouldCompact
+        ? `walnut defrag --data-dir=${shellWord(stoppedPath)}`
+        : serverCommand("defrag");
+    advice.push({ reason: "defragment", bytes: reclaimableBytes, command });
   }
-  const isNearQuota = bytes - file.reserved >= QUOTA_DEFAULT * NEAR_QUOTA;
+
+  // 3. The file does not record the server's quota, so assume the default.
+  const isNearQuota = bytes - file.reserved >= QUOTA_DEFAULT * NEAR_QUOTA_SHARE;
   if (isNearQuota || hasSpaceAlarm) {
-    advice.push({
-      reason: "quota",
-      bytes: QUOTA_DEFAULT,
-      command: `--quota-backend-bytes=${QUOTA_MAX}`,
-    });
+    const command = `--quota-backend-bytes=${QUOTA_MAX}`;
+    advice.push({ reason: "quota", bytes: QUOTA_DEFAULT, command });
   }
-  if (hasSpaceAlarm) advice.push({ reason: "alarm", bytes: 0, command: running("alarm disarm") });
+
+  // 4. The cluster rejects writes until the alarm is disarmed.
+  if (hasSpaceAlarm) {
+    advice.push({ reason: "alarm", bytes: 0, command: serverCommand("alarm disarm") });
+  }
   return advice;
 }

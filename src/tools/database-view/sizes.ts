@@ -1,87 +1,93 @@
-/** Finds out what fills a database: every byte of the file belongs to one of the figures. */
+/**
+ * Finds out what fills a database, for `walnut sizes`. It assigns every byte of the file to one
+ * category (`file-parts.ts`), and finds the prefixes and the keys that take the most space.
+ */
 import type { BoltFileReport } from "../../storage/bolt/check/offline.ts";
 import type { DatabaseFile } from "./database-file.ts";
 import type { FileParts } from "./file-parts.ts";
 import type { KeyHistory } from "./key-sorter.ts";
 import { hasPrefix } from "./pair-source.ts";
-import { type PrefixPart, PrefixSizes } from "./prefix-sizes.ts";
+import { addHistory, type KeyAmount, type PrefixPart, PrefixSizes } from "./prefix-sizes.ts";
 
+/** A saved snapshot ends with a checksum of this size, after its last page. */
 const SHA256_BYTES = 32;
 
 export interface SizesReport {
-  /** Size of the file. */
+  /** The size of the file. */
   readonly bytes: number;
   readonly file: FileParts;
   readonly revision: number;
   readonly compactRevision: number;
   readonly isCompactionKnown: boolean;
+  /** The number of keys that exist. */
   readonly keys: number;
+  /** The number of stored versions, including the versions of deleted keys. */
   readonly versions: number;
   readonly prefixes: readonly PrefixPart[];
-  /** Keys with more than one version, those with most first. */
+  /** The keys with the most versions, in descending order. Keys with one version are left out. */
   readonly mostVersions: readonly KeyHistory[];
-  /** Keys with the largest newest values. */
+  /** The keys with the largest newest values, in descending order. */
   readonly largestValues: readonly KeyHistory[];
-  /** Whether a member rejects writes, because its quota was reached. */
+  /** Whether the alarm NOSPACE is active, so that the cluster rejects writes. */
   readonly hasSpaceAlarm: boolean;
-  /** Number of inconsistencies in the file. If there are any, the figures may be too low. */
+  /** The number of inconsistencies in the file. If there are any, the figures may be too low. */
   readonly problems: number;
 }
 
 export interface SizesOptions {
   /** Limits `prefixes`, `mostVersions` and `largestValues`, but not the figures of the file. */
   readonly prefix?: Uint8Array;
-  /** See `PrefixSizes`. */
+  /** The number of `/` after `prefix` at which the keys are split. See `PrefixSizes`. */
   readonly depth?: number;
+  /** The maximum length of `prefixes`. */
   readonly partsMax: number;
-  /** Length of the lists of keys. */
+  /** The maximum length of `mostVersions` and of `largestValues`. */
   readonly keysMax: number;
-  /** Called with the work done and its total. */
+  /** Called with the work that is done and the total work, in the same unit. */
   readonly onProgress?: (done: number, total: number) => void;
 }
 
-/** The parts of a `DatabaseFile` that give its sizes. */
+/** The members of `DatabaseFile` that `measureSizes` uses. */
 export type SizedDatabase = Pick<
   DatabaseFile,
   "pages" | "histories" | "revision" | "compactRevision" | "isCompactionKnown" | "hasSpaceAlarm"
 >;
 
-/** Reads the whole file, twice. */
+/** Measures a database. It reads the whole file twice: first its pages, and then its keys. */
 export async function measureSizes(
   database: SizedDatabase,
   options: SizesOptions,
 ): Promise<SizesReport> {
   const { prefix, depth, partsMax, keysMax, onProgress = (): void => undefined } = options;
-  const half = (begin: number) => (done: number, total: number) =>
-    onProgress(begin + (done / total) * 50, 100);
-  const pages = await database.pages(half(0));
+  const progressFrom = (startPercent: number) => (done: number, total: number) =>
+    onProgress(startPercent + (done / total) * 50, 100);
+
+  const pages = await database.pages(progressFrom(0));
+
   const prefixes = new PrefixSizes(prefix, depth);
   const mostVersions = new TopKeys(keysMax, ({ versions }) => (versions > 1 ? versions : 0));
   const largestValues = new TopKeys(keysMax, ({ isDeletion, valueBytes }) =>
     isDeletion ? 0 : valueBytes,
   );
-  const sum = { keys: 0, versions: 0, live: 0, history: 0 };
-  for await (const histories of database.histories({}, half(50))) {
+  const total: KeyAmount = { keys: 0, versions: 0, liveBytes: 0, historyBytes: 0 };
+  for await (const histories of database.histories({}, progressFrom(50))) {
     for (const history of histories) {
-      const live = history.isDeletion ? 0 : history.newestBytes;
-      if (!history.isDeletion) sum.keys++;
-      sum.versions += history.versions;
-      sum.live += live;
-      sum.history += history.totalBytes - live;
+      addHistory(total, history);
       if (!hasPrefix(history.key, 0, history.key.length, prefix)) continue;
       prefixes.add(history);
       mostVersions.add(history);
       largestValues.add(history);
     }
   }
+
   return {
     bytes: pages.fileBytes,
-    file: partsOf(pages, sum.live, sum.history),
+    file: filePartsOf(pages, total),
     revision: database.revision,
     compactRevision: database.compactRevision,
     isCompactionKnown: database.isCompactionKnown,
-    keys: sum.keys,
-    versions: sum.versions,
+    keys: total.keys,
+    versions: total.versions,
     prefixes: prefixes.parts(partsMax),
     mostVersions: mostVersions.keys,
     largestValues: largestValues.keys,
@@ -90,46 +96,52 @@ export async function measureSizes(
   };
 }
 
-function partsOf(report: BoltFileReport, live: number, history: number): FileParts {
-  const used = report.pages * report.pageSize;
-  const free = report.freePages * report.pageSize;
-  const bucket = report.buckets.find(({ path }) => path.length === 1 && path[0] === "key");
-  // A small bucket has no pages of its own: its rows are inline, in the page that lists the tables.
-  const ofKeys = bucket?.inline === true ? live + history : (bucket?.usedBytes ?? 0);
-  const rest = report.fileBytes - used;
-  const checksum = rest === SHA256_BYTES ? rest : 0; // of a saved snapshot
+/** Divides the file into categories, from the report on its pages and the total of its keys. */
+function filePartsOf(report: BoltFileReport, { liveBytes, historyBytes }: KeyAmount): FileParts {
+  const allPagesBytes = report.pages * report.pageSize;
+  const freeBytes = report.freePages * report.pageSize;
+  const rowBytes = liveBytes + historyBytes;
+
+  // An inline bucket has no pages of its own. Its rows are in the page that lists the buckets.
+  const keyBucket = report.buckets.find(({ path }) => path.length === 1 && path[0] === "key");
+  const keyBucketBytes = keyBucket?.inline === true ? rowBytes : (keyBucket?.usedBytes ?? 0);
+
+  const trailingBytes = report.fileBytes - allPagesBytes;
+  const checksumBytes = trailingBytes === SHA256_BYTES ? trailingBytes : 0;
   return {
-    live,
-    history,
-    overhead: ofKeys - live - history,
-    other: used - free - ofKeys + checksum,
-    free,
-    reserved: rest - checksum,
+    live: liveBytes,
+    history: historyBytes,
+    overhead: keyBucketBytes - rowBytes,
+    other: allPagesBytes - freeBytes - keyBucketBytes + checksumBytes,
+    free: freeBytes,
+    reserved: trailingBytes - checksumBytes,
   };
 }
 
-/** Keeps the keys with the highest figures. */
+/** Keeps the keys with the highest scores. A key with the score 0 is never kept. */
 class TopKeys {
-  readonly #max: number;
-  readonly #figureOf: (history: KeyHistory) => number;
-  #keys: KeyHistory[] = [];
+  readonly #countMax: number;
+  readonly #scoreOf: (history: KeyHistory) => number;
+  readonly #keys: KeyHistory[] = [];
 
-  constructor(max: number, figureOf: (history: KeyHistory) => number) {
-    this.#max = max;
-    this.#figureOf = figureOf;
+  constructor(countMax: number, scoreOf: (history: KeyHistory) => number) {
+    this.#countMax = countMax;
+    this.#scoreOf = scoreOf;
   }
 
-  /** The highest first. */
+  /** The kept keys, with the highest score first. */
   get keys(): readonly KeyHistory[] {
     return this.#keys;
   }
 
   add(history: KeyHistory): void {
-    const figure = this.#figureOf(history);
-    const last = this.#keys[this.#max - 1];
-    if (figure === 0 || (last !== undefined && figure <= this.#figureOf(last))) return;
-    const at = this.#keys.findIndex((other) => this.#figureOf(other) < figure);
-    this.#keys.splice(at < 0 ? this.#keys.length : at, 0, history);
-    this.#keys = this.#keys.slice(0, this.#max);
+    const score = this.#scoreOf(history);
+    const lowestOfFullList = this.#keys[this.#countMax - 1];
+    const isTooLow = lowestOfFullList !== undefined && score <= this.#scoreOf(lowestOfFullList);
+    if (score === 0 || isTooLow) return;
+
+    const position = this.#keys.findIndex((kept) => this.#scoreOf(kept) < score);
+    this.#keys.splice(position < 0 ? this.#keys.length : position, 0, history);
+    if (this.#keys.length > this.#countMax) this.#keys.pop();
   }
 }

@@ -1,11 +1,11 @@
 /**
  * Opens a `db` so that it does not change while it is read.
  *
- * The file of a stopped member is read in place, under a shared lock. That of a running member is
- * locked by its server. A view of it is made without the lock:
+ * The file of a stopped member is read in place. A shared lock keeps a server from opening it
+ * meanwhile. A running member holds the lock itself and keeps writing, so its file is duplicated:
  *
- * 1. a copy-on-write clone, which takes no time and no space, where the file system can make one;
- * 2. otherwise a copy (`storage/data-directory/copy.ts`).
+ * 1. If the file system supports it, by a copy-on-write clone, which takes no time and no space.
+ * 2. Otherwise by a copy (`storage/data-directory/copy.ts`).
  */
 import { constants, copyFile } from "node:fs/promises";
 import { copyRunningDatabase } from "../../storage/data-directory/copy.ts";
@@ -16,7 +16,7 @@ import { parentPath } from "../../base/platform/paths.ts";
 import { ViewError } from "./errors.ts";
 import { createTemporary, temporaryPath } from "./temporary-file.ts";
 
-/** Makes a copy-on-write clone of a file; rejects where that is not possible. */
+/** Makes a copy-on-write clone of a file. It rejects if the file system cannot do that. */
 export type CloneFile = (from: string, to: string) => Promise<void>;
 
 export const cloneFile: CloneFile = (from, to) =>
@@ -24,11 +24,11 @@ export const cloneFile: CloneFile = (from, to) =>
 
 export interface StableFileOptions {
   readonly disk: Disk;
-  /** Folder for copies. */
+  /** The directory for a clone or a copy. */
   readonly temporaryFolder: string;
   readonly clone: CloneFile;
-  /** Called during a copy with the bytes done and their total. */
-  readonly onProgress?: (done: number, total: number) => void;
+  /** Called during a copy, with the bytes copied so far and the size of the file. */
+  readonly onProgress?: ((done: number, total: number) => void) | undefined;
 }
 
 /** An open file that does not change. */
@@ -39,52 +39,65 @@ export interface StableFile {
   readonly isInUse: boolean;
 }
 
-/** @throws ViewError `VIEW_IN_USE`, `VIEW_NO_SPACE`; DiskError */
+/**
+ * Opens the file itself if no server has it open, and otherwise a clone or a copy of it.
+ *
+ * @throws ViewError `VIEW_IN_USE` or `VIEW_NO_SPACE`, or DiskError.
+ */
 export async function openStable(path: string, options: StableFileOptions): Promise<StableFile> {
-  const file = await options.disk.open(path, "read");
+  const original = await options.disk.open(path, "read");
   try {
-    if (file.tryLock("database-shared")) return { file, isInUse: false };
-    const view = (await openClone(path, options)) ?? (await copyWhole(file, options));
-    await file.close();
-    return { file: view, isInUse: true };
+    if (original.tryLock("database-shared")) return { file: original, isInUse: false };
+
+    const clone = await maybeOpenClone(path, options);
+    const file = clone ?? (await copyToTemporaryFile(original, options));
+    await original.close();
+    return { file, isInUse: true };
   } catch (error) {
-    await file.close();
+    await original.close();
     throw error;
   }
 }
 
 /**
- * A clone must be on the file system of the original: beside the data directory, if the temporary
- * folder is on another one.
+ * Clones the file, and opens and unlinks the clone. A clone must be on the same file system as the
+ * original. The temporary directory may be on another, so the parent of the data directory is tried
+ * next.
  */
-async function openClone(
+async function maybeOpenClone(
   path: string,
   { disk, temporaryFolder, clone }: StableFileOptions,
 ): Promise<DiskFile | undefined> {
+  const directories = [temporaryFolder];
   const dataDir = dataDirOfDb(path);
-  const folders = [temporaryFolder, ...(dataDir === undefined ? [] : [parentPath(dataDir)])];
-  for (const folder of folders) {
-    const target = temporaryPath(folder);
+  if (dataDir !== undefined) directories.push(parentPath(dataDir));
+
+  for (const directory of directories) {
+    const clonePath = temporaryPath(directory);
     try {
-      await clone(path, target);
-      return await disk.open(target, "read");
+      await clone(path, clonePath);
+      return await disk.open(clonePath, "read");
     } catch {
-      // Not an error: the file system cannot clone, or the folder is not writable.
+      // The file system cannot clone, or the directory is not writable. A copy can still succeed.
     } finally {
-      await disk.removeFile(target).catch(() => undefined); // it does not exist if the clone failed
+      // The file does not exist if cloning has failed.
+      await disk.removeFile(clonePath).catch(() => undefined);
     }
   }
   return undefined;
 }
 
-async function copyWhole(file: DiskFile, options: StableFileOptions): Promise<DiskFile> {
+async function copyToTemporaryFile(file: DiskFile, options: StableFileOptions): Promise<DiskFile> {
   const copy = await createTemporary(options.disk, options.temporaryFolder);
   try {
-    if (await copyRunningDatabase(file, copy, options.onProgress)) return copy;
-    throw changedTooFast(file.path);
+    const isConsistent = await copyRunningDatabase(file, copy, options.onProgress);
+    if (!isConsistent) throw changedTooFast(file.path);
+    return copy;
   } catch (error) {
     await copy.close();
-    if (!(error instanceof DiskError) || error.code !== "DISK_FULL") throw error;
+    const isDiskFull = error instanceof DiskError && error.code === "DISK_FULL";
+    if (!isDiskFull) throw error;
+
     const detail =
       `${file.path} is in use by a running server, and ${options.temporaryFolder} has no space for a copy of ${await file.size()} ` +
       "bytes: set TMPDIR to a folder with enough space";
@@ -92,7 +105,7 @@ async function copyWhole(file: DiskFile, options: StableFileOptions): Promise<Di
   }
 }
 
-/** The error when no copy of a running server's `db` was whole. */
+/** Returns the error for a running server's `db` of which no attempt has made a consistent copy. */
 export function changedTooFast(path: string): ViewError {
   return new ViewError(
     "VIEW_IN_USE",

@@ -1,19 +1,19 @@
 /**
- * Temporary files without a name: the name is removed as soon as the file is open, so the space is
- * freed when the file is closed, even if the process is killed.
+ * Temporary files that leave nothing behind. Such a file is unlinked as soon as it is open, so its
+ * space is freed when it is closed, even if the process is killed.
  */
 import { randomUUID } from "node:crypto";
 import type { Disk, DiskFile } from "../../base/platform/disk.ts";
 import { joinPath } from "../../base/platform/paths.ts";
 
-/** A new path in `folder`, which no other process uses. */
-export function temporaryPath(folder: string): string {
-  return joinPath(folder, `walnut-${randomUUID()}.tmp`);
+/** Returns a new path in `directory`, which no other process uses. */
+export function temporaryPath(directory: string): string {
+  return joinPath(directory, `walnut-${randomUUID()}.tmp`);
 }
 
-/** Creates a file for reading and writing in `folder`. It exists until it is closed. */
-export async function createTemporary(disk: Disk, folder: string): Promise<DiskFile> {
-  const path = temporaryPath(folder);
+/** Creates an unlinked file for reading and writing in `directory`. It exists until it is closed. */
+export async function createTemporary(disk: Disk, directory: string): Promise<DiskFile> {
+  const path = temporaryPath(directory);
   const file = await disk.open(path, "create");
   await disk.removeFile(path);
   return file;

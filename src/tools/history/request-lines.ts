@@ -16,11 +16,8 @@ import { decodeRaftRequest } from "../../base/proto/raft-request.ts";
 import { EntryType } from "../../base/proto/raft.ts";
 import type { V2Request } from "../../base/proto/v2-request.ts";
 import type { EntryFields } from "../../storage/wal/format/entry-fields.ts";
-import {
-  describeData,
-  describeEntryRequest,
-  entryRequestJson,
-} from "../inspect/describe-request.ts";
+import { describeData, describeEntryRequest } from "../inspect/describe-request.ts";
+import { entryRequestJson } from "../inspect/request-json.ts";
 import { withoutKubernetesSecrets } from "../inspect/kubernetes-secrets.ts";
 import { withoutSecrets } from "../inspect/secrets.ts";
 import { mayHaveCredentials } from "../kubernetes/shown-value.ts";

@@ -12,7 +12,8 @@ import {
   type Entry,
 } from "../../base/proto/raft.ts";
 import { encodeV2Request, makeV2Request } from "../../base/proto/v2-request.ts";
-import { describeEntryRequest, entryRequestJson } from "./describe-request.ts";
+import { describeEntryRequest } from "./describe-request.ts";
+import { entryRequestJson } from "./request-json.ts";
 
 const bytes = utf8FromText;
 const entryOf = (data: Uint8Array, type: EntryType = EntryType.normal): Entry => ({

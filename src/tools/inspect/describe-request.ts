@@ -1,6 +1,9 @@
 /**
- * Describes the request in a log entry, as text and as JSON, the same way wherever an entry is
- * shown.
+ * Describes the request in a log entry as one line of text, such as `put "/a" "1" prev-kv`. All
+ * commands that show entries use it, so a request looks the same everywhere.
+ *
+ * A log may contain any bytes, and its text goes to a terminal. So no entry makes a description
+ * fail, and no description contains a control character.
  */
 import { isOpenEnd } from "../../base/key-ranges.ts";
 import { unicodeEscape } from "../../base/display/control-characters.ts";
@@ -9,8 +12,7 @@ import { hexOfBytes, latin1FromBytes, textFromUtf8 } from "../../base/binary/tex
 import { describeError } from "../../base/errors.ts";
 import { EMPTY_BYTES } from "../../base/binary/bytes.ts";
 import { memberIdText } from "../../storage/membership/member.ts";
-import { base64FromBytes } from "../../base/proto/base64.ts";
-import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
+import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import type {
   Compare,
   DeleteRangeRequest,
@@ -29,26 +31,34 @@ import {
 import { decodeRaftRequest } from "../../base/proto/raft-request.ts";
 import type { V2Request } from "../../base/proto/v2-request.ts";
 
-/** Longer values are shortened in text, with their length; JSON contains them completely. */
+/** A longer value is cut off after this many bytes, and followed by its length. */
 export const TEXT_BYTES_MAX = 64;
 
-/** Malformed UTF-8, and control characters other than tabs and line ends. */
-const BINARY = /\ufffd|[^\P{Cc}\t\n\r]/u;
-const INVISIBLE = /[\p{C}\p{Zl}\p{Zp}]/gu;
-/** A longer list of conditions or operations is reduced to those on the wanted key, if there is one. */
-const LISTED_MAX = 3;
+/** Marks a text as binary: malformed UTF-8, or a control character other than tab and line end. */
+const BINARY_CHARACTER = /\ufffd|[^\P{Cc}\t\n\r]/u;
+const INVISIBLE_CHARACTERS = /[\p{C}\p{Zl}\p{Zp}]/gu;
 
-const CHANGES: Readonly<Record<ConfChangeType, string>> = {
+/** A longer list of conditions or operations shows only the items that `isWanted` accepts. */
+const LISTED_ITEMS_MAX = 3;
+
+/** The operators of a condition, indexed by `Compare.result`. */
+const COMPARE_OPERATORS = ["=", ">", "<", "!="];
+
+/** The words for each type of membership change, in text and in JSON. */
+export const CONF_CHANGE_NAMES: Readonly<Record<ConfChangeType, string>> = {
   [ConfChangeType.addNode]: "add member",
   [ConfChangeType.removeNode]: "remove member",
   [ConfChangeType.updateNode]: "update member",
   [ConfChangeType.addLearnerNode]: "add learner",
 };
 
-/** Describes a value better than as text or in hexadecimal; undefined where it cannot. */
+/**
+ * Describes a value whose format the caller knows, such as a Kubernetes object. If it returns
+ * undefined, the value is shown as text or in hexadecimal.
+ */
 export type ValueText = (key: Uint8Array, value: Uint8Array) => string | undefined;
 
-/** How the requests on keys are described. */
+/** Options for describing a put or a transaction. */
 export interface RequestStyle {
   readonly valueText?: ValueText;
   /** Whether a condition or an operation concerns the key that the reader has asked for. */
@@ -59,75 +69,82 @@ export interface RequestStyle {
   readonly countsConditions?: boolean;
 }
 
-/** Returns one line. Inspecting a log never fails because of an entry, whatever its bytes are. */
+/** Describes an entry of any type, with the user who sent the request. It never throws. */
 export function describeEntryRequest(entry: Entry): string {
   try {
-    return oneLine(describe(entry));
+    return escapeControlCharacters(describeEntry(entry));
   } catch (error) {
-    return entry.type === EntryType.normal
-      ? describeData(entry.data)
-      : undecodable(entry.data, error);
+    if (entry.type === EntryType.normal) return describeData(entry.data);
+    return escapeControlCharacters(
+      `${entry.data.length} bytes that cannot be decoded (${describeError(error)})`,
+    );
   }
 }
 
-/** The same for a request that is already decoded; without its user. */
+/** Describes a request that is already decoded. It leaves out the user. */
 export function describeRequest(request: InternalRaftRequest, style: RequestStyle = {}): string {
-  return oneLine(describeV3(request, style));
+  return escapeControlCharacters(describeV3(request, style));
 }
 
 /**
- * Describes bytes that are no message of etcd. Their record had the right checksum, so they are not
- * damaged: another program has written them with the same log format.
+ * Describes bytes that are not a message of etcd. Their record had the right checksum, so they are
+ * not damaged: another program has written them in the same log format.
  */
 export function describeData(data: Uint8Array): string {
   return `data ${quote(data)}`;
 }
 
-/** Describes a configuration change that cannot be decoded. */
-function undecodable(data: Uint8Array, error: unknown): string {
-  return oneLine(`${data.length} bytes that cannot be decoded (${describeError(error)})`);
-}
-
-/**
- * Escapes control characters: texts from a log may contain anything, but are printed to terminals
- * and read line by line.
- */
-function oneLine(text: string): string {
+/** Makes a text safe for a terminal, and for programs that read the output line by line. */
+function escapeControlCharacters(text: string): string {
   return text.replaceAll(/[\p{Cc}\u2028\u2029]/gu, unicodeEscape);
 }
 
-function describe({ type, data }: Entry): string {
-  if (type === EntryType.confChange) {
-    const change = decodeConfChange(data);
-    return `${CHANGES[change.type]} ${memberIdText(change.nodeId)} ${textFromUtf8(change.context)}`.trimEnd();
-  }
-  if (type === EntryType.confChangeV2) {
-    const { changes } = decodeConfChangeV2(data);
-    if (changes.length === 0) return "leave joint configuration";
-    return changes
-      .map((change) => `${CHANGES[change.type]} ${memberIdText(change.nodeId)}`)
-      .join(", ");
-  }
+/** Describes an entry by its type. Throws if the entry cannot be decoded. */
+function describeEntry({ type, data }: Entry): string {
+  if (type === EntryType.confChange) return describeConfChange(data);
+  if (type === EntryType.confChangeV2) return describeConfChangeV2(data);
+  return describeNormalEntry(data);
+}
+
+function describeConfChange(data: Uint8Array): string {
+  const { type, nodeId, context } = decodeConfChange(data);
+  return `${CONF_CHANGE_NAMES[type]} ${memberIdText(nodeId)} ${textFromUtf8(context)}`.trimEnd();
+}
+
+function describeConfChangeV2(data: Uint8Array): string {
+  const { changes } = decodeConfChangeV2(data);
+  if (changes.length === 0) return "leave joint configuration";
+  return changes
+    .map(({ type, nodeId }) => `${CONF_CHANGE_NAMES[type]} ${memberIdText(nodeId)}`)
+    .join(", ");
+}
+
+function describeNormalEntry(data: Uint8Array): string {
   if (data.length === 0) return "empty: a leader's term begins";
+
+  // Another program's bytes can happen to be valid protobuf, but then lack the fields of a request.
   const decoded = decodeRaftRequest(data);
-  // Other programs' bytes can happen to be valid protobuf, but then lack the fields of a request.
   if (decoded.kind === "v2") {
     return decoded.request.method === "" ? describeData(data) : describeV2(decoded.request);
   }
   const { request } = decoded;
-  const [, message] = kindOf(request);
+  const [, message] = payloadOf(request);
   if (message === undefined && request.header === undefined) return describeData(data);
+
   const username = request.header?.username ?? "";
-  return `${describeV3(request)}${username === "" ? "" : ` user=${JSON.stringify(username)}`}`;
+  const userText = username === "" ? "" : ` user=${JSON.stringify(username)}`;
+  return `${describeV3(request)}${userText}`;
 }
 
+/** Requests on keys have a short form of their own. Any other request is its name and its JSON. */
 function describeV3(request: InternalRaftRequest, style: RequestStyle = {}): string {
   if (request.put !== undefined) return describePut(request.put, style.valueText);
   if (request.range !== undefined) return describeRange(request.range);
   if (request.deleteRange !== undefined) return describeDelete(request.deleteRange);
   if (request.txn !== undefined) return describeTxn(request.txn, style);
-  const [kind, value] = kindOf(request);
-  return value === undefined ? kind : `${kind} ${plainJson(kind, value)}`;
+
+  const [kind, message] = payloadOf(request);
+  return message === undefined ? kind : `${kind} ${readableJson(kind, message)}`;
 }
 
 function describeV2({ method, path, val }: V2Request): string {
@@ -135,64 +152,78 @@ function describeV2({ method, path, val }: V2Request): string {
 }
 
 function describePut(put: PutRequest, valueText?: ValueText): string {
-  const flags = [
-    put.lease === 0n ? "" : ` lease=${leaseText(put.lease)}`,
-    put.ignoreValue ? " ignore-value" : "",
-    put.ignoreLease ? " ignore-lease" : "",
-    put.prevKv ? " prev-kv" : "",
-  ];
-  return `put ${quoteKey(put.key)} ${valueText?.(put.key, put.value) ?? quote(put.value)}${flags.join("")}`;
+  const value = valueText?.(put.key, put.value) ?? quote(put.value);
+  let text = `put ${quoteKey(put.key)} ${value}`;
+  if (put.lease !== 0n) text += ` lease=${leaseText(put.lease)}`;
+  if (put.ignoreValue) text += " ignore-value";
+  if (put.ignoreLease) text += " ignore-lease";
+  if (put.prevKv) text += " prev-kv";
+  return text;
 }
 
 function describeRange(range: RangeRequest): string {
-  const at = range.revision === 0 ? "" : ` rev=${range.revision}`;
-  return `range ${describeSpan(range.key, range.rangeEnd)}${at}`;
+  const revisionText = range.revision === 0 ? "" : ` rev=${range.revision}`;
+  return `range ${describeKeyRange(range.key, range.rangeEnd)}${revisionText}`;
 }
 
 function describeDelete(request: DeleteRangeRequest): string {
-  return `delete ${describeSpan(request.key, request.rangeEnd)}`;
+  return `delete ${describeKeyRange(request.key, request.rangeEnd)}`;
 }
 
 function describeTxn(txn: TxnRequest, style: RequestStyle): string {
-  const { isWanted = () => true } = style;
-  const branch = (operations: readonly RequestOp[]): string => {
-    const shown = listed(
-      operations,
-      (each) => hasWanted(each, isWanted),
-      (each) => describeOperation(each, style),
-    );
-    return `[${shown.join("; ")}]`;
-  };
-  return `txn if ${describeConditions(txn.compare, style)} then ${branch(txn.success)} else ${branch(txn.failure)}`;
+  const conditions = describeConditions(txn.compare, style);
+  const success = describeBranch(txn.success, style);
+  const failure = describeBranch(txn.failure, style);
+  return `txn if ${conditions} then ${success} else ${failure}`;
 }
 
 function describeConditions(conditions: readonly Compare[], style: RequestStyle): string {
   const { isWanted = () => true, countsConditions = false } = style;
   if (conditions.length === 0) return "true";
-  const areTooMany = countsConditions && conditions.filter(isWanted).length > LISTED_MAX;
+
+  const areTooMany = countsConditions && conditions.filter(isWanted).length > LISTED_ITEMS_MAX;
   if (areTooMany) return `${conditions.length} conditions`;
-  return listed(conditions, isWanted, describeCompare).join(" and ");
+  return describeItems(conditions, isWanted, describeCompare).join(" and ");
 }
 
-/** The texts of the items; of a long list those of the wanted ones, and the number of the others. */
-function listed<Item>(
+function describeBranch(operations: readonly RequestOp[], style: RequestStyle): string {
+  const { isWanted = () => true } = style;
+  const texts = describeItems(
+    operations,
+    (operation) => isOperationWanted(operation, isWanted),
+    (operation) => describeOperation(operation, style),
+  );
+  return `[${texts.join("; ")}]`;
+}
+
+/**
+ * Describes each item of a short list. Of a long list it describes only the wanted items, and ends
+ * with the number of items that it has left out.
+ */
+function describeItems<Item>(
   items: readonly Item[],
   isWanted: (item: Item) => boolean,
-  textOf: (item: Item) => string,
+  describeItem: (item: Item) => string,
 ): string[] {
-  const shown = items.length <= LISTED_MAX ? items : items.filter(isWanted);
-  const others = items.length - shown.length;
-  return [...shown.map(textOf), ...(others === 0 ? [] : [`${others} on other keys`])];
+  const shownItems = items.length <= LISTED_ITEMS_MAX ? items : items.filter(isWanted);
+  const texts = shownItems.map(describeItem);
+  const hiddenCount = items.length - shownItems.length;
+  if (hiddenCount > 0) texts.push(`${hiddenCount} on other keys`);
+  return texts;
 }
 
-function hasWanted(
+/** A nested transaction is wanted if one of its operations is wanted, or if it has no operations. */
+function isOperationWanted(
   { request }: RequestOp,
   isWanted: NonNullable<RequestStyle["isWanted"]>,
 ): boolean {
   if (request === undefined) return isWanted({ key: EMPTY_BYTES, rangeEnd: EMPTY_BYTES });
+  // A put has no `rangeEnd` of its own.
   if (request.$case !== "requestTxn") return isWanted({ rangeEnd: EMPTY_BYTES, ...request.value });
+
   const operations = [...request.value.success, ...request.value.failure];
-  return operations.length === 0 || operations.some((each) => hasWanted(each, isWanted));
+  if (operations.length === 0) return true;
+  return operations.some((operation) => isOperationWanted(operation, isWanted));
 }
 
 function describeOperation({ request }: RequestOp, style: RequestStyle): string {
@@ -210,93 +241,72 @@ function describeOperation({ request }: RequestOp, style: RequestStyle): string 
   }
 }
 
-const RESULTS = ["=", ">", "<", "!="];
-
 function describeCompare(compare: Compare): string {
+  const keys = describeKeyRange(compare.key, compare.rangeEnd);
   const target = compare.targetUnion;
-  const operator = RESULTS[compare.result] ?? `?${String(compare.result)}?`;
-  if (target === undefined) return `${describeSpan(compare.key, compare.rangeEnd)} exists`;
-  let value: string;
-  if (target.$case === "value") value = quote(target.value);
-  else if (target.$case === "lease") value = leaseText(target.value);
-  else value = String(target.value);
-  return `${target.$case}(${describeSpan(compare.key, compare.rangeEnd)}) ${operator} ${value}`;
+  if (target === undefined) return `${keys} exists`;
+
+  const operator = COMPARE_OPERATORS[compare.result] ?? `?${String(compare.result)}?`;
+  return `${target.$case}(${keys}) ${operator} ${describeOperand(target)}`;
 }
 
-function describeSpan(key: Uint8Array, end: Uint8Array): string {
-  if (end.length === 0) return quoteKey(key);
-  if (isOpenEnd(end)) return `[${quoteKey(key)}, end)`;
-  return `[${quoteKey(key)}, ${quoteKey(end)})`;
+/** Describes the value with which a condition compares. */
+function describeOperand(target: NonNullable<Compare["targetUnion"]>): string {
+  if (target.$case === "value") return quote(target.value);
+  if (target.$case === "lease") return leaseText(target.value);
+  return String(target.value);
 }
 
-/** A key is never shortened, because people search the output for it. */
+/** Returns `"a"` for a single key, and `["a", "b")` or `["a", end)` for a range. */
+function describeKeyRange(key: Uint8Array, rangeEnd: Uint8Array): string {
+  if (rangeEnd.length === 0) return quoteKey(key);
+  if (isOpenEnd(rangeEnd)) return `[${quoteKey(key)}, end)`;
+  return `[${quoteKey(key)}, ${quoteKey(rangeEnd)})`;
+}
+
+/** Quotes a key. A key is never shortened, because people search the output for it. */
 function quoteKey(key: Uint8Array): string {
   return quote(key, Infinity);
 }
 
-/** A key or a value: UTF-8 as quoted text with JSON's escapes, binary data in hexadecimal. */
+/** Shows UTF-8 as a quoted text with JSON's escapes, and binary data in hexadecimal. */
 export function quote(bytes: Uint8Array, shownBytesMax: number = TEXT_BYTES_MAX): string {
-  const shown = bytes.subarray(0, shownBytesMax);
-  const isCut = bytes.length > shown.length;
-  const decoded = textFromUtf8(shown);
-  // The cut may be inside a character.
+  const shownBytes = bytes.subarray(0, shownBytesMax);
+  const isCut = bytes.length > shownBytes.length;
+
+  // The cut may split a character, which must not make the whole value count as binary.
+  const decoded = textFromUtf8(shownBytes);
   const text = isCut ? decoded.replace(/\ufffd$/, "") : decoded;
-  const quoted = BINARY.test(text)
-    ? `0x${hexOfBytes(shown)}`
-    : JSON.stringify(text).replace(INVISIBLE, unicodeEscape);
+
+  const quoted = BINARY_CHARACTER.test(text)
+    ? `0x${hexOfBytes(shownBytes)}`
+    : JSON.stringify(text).replace(INVISIBLE_CHARACTERS, unicodeEscape);
   return isCut ? `${quoted}… (${bytes.length} bytes)` : quoted;
 }
 
-/** The field that is set, and its message. */
-function kindOf(request: InternalRaftRequest): [string, unknown] {
-  for (const [name, value] of Object.entries(request)) {
-    if (name === "header" || name === "ID" || name === "v2" || value === undefined) continue;
-    return [name, value];
+/**
+ * Returns the name and the content of the field that says what a request does. If no such field is
+ * set, it returns a text that says so, and no message.
+ */
+function payloadOf(request: InternalRaftRequest): [kind: string, message: unknown] {
+  for (const [name, message] of Object.entries(request)) {
+    const isPayloadField = name !== "header" && name !== "ID" && name !== "v2";
+    if (isPayloadField && message !== undefined) return [name, message];
   }
   return ["a request with nothing in it", undefined];
 }
 
-// ---- JSON ---------------------------------------------------------------------------------------------------------
+/**
+ * Formats a message as JSON for people. Bytes become text, and IDs look as `etcdctl` prints them:
+ * 16 hexadecimal digits for a lease, and hexadecimal without leading zeros for a member.
+ */
+function readableJson(kind: string, message: unknown): string {
+  return JSON.stringify(message, (name, field: unknown) => {
+    if (field instanceof Uint8Array) return latin1FromBytes(field);
+    if (typeof field !== "bigint") return field;
 
-/** The same entry for programs: bytes are base64, 64-bit integers strings, as in protobuf's JSON. */
-export function entryRequestJson({ type, data }: Entry): unknown {
-  try {
-    if (type === EntryType.confChange) {
-      const { id, type: change, nodeId, context } = decodeConfChange(data);
-      return {
-        confChange: {
-          id: String(id),
-          type: CHANGES[change],
-          nodeId: memberIdText(nodeId),
-          context: textFromUtf8(context),
-        },
-      };
-    }
-    if (type === EntryType.confChangeV2) {
-      const { transition, changes, context } = decodeConfChangeV2(data);
-      const steps = changes.map((change) => ({
-        type: CHANGES[change.type],
-        nodeId: memberIdText(change.nodeId),
-      }));
-      return { confChangeV2: { transition, changes: steps, context: base64FromBytes(context) } };
-    }
-    if (data.length === 0) return null;
-    const decoded = decodeRaftRequest(data);
-    if (decoded.kind === "v3") return InternalRaftRequest.toJSON(decoded.request);
-    const { id, method, path, val } = decoded.request;
-    return { v2: { id: String(id), method, path, val } };
-  } catch (error) {
-    return { undecodable: base64FromBytes(data), why: describeError(error) };
-  }
-}
-
-/** IDs as `etcdctl` prints them: 16 hexadecimal digits for a lease, no leading zeros for a member. */
-function plainJson(kind: string, value: unknown): string {
-  return JSON.stringify(value, (name, field: unknown) => {
-    if (typeof field === "bigint") {
-      if (/^member_?ID$/.test(name)) return memberIdText(field);
-      return name === "ID" && kind.startsWith("lease") ? leaseText(field) : String(field);
-    }
-    return field instanceof Uint8Array ? latin1FromBytes(field) : field;
+    if (/^member_?ID$/.test(name)) return memberIdText(field);
+    if (name === "ID" && kind.startsWith("lease")) return leaseText(field);
+    return String(field);
   });
 }

@@ -1,6 +1,9 @@
 /**
- * Masks the values in a request that have credentials of Kubernetes. A request is shown with its
- * values as they are stored, so such a value is replaced as a whole.
+ * Masks the values in a request that hold credentials of Kubernetes, such as Secrets. A request is
+ * shown with its values as they are stored, not decoded, so such a value is replaced as a whole.
+ *
+ * Each function returns its argument itself if there is nothing to mask. Callers compare by
+ * identity to learn whether anything has changed.
  */
 import { MASK } from "../../base/display/mask.ts";
 import { utf8FromText } from "../../base/binary/text.ts";
@@ -13,20 +16,20 @@ import type {
 import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { hasCredentials } from "../kubernetes/shown-value.ts";
 
-/** Replaces a secret value. */
+/** The bytes that replace a secret value. */
 export const SECRET_MASK: Uint8Array = utf8FromText(MASK);
 
-/** The request with such values masked; the same request if it has none. */
+/** Masks the values that a request puts or compares, also in nested transactions. */
 export function withoutKubernetesSecrets(request: InternalRaftRequest): InternalRaftRequest {
   const put = request.put && maskPut(request.put);
   const txn = request.txn && maskTxn(request.txn);
-  return put === request.put && txn === request.txn ? request : { ...request, put, txn };
+  const isUnchanged = put === request.put && txn === request.txn;
+  return isUnchanged ? request : { ...request, put, txn };
 }
 
 function maskPut(put: PutRequest): PutRequest {
-  return put.value.length > 0 && hasCredentials(put.key, put.value)
-    ? { ...put, value: SECRET_MASK }
-    : put;
+  const isSecret = put.value.length > 0 && hasCredentials(put.key, put.value);
+  return isSecret ? { ...put, value: SECRET_MASK } : put;
 }
 
 function maskTxn(txn: TxnRequest): TxnRequest {
@@ -35,10 +38,10 @@ function maskTxn(txn: TxnRequest): TxnRequest {
     success: txn.success.map(maskOperation),
     failure: txn.failure.map(maskOperation),
   };
-  const isSame = (["compare", "success", "failure"] as const).every((part) =>
-    masked[part].every((item, i) => item === txn[part][i]),
+  const isUnchanged = (["compare", "success", "failure"] as const).every((list) =>
+    masked[list].every((item, i) => item === txn[list][i]),
   );
-  return isSame ? txn : masked;
+  return isUnchanged ? txn : masked;
 }
 
 function maskCompare(compare: Compare): Compare {
@@ -53,7 +56,9 @@ function maskOperation(operation: RequestOp): RequestOp {
     const value = maskPut(request.value);
     return value === request.value ? operation : { request: { $case: "requestPut", value } };
   }
-  if (request?.$case !== "requestTxn") return operation;
-  const value = maskTxn(request.value);
-  return value === request.value ? operation : { request: { $case: "requestTxn", value } };
+  if (request?.$case === "requestTxn") {
+    const value = maskTxn(request.value);
+    return value === request.value ? operation : { request: { $case: "requestTxn", value } };
+  }
+  return operation;
 }

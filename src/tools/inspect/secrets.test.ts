@@ -4,7 +4,7 @@ import { latin1FromBytes, utf8FromText } from "../../base/binary/text.ts";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { encodeV2Request, makeV2Request } from "../../base/proto/v2-request.ts";
 import type { Entry } from "../../base/proto/raft.ts";
-import { entryRequestJson } from "./describe-request.ts";
+import { entryRequestJson } from "./request-json.ts";
 import { withoutSecrets } from "./secrets.ts";
 
 const entryOf = (data: Uint8Array): Entry => ({ type: 0, term: 1, index: 1, data });

@@ -1,7 +1,10 @@
 /**
- * Masks the passwords, password hashes and session tokens of requests in the log, and values with
- * credentials of Kubernetes. A dump is often shown to others, so secrets are shown only on
- * request.
+ * Masks the secrets in a log entry: passwords, password hashes, session tokens, and values with
+ * credentials of Kubernetes. People often share a dump of the log, so the commands show secrets
+ * only on request.
+ *
+ * The entry is encoded again with the mask in it. So every form of output is safe, even the raw
+ * bytes in JSON.
  */
 import { MASK } from "../../base/display/mask.ts";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
@@ -11,66 +14,73 @@ import { decodeRaftRequest } from "../../base/proto/raft-request.ts";
 import { encodeV2Request } from "../../base/proto/v2-request.ts";
 import { withoutKubernetesSecrets } from "./kubernetes-secrets.ts";
 
-const SECRETS = ["password", "hashedPassword", "simpleToken"] as const;
-const KINDS = ["authenticate", "authUserAdd", "authUserChangePassword"] as const;
-/** The users of the v2 API are stored as keys, with the hashes of their passwords. */
-const V2_USERS = "security/users";
+/** The kinds of requests that carry credentials of etcd's users, and the fields that hold them. */
+const AUTH_REQUEST_KINDS = ["authenticate", "authUserAdd", "authUserChangePassword"] as const;
+const SECRET_FIELDS: readonly string[] = ["password", "hashedPassword", "simpleToken"];
+
+/** The v2 API stores its users as keys below this path, with the hashes of their passwords. */
+const V2_USERS_PATH = "security/users";
+
 /**
- * What every value that is masked has, in itself or in its key: the beginning of protobuf, a
- * compression frame or CBOR, a field of JSON, or a part of the key.
+ * Every value that must be masked has one of these byte sequences in itself or in its key: the
+ * magic number of Kubernetes' protobuf, of a compression frame or of CBOR, a field of a Kubernetes
+ * object in JSON, or a telling part of the key.
  */
-const MARKS = new RegExp(
-  String.raw`k8s\0|\0k8s|\xd9\xd9\xf7|kind"|apiVersion"|/secrets/|${V2_USERS}`,
+const SECRET_VALUE_HINTS = new RegExp(
+  String.raw`k8s\0|\0k8s|\xd9\xd9\xf7|kind"|apiVersion"|/secrets/|${V2_USERS_PATH}`,
 );
 
 /**
- * Returns the entry with its secrets masked, in its bytes too; the same entry when it has none or
- * cannot be decoded.
+ * Returns a copy of the entry with its secrets masked. Returns the entry itself if it has no
+ * secrets or cannot be decoded.
  */
 export function withoutSecrets(entry: Entry): Entry {
   if (entry.type !== EntryType.normal || !mayHaveSecrets(entry.data)) return entry;
+
   let decoded: ReturnType<typeof decodeRaftRequest>;
   try {
     decoded = decodeRaftRequest(entry.data);
   } catch {
-    return entry; // the caller reports the error when it shows the entry
+    // The caller runs into the same error when it describes the entry, and deals with it there.
+    return entry;
   }
+
   if (decoded.kind === "v2") {
-    const hasHash = decoded.request.path.includes(V2_USERS);
-    return hasHash ? { ...entry, data: encodeV2Request({ ...decoded.request, val: MASK }) } : entry;
+    if (!decoded.request.path.includes(V2_USERS_PATH)) return entry;
+    return { ...entry, data: encodeV2Request({ ...decoded.request, val: MASK }) };
   }
-  const { request } = decoded;
-  const kind = KINDS.find((name) => request[name] !== undefined);
-  const masked =
-    kind === undefined
-      ? withoutKubernetesSecrets(request)
-      : { ...request, [kind]: maskFields(request[kind]!) };
-  if (masked === request) return entry;
+
+  const masked = maskRequest(decoded.request);
+  if (masked === decoded.request) return entry;
   return { ...entry, data: InternalRaftRequest.encode(masked).finish() };
 }
 
 /**
- * Whether the bytes contain the tag of one of these requests, or one of `MARKS`: avoids decoding
- * most entries of a log.
+ * Rules out most entries of a log without decoding them. It searches the bytes for the protobuf
+ * tags of `AUTH_REQUEST_KINDS`, and for `SECRET_VALUE_HINTS`. A false match only costs time.
  */
 function mayHaveSecrets(data: Uint8Array): boolean {
   for (let at = 1; at < data.length; at++) {
     const byte = data[at];
-    // authenticate, field 1012.
+    // The tag of field 1012, `authenticate`.
     if (byte === 0x3f && data[at - 1] === 0xa2) return true;
-    // auth_user_add 1100, its password 1103.
+    // The tags of the fields 1100, `auth_user_add`, and 1103, `auth_user_change_password`.
     if (byte === 0x44 && (data[at - 1] === 0xe2 || data[at - 1] === 0xfa)) return true;
   }
-  return MARKS.test(latin1FromBytes(data));
+  return SECRET_VALUE_HINTS.test(latin1FromBytes(data));
 }
 
-function maskFields(message: object): object {
-  const isSecret = (name: string, value: unknown): boolean =>
-    value !== "" && (SECRETS as readonly string[]).includes(name);
-  return Object.fromEntries(
-    Object.entries(message).map(([name, value]) => [
-      name,
-      isSecret(name, value) ? MASK : (value as unknown),
-    ]),
-  );
+function maskRequest(request: InternalRaftRequest): InternalRaftRequest {
+  const authKind = AUTH_REQUEST_KINDS.find((kind) => request[kind] !== undefined);
+  if (authKind === undefined) return withoutKubernetesSecrets(request);
+  return { ...request, [authKind]: maskSecretFields(request[authKind]!) };
+}
+
+/** Returns a copy of a message with its `SECRET_FIELDS` masked. An empty field stays empty. */
+function maskSecretFields(message: object): object {
+  const fields = Object.entries(message).map(([name, value]: [string, unknown]) => {
+    const isSecret = value !== "" && SECRET_FIELDS.includes(name);
+    return [name, isSecret ? MASK : value] as const;
+  });
+  return Object.fromEntries(fields);
 }

@@ -1,6 +1,6 @@
 /**
- * The part of a source that a command needs: its log, a database, or the member's directory. A
- * source without it is refused with a way out.
+ * Finds the part of a source that a command needs: its log, a database, or the member's data
+ * directory. If the source lacks that part, the error tells the user what to name or run instead.
  */
 import {
   listSnapshots,
@@ -18,145 +18,171 @@ import { parseSegmentName } from "../../storage/wal/segment-names.ts";
 import type { Source } from "./source.ts";
 
 /**
- * `INSPECT_NOT_FOUND` the source lacks what the command reads, `DIRECTORY_NOT_FOUND` it is not the
- * directory of a member.
+ * A source cannot serve a command.
+ *
+ * - `INSPECT_NOT_FOUND`: the source lacks the log or the database that the command reads.
+ * - `DIRECTORY_NOT_FOUND`: the source is not the data directory of a member.
  */
 export class SourceError extends CodedError<"INSPECT_NOT_FOUND" | "DIRECTORY_NOT_FOUND"> {
   override readonly name = "SourceError";
 }
 
 /**
- * The file that was named, if it is a database. Commands that can do without a log then read
- * nothing else, even in a data directory.
+ * Returns the path if the user has named a database file directly. Commands that can do without a
+ * log then read only that file, even if it is in a data directory.
  */
 export function maybeDatabaseFile(source: Source): string | undefined {
   if (source.kind === "file") return source.path;
-  return source.kind === "directory" && source.path === source.layout.dbPath
-    ? source.path
-    : undefined;
+  if (source.kind === "directory" && source.path === source.layout.dbPath) return source.path;
+  return undefined;
 }
 
-/** What was named, if it is a single file that means nothing without the others around it. */
+/**
+ * Describes the source for a message if it is a WAL segment or a `.snap` file. Such a file means
+ * nothing without the files around it.
+ */
 export function maybePartText(source: Source): string | undefined {
   if (source.kind !== "directory" && source.kind !== "archive") return undefined;
   const name = baseName(source.path);
   if (parseSegmentName(name) !== undefined) return "one segment of a log";
-  return parseSnapshotName(name) === undefined
-    ? undefined
-    : "a .snap file, which has the members but no keys";
+  if (parseSnapshotName(name) !== undefined) {
+    return "a .snap file, which has the members but no keys";
+  }
+  return undefined;
 }
 
-// ---- the log --------------------------------------------------------------------------------------------------------
-
-/** A log and the files around it. */
+/** The log of a source, and the files that belong to it. */
 export interface FoundLog {
-  /** Its `walDir` has segments. */
+  /** The paths of these files. `walDir` has at least one segment. */
   readonly layout: Layout;
-  /** The archive that has the log, if it is in one. */
+  /** The root of the archive that has the log. Undefined if the log is not in an archive. */
   readonly archive: string | undefined;
 }
 
 /**
- * @param separate what `--wal-dir` names; `db` and the snapshots are still those of `source`, if it
- *   has any
+ * Finds the log of a source. Returns undefined if there is no segment.
+ *
+ * @param walSource What `--wal-dir` names. The log is then taken from there, but `db` and the
+ *   snapshots still come from `source` if it has any.
  */
 export async function maybeLogOf(
   disk: Disk,
   source: Source,
-  separate?: Source,
+  walSource?: Source,
 ): Promise<FoundLog | undefined> {
-  const holder = separate ?? source;
-  if (holder.kind !== "directory" && holder.kind !== "archive") return undefined;
-  const { walDir } = holder.layout;
+  const logSource = walSource ?? source;
+  if (logSource.kind !== "directory" && logSource.kind !== "archive") return undefined;
+  const { walDir } = logSource.layout;
   if ((await listSegments(disk, walDir)).length === 0) return undefined;
-  const hasOwnFiles =
-    separate !== undefined &&
+
+  const isSplitOverTwoSources =
+    walSource !== undefined &&
     source.kind === "directory" &&
     (await disk.stat(source.layout.snapDir)) !== undefined;
   return {
-    layout: hasOwnFiles ? { ...source.layout, walDir } : holder.layout,
-    archive: holder.kind === "archive" ? holder.folder : undefined,
+    layout: isSplitOverTwoSources ? { ...source.layout, walDir } : logSource.layout,
+    archive: logSource.kind === "archive" ? logSource.folder : undefined,
   };
 }
 
-/** As `maybeLogOf`. @throws SourceError */
-export async function logOf(disk: Disk, source: Source, separate?: Source): Promise<FoundLog> {
-  const found = await maybeLogOf(disk, source, separate);
-  if (found !== undefined) return found;
-  throw noLog(separate ?? source);
+/**
+ * Finds the log of a source, as `maybeLogOf` does.
+ *
+ * @throws SourceError if there is none.
+ */
+export async function logOf(disk: Disk, source: Source, walSource?: Source): Promise<FoundLog> {
+  const log = await maybeLogOf(disk, source, walSource);
+  if (log === undefined) throw noLog(walSource ?? source);
+  return log;
 }
 
-/** The error for a source without a log. */
+/** Returns the error for a source without a log. */
 export function noLog(source: Source): SourceError {
-  const wayOut = "name a data directory, the directory of a log, or an archive";
-  if (source.kind === "backup") {
-    const listing = `\`walnut log ${shellWord(source.given)}\` lists its requests; otherwise ${wayOut}`;
-    return wrongKind(source, "the files of a log", listing);
+  const advice = "name a data directory, the directory of a log, or an archive";
+  switch (source.kind) {
+    case "backup": {
+      const backupAdvice = `\`walnut log ${shellWord(source.given)}\` lists its requests; otherwise ${advice}`;
+      return wrongKind(source, "the files of a log", backupAdvice);
+    }
+    case "file":
+    case "server":
+      return wrongKind(source, "a log", advice);
+    case "unknown":
+      return notFoundError(`no .wal file at ${describeUnknownPath(source)}: ${advice}`);
+    case "directory":
+    case "archive":
+      return notFoundError(`no .wal file in ${source.layout.walDir}: ${advice}`);
   }
-  if (source.kind === "file" || source.kind === "server") return wrongKind(source, "a log", wayOut);
-  const place =
-    source.kind === "unknown" ? `at ${whyUnknown(source)}` : `in ${source.layout.walDir}`;
-  return new SourceError("INSPECT_NOT_FOUND", `no .wal file ${place}: ${wayOut}`);
 }
 
-// ---- a database -----------------------------------------------------------------------------------------------------
-
-/** A file with a database. */
+/** The file that holds the database of a source. */
 export interface FoundDatabase {
   readonly path: string;
-  /** Set for the newest snapshot of an archive, whose log may have later changes. */
+  /** Set if the file is the newest snapshot of an archive. The archive's log may have later changes. */
   readonly archived: SnapshotName | undefined;
 }
 
-/** The `db` of a data directory, the newest snapshot of an archive, or the file itself. */
+/** Finds the `db` of a data directory, the newest snapshot of an archive, or the named file itself. */
 export async function maybeDatabaseOf(
   disk: Disk,
   source: Source,
 ): Promise<FoundDatabase | undefined> {
-  if (source.kind === "file") return { path: source.path, archived: undefined };
-  if (source.kind === "directory") {
-    const { dbPath } = source.layout;
-    return (await disk.stat(dbPath))?.kind === "file"
-      ? { path: dbPath, archived: undefined }
-      : undefined;
+  switch (source.kind) {
+    case "file":
+      return { path: source.path, archived: undefined };
+    case "directory": {
+      const { dbPath } = source.layout;
+      const isFile = (await disk.stat(dbPath))?.kind === "file";
+      return isFile ? { path: dbPath, archived: undefined } : undefined;
+    }
+    case "archive": {
+      const archived = (await listSnapshots(disk, source.folder)).at(-1);
+      if (archived === undefined) return undefined;
+      return { path: joinPath(source.folder, SNAPSHOTS_DIRECTORY, archived.name), archived };
+    }
+    case "server":
+    case "backup":
+    case "unknown":
+      return undefined;
   }
-  if (source.kind !== "archive") return undefined;
-  const archived = (await listSnapshots(disk, source.folder)).at(-1);
-  return (
-    archived && { path: joinPath(source.folder, SNAPSHOTS_DIRECTORY, archived.name), archived }
-  );
 }
 
 /**
- * As `maybeDatabaseOf`. @throws SourceError, also for a segment or a `.snap` file: the database
- * beside it has another state
+ * Finds the database of a source, as `maybeDatabaseOf` does.
+ *
+ * @throws SourceError if there is none. It also rejects a WAL segment and a `.snap` file, because
+ *   the database beside such a file holds a different state than the one that the user has named.
  */
 export async function databaseOf(disk: Disk, source: Source): Promise<FoundDatabase> {
-  const found = await maybeDatabaseOf(disk, source);
-  const part = maybePartText(source);
-  if (part !== undefined) {
-    const newest =
-      found === undefined
+  const database = await maybeDatabaseOf(disk, source);
+
+  const partText = maybePartText(source);
+  if (partText !== undefined) {
+    const advice =
+      database === undefined
         ? "name a data directory or a snapshot"
-        : `for the newest state, name ${found.path}`;
-    const detail = `${source.given} is only ${part}: ${newest}; for an earlier state, write a snapshot with \`walnut recover\``;
-    throw new SourceError("INSPECT_NOT_FOUND", detail);
+        : `for the newest state, name ${database.path}`;
+    throw notFoundError(
+      `${source.given} is only ${partText}: ${advice}; for an earlier state, write a snapshot with \`walnut recover\``,
+    );
   }
-  if (found !== undefined) return found;
-  if (source.kind === "server" || source.kind === "backup") {
-    throw wrongKind(source, "a database file", snapshotAdvice(source));
-  }
-  if (source.kind === "archive") {
-    throw wrongKind(source, "a database, and it has no snapshot", snapshotAdvice(source));
-  }
-  const place = source.kind === "directory" ? source.layout.dbPath : whyUnknown(source);
-  throw new SourceError(
-    "INSPECT_NOT_FOUND",
-    `no db at ${place}: name a data directory, a snapshot or an archive`,
-  );
+
+  if (database === undefined) throw noDatabaseError(source);
+  return database;
 }
 
-/** How to get a snapshot file with the newest state of a source. */
+function noDatabaseError(source: Source): SourceError {
+  if (source.kind === "server" || source.kind === "backup") {
+    return wrongKind(source, "a database file", snapshotAdvice(source));
+  }
+  if (source.kind === "archive") {
+    return wrongKind(source, "a database, and it has no snapshot", snapshotAdvice(source));
+  }
+  const location = source.kind === "directory" ? source.layout.dbPath : describeUnknownPath(source);
+  return notFoundError(`no db at ${location}: name a data directory, a snapshot or an archive`);
+}
+
+/** Tells the user how to get a snapshot file with the newest state of a source. */
 export function snapshotAdvice({ kind, given }: Source): string {
   const command =
     kind === "server"
@@ -165,30 +191,30 @@ export function snapshotAdvice({ kind, given }: Source): string {
   return `write a snapshot with \`walnut ${command}\`, and name that file`;
 }
 
-// ---- the directory of a member --------------------------------------------------------------------------------------
+/** The command that checks a source which is not a data directory. */
+const CHECK_COMMANDS = {
+  archive: "archive verify",
+  backup: "archive verify",
+  file: "db check",
+} as const;
 
 /**
- * The path, for a command that judges or changes a member. `maybeDataDirAround` finds the directory
- * from it.
+ * Returns the path of a source, for a command that checks or changes a member's files. The caller
+ * finds the data directory from that path with `maybeDataDirAround`.
  *
- * @throws SourceError for a snapshot, an archive or a server
+ * @throws SourceError for a single file, an archive, a backup or a server.
  */
 export function directoryPathOf(source: Source): string {
   if (source.kind === "directory" || source.kind === "unknown") return source.path;
-  const check = { archive: "archive verify", backup: "archive verify", file: "db check" } as const;
-  const other =
-    source.kind === "server"
-      ? ""
-      : `, or check this one with \`walnut ${check[source.kind]} ${shellPath(source.given)}\``;
-  const detail = describeWrongKind(
-    source,
-    "a data directory",
-    `name the --data-dir of a stopped member${other}`,
-  );
+
+  let advice = "name the --data-dir of a stopped member";
+  if (source.kind !== "server") {
+    const command = `walnut ${CHECK_COMMANDS[source.kind]} ${shellPath(source.given)}`;
+    advice += `, or check this one with \`${command}\``;
+  }
+  const detail = describeWrongKind(source, "a data directory", advice);
   throw new SourceError("DIRECTORY_NOT_FOUND", detail);
 }
-
-// ---- refusals -------------------------------------------------------------------------------------------------------
 
 const KIND_NAMES: Readonly<Record<Source["kind"], string>> = {
   directory: "a data directory or a part of one",
@@ -199,19 +225,26 @@ const KIND_NAMES: Readonly<Record<Source["kind"], string>> = {
   unknown: "neither a data directory nor an archive",
 };
 
-/** What was given, what the command needs, and the way out. */
-export function describeWrongKind({ kind, given }: Source, need: string, wayOut: string): string {
-  const asPath =
-    /^file:/i.test(given) && kind === "backup" ? ". For a path, leave out file://" : "";
-  return `${given} is ${KIND_NAMES[kind]}: this command needs ${need}; ${wayOut}${asPath}`;
+/** Returns a message that says what the source is, what the command needs, and what to do. */
+export function describeWrongKind({ kind, given }: Source, need: string, advice: string): string {
+  // A `file://` URL names a backup, but the user may have meant it as a plain path.
+  const isFileUrl = kind === "backup" && /^file:/i.test(given);
+  const pathHint = isFileUrl ? ". For a path, leave out file://" : "";
+  return `${given} is ${KIND_NAMES[kind]}: this command needs ${need}; ${advice}${pathHint}`;
 }
 
-/** The error for a kind of source that cannot serve a command. */
-export function wrongKind(source: Source, need: string, wayOut: string): SourceError {
-  return new SourceError("INSPECT_NOT_FOUND", describeWrongKind(source, need, wayOut));
+/** Returns the error for a kind of source that cannot serve a command. */
+export function wrongKind(source: Source, need: string, advice: string): SourceError {
+  return notFoundError(describeWrongKind(source, need, advice));
 }
 
-function whyUnknown(source: Source): string {
+function notFoundError(detail: string): SourceError {
+  return new SourceError("INSPECT_NOT_FOUND", detail);
+}
+
+/** Returns the argument with the reason why it is useless, such as `x, which does not exist`. */
+function describeUnknownPath(source: Source): string {
   const isMissing = source.kind === "unknown" && !source.exists;
-  return `${source.given}, which ${isMissing ? "does not exist" : `is ${KIND_NAMES.unknown}`}`;
+  const reason = isMissing ? "does not exist" : `is ${KIND_NAMES.unknown}`;
+  return `${source.given}, which ${reason}`;
 }

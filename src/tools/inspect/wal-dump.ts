@@ -1,6 +1,10 @@
 /**
- * Prints one line for each record of a log, as text or as JSON. It reads the log twice, because
- * only later records show which entries count. Memory use does not grow with the log.
+ * Makes the output of `walnut wal dump`: one line for each record of a log, as text or as JSON.
+ *
+ * A log also holds entries that never took effect, because a new leader has overwritten them, a
+ * snapshot has replaced them, or they are not committed. Only later records show that. So the dump
+ * scans the log twice: first to find these entries, and then to print all records with their marks.
+ * Memory use does not grow with the log.
  */
 import { columnsLine } from "../../base/display/columns.ts";
 import { describeError } from "../../base/errors.ts";
@@ -12,11 +16,12 @@ import { EntryMarks, type EntryMark } from "../../storage/wal/history/entry-mark
 import { maybeBrokenSegment, type SegmentName } from "../../storage/wal/segment-names.ts";
 import type { ReadDependencies } from "../../storage/wal/reading/reader.ts";
 import { type ScannedRecord, scanWal } from "../../storage/wal/scan.ts";
-import { describeData, describeEntryRequest, entryRequestJson } from "./describe-request.ts";
+import { describeData, describeEntryRequest } from "./describe-request.ts";
+import { entryRequestJson } from "./request-json.ts";
 import { withoutSecrets } from "./secrets.ts";
 
 export interface DumpOptions {
-  /** Shows entries with an index in `[from, to]`, and the other records between them. */
+  /** Shows only the entries with an index in `[from, to]`, and the records that follow each. */
   readonly from?: number;
   readonly to?: number;
   /** The name of the only file to show: a segment, or the `.broken` copy of one. */
@@ -27,13 +32,14 @@ export interface DumpOptions {
    * masked otherwise.
    */
   readonly showSecrets?: boolean;
+  /** Called with the progress of both scans together. */
   readonly onProgress?: (progress: {
     readonly bytesRead: number;
     readonly bytesTotal: number;
   }) => void;
   /**
-   * Called for each damaged place: `torn` for an end that the next start truncates, `corrupt` for
-   * damage that makes it fail.
+   * Called for each damaged range of bytes. `torn` is an unfinished write at the end, which the
+   * next start of the member truncates. `corrupt` is damage that makes the start fail.
    */
   readonly onDamage?: (verdict: "torn" | "corrupt") => void;
   /** Called for each segment that a running server purged while earlier ones were dumped. */
@@ -52,114 +58,123 @@ const MARK_TEXTS: Readonly<Record<EntryMark, string>> = {
   uncommitted: "[not committed in this log]",
 };
 
-/** One line of the text format. */
-function columns(segment: string, offset: string | number, ...rest: (string | number)[]): string {
-  return columnsLine([segment, offset, ...rest], [-SEGMENT_WIDTH, 9, -11, 4, 11]).trimEnd();
-}
-
-const SEGMENT_WIDTH = "0000000000000000-0000000000000000.wal".length;
+const SEGMENT_NAME_WIDTH = "0000000000000000-0000000000000000.wal".length;
+/** The widths of segment, offset, kind, term and index. A negative width aligns to the left. */
+const COLUMN_WIDTHS = [-SEGMENT_NAME_WIDTH, 9, -11, 4, 11];
 
 /** The first line of the text format. */
-export const DUMP_HEADING = columns("segment", "offset", "kind", "term", "index", "request");
+export const DUMP_HEADING = textLine(["segment", "offset", "kind", "term", "index", "request"]);
 
-/** @throws WalError `WAL_NOT_FOUND` */
+/**
+ * Yields the lines of the dump, without the heading. Damage is always shown, even outside the range
+ * of entries that `options` selects.
+ *
+ * @throws WalError `WAL_NOT_FOUND`
+ */
 export async function* dumpWal(
   dependencies: ReadDependencies,
-  folder: string,
+  walDir: string,
   options: DumpOptions = {},
 ): AsyncGenerator<string> {
   const from = options.from ?? 0;
   const to = options.to ?? Number.MAX_SAFE_INTEGER;
-  /** Whether the last entry was in the range: the records after it are shown, too. */
-  let inside = from === 0;
-  const marks = await readMarks(dependencies, folder, options);
-  const scan = { ...options, fromIndex: from, onProgress: inHalf(options.onProgress, 1) };
-  for await (const record of scanWal(dependencies, folder, scan)) {
+  const marks = await readMarks(dependencies, walDir, options);
+
+  // Whether the latest entry was in the range. The records after an entry are shown with it.
+  let isInRange = from === 0;
+  const onProgress = progressOfScan(options.onProgress, 1);
+  const scanOptions = { ...options, fromIndex: from, onProgress };
+  for await (const record of scanWal(dependencies, walDir, scanOptions)) {
+    // A running server may have appended records since the first scan. Their marks are not known.
     if (!marks.hasSeen(record)) return;
-    if (record.kind === "entry") inside = record.entry.index >= from && record.entry.index <= to;
+
+    if (record.kind === "entry") isInRange = record.entry.index >= from && record.entry.index <= to;
     if (record.kind === "damage") options.onDamage?.(record.verdict);
-    else if (!inside) continue;
-    const shown =
-      record.kind === "entry" && options.showSecrets !== true
-        ? { ...record, entry: withoutSecrets(record.entry) }
-        : record;
-    const mark = record.kind === "entry" ? marks.markOf(record, record.entry.index) : undefined;
-    if (options.json === true) yield JSON.stringify(jsonOf(shown, mark));
-    else yield mark === undefined ? listOf(shown) : `${listOf(shown)} ${MARK_TEXTS[mark]}`;
+    if (isInRange || record.kind === "damage") yield lineOf(record, marks, options);
   }
 }
 
 /**
- * Later segments decide about the entries of one segment, too. A `.broken` copy is no part of the
- * log, and is judged alone.
+ * Does the first scan, which finds the entries that did not take effect.
+ *
+ * It reads the whole log even if only one segment is shown, because later segments can overwrite or
+ * commit that segment's entries. A `.broken` copy is not part of the log, so it is scanned alone.
  */
 async function readMarks(
   dependencies: ReadDependencies,
-  folder: string,
+  walDir: string,
   { from, file, onProgress }: DumpOptions,
 ): Promise<EntryMarks> {
-  const marks = new EntryMarks();
-  const isCopy = file !== undefined && maybeBrokenSegment(file) !== undefined;
-  const scan = {
-    file: isCopy ? file : undefined,
+  const isBrokenCopy = file !== undefined && maybeBrokenSegment(file) !== undefined;
+  const scanOptions = {
+    file: isBrokenCopy ? file : undefined,
     fromIndex: file === undefined ? from : 0,
-    onProgress: inHalf(onProgress, 0),
-    onPurged: () => undefined, // the second reading reports what it misses
+    onProgress: progressOfScan(onProgress, 0),
+    // The second scan reports the segments that the dump misses.
+    onPurged: () => undefined,
   };
-  for await (const record of scanWal(dependencies, folder, scan)) marks.add(record);
+
+  const marks = new EntryMarks();
+  for await (const record of scanWal(dependencies, walDir, scanOptions)) marks.add(record);
   return marks;
 }
 
-/** Each of the two readings is half of the work. */
-function inHalf(onProgress: DumpOptions["onProgress"], half: 0 | 1): DumpOptions["onProgress"] {
+/** Maps the progress of the first or the second scan to its half of the whole progress. */
+function progressOfScan(
+  onProgress: DumpOptions["onProgress"],
+  scansBefore: 0 | 1,
+): DumpOptions["onProgress"] {
   return ({ bytesRead, bytesTotal }) =>
-    onProgress?.({ bytesRead: (half * bytesTotal + bytesRead) / 2, bytesTotal });
+    onProgress?.({ bytesRead: (scansBefore * bytesTotal + bytesRead) / 2, bytesTotal });
 }
 
-function listOf(record: ScannedRecord): string {
+/** Formats a record. An entry gets its mark, and its secrets are masked unless they are wanted. */
+function lineOf(record: ScannedRecord, marks: EntryMarks, options: DumpOptions): string {
+  let shownRecord = record;
+  let mark: EntryMark | undefined;
+  if (record.kind === "entry") {
+    if (options.showSecrets !== true) {
+      shownRecord = { ...record, entry: withoutSecrets(record.entry) };
+    }
+    mark = marks.markOf(record, record.entry.index);
+  }
+
+  if (options.json === true) return JSON.stringify(recordJson(shownRecord, mark));
+  const text = recordText(shownRecord);
+  return mark === undefined ? text : `${text} ${MARK_TEXTS[mark]}`;
+}
+
+function textLine(cells: readonly (string | number)[]): string {
+  return columnsLine(cells, COLUMN_WIDTHS).trimEnd();
+}
+
+function recordText(record: ScannedRecord): string {
   const { segment, offset } = record;
   switch (record.kind) {
     case "crc":
-      return columns(segment, offset, "crc", "", "", record.crc.toString(16).padStart(8, "0"));
+      return textLine([segment, offset, "crc", "", "", record.crc.toString(16).padStart(8, "0")]);
     case "metadata":
-      return columns(segment, offset, "metadata", "", "", metadataText(record.metadata));
+      return textLine([segment, offset, "metadata", "", "", metadataText(record.metadata)]);
     case "entry": {
-      const { entry } = record;
-      return columns(
-        segment,
-        offset,
-        TYPE_NAMES[entry.type],
-        entry.term,
-        entry.index,
-        describeEntryRequest(entry),
-      );
+      const { type, term, index } = record.entry;
+      const request = describeEntryRequest(record.entry);
+      return textLine([segment, offset, TYPE_NAMES[type], term, index, request]);
     }
     case "state": {
       const { term, vote, commit } = record.hardState;
-      return columns(
-        segment,
-        offset,
-        "state",
-        term,
-        "",
-        `vote=${memberIdText(vote)} commit=${commit}`,
-      );
+      const details = `vote=${memberIdText(vote)} commit=${commit}`;
+      return textLine([segment, offset, "state", term, "", details]);
     }
     case "snapshot": {
       const { term, index, confState } = record.snapshot;
       const voters =
         confState === undefined ? "" : `voters=${confState.voters.map(memberIdText).join(",")}`;
-      return columns(segment, offset, "snapshot", term, index, voters);
+      return textLine([segment, offset, "snapshot", term, index, voters]);
     }
-    case "damage":
-      return columns(
-        segment,
-        offset,
-        "DAMAGE",
-        "",
-        "",
-        `${record.verdict}, ${record.size} bytes: ${record.why}`,
-      );
+    case "damage": {
+      const details = `${record.verdict}, ${record.size} bytes: ${record.why}`;
+      return textLine([segment, offset, "DAMAGE", "", "", details]);
+    }
   }
 }
 
@@ -175,19 +190,19 @@ function metadataText(metadata: Uint8Array): string {
   return `member=${memberIdText(nodeId)} cluster=${memberIdText(clusterId)}`;
 }
 
-function jsonOf(record: ScannedRecord, mark: EntryMark | undefined): unknown {
+function recordJson(record: ScannedRecord, mark: EntryMark | undefined): unknown {
   const { segment, offset, size, kind } = record;
-  const place = { segment, offset, size, kind };
+  const commonFields = { segment, offset, size, kind };
   switch (record.kind) {
     case "crc":
-      return { ...place, crc: record.crc };
+      return { ...commonFields, crc: record.crc };
     case "metadata":
-      return { ...place, ...metadataJson(record.metadata) };
+      return { ...commonFields, ...metadataJson(record.metadata) };
     case "entry": {
       const { type, term, index, data } = record.entry;
       const request = entryRequestJson(record.entry);
       return {
-        ...place,
+        ...commonFields,
         type: TYPE_NAMES[type],
         term,
         index,
@@ -198,14 +213,14 @@ function jsonOf(record: ScannedRecord, mark: EntryMark | undefined): unknown {
     }
     case "state": {
       const { term, vote, commit } = record.hardState;
-      return { ...place, term, vote: memberIdText(vote), commit };
+      return { ...commonFields, term, vote: memberIdText(vote), commit };
     }
     case "snapshot": {
       const { term, index, confState } = record.snapshot;
-      return { ...place, term, index, voters: confState?.voters.map(memberIdText) };
+      return { ...commonFields, term, index, voters: confState?.voters.map(memberIdText) };
     }
     case "damage":
-      return { ...place, verdict: record.verdict, why: record.why };
+      return { ...commonFields, verdict: record.verdict, why: record.why };
   }
 }
 

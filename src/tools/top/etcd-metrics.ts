@@ -1,56 +1,81 @@
-/** What two readings of etcd's `/metrics` say about its load. No I/O. */
+/**
+ * Derives the load of an etcd server from two scrapes of its `/metrics`. etcd has no usage report,
+ * so its counters are the only source. Nothing here does I/O.
+ */
 import { Metrics } from "../doctor/cluster/gather/metrics.ts";
-import { type Load, NO_RATES, type RateRow } from "./rates.ts";
+import { EMPTY_LOAD, type Load, NO_RATES, type RateRow, type Rates } from "./rates.ts";
 
-/** The counters of one reading. */
-export interface Counters {
-  /** Monotonic milliseconds. */
-  readonly at: number;
-  /** By the name of a metric, and for those of calls by name and method. */
+/** The values of the metrics in one scrape. */
+export interface Scrape {
+  /** When the page arrived, on the monotonic clock. */
+  readonly atMs: number;
+  /**
+   * Each metric, added up over its labels, under its name. A metric with the label `grpc_method` is
+   * also stored for each method, under `NAME METHOD`.
+   */
   readonly values: ReadonlyMap<string, number>;
 }
 
-const CALLS = "grpc_server_msg_received_total";
-const HANDLED = "grpc_server_handled_total";
-const SECONDS = "grpc_server_handling_seconds_sum";
-const RECEIVED = "etcd_network_client_grpc_received_bytes_total";
-const SENT = "etcd_network_client_grpc_sent_bytes_total";
+const RECEIVED_MESSAGES = "grpc_server_msg_received_total";
+/** etcd counts all calls that have ended here. A `Scrape` keeps only the calls that have failed. */
+const HANDLED_CALLS = "grpc_server_handled_total";
+/** A `Scrape` keeps only the time of unary calls. */
+const HANDLING_SECONDS = "grpc_server_handling_seconds_sum";
+const RECEIVED_BYTES = "etcd_network_client_grpc_received_bytes_total";
+const SENT_BYTES = "etcd_network_client_grpc_sent_bytes_total";
 const WATCHERS = "etcd_debugging_mvcc_watcher_total";
 
-/** Undefined for a page that is not etcd's. Of the calls that have ended, it keeps the failed ones. */
-export function countersOf(page: string, at: number): Counters | undefined {
+/** Parses a page of metrics. Returns undefined if the page is not etcd's. */
+export function maybeParseScrape(page: string, atMs: number): Scrape | undefined {
   const values = new Map<string, number>();
+  const add = (key: string, value: number): void => {
+    values.set(key, (values.get(key) ?? 0) + value);
+  };
+
   for (const { name, labels, value } of new Metrics(page).samples) {
     const { grpc_code: code, grpc_type: type, grpc_method: method } = labels;
-    if (name === HANDLED && (code === "OK" || code === "Canceled")) continue;
-    if (name === SECONDS && type !== "unary") continue;
-    for (const key of method === undefined ? [name] : [name, `${name} ${method}`]) {
-      values.set(key, (values.get(key) ?? 0) + value);
-    }
+    const isCallWithoutError = name === HANDLED_CALLS && (code === "OK" || code === "Canceled");
+    const isTimeOfStream = name === HANDLING_SECONDS && type !== "unary";
+    if (isCallWithoutError || isTimeOfStream) continue;
+
+    add(name, value);
+    if (method !== undefined) add(`${name} ${method}`, value);
   }
-  return values.has(SENT) ? { at, values } : undefined;
+  return values.has(SENT_BYTES) ? { atMs, values } : undefined;
 }
 
-/** The rates between two readings, in total and by method. */
-export function loadOfCounters(before: Counters, after: Counters): Load {
-  const seconds = Math.max(after.at - before.at, 1) / 1000;
-  // A restart sets the counters back.
-  const rate = (key: string): number =>
-    Math.max(0, (after.values.get(key) ?? 0) - (before.values.get(key) ?? 0)) / seconds;
-  const calls = (suffix: string): Omit<RateRow, "name"> => ({
-    ...NO_RATES,
-    callsPerSecond: rate(CALLS + suffix),
-    errorsPerSecond: rate(HANDLED + suffix),
-    timeMsPerSecond: after.values.has(SECONDS + suffix) ? rate(SECONDS + suffix) * 1000 : null,
-  });
+/** Returns the rates between two scrapes, in total and for each method that was called. */
+export function loadBetweenScrapes(before: Scrape, after: Scrape): Load {
+  const seconds = Math.max(after.atMs - before.atMs, 1) / 1000;
+
+  const rateOf = (key: string): number => {
+    const growth = (after.values.get(key) ?? 0) - (before.values.get(key) ?? 0);
+    // A restart of the server resets its counters, which must not show as a negative rate.
+    return Math.max(0, growth) / seconds;
+  };
+
+  /** Returns the rates of the calls of one method, or of all calls if no method is given. */
+  const callRatesOf = (method?: string): Rates => {
+    const suffix = method === undefined ? "" : ` ${method}`;
+    const hasTime = after.values.has(HANDLING_SECONDS + suffix);
+    return {
+      ...NO_RATES,
+      callsPerSecond: rateOf(RECEIVED_MESSAGES + suffix),
+      errorsPerSecond: rateOf(HANDLED_CALLS + suffix),
+      timeMsPerSecond: hasTime ? rateOf(HANDLING_SECONDS + suffix) * 1000 : null,
+    };
+  };
+
+  const methodKeyPrefix = `${RECEIVED_MESSAGES} `;
   const methods = [...after.values.keys()]
-    .filter((key) => key.startsWith(`${CALLS} `) && rate(key) > 0)
-    .map((key) => ({ name: key.slice(CALLS.length + 1), ...calls(key.slice(CALLS.length)) }));
+    .filter((key) => key.startsWith(methodKeyPrefix) && rateOf(key) > 0)
+    .map((key) => key.slice(methodKeyPrefix.length))
+    .map((method): RateRow => ({ name: method, ...callRatesOf(method) }));
   const total = {
-    ...calls(""),
-    receivedBytesPerSecond: rate(RECEIVED),
-    sentBytesPerSecond: rate(SENT),
+    ...callRatesOf(),
+    receivedBytesPerSecond: rateOf(RECEIVED_BYTES),
+    sentBytesPerSecond: rateOf(SENT_BYTES),
     watchers: after.values.get(WATCHERS) ?? null,
   };
-  return { total, methods, connections: [], users: [], addresses: [], prefixes: [], slowest: [] };
+  return { ...EMPTY_LOAD, total, methods };
 }

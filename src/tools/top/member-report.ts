@@ -1,52 +1,59 @@
-/** Asks one member for its report of who uses it. */
+/** Fetches a member's usage report, the page `/walnut/usage`, which says who causes its load. */
 import { fieldsOf, maybeJson } from "../../base/input/json.ts";
 import { fetchPage } from "../../client/http-page.ts";
 import type { ClientOptions } from "../../client/client.ts";
 import { USAGE_PATH, USAGE_TABLES, type UsagePage } from "../../server/usage/report.ts";
 import { reasonOf, timeoutSignal } from "../doctor/cluster/gather/endpoint-probe.ts";
 
-/** `none`: the server keeps no report, as etcd. `mayNeedLogin`: the token is missing or has expired. */
+/** The outcome of a request for the report. */
 export type ReportAnswer =
   | { readonly kind: "report"; readonly page: UsagePage }
+  /** The server has no such page. That is how etcd responds. */
   | { readonly kind: "none" }
-  | { readonly kind: "failed"; readonly problem: string; readonly mayNeedLogin: boolean };
+  | {
+      readonly kind: "failed";
+      readonly problem: string;
+      /** Whether the token was missing or has expired, so that a new login may help. */
+      readonly mayNeedLogin: boolean;
+    };
 
 const NEEDS_ROOT = "authentication is on: give --user with a user that has the role root";
 
-/** Never rejects, and takes one timeout at most. @param options with a token, if one is needed */
+/**
+ * Requests the report on the last `seconds`. It never rejects, and takes at most one call timeout.
+ *
+ * @param options Must have a token if authentication is enabled.
+ */
 export async function readReport(
   endpoint: string,
   options: ClientOptions,
   seconds: number,
 ): Promise<ReportAnswer> {
-  const failed = (problem: string, mayNeedLogin = false): ReportAnswer => ({
-    kind: "failed",
-    problem,
-    mayNeedLogin,
-  });
+  const path = `${USAGE_PATH}?seconds=${seconds}`;
   const headers = options.token ? { authorization: options.token } : {};
   try {
-    const path = `${USAGE_PATH}?seconds=${seconds}`;
-    const { status, text } = await fetchPage(
-      endpoint,
-      path,
-      options,
-      timeoutSignal(options.callTimeoutMs),
-      headers,
-    );
-    if (status === 404) return { kind: "none" };
-    if (status === 401 || status === 403) {
-      return failed(`${NEEDS_ROOT} (${text.trim().slice(0, 100)})`, status === 401);
-    }
-    const page = maybeJson(text);
-    return isUsagePage(page)
-      ? { kind: "report", page }
-      : failed(`${USAGE_PATH} has no report (HTTP status ${status})`);
+    const deadline = timeoutSignal(options.callTimeoutMs);
+    const { status, text } = await fetchPage(endpoint, path, options, deadline, headers);
+    return interpretResponse(status, text);
   } catch (error) {
-    return failed(reasonOf(error));
+    return { kind: "failed", problem: reasonOf(error), mayNeedLogin: false };
   }
 }
 
+function interpretResponse(status: number, body: string): ReportAnswer {
+  if (status === 404) return { kind: "none" };
+  if (status === 401 || status === 403) {
+    const problem = `${NEEDS_ROOT} (${body.trim().slice(0, 100)})`;
+    return { kind: "failed", problem, mayNeedLogin: status === 401 };
+  }
+
+  const page = maybeJson(body);
+  if (isUsagePage(page)) return { kind: "report", page };
+  const problem = `${USAGE_PATH} has no report (HTTP status ${status})`;
+  return { kind: "failed", problem, mayNeedLogin: false };
+}
+
+/** Checks only the outline of the JSON, which is enough to tell a report from another page. */
 function isUsagePage(page: unknown): page is UsagePage {
   const fields = fieldsOf(page);
   const hasLists = [...USAGE_TABLES, "slowest"].every((name) => Array.isArray(fields[name]));

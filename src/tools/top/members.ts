@@ -1,6 +1,8 @@
 /**
- * Finds the members that the endpoints leave out. A member counts only its own clients, so their
- * load would be missing.
+ * Decides which endpoints `walnut top` reads, and finds the members that these do not cover.
+ *
+ * A member counts only the calls of its own clients. If the user names one member of three, the
+ * client that overloads the cluster may be missing from the output, and the user must be told so.
  */
 import type { Member } from "../../base/proto/generated/etcdserverpb/cluster.ts";
 import type { ClientOptions } from "../../client/client.ts";
@@ -19,76 +21,91 @@ export interface Coverage {
   readonly endpoints: readonly string[];
   /** The names of the members that have no endpoint; null if the member list cannot be read. */
   readonly leftOut: readonly string[] | null;
-  /** The same for a person. */
+  /** Sentences that tell the user which clients are missing, and what to do about it. */
   readonly notes: readonly string[];
 }
 
-type Answer = Contact & ({ readonly members: readonly Member[] } | { readonly problem: string });
+/** The outcome of one `MemberList` call. */
+type MemberListResult = Contact &
+  ({ readonly members: readonly Member[] } | { readonly problem: string });
 
 /**
- * Never rejects, and needs no quorum. @param wholeCluster whether to add an endpoint for each
- * member that has none
+ * Compares the user's endpoints with the member list. It never rejects, and needs no quorum.
+ *
+ * @param wholeCluster Whether to add an endpoint for each member that has none (`--cluster`).
  */
 export async function findCoverage(
   options: ClientOptions,
   wholeCluster: boolean,
 ): Promise<Coverage> {
-  const endpoints = [...new Set(options.endpoints)];
-  const answers = await askAll(endpoints, options);
-  const list = answers.find((answer) => "members" in answer)?.members;
-  if (list === undefined) {
-    const { problem } = answers.find((answer) => "problem" in answer)!;
+  // 1. Read the member list at each endpoint. A response also shows which member is behind it.
+  const givenEndpoints = [...new Set(options.endpoints)];
+  const givenResults = await listMembersAtEach(givenEndpoints, options);
+  const memberList = givenResults.find((result) => "members" in result)?.members;
+  if (memberList === undefined) {
+    const { problem } = givenResults.find((result) => "problem" in result)!;
     const note = `The member list cannot be read (${problem}), so the clients of other members may be left out.`;
-    return { endpoints, leftOut: null, notes: [note] };
+    return { endpoints: givenEndpoints, leftOut: null, notes: [note] };
   }
-  const members = list.map((member) => ({ ...advertisedOf(member), name: member.name }));
-  const endpointOf = (member: Advertised, some: readonly Answer[]): string | undefined =>
-    maybeEndpoint(member, members, some);
-  // A member without client URLs has never started.
-  const others = members.filter(
-    (member) => member.clientUrls.length > 0 && endpointOf(member, answers) === undefined,
+
+  // 2. Find the members without an endpoint. A member without client URLs has never started.
+  const members = memberList.map((member) => ({ ...advertisedOf(member), name: member.name }));
+  const uncoveredMembers = members.filter(
+    (member) =>
+      member.clientUrls.length > 0 && maybeEndpointOf(member, members, givenResults) === undefined,
   );
-  const urls = urlsOfMissing(others, answers).filter((url) => !isDowngrade(url, options));
-  const further = wholeCluster ? await askAll(urls, options) : [];
-  const leftOut = others
-    .flatMap((member) => (endpointOf(member, further) === undefined ? [member.name] : []))
-    .sort();
-  const hasSharedUrls = others.some((member) => locate(member, members, answers).kind === "shared");
+
+  // 3. Try the URLs that these members advertise. If the user has asked for TLS, skip URLs without
+  //    it, because the token would be sent there.
+  const advertisedUrls = urlsOfMissing(uncoveredMembers, givenResults).filter(
+    (url) => !isDowngrade(url, options),
+  );
+  const advertisedResults = wholeCluster ? await listMembersAtEach(advertisedUrls, options) : [];
+  const endpoints = new Set(givenEndpoints);
+  const leftOut: string[] = [];
+  for (const member of uncoveredMembers) {
+    const endpoint = maybeEndpointOf(member, members, advertisedResults);
+    if (endpoint === undefined) leftOut.push(member.name);
+    else endpoints.add(endpoint);
+  }
+  leftOut.sort();
+
+  // 4. Tell the user how to reach the rest. `--cluster` cannot help if members share their URLs.
+  const hasSharedUrls = uncoveredMembers.some(
+    (member) => locate(member, members, givenResults).kind === "shared",
+  );
   const advice =
     wholeCluster || hasSharedUrls
       ? "The advertised client URLs lack TLS or lead to another member: add the right URLs to --endpoints."
       : "Add --cluster to ask all members.";
-  return {
-    endpoints: [
-      ...new Set([...endpoints, ...others.flatMap((member) => endpointOf(member, further) ?? [])]),
-    ],
-    leftOut,
-    notes:
-      leftOut.length === 0 ? [] : [`The clients of ${leftOut.join(", ")} are left out. ${advice}`],
-  };
+  const notes =
+    leftOut.length === 0 ? [] : [`The clients of ${leftOut.join(", ")} are left out. ${advice}`];
+  return { endpoints: [...endpoints], leftOut, notes };
 }
 
 /**
- * The endpoint at which a member has answered, or else one of its own URLs at which nobody has: the
- * member may come back.
+ * Returns the endpoint at which a member has responded. Failing that, it returns a URL of the
+ * member at which no server has responded, because the member may come back there.
  */
-function maybeEndpoint(
+function maybeEndpointOf(
   member: Advertised,
-  all: readonly Advertised[],
-  answers: readonly Answer[],
+  allMembers: readonly Advertised[],
+  results: readonly MemberListResult[],
 ): string | undefined {
-  const place = locate(member, all, answers);
-  if (place.kind === "answers") return place.contact.url;
-  return place.kind === "silent"
-    ? place.tried.find((answer) => "problem" in answer)?.url
-    : undefined;
+  const location = locate(member, allMembers, results);
+  if (location.kind === "answers") return location.contact.url;
+  if (location.kind === "silent") return location.tried.find((result) => "problem" in result)?.url;
+  return undefined;
 }
 
-function askAll(endpoints: readonly string[], options: ClientOptions): Promise<Answer[]> {
-  return Promise.all(endpoints.map((endpoint) => ask(endpoint, options)));
+function listMembersAtEach(
+  endpoints: readonly string[],
+  options: ClientOptions,
+): Promise<MemberListResult[]> {
+  return Promise.all(endpoints.map((endpoint) => listMembersAt(endpoint, options)));
 }
 
-async function ask(endpoint: string, options: ClientOptions): Promise<Answer> {
+async function listMembersAt(endpoint: string, options: ClientOptions): Promise<MemberListResult> {
   const client = singleClient(endpoint, options);
   try {
     const { header, members } = await client.memberList(false);

@@ -1,4 +1,7 @@
-/** Turns the reports of members into rates, and adds them up. No I/O. */
+/**
+ * Turns the totals in a member's usage report into rates per second, and adds up the rates of
+ * several members. Nothing here does I/O.
+ */
 import type {
   UsageFigures,
   SlowRequest,
@@ -6,33 +9,37 @@ import type {
   UsageRow,
 } from "../../server/usage/report.ts";
 
-/** Rates over the last seconds. A figure is null where the server does not have it. */
+/** Rates over the last seconds. A figure is null if the server does not report it. */
 export interface Rates {
-  /** The part of a member's thread, from 0 to 1; summed over the members. */
+  /**
+   * The share of the time in which a member's thread has worked for these calls, from 0 to 1. The
+   * total of several members can exceed 1.
+   */
   readonly load: number | null;
   readonly callsPerSecond: number;
   readonly errorsPerSecond: number | null;
   readonly receivedBytesPerSecond: number | null;
   readonly sentBytesPerSecond: number | null;
-  /** Milliseconds that the calls of a second have taken. */
+  /** How long clients have waited for responses in each second, added up over all calls. */
   readonly timeMsPerSecond: number | null;
+  /** The number of watchers that are open now. This is a count, not a rate. */
   readonly watchers: number | null;
 }
 
 /** The rates of one connection, user, address, prefix or method. */
 export type RateRow = Rates & Pick<UsageRow, "name" | "user" | "mostly">;
 
-/** `methods` is only for etcd. */
+/** The ways in which calls are grouped. Only etcd's metrics fill the table `methods`. */
 export const TABLES = ["connections", "users", "addresses", "prefixes", "methods"] as const;
 export type TableName = (typeof TABLES)[number];
 
-/** What one or more members are asked to do. Each table has the heaviest row first. */
+/** The load of one or more members. After `sumOfLoads`, each table has its heaviest row first. */
 export interface Load extends Readonly<Record<TableName, readonly RateRow[]>> {
   readonly total: Rates;
   readonly slowest: readonly SlowRequest[];
 }
 
-/** Rates of which nothing is known. */
+/** No calls, and no other figure reported. Adding these rates to others changes nothing. */
 export const NO_RATES: Rates = {
   load: null,
   callsPerSecond: 0,
@@ -43,11 +50,22 @@ export const NO_RATES: Rates = {
   watchers: null,
 };
 
-const SLOWEST_MAX = 10;
+/** A load without rates and rows, for a source that can fill only some of the tables. */
+export const EMPTY_LOAD: Load = {
+  total: NO_RATES,
+  connections: [],
+  users: [],
+  addresses: [],
+  prefixes: [],
+  methods: [],
+  slowest: [],
+};
 
-/** The load in a member's report. */
+const SLOWEST_REQUESTS_MAX = 10;
+
+/** Divides the totals of a report by the time that the report covers. */
 export function loadOfReport(report: UsageReport): Load {
-  const rates = (figures: UsageFigures): Rates => ({
+  const ratesOf = (figures: UsageFigures): Rates => ({
     load: figures.loadMs / 1000 / report.seconds,
     callsPerSecond: figures.calls / report.seconds,
     errorsPerSecond: figures.errors / report.seconds,
@@ -56,67 +74,80 @@ export function loadOfReport(report: UsageReport): Load {
     timeMsPerSecond: figures.timeMs / report.seconds,
     watchers: figures.watchers,
   });
-  const rows = (table: readonly UsageRow[]): RateRow[] =>
-    table.map((row) => ({
-      name: row.name,
-      ...(row.user === undefined ? {} : { user: row.user }),
-      ...rates(row),
-      ...(row.mostly === undefined ? {} : { mostly: row.mostly }),
-    }));
+  const rowOf = (row: UsageRow): RateRow => ({
+    name: row.name,
+    ...(row.user === undefined ? {} : { user: row.user }),
+    ...ratesOf(row),
+    ...(row.mostly === undefined ? {} : { mostly: row.mostly }),
+  });
+
   return {
-    total: rates(report.total),
-    connections: rows(report.connections),
-    users: rows(report.users),
-    addresses: rows(report.addresses),
-    prefixes: rows(report.prefixes),
+    total: ratesOf(report.total),
+    connections: report.connections.map(rowOf),
+    users: report.users.map(rowOf),
+    addresses: report.addresses.map(rowOf),
+    prefixes: report.prefixes.map(rowOf),
     methods: [],
     slowest: report.slowest,
   };
 }
 
-/** The load of several members together. */
+/** Adds up the loads of several members, table by table, and keeps their slowest requests. */
 export function sumOfLoads(loads: readonly Load[]): Load {
-  const table = (name: TableName): RateRow[] => sumOfRows(loads.flatMap((load) => load[name]));
+  const mergedTable = (name: TableName): RateRow[] =>
+    mergeRows(loads.flatMap((load) => load[name]));
+  const slowest = loads
+    .flatMap((load) => load.slowest)
+    .sort((a, b) => b.tookMs - a.tookMs)
+    .slice(0, SLOWEST_REQUESTS_MAX);
+
   return {
-    total: loads.map(({ total }) => total).reduce(sumOfRates, NO_RATES),
-    connections: table("connections"),
-    users: table("users"),
-    addresses: table("addresses"),
-    prefixes: table("prefixes"),
-    methods: table("methods"),
-    slowest: loads
-      .flatMap(({ slowest }) => slowest)
-      .sort((a, b) => b.tookMs - a.tookMs)
-      .slice(0, SLOWEST_MAX),
+    total: loads.map(({ total }) => total).reduce(addRates, NO_RATES),
+    connections: mergedTable("connections"),
+    users: mergedTable("users"),
+    addresses: mergedTable("addresses"),
+    prefixes: mergedTable("prefixes"),
+    methods: mergedTable("methods"),
+    slowest,
   };
 }
 
-/** One row for each name, which keeps the `mostly` of its heaviest part. */
-function sumOfRows(rows: readonly RateRow[]): RateRow[] {
-  const sums = new Map<string, RateRow>();
+/**
+ * Adds up the rows that have the same name and user. The field `mostly` cannot be added, so a
+ * merged row takes it from the heaviest of its rows.
+ */
+function mergeRows(rows: readonly RateRow[]): RateRow[] {
+  const mergedRows = new Map<string, RateRow>();
   for (const row of rows.toSorted(heavierFirst)) {
     const key = JSON.stringify([row.name, row.user]);
-    const sum = sums.get(key);
-    sums.set(key, sum === undefined ? row : { ...sum, ...sumOfRates(sum, row) });
+    const merged = mergedRows.get(key);
+    mergedRows.set(key, merged === undefined ? row : { ...merged, ...addRates(merged, row) });
   }
-  return [...sums.values()].sort(heavierFirst);
+  return [...mergedRows.values()].sort(heavierFirst);
 }
 
-const heavierFirst = (a: Rates, b: Rates): number =>
-  (b.load ?? 0) - (a.load ?? 0) ||
-  b.callsPerSecond - a.callsPerSecond ||
-  (b.watchers ?? 0) - (a.watchers ?? 0);
+/** Orders by load, then by calls, then by watchers. */
+function heavierFirst(a: Rates, b: Rates): number {
+  return (
+    (b.load ?? 0) - (a.load ?? 0) ||
+    b.callsPerSecond - a.callsPerSecond ||
+    (b.watchers ?? 0) - (a.watchers ?? 0)
+  );
+}
 
-function sumOfRates(a: Rates, b: Rates): Rates {
-  const sum = (name: keyof Rates): number | null =>
-    a[name] === null && b[name] === null ? null : (a[name] ?? 0) + (b[name] ?? 0);
+/** Adds each figure. A figure stays null only if neither side reports it. */
+function addRates(a: Rates, b: Rates): Rates {
+  const add = (name: keyof Rates): number | null => {
+    if (a[name] === null && b[name] === null) return null;
+    return (a[name] ?? 0) + (b[name] ?? 0);
+  };
   return {
-    load: sum("load"),
+    load: add("load"),
     callsPerSecond: a.callsPerSecond + b.callsPerSecond,
-    errorsPerSecond: sum("errorsPerSecond"),
-    receivedBytesPerSecond: sum("receivedBytesPerSecond"),
-    sentBytesPerSecond: sum("sentBytesPerSecond"),
-    timeMsPerSecond: sum("timeMsPerSecond"),
-    watchers: sum("watchers"),
+    errorsPerSecond: add("errorsPerSecond"),
+    receivedBytesPerSecond: add("receivedBytesPerSecond"),
+    sentBytesPerSecond: add("sentBytesPerSecond"),
+    timeMsPerSecond: add("timeMsPerSecond"),
+    watchers: add("watchers"),
   };
 }

@@ -1,6 +1,15 @@
 /**
- * Reads the load of running members: from Walnut's own report, or else from etcd's metrics and a
- * watch (docs/operate/top.md). It only reads.
+ * Collects what `walnut top` shows: who causes the load of a running cluster (docs/operate/top.md).
+ *
+ * Each member counts only its own clients, so the reader polls every endpoint and adds up the
+ * results. What it learns depends on the server:
+ *
+ * - Walnut serves a usage report, with the load of each connection, user, address and prefix.
+ * - etcd has no such report. The reader compares scrapes of `/metrics`, which give the calls of
+ *   each method. If no endpoint serves a report, it also watches all keys to count writes by
+ *   prefix.
+ *
+ * The reader never writes to the cluster.
  */
 import { monotonicNow, wallNow } from "../../base/platform/node/real-time.ts";
 import { fetchPage } from "../../client/http-page.ts";
@@ -8,150 +17,182 @@ import type { ClientOptions } from "../../client/client.ts";
 import type { UsagePage } from "../../server/usage/report.ts";
 import { reasonOf, timeoutSignal } from "../doctor/cluster/gather/endpoint-probe.ts";
 import { logIn } from "../doctor/cluster/gather/log-in.ts";
-import { type Counters, countersOf, loadOfCounters } from "./etcd-metrics.ts";
+import { loadBetweenScrapes, maybeParseScrape, type Scrape } from "./etcd-metrics.ts";
 import { readReport } from "./member-report.ts";
 import { type Coverage, findCoverage } from "./members.ts";
-import { type Load, loadOfReport, sumOfLoads } from "./rates.ts";
+import { EMPTY_LOAD, type Load, loadOfReport, sumOfLoads } from "./rates.ts";
 import { WatchedWrites } from "./watched-writes.ts";
 
-/** What an endpoint has answered. `source` is null if it has not, and `problem` then says why. */
+/** Whether and how an endpoint has responded. */
 export interface EndpointState {
   readonly endpoint: string;
+  /** Where its figures come from: Walnut's report, or etcd's metrics. Null if it gave no figures. */
   readonly source: "walnut" | "metrics" | null;
+  /** Why it gave no figures. Null if it did. */
   readonly problem: string | null;
 }
 
-/** The load of all endpoints that have answered. */
+/** The load of all endpoints that have responded. */
 export interface Top extends Load {
-  /** In ISO 8601. */
+  /** When the load was read, in ISO 8601. */
   readonly time: string;
+  /** The period over which the rates are averaged. */
   readonly seconds: number;
   readonly endpoints: readonly EndpointState[];
   /** The names of the members that were not asked; null if the member list cannot be read. */
   readonly leftOut: Coverage["leftOut"];
-  /** What is missing, in sentences. */
+  /** Sentences that tell the user what the figures leave out. */
   readonly notes: readonly string[];
 }
 
+/** The result of polling one endpoint. */
 interface Reading extends EndpointState {
+  /** Missing if the poll has failed. */
   readonly load?: Load;
+  /** The report from which `load` was computed. Only Walnut has one. */
   readonly page?: UsagePage;
 }
 
 const MISSING_IN_ETCD =
   "etcd does not report users, addresses, the keys of reads or slow requests. Prefixes show only changed keys, from a watch.";
 
-/** Close it after use. */
+/** Polls the load of a cluster. Close it after use, because it may hold a watch. */
 export class TopReader {
   readonly #options: ClientOptions;
   readonly #seconds: number;
   readonly #wholeCluster: boolean;
-  /** Found once, because the calls for it count as load. */
+
+  /** The endpoints to poll. They are determined only once, because those calls count as load. */
   #coverage: Coverage | undefined;
-  /** With the token of the newest login. */
-  #loggedIn: ClientOptions | undefined;
-  /** By endpoint, the oldest first. */
-  readonly #counters = new Map<string, Counters[]>();
-  #writes: WatchedWrites | undefined;
+  /** `#options` with the token of the latest login. Undefined if the next read must log in. */
+  #optionsWithToken: ClientOptions | undefined;
+  /** The recent scrapes of each etcd endpoint, the oldest first. */
+  readonly #scrapesByEndpoint = new Map<string, Scrape[]>();
+  /** Started by the first read that gets etcd's metrics and no report of Walnut. */
+  #watchedWrites: WatchedWrites | undefined;
 
   /**
-   * @param seconds the period of the rates, 1 to 60 @param wholeCluster whether to ask the other
-   *   members, too
+   * @param seconds The period over which the rates are averaged, from 1 to 60.
+   * @param wholeCluster Whether to poll the members that `options` has no endpoint for, too.
    */
   constructor(options: ClientOptions, seconds: number, wholeCluster: boolean) {
-    this.#wholeCluster = wholeCluster;
     this.#options = options;
     this.#seconds = seconds;
+    this.#wholeCluster = wholeCluster;
   }
 
   /**
-   * The rates of etcd are zero until the second call. @throws LoginError for a wrong name or
-   * password
+   * Polls all endpoints once. The rates of etcd need two scrapes, so they are zero in the first
+   * result.
+   *
+   * @throws LoginError if the user name or the password is wrong.
    */
   async read(): Promise<Top> {
-    this.#loggedIn ??= (await logIn(this.#options)).options;
-    const options = this.#loggedIn;
+    this.#optionsWithToken ??= (await logIn(this.#options)).options;
+    const options = this.#optionsWithToken;
     this.#coverage ??= await findCoverage(options, this.#wholeCluster);
     const coverage = this.#coverage;
+
     const readings = await Promise.all(
-      coverage.endpoints.map((each) => this.#readAt(each, options)),
+      coverage.endpoints.map((endpoint) => this.#poll(endpoint, options)),
     );
-    // A member may be named twice, by different addresses.
-    const distinct = readings.filter(
-      ({ page }, i) =>
-        page === undefined ||
-        readings.findIndex((each) => each.page?.member.id === page.member.id) === i,
-    );
-    const loads = distinct.flatMap(({ load }) => load ?? []);
+    const distinctReadings = withoutRepeatedMembers(readings);
+    const loads = distinctReadings.flatMap(({ load }) => load ?? []);
+
+    // A watch sees the writes through all members. Beside a report of Walnut, it would count that
+    // member's writes twice.
     const hasEtcd = readings.some(({ source }) => source === "metrics");
-    // A watch sees the writes through all members, so beside Walnut's reports it would count some
-    // twice.
-    if (hasEtcd && !readings.some(({ page }) => page !== undefined)) {
-      this.#writes ??= new WatchedWrites(this.#options);
-      loads.push({ ...sumOfLoads([]), prefixes: this.#writes.rows(this.#seconds) });
+    const hasWalnut = readings.some(({ source }) => source === "walnut");
+    if (hasEtcd && !hasWalnut) {
+      this.#watchedWrites ??= new WatchedWrites(this.#options);
+      loads.push({ ...EMPTY_LOAD, prefixes: this.#watchedWrites.prefixRows(this.#seconds) });
     }
+
     return {
       time: new Date(wallNow()).toISOString(),
       seconds: this.#seconds,
       endpoints: readings.map(({ endpoint, source, problem }) => ({ endpoint, source, problem })),
       leftOut: coverage.leftOut,
-      notes: [
-        ...coverage.notes,
-        ...(hasEtcd ? [MISSING_IN_ETCD] : []),
-        ...(this.#writes?.problem === undefined
-          ? []
-          : [`The watch has ended: ${this.#writes.problem}`]),
-        ...distinct.flatMap(({ page }) =>
-          page?.droppedLogLines
-            ? [`The request log of ${page.member.name} has dropped ${page.droppedLogLines} lines.`]
-            : [],
-        ),
-      ],
+      notes: [...coverage.notes, ...this.#notesOnGaps(distinctReadings, hasEtcd)],
       ...sumOfLoads(loads),
     };
   }
 
   close(): void {
-    this.#writes?.close();
+    this.#watchedWrites?.close();
   }
 
-  async #readAt(endpoint: string, options: ClientOptions): Promise<Reading> {
-    const answer = await readReport(endpoint, options, this.#seconds);
-    if (answer.kind === "report") {
-      return {
-        endpoint,
-        source: "walnut",
-        problem: null,
-        page: answer.page,
-        load: loadOfReport(answer.page),
-      };
-    }
-    if (answer.kind === "failed") {
-      if (answer.mayNeedLogin) this.#loggedIn = undefined;
-      return { endpoint, source: null, problem: answer.problem };
-    }
-    try {
-      const { text } = await fetchPage(
-        endpoint,
-        "/metrics",
-        options,
-        timeoutSignal(options.callTimeoutMs),
+  /** Returns sentences on what the polled members could not report or record. */
+  #notesOnGaps(readings: readonly Reading[], hasEtcd: boolean): string[] {
+    const notes: string[] = [];
+    if (hasEtcd) notes.push(MISSING_IN_ETCD);
+
+    const watchProblem = this.#watchedWrites?.problem;
+    if (watchProblem !== undefined) notes.push(`The watch has ended: ${watchProblem}`);
+
+    for (const { page } of readings) {
+      if (!page?.droppedLogLines) continue;
+      notes.push(
+        `The request log of ${page.member.name} has dropped ${page.droppedLogLines} lines.`,
       );
-      return this.#readingOfMetrics(endpoint, text);
-    } catch (error) {
-      return { endpoint, source: null, problem: reasonOf(error) };
+    }
+    return notes;
+  }
+
+  /** Reads an endpoint's usage report, or its metrics if it has no report. It never rejects. */
+  async #poll(endpoint: string, options: ClientOptions): Promise<Reading> {
+    const response = await readReport(endpoint, options, this.#seconds);
+    switch (response.kind) {
+      case "report": {
+        const { page } = response;
+        return { endpoint, source: "walnut", problem: null, page, load: loadOfReport(page) };
+      }
+      case "failed":
+        if (response.mayNeedLogin) this.#optionsWithToken = undefined;
+        return failedReading(endpoint, response.problem);
+      case "none":
+        return this.#pollMetrics(endpoint, options);
     }
   }
 
-  #readingOfMetrics(endpoint: string, page: string): Reading {
-    const now = countersOf(page, monotonicNow());
-    if (now === undefined) {
-      return { endpoint, source: null, problem: "it serves no metrics of etcd at /metrics" };
+  async #pollMetrics(endpoint: string, options: ClientOptions): Promise<Reading> {
+    try {
+      const deadline = timeoutSignal(options.callTimeoutMs);
+      const { text } = await fetchPage(endpoint, "/metrics", options, deadline);
+      const scrape = maybeParseScrape(text, monotonicNow());
+      if (scrape === undefined) {
+        return failedReading(endpoint, "it serves no metrics of etcd at /metrics");
+      }
+      const load = this.#addScrape(endpoint, scrape);
+      return { endpoint, source: "metrics", problem: null, load };
+    } catch (error) {
+      return failedReading(endpoint, reasonOf(error));
     }
-    const earlier = this.#counters.get(endpoint) ?? [];
-    const first = earlier.findLastIndex(({ at }) => at <= now.at - this.#seconds * 1000);
-    const kept = [...earlier.slice(Math.max(0, first)), now];
-    this.#counters.set(endpoint, kept);
-    return { endpoint, source: "metrics", problem: null, load: loadOfCounters(kept[0]!, now) };
   }
+
+  /**
+   * Stores a scrape, and returns the load since the baseline. The baseline is the newest scrape
+   * that is at least one period old, or the oldest scrape if none is that old yet.
+   */
+  #addScrape(endpoint: string, scrape: Scrape): Load {
+    const earlierScrapes = this.#scrapesByEndpoint.get(endpoint) ?? [];
+    const periodStartMs = scrape.atMs - this.#seconds * 1000;
+    const baselineIndex = earlierScrapes.findLastIndex(({ atMs }) => atMs <= periodStartMs);
+
+    const keptScrapes = [...earlierScrapes.slice(Math.max(0, baselineIndex)), scrape];
+    this.#scrapesByEndpoint.set(endpoint, keptScrapes);
+    return loadBetweenScrapes(keptScrapes[0]!, scrape);
+  }
+}
+
+function failedReading(endpoint: string, problem: string): Reading {
+  return { endpoint, source: null, problem };
+}
+
+/** Keeps only the first report of each member, since two endpoints may lead to the same member. */
+function withoutRepeatedMembers(readings: readonly Reading[]): Reading[] {
+  return readings.filter(({ page }, index) => {
+    if (page === undefined) return true;
+    return readings.findIndex((reading) => reading.page?.member.id === page.member.id) === index;
+  });
 }

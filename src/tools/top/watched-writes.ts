@@ -1,4 +1,7 @@
-/** Counts the writes to an etcd by prefix, from one watch of all keys. */
+/**
+ * Counts the writes to an etcd cluster by prefix. etcd's metrics say nothing about keys, so this
+ * watches all keys, and feeds the events into the same table that a Walnut member keeps.
+ */
 import { NodeClock } from "../../base/platform/node/clock.ts";
 import { runToCompletion } from "../../base/cooperative-task.ts";
 import { WatchCreateRequest } from "../../base/proto/generated/etcdserverpb/watch.ts";
@@ -9,22 +12,22 @@ import { loadOfReport, NO_RATES, type RateRow } from "./rates.ts";
 
 const ALL_KEYS = WatchCreateRequest.create({ key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) });
 
-/** Close it after use. */
+/** Starts its watch when it is created. Close it after use. */
 export class WatchedWrites {
   readonly #client: Client;
   readonly #usage = new RecentUsage(new NodeClock());
-  /** Why the watch has ended. */
+  /** Why the watch has ended. Undefined while it runs. */
   problem: string | undefined;
 
   constructor(options: ClientOptions) {
     this.#client = new Client(options);
-    this.#follow().catch((error: unknown) => {
+    this.#countEvents().catch((error: unknown) => {
       this.problem = reasonOf(error);
     });
   }
 
-  /** Each changed key counts as a call. */
-  rows(seconds: number): RateRow[] {
+  /** Returns the rates of each prefix over the last `seconds`. Each changed key counts as a call. */
+  prefixRows(seconds: number): RateRow[] {
     const { prefixes } = loadOfReport(runToCompletion(this.#usage.report(seconds, [])));
     return prefixes.map(({ name, callsPerSecond, receivedBytesPerSecond }) => ({
       name,
@@ -38,7 +41,7 @@ export class WatchedWrites {
     this.#client.close();
   }
 
-  async #follow(): Promise<void> {
+  async #countEvents(): Promise<void> {
     for await (const { events, canceled, cancelReason } of this.#client.watch(ALL_KEYS).answers()) {
       if (canceled) this.problem = cancelReason || "the server has canceled it";
       for (const { kv } of events) {
@@ -46,7 +49,8 @@ export class WatchedWrites {
         const row = this.#usage.prefixOf(kv.key, 0, kv.key.length);
         row.calls++;
         row.receivedBytes += kv.key.length + kv.value.length;
-        row.loadMs++; // a full table keeps the rows with the most load
+        // A full table keeps the rows with the most load, so each write must add some load.
+        row.loadMs++;
       }
     }
   }

@@ -36,7 +36,7 @@ export async function fetchSnapshot(
     const isDiskFull = error instanceof DiskError && error.code === "DISK_FULL";
     if (!isDiskFull) throw error;
 
-    const detail = `${temporaryFolder} has no space for the database of ${endpoint}: set TMPDIR to a folder with enough space`;
+    const detail = `${temporaryFolder} has no space for the database of ${endpoint}: set TMPDIR to a directory with enough space`;
     throw new ViewError("VIEW_NO_SPACE", detail, { cause: error });
   }
 }

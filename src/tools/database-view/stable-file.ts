@@ -100,7 +100,7 @@ async function copyToTemporaryFile(file: DiskFile, options: StableFileOptions): 
 
     const detail =
       `${file.path} is in use by a running server, and ${options.temporaryFolder} has no space for a copy of ${await file.size()} ` +
-      "bytes: set TMPDIR to a folder with enough space";
+      "bytes: set TMPDIR to a directory with enough space";
     throw new ViewError("VIEW_NO_SPACE", detail, { cause: error });
   }
 }

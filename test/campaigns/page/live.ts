@@ -64,7 +64,7 @@ for (const binary of [walnut(), reference()]) {
     await checkWidths(page, "keys");
     await page.evaluate(`location.hash = "#/cluster"`);
     await page.until(
-      `${shows("h1", `${named!.name} does not answer`)} && ${shows(".finding", named!.name)}`,
+      `${shows("h1", `${named!.name} does not respond`)} && ${shows(".finding", named!.name)}`,
     );
     assert.equal(await page.evaluate(ANSWERING), 2);
     await page.until(
@@ -251,7 +251,7 @@ test("a member that hangs delays no other row, and the undo command of a deletio
   const key = '-it\'s $(a) \u001b[2J\n"key"';
   process.kill(hung!.server.pid, "SIGSTOP");
   try {
-    await page.until(shows("h1", `${hung!.name} does not answer`));
+    await page.until(shows("h1", `${hung!.name} does not respond`));
     await page.until(shows(".figure", `revision ${await leader.client.put(key, "old")}`));
   } finally {
     process.kill(hung!.server.pid, "SIGCONT");

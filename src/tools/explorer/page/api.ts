@@ -92,7 +92,7 @@ async function readUntilResult<View>(
         return line;
     }
   }
-  throw new Error("The answer ended too early. The terminal of walnut open has the error.");
+  throw new Error("The response ended too early. The terminal of walnut open has the error.");
 }
 
 /** Yields each complete line of a stream. A last line without a line break is dropped. */

@@ -151,7 +151,7 @@ class TimelinePage {
 
     this.#rangePanel.offerRecovery();
     this.#recoverySection.append(
-      element("h2", {}, "Recover the whole database as of a moment"),
+      element("h2", {}, "Recover the whole database as of a point in time"),
       pointInTimeForms(activity, (point) => void this.#showPointInTime(point, "stay")),
       this.#pointInTimePanel,
       filesDetails(this.#signal, (damage) => this.#showDamage(damage)),

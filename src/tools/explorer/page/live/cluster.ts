@@ -65,7 +65,7 @@ function headlineOf({ members, checkup }: ClusterView): Headline {
   const askedCount = members.length - countOf("not asked");
 
   if (downMembers.length > 0 && downMembers.length === askedCount) {
-    return { tone: "critical", text: "No member answers" };
+    return { tone: "critical", text: "No member responds" };
   }
   if (countOf("no leader") > 0 && countOf("leader") === 0) {
     return { tone: "critical", text: "No leader" };
@@ -73,8 +73,8 @@ function headlineOf({ members, checkup }: ClusterView): Headline {
   if (downMembers.length > 0) {
     const text =
       downMembers.length === 1
-        ? `${downMembers[0]!.name} does not answer`
-        : `${downMembers.length} members do not answer`;
+        ? `${downMembers[0]!.name} does not respond`
+        : `${downMembers.length} members do not respond`;
     return { tone: checkup?.verdict === "critical" ? "critical" : "warning", text };
   }
   if (checkup === null) return { tone: "neutral", text: "Checking" };

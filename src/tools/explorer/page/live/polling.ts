@@ -98,7 +98,7 @@ function stateNotice({ state, problem }: FollowingView): MaybeElement {
   }
   if (state === "busy") {
     const text =
-      "Too much changes here to watch it without a load on the cluster. The keys are read again every few seconds, and changes in between are not listed.";
+      "These keys change so often that a watch would burden the cluster. They are read again every few seconds, and changes in between are not listed.";
     return element("p", { class: "caution", "data-id": "busy" }, text);
   }
   return undefined;

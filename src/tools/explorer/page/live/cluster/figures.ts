@@ -55,9 +55,9 @@ function membersFigure(members: readonly MemberView[]): Figure {
   const dots = members.map((member) => element("span", { class: dotToneOf(member) }));
   return {
     value: String(respondingMembers.length),
-    unit: `of ${members.length} answer`,
+    unit: `of ${members.length} respond`,
     picture: element("span", { class: "pips" }, ...dots),
-    note: leader === undefined ? "no leader answers" : `${leader.name} leads`,
+    note: leader === undefined ? "no leader responds" : `${leader.name} leads`,
   };
 }
 
@@ -109,7 +109,7 @@ function backupFigure(checkup: CheckupView | null): Figure {
     return { value: UNKNOWN_VALUE, note: "not known yet" };
   }
   const { backup } = checkup;
-  if (backup === "none") return { value: "None", note: "on the members that answer" };
+  if (backup === "none") return { value: "None", note: "on the members that respond" };
   if (backup === "idle")
     return { value: "Stopped", picture: badge("critical", "no member uploads") };
 

@@ -66,7 +66,7 @@ function memberRow(member: MemberView): Row {
 }
 
 function problemText({ problem, answeredAt }: MemberView): string {
-  const lastResponse = answeredAt === null ? "" : `; last answer ${agoText(answeredAt)}`;
+  const lastResponse = answeredAt === null ? "" : `; last response ${agoText(answeredAt)}`;
   return `${problem ?? ""}${lastResponse}`;
 }
 

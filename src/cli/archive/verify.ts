@@ -55,7 +55,7 @@ export async function archiveVerify(
 }
 
 function archiveFolderOf(source: Source): string {
-  if (source.kind === "archive") return source.folder;
+  if (source.kind === "archive") return source.directory;
   // An archive of which only the log is left looks like the folder `member`.
   const hasOnlyLog =
     source.kind === "directory" && source.layout.walDir === join(source.path, WAL_DIRECTORY);

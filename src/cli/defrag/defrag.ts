@@ -2,7 +2,7 @@
  * `defrag`: defragments the database files of running members, or with `--data-dir` that of a
  * stopped one.
  */
-import { databaseOf, wrongKind } from "../../tools/inspect/source-parts.ts";
+import { databaseOf, wrongKindError } from "../../tools/inspect/source-parts.ts";
 import { Backend } from "../../storage/mvcc/backend/backend.ts";
 import { boltEngine, makeBoltEngine } from "../../storage/mvcc/backend/bolt-engine.ts";
 import type { Platform } from "../../base/platform/platform.ts";
@@ -45,11 +45,15 @@ async function defragmentFile(
   const platform = nodePlatform({ log: { level: "warn" } });
   const source = await sourceAt(platform.disk, dataDir, "existing");
   if (source.kind === "server") {
-    throw wrongKind(source, "a data directory", "give the URL to --endpoints, without --data-dir");
+    throw wrongKindError(
+      source,
+      "a data directory",
+      "give the URL to --endpoints, without --data-dir",
+    );
   }
   // A snapshot would lose its checksum, and the archive with it a state to recover from.
   if (source.kind === "archive" || source.kind === "backup") {
-    throw wrongKind(source, "a data directory", "name the --data-dir of a stopped member");
+    throw wrongKindError(source, "a data directory", "name the --data-dir of a stopped member");
   }
   const { path } = await databaseOf(platform.disk, source);
   await withReadingBar("Defragmenting", 3, (disk) =>

@@ -150,7 +150,7 @@ async function diffSources(
   const opened: DatabaseFile[] = [];
   try {
     for (const source of sources) opened.push(await open(platform, source, clients));
-    for (const { name, view } of opened) await platform.checkFile({ path: name }, view);
+    for (const { name, asDisk } of opened) await platform.checkFile({ path: name }, asDisk);
     const [a, b] = opened as [DatabaseFile, DatabaseFile];
     if (await areUnrelated(a, b)) {
       const prefix = Buffer.from(flags.prefix ?? "");

@@ -3,8 +3,8 @@
  * codes: 0; 1 when the command failed.
  */
 import type { Source } from "../../tools/inspect/source.ts";
-import { openPairs } from "../../tools/database-view/open.ts";
-import type { PairSource } from "../../tools/database-view/pair-source.ts";
+import { openKeyValues } from "../../tools/database-view/open.ts";
+import type { KeyValueSource } from "../../tools/database-view/key-value-source.ts";
 import { jsonLine, yamlDocument } from "../../tools/kubernetes/export-pair.ts";
 import { Omissions } from "../../tools/kubernetes/omissions.ts";
 import { isOutputFile, isOutputLost } from "../output.ts";
@@ -16,7 +16,7 @@ import { openBar, withBar } from "../print/progress.ts";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.ts";
 import type { OwnContext } from "../command-line/command.ts";
 import { DatabaseFile } from "../../tools/database-view/database-file.ts";
-import { ServerPairs } from "../../tools/database-view/server-pairs.ts";
+import { ServerKeyValues } from "../../tools/database-view/server-key-values.ts";
 import { KeyMapWriter } from "./key-map.ts";
 
 const EXIT_FAILED = 1;
@@ -64,11 +64,13 @@ async function exportSource(
     ...(flags.revision === undefined ? {} : { revision: flags.revision }),
   };
   try {
-    const source = await withBar("Copying", (show) => openPairs(platform, place, options, show));
+    const source = await withBar("Copying", (show) =>
+      openKeyValues(platform, place, options, show),
+    );
     try {
       await writePairs(source, options, flags);
       if (source instanceof DatabaseFile) {
-        await platform.checkFile({ path: source.name }, source.view);
+        await platform.checkFile({ path: source.name }, source.asDisk);
       }
     } finally {
       await source.close();
@@ -80,8 +82,8 @@ async function exportSource(
 }
 
 async function writePairs(
-  source: PairSource,
-  options: Parameters<PairSource["pairs"]>[0],
+  source: KeyValueSource,
+  options: Parameters<KeyValueSource["keyValues"]>[0],
   { format, raw, showSecrets }: ExportFlags,
 ): Promise<void> {
   const omissions = new Omissions(shownKey);
@@ -92,11 +94,11 @@ async function writePairs(
     : undefined;
   // A file reports its progress only until its keys are sorted, and a server until the end.
   // Output that may reach the terminal takes the place of the bar.
-  const keepsBar = source instanceof ServerPairs && isOutputFile();
+  const keepsBar = source instanceof ServerKeyValues && isOutputFile();
   let bar = openBar("Reading");
   let text = "";
   try {
-    for await (const pairs of source.pairs(options, (done, total) => bar?.show(done, total))) {
+    for await (const pairs of source.keyValues(options, (done, total) => bar?.show(done, total))) {
       if (!keepsBar) {
         bar?.close();
         bar = undefined;

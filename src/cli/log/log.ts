@@ -172,7 +172,7 @@ async function despiteClock(
   const step = end === "first" ? 1 : 0;
   const index = await maybeEntryDespiteClock(
     disk,
-    source.folder,
+    source.directory,
     point[end] - step,
     clock.wallNow(),
   );

@@ -97,7 +97,7 @@ async function recoverTo(
     );
   }
   const sources = await replaySources(platform.disk, source, flags);
-  const path = source.kind === "archive" ? source.folder : resolve(source.given);
+  const path = source.kind === "archive" ? source.directory : resolve(source.given);
   const write = (to: ReplayTarget | undefined): Promise<Recovered> =>
     withBar("Recovering", (show) => {
       const onProgress = ({ bytesDone, bytesTotal }: ReplayProgress): void =>

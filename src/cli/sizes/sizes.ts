@@ -85,7 +85,7 @@ async function printSizes(
       const report = await withBar("Reading", (onProgress) =>
         measureSizes(database, { ...options, onProgress }),
       );
-      await platform.checkFile({ path: database.name }, database.view);
+      await platform.checkFile({ path: database.name }, database.asDisk);
       const isDirectory = dataDirOfDb(database.name) !== undefined;
       const advice = adviseOnSizes(report, {
         endpointFlag: named.kind === "server" ? connectionFlags(database.name, flags) : "",

@@ -11,8 +11,8 @@ import type { Disk } from "../../base/platform/disk.ts";
 import { RpcError } from "../../client/errors.ts";
 import { dataDirsNear } from "../../storage/data-directory/nearby.ts";
 import { DatabaseFile } from "../../tools/database-view/database-file.ts";
-import { openPairs } from "../../tools/database-view/open.ts";
-import type { PairSource } from "../../tools/database-view/pair-source.ts";
+import { openKeyValues } from "../../tools/database-view/open.ts";
+import type { KeyValueSource } from "../../tools/database-view/key-value-source.ts";
 import type { KeySource, SourcePair } from "../../tools/import/matches.ts";
 import { sortedPairs } from "../../tools/import/sorted-pairs.ts";
 import { SourceError } from "../../tools/inspect/source-parts.ts";
@@ -127,7 +127,7 @@ export async function withKeys<Value>(
     const endpoint = globals.endpoints.join(",");
     const client = openClient(globals);
     try {
-      const opened = await openPairs(platform, { client, endpoint }, { prefix });
+      const opened = await openKeyValues(platform, { client, endpoint }, { prefix });
       return await work({ name: source.given, pairs: keysOf(opened, prefix) });
     } finally {
       client.close();
@@ -136,7 +136,7 @@ export async function withKeys<Value>(
   return withDatabase(platform, source, flags, async (local) => {
     const place = await databaseLocation(platform.disk, local, note, clients);
     const opened = await withBar("Copying", (show) =>
-      openPairs(platform, place, { prefix }, show),
+      openKeyValues(platform, place, { prefix }, show),
     ).catch((cause: unknown) => {
       if (!(cause instanceof RpcError) || !cause.text.endsWith("permission denied")) throw cause;
       const which = prefix.length === 0 ? "" : ` that begin with ${shownKey(prefix)}`;
@@ -145,7 +145,7 @@ export async function withKeys<Value>(
     });
     try {
       if (opened instanceof DatabaseFile) {
-        await platform.checkFile({ path: opened.name }, opened.view);
+        await platform.checkFile({ path: opened.name }, opened.asDisk);
       }
       return await work({ name: opened.name, pairs: keysOf(opened, prefix) });
     } finally {
@@ -159,11 +159,11 @@ export async function withKeys<Value>(
  * that is read
  */
 export async function* keysOf(
-  source: PairSource,
+  source: KeyValueSource,
   prefix: Uint8Array,
 ): AsyncGenerator<readonly SourcePair[]> {
   try {
-    yield* source.pairs({ prefix });
+    yield* source.keyValues({ prefix });
   } catch (cause) {
     if (!(cause instanceof Error) || !cause.message.endsWith("has been compacted")) throw cause;
     const detail = `${source.name} has compacted revision ${source.revision} while its keys were read: run the command again`;

@@ -27,7 +27,7 @@ export async function holdsDatabase(disk: Disk, source: Source): Promise<boolean
     if (source.kind !== "directory" && source.kind !== "archive") return false;
     const { walDir, dbPath } = source.layout;
     if (await hasSegment(disk, walDir)) return true;
-    if (source.kind === "archive") return await isRealArchive(disk, source.folder);
+    if (source.kind === "archive") return await isRealArchive(disk, source.directory);
     return (await disk.stat(dbPath))?.kind === "file" && (await hasMagicNumber(dbPath));
   } catch (error) {
     // Only root and the member's user may read a database, and its reader explains that.

@@ -58,7 +58,7 @@ export function withFetched<Value>(
       kind: "archive",
       given: url,
       path: folder,
-      folder,
+      directory: folder,
       layout: layoutOfMember(folder),
     } as const;
     return work({

@@ -200,7 +200,7 @@ export async function openView(
 ): Promise<DbView> {
   const { cloneFile, openStable } = await import("../../tools/database-view/stable-file.ts");
   const { oneFileDisk } = await import("../../tools/database-view/one-file-disk.ts");
-  const { file } = await openStable(path, { disk, temporaryFolder: tmpdir(), clone: cloneFile });
+  const { file } = await openStable(path, { disk, temporaryDirectory: tmpdir(), clone: cloneFile });
   const viewOfFile = (opened: DiskFile): DbView => ({
     disk: oneFileDisk(opened),
     close: () => opened.close(),
@@ -210,7 +210,7 @@ export async function openView(
     const copy =
       reading &&
       isDamage(error) &&
-      (await maybeSalvage({ ...reading, temporaryFolder: tmpdir() }, path, file));
+      (await maybeSalvage({ ...reading, temporaryDirectory: tmpdir() }, path, file));
     return copy ? viewOfFile(copy) : undefined;
   };
   return { ...viewOfFile(file), salvage };

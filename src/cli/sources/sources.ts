@@ -9,7 +9,7 @@ import {
   SourceError,
   maybeDatabaseFile,
   maybeLogOf,
-  noLog,
+  noLogError,
 } from "../../tools/inspect/source-parts.ts";
 import type { Source } from "../../tools/inspect/source.ts";
 import { SNAPSHOTS_DIRECTORY } from "../../backup/archive/layout.ts";
@@ -148,7 +148,7 @@ export async function replaySources(
   const layouts = [own, log?.layout].filter((layout) => layout !== undefined);
   const snapDir = await folderOfDatabases(disk, layouts);
   // Without a log, db may still have the history.
-  if (log === undefined && snapDir === undefined) throw noLog(separate ?? source);
+  if (log === undefined && snapDir === undefined) throw noLogError(separate ?? source);
   return {
     walDir: log?.layout.walDir,
     snapDir,

@@ -124,7 +124,7 @@ async function copyMember(
         `etcd changes db faster than it can be copied, and ${connection.unknown}`,
       );
     }
-    const place = { disk, temporaryFolder: copy.dataDir };
+    const place = { disk, temporaryDirectory: copy.dataDir };
     await copyAndClose(
       disk,
       await fetchSnapshot(connection.client, connection.endpoint, place, show),

@@ -9,7 +9,7 @@ import { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 import type { Client } from "../../client/client.ts";
 import { RpcError } from "../../client/errors.ts";
 import { ReplayError } from "../../recovery/replay/errors.ts";
-import { ServerPairs } from "../../tools/database-view/server-pairs.ts";
+import { ServerKeyValues } from "../../tools/database-view/server-key-values.ts";
 import { type Match, matchSorted } from "../../tools/import/matches.ts";
 import { Spool, type Temporary } from "../../tools/import/spool.ts";
 import type { Pair } from "../../tools/key-files/file-pair.ts";
@@ -38,7 +38,7 @@ export async function visitServerPlan(
   { url, points, prefix, isWholeKey }: ServerPlanRequest,
   visit: (plan: UndoPlan) => Promise<void>,
 ): Promise<void> {
-  const server = await ServerPairs.open(client, url, { prefix });
+  const server = await ServerKeyValues.open(client, url, { prefix });
   const [first, last] = revisionsOf(points, server);
   const spool = new Spool(temporary);
   try {
@@ -66,7 +66,7 @@ export async function visitServerPlan(
 
 function revisionsOf(
   points: Points | undefined,
-  { name, revision: newest }: ServerPairs,
+  { name, revision: newest }: ServerKeyValues,
 ): [number, number] {
   const to = points?.to === "end" ? { revision: newest } : points?.to;
   const [first, last] = [points?.from, to].map((point) =>
@@ -79,15 +79,15 @@ function revisionsOf(
 
 async function fill(
   spool: Spool,
-  server: ServerPairs,
+  server: ServerKeyValues,
   prefix: Uint8Array,
   first: number,
   last: number,
 ): Promise<void> {
   async function* changed(): AsyncGenerator<readonly Changed[]> {
     const [before, after] = [
-      server.pairs({ prefix, revision: first - 1 }),
-      server.pairs({ prefix, revision: last }),
+      server.keyValues({ prefix, revision: first - 1 }),
+      server.keyValues({ prefix, revision: last }),
     ];
     for await (const matches of matchSorted(before, after)) {
       const found = matches.filter(({ a, b }) => a?.modRevision !== b?.modRevision);
@@ -97,7 +97,7 @@ async function fill(
     }
   }
   try {
-    for await (const matches of matchSorted(changed(), server.pairs({ prefix }))) {
+    for await (const matches of matchSorted(changed(), server.keyValues({ prefix }))) {
       for (const { a: change, b: now } of matches) {
         if (change === undefined) continue;
         const [before, after] = [change.match.a, change.match.b].map((pair) =>

@@ -51,7 +51,7 @@ export class BatchCursor<Item> {
  *
  * @param order Negative if the left item is smaller, positive if the right item is, and otherwise 0.
  */
-export function advancePair(
+export function advanceCursors(
   left: BatchCursor<unknown>,
   right: BatchCursor<unknown>,
   order: number,

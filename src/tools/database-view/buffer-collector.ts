@@ -30,7 +30,7 @@ export class BufferCollector {
   #collectionCount = 0;
 
   /** Counts bytes that were read and may be garbage by now. It collects if there are enough. */
-  note(bytes: number): void {
+  countBytesRead(bytes: number): void {
     this.#bytesSinceCollection += bytes;
     if (this.#bytesSinceCollection < BYTES_PER_COLLECTION) return;
     this.#bytesSinceCollection = 0;

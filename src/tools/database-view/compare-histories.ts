@@ -6,10 +6,10 @@
  * more revisions than the other, and a compaction may have removed old versions from only one of
  * them. Any other difference means that the histories have diverged.
  */
-import { advancePair, BatchCursor } from "./batch-cursor.ts";
+import { advanceCursors, BatchCursor } from "./batch-cursor.ts";
 import type { DatabaseFile, Version } from "./database-file.ts";
 import type { VersionRow } from "./key-bucket.ts";
-import { hasPrefix, type PairOptions } from "./pair-source.ts";
+import { hasPrefix, type ReadOptions } from "./key-value-source.ts";
 
 export interface HistoryComparison {
   /** The first revision at which the databases did different things. Undefined if there is none. */
@@ -30,7 +30,7 @@ const CHANGES_MAX = 1_000;
 export async function compareHistories(
   a: DatabaseFile,
   b: DatabaseFile,
-  { prefix }: PairOptions = {},
+  { prefix }: ReadOptions = {},
   onProgress: (revision: number, lastRevision: number) => void = () => undefined,
 ): Promise<HistoryComparison> {
   const lastCommonRevision = Math.min(a.revision, b.revision);
@@ -70,7 +70,7 @@ export async function compareHistories(
       if (isBeyondCommonHistory && !isIdentical) break;
     }
 
-    const loading = advancePair(cursorA, cursorB, order);
+    const loading = advanceCursors(cursorA, cursorB, order);
     if (loading !== undefined) {
       await loading;
       onProgress(revision, lastCommonRevision);
@@ -90,7 +90,7 @@ export async function changesAt(
   a: DatabaseFile,
   b: DatabaseFile,
   revision: number,
-  options: PairOptions,
+  options: ReadOptions,
 ): Promise<{ readonly a: readonly Version[]; readonly b: readonly Version[] }> {
   const changesA = await readFirstChanges(a, revision, options);
   const changesB = await readFirstChanges(b, revision, options);
@@ -101,7 +101,7 @@ export async function changesAt(
 async function readFirstChanges(
   database: DatabaseFile,
   revision: number,
-  options: PairOptions,
+  options: ReadOptions,
 ): Promise<Version[]> {
   const changes: Version[] = [];
   for await (const versions of database.versions({ ...options, from: revision })) {

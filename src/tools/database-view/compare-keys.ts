@@ -1,11 +1,11 @@
 /** Compares the current state of two databases: the keys that exist, with their newest versions. */
 import { compareBytes, equalBytes } from "../../base/binary/bytes.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
-import { advancePair, BatchCursor } from "./batch-cursor.ts";
+import { advanceCursors, BatchCursor } from "./batch-cursor.ts";
 import type { HistoryComparison } from "./compare-histories.ts";
 import type { DatabaseFile } from "./database-file.ts";
 import type { KeyHistory } from "./key-sorter.ts";
-import type { PairOptions } from "./pair-source.ts";
+import type { ReadOptions } from "./key-value-source.ts";
 
 /** A key whose newest versions in the two databases differ. */
 export interface KeyDifference {
@@ -36,7 +36,7 @@ export async function* compareKeys(
   a: DatabaseFile,
   b: DatabaseFile,
   comparison: HistoryComparison,
-  options: PairOptions = {},
+  options: ReadOptions = {},
   onProgress: (done: number, total: number) => void = () => undefined,
 ): AsyncGenerator<KeyDifference> {
   // Sorting the keys of each database is half of the work.
@@ -56,7 +56,7 @@ export async function* compareKeys(
       const difference = maybeDifference(a, b, comparison, historyA, historyB);
       if (difference !== undefined) yield difference;
 
-      const loading = advancePair(cursorA, cursorB, order);
+      const loading = advanceCursors(cursorA, cursorB, order);
       if (loading !== undefined) await loading;
     }
   } finally {

@@ -38,7 +38,7 @@ import { BufferCollector } from "./buffer-collector.ts";
 import { BATCH_BYTES_MAX, KeyBucket, type VersionRevision, type VersionRow } from "./key-bucket.ts";
 import { type KeyHistory, KeySorter, type SorterLimits } from "./key-sorter.ts";
 import { oneFileDisk } from "./one-file-disk.ts";
-import { hasPrefix, type PairOptions, type PairSource } from "./pair-source.ts";
+import { hasPrefix, type ReadOptions, type KeyValueSource } from "./key-value-source.ts";
 import { isDamage, maybeSalvage, type OnDamage } from "./salvaged-file.ts";
 import type { StableFile } from "./stable-file.ts";
 
@@ -53,7 +53,7 @@ export interface Version extends VersionRevision {
   readonly lease: bigint;
 }
 
-export interface VersionOptions extends PairOptions {
+export interface VersionOptions extends ReadOptions {
   /** The first revision to read. */
   readonly from?: number;
 }
@@ -63,7 +63,7 @@ export interface DatabaseFileDependencies {
   readonly clock: Clock;
   readonly log: Log;
   /** The directory for sorted keys that do not fit into memory, and for a salvaged copy. */
-  readonly temporaryFolder: string;
+  readonly temporaryDirectory: string;
   /** Smaller memory limits for sorting, for tests. */
   readonly sorterLimits?: SorterLimits;
   /** If this is given, a damaged file is read as far as possible. Otherwise damage is an error. */
@@ -99,7 +99,7 @@ export function historyText({
   return `revision ${revision}, compacted up to ${compactRevision}`;
 }
 
-export class DatabaseFile implements PairSource {
+export class DatabaseFile implements KeyValueSource {
   readonly name: string;
   readonly revision: number;
   /**
@@ -181,7 +181,7 @@ export class DatabaseFile implements PairSource {
   }
 
   /** A disk on which every path opens this file as it was opened, not a copy salvaged later. */
-  get view(): Disk {
+  get asDisk(): Disk {
     return oneFileDisk(this.#original.file);
   }
 
@@ -261,7 +261,7 @@ export class DatabaseFile implements PairSource {
    * @param onProgress Called with the revision that the scan has reached, before the first batch.
    */
   async *histories(
-    options: PairOptions = {},
+    options: ReadOptions = {},
     onProgress: (revision: number, lastRevision: number) => void = () => undefined,
   ): AsyncGenerator<readonly KeyHistory[]> {
     const { revision = this.revision } = options;
@@ -277,8 +277,8 @@ export class DatabaseFile implements PairSource {
     }
   }
 
-  async *pairs(
-    options: PairOptions = {},
+  async *keyValues(
+    options: ReadOptions = {},
     onProgress?: OnProgress,
   ): AsyncGenerator<readonly KeyValue[]> {
     let batch: KeyHistory[] = [];
@@ -290,7 +290,7 @@ export class DatabaseFile implements PairSource {
         const isTooLarge = batch.length > 0 && batchBytes + history.newestBytes > BATCH_BYTES_MAX;
         if (batch.length === BATCH_KEY_VALUES_MAX || isTooLarge) {
           yield this.#current.keyBucket.readNewestVersions(batch);
-          this.#collector.note(batchBytes);
+          this.#collector.countBytesRead(batchBytes);
           batch = [];
           batchBytes = 0;
         }
@@ -351,18 +351,18 @@ export class DatabaseFile implements PairSource {
 
   /** Feeds all selected versions into a sorter, pausing between the parts, and yields its keys. */
   async *#scanAndSort(
-    options: PairOptions,
+    options: ReadOptions,
     lastRevision: number,
     onProgress: OnProgress,
   ): AsyncGenerator<readonly KeyHistory[]> {
-    const { disk, clock, temporaryFolder, sorterLimits } = this.#dependencies;
-    const sorter = new KeySorter(disk, temporaryFolder, sorterLimits);
+    const { disk, clock, temporaryDirectory, sorterLimits } = this.#dependencies;
+    const sorter = new KeySorter(disk, temporaryDirectory, sorterLimits);
     this.#sorters.add(sorter);
     try {
       let nextStart: Uint8Array | undefined = revisionBytes(0, 0);
       while (nextStart !== undefined) {
         nextStart = this.#current.keyBucket.scanIntoSorter(sorter, nextStart, options);
-        await sorter.relieve();
+        await sorter.spillIfNeeded();
         if (nextStart !== undefined) onProgress(mainOf(nextStart), lastRevision);
         await clock.yield();
       }

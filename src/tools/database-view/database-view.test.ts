@@ -15,22 +15,22 @@ import { nodePlatform } from "../../base/platform/node/node-platform.ts";
 import { encodeKeyValue } from "../../base/proto/fast/key-value.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 import type { DatabaseFile, Version } from "./database-file.ts";
-import { openDatabase, openPairs } from "./open.ts";
-import type { PairSource } from "./pair-source.ts";
+import { openDatabase, openKeyValues } from "./open.ts";
+import type { KeyValueSource } from "./key-value-source.ts";
 import { oneFileDisk } from "./one-file-disk.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "database-view-"));
-after(() => rmSync(folder, { recursive: true }));
-const temporaryFolder = mkdtempSync(join(folder, "temporary-"));
-const platform = { ...nodePlatform({ log: { level: "error" } }), temporaryFolder };
+const directory = mkdtempSync(join(tmpdir(), "database-view-"));
+after(() => rmSync(directory, { recursive: true }));
+const temporaryDirectory = mkdtempSync(join(directory, "temporary-"));
+const platform = { ...nodePlatform({ log: { level: "error" } }), temporaryDirectory };
 
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 const utf8 = (words: string): Uint8Array => new TextEncoder().encode(words);
 
-async function pairsOf(source: PairSource, prefix?: string): Promise<KeyValue[]> {
+async function keyValuesOf(source: KeyValueSource, prefix?: string): Promise<KeyValue[]> {
   const found: KeyValue[] = [];
   const options = prefix === undefined ? {} : { prefix: utf8(prefix) };
-  for await (const pairs of source.pairs(options)) found.push(...pairs);
+  for await (const keyValues of source.keyValues(options)) found.push(...keyValues);
   return found;
 }
 
@@ -40,11 +40,11 @@ async function versionsOf(database: DatabaseFile, from: number): Promise<Version
   return found;
 }
 
-const describePair = (kv: KeyValue): string =>
+const describeKeyValue = (kv: KeyValue): string =>
   `${Buffer.from(kv.key).toString("base64")} ${Buffer.from(kv.value).toString("base64")} ` +
   `${kv.createRevision}/${kv.modRevision}/${kv.version} ${kv.lease}`;
 
-test("a db written by real etcd has the pairs and revisions that etcd reported, also as a snapshot with its hash", async () => {
+test("a db written by real etcd has the key-values and revisions that etcd reported, also as a snapshot with its hash", async () => {
   const golden = join(import.meta.dirname, "../../storage/mvcc/test-support/golden");
   const facts = JSON.parse(readFileSync(join(golden, "etcd.json"), "utf8")) as {
     readonly revision: number;
@@ -54,13 +54,13 @@ test("a db written by real etcd has the pairs and revisions that etcd reported, 
   const db = gunzipSync(readFileSync(join(golden, "etcd.db.gz")));
   const files = { db, "saved.db": Buffer.concat([db, Buffer.alloc(32, 7)]) };
   for (const [name, bytes] of Object.entries(files)) {
-    const path = join(folder, name);
+    const path = join(directory, name);
     writeFileSync(path, bytes);
     const database = await openDatabase(platform, { path });
     assert.equal(database.revision, facts.revision);
     assert.equal(database.compactRevision, facts.compactRevision);
     const newest = facts.at.find(({ revision }) => revision === facts.revision)!;
-    assert.deepEqual((await pairsOf(database)).map(describePair), newest.pairs);
+    assert.deepEqual((await keyValuesOf(database)).map(describeKeyValue), newest.pairs);
     const versions = await versionsOf(database, facts.compactRevision);
     const order = versions.map(({ modRevision, sub }) => modRevision * 1_000 + sub);
     assert.deepEqual(
@@ -73,14 +73,14 @@ test("a db written by real etcd has the pairs and revisions that etcd reported, 
 });
 
 /**
- * Writes a database whose keys are not in the order of their revisions; returns its pairs in the
- * order of the keys.
+ * Writes a database whose keys are not in the order of their revisions; returns its key-values in
+ * the order of the keys.
  */
-async function writePairs(path: string, count: number, pageSize: number): Promise<KeyValue[]> {
+async function writeKeyValues(path: string, count: number, pageSize: number): Promise<KeyValue[]> {
   const database = await openBolt(platform, path, { pageSize });
   const write = database.beginWrite();
   const bucket = write.createBucket(utf8("key"));
-  const pairs = Array.from({ length: count }, (_, i): KeyValue => {
+  const keyValues = Array.from({ length: count }, (_, i): KeyValue => {
     const revision = 2 + ((i * 7) % count);
     const [key, value] = [
       utf8(String(i).padStart(5, "0")),
@@ -88,30 +88,34 @@ async function writePairs(path: string, count: number, pageSize: number): Promis
     ];
     return { key, value, createRevision: revision, modRevision: revision, version: 1, lease: 0n };
   });
-  for (const pair of pairs) bucket.put(revisionBytes(pair.modRevision, 0), encodeKeyValue(pair));
+  for (const keyValue of keyValues)
+    bucket.put(revisionBytes(keyValue.modRevision, 0), encodeKeyValue(keyValue));
   await write.commit();
   await database.close();
-  return pairs;
+  return keyValues;
 }
 
-test("pairs are read from a bucket without a page of its own, from overflow pages, and with any page size", async () => {
+test("key-values are read from a bucket without a page of its own, from overflow pages, and with any page size", async () => {
   for (const count of [2, 2_500]) {
     for (const pageSize of [1024, 16_384]) {
-      const path = join(folder, `pairs-${count}-${pageSize}.db`);
-      const expected = await writePairs(path, count, pageSize);
+      const path = join(directory, `key-values-${count}-${pageSize}.db`);
+      const expected = await writeKeyValues(path, count, pageSize);
       const database = await openDatabase(platform, { path });
-      assert.deepEqual((await pairsOf(database)).map(describePair), expected.map(describePair));
+      assert.deepEqual(
+        (await keyValuesOf(database)).map(describeKeyValue),
+        expected.map(describeKeyValue),
+      );
       await database.close();
     }
   }
 });
 
-test("a file that is emptied or zeroed while its pairs are read is reported as corrupt", async () => {
+test("a file that is emptied or zeroed while its key-values are read is reported as corrupt", async () => {
   for (const size of [0, 4_000_000]) {
-    const path = join(folder, `changed-${size}.db`);
-    await writePairs(path, 2_500, 4096);
+    const path = join(directory, `changed-${size}.db`);
+    await writeKeyValues(path, 2_500, 4096);
     const database = await openDatabase(platform, { path });
-    const batches = database.pairs();
+    const batches = database.keyValues();
     await batches.next();
     writeFileSync(path, new Uint8Array(size));
     await assert.rejects(batches.next(), { code: "MVCC_CORRUPT" });
@@ -120,7 +124,7 @@ test("a file that is emptied or zeroed while its pairs are read is reported as c
 });
 
 test("a running member is read from a clone, a copy, a snapshot or its API, and no file is left", async (t) => {
-  const dataDir = join(folder, "member");
+  const dataDir = join(directory, "member");
   const walnut = await MemberServer.start({ dataDir });
   const client = new Client({
     endpoints: walnut.clientUrls,
@@ -142,7 +146,7 @@ test("a running member is read from a clone, a copy, a snapshot or its API, and 
   const { kvs } = await client.range(
     RangeRequest.create({ key: utf8("app/"), rangeEnd: utf8("app0") }),
   );
-  const expected = kvs.map(describePair);
+  const expected = kvs.map(describeKeyValue);
   assert.equal(expected.length, 119);
 
   const clones: string[] = [];
@@ -155,14 +159,14 @@ test("a running member is read from a clone, a copy, a snapshot or its API, and 
     clone: () => openDatabase({ ...platform, clone }, { path: dataDir }),
     copy: () => openDatabase({ ...platform, clone: cannotClone }, { path: dataDir }),
     snapshot: () => openDatabase(platform, { client, endpoint }),
-    api: () => openPairs(platform, { client, endpoint }),
+    api: () => openKeyValues(platform, { client, endpoint }),
   };
   for (const [name, open] of Object.entries(views)) {
     const view = await open();
     assert.equal(view.revision, 133, name);
-    assert.deepEqual((await pairsOf(view, "app/")).map(describePair), expected, name);
-    assert.equal((await pairsOf(view)).length, 120, name);
-    assert.deepEqual(readdirSync(temporaryFolder), [], `${name}: temporary files have no name`);
+    assert.deepEqual((await keyValuesOf(view, "app/")).map(describeKeyValue), expected, name);
+    assert.equal((await keyValuesOf(view)).length, 120, name);
+    assert.deepEqual(readdirSync(temporaryDirectory), [], `${name}: temporary files have no name`);
     await view.close();
   }
   assert.equal(clones.length, 1);
@@ -185,7 +189,7 @@ test("a running member is read from a clone, a copy, a snapshot or its API, and 
 });
 
 test("a member that changes its file faster than it can be copied gets one error that names the alternative", async () => {
-  const path = join(folder, "busy.db");
+  const path = join(directory, "busy.db");
   writeFileSync(
     path,
     gunzipSync(
@@ -224,7 +228,7 @@ test("a member that changes its file faster than it can be copied gets one error
     code: "VIEW_IN_USE",
     message: /--endpoints http/,
   });
-  assert.deepEqual(readdirSync(temporaryFolder), []);
+  assert.deepEqual(readdirSync(temporaryDirectory), []);
   await server.close();
 });
 

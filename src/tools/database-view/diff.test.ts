@@ -38,7 +38,7 @@ async function twoDatabases(): Promise<{
   const disk = new SimDisk();
   await disk.makeFolder("/tmp");
   for (const name of ["a", "b"]) disk.writeAll(`/${name}`, golden);
-  const platform = { ...nodePlatform(), disk, log: silentLog, temporaryFolder: "/tmp" };
+  const platform = { ...nodePlatform(), disk, log: silentLog, temporaryDirectory: "/tmp" };
   const read = async <Result>(
     name: string,
     use: (database: DatabaseFile) => Promise<Result>,
@@ -82,10 +82,10 @@ async function twoDatabases(): Promise<{
   };
 }
 
-/** The newest pair that was last changed at or before the compaction, or after it. */
-async function pairWhere(
+/** The newest key-value that was last changed at or before the compaction, or after it. */
+async function keyValueWhere(
   database: DatabaseFile,
-  isWanted: (pair: KeyValue) => boolean,
+  isWanted: (keyValue: KeyValue) => boolean,
 ): Promise<KeyValue & { sub: number }> {
   const versions: Version[] = [];
   for await (const batch of database.versions()) versions.push(...batch);
@@ -102,29 +102,29 @@ test("copies are equal; one changed value is found, with its revision", async ()
 
   for (const isOld of [true, false]) {
     const changed = await twoDatabases();
-    const pair = await changed.read("a", (a) =>
-      pairWhere(a, ({ modRevision }) => modRevision <= a.compactRevision === isOld),
+    const keyValue = await changed.read("a", (a) =>
+      keyValueWhere(a, ({ modRevision }) => modRevision <= a.compactRevision === isOld),
     );
     await changed.change("b", (rows) => {
-      const row = revisionBytes(pair.modRevision, pair.sub);
-      const value = pair.value.slice();
+      const row = revisionBytes(keyValue.modRevision, keyValue.sub);
+      const value = keyValue.value.slice();
       value[0]! ^= 1;
       rows.put(row, encodeKeyValue({ ...decodeKeyValue(rows.get(row)!), value }));
     });
     const { history, keys } = await changed.diff();
-    assert.deepEqual([history.kind, history.revision], ["parted", pair.modRevision]);
-    assert.deepEqual(keys, [`value ${text(pair.key)}`]);
+    assert.deepEqual([history.kind, history.revision], ["parted", keyValue.modRevision]);
+    assert.deepEqual(keys, [`value ${text(keyValue.key)}`]);
     assert.deepEqual([history.changes!.a.length, history.changes!.b.length], [1, 1]);
     const elsewhere = await changed.diff("no such prefix");
     assert.deepEqual([elsewhere.history.kind, elsewhere.keys], ["same", []]);
   }
 });
 
-test("a database with more revisions from more entries continues the other; one with other revisions has parted from it", async () => {
+test("a database with more revisions from more entries continues the other; one with other revisions has diverged from it", async () => {
   const databases = await twoDatabases();
   const next = (await databases.read("a", (a) => Promise.resolve(a.revision))) + 1;
   const put = (key: string, value: string, main: number): [Uint8Array, Uint8Array] => {
-    const pair = {
+    const keyValue = {
       key: utf8(key),
       value: utf8(value),
       createRevision: main,
@@ -132,7 +132,7 @@ test("a database with more revisions from more entries continues the other; one 
       version: 1,
       lease: 0n,
     };
-    return [revisionBytes(main, 0), encodeKeyValue(pair)];
+    return [revisionBytes(main, 0), encodeKeyValue(keyValue)];
   };
   await databases.change("b", (rows) => {
     rows.put(...put("new/one", "1", next));

@@ -12,7 +12,7 @@
 import { changesAt, compareHistories, type HistoryComparison } from "./compare-histories.ts";
 import { compareKeys, type KeyDifference } from "./compare-keys.ts";
 import type { DatabaseFile, Version } from "./database-file.ts";
-import type { PairOptions } from "./pair-source.ts";
+import type { ReadOptions } from "./key-value-source.ts";
 
 /** How the histories of two databases relate. */
 export interface HistoryRelation {
@@ -58,7 +58,7 @@ const PROGRESS_UNITS = 3;
 export async function diffDatabases(
   a: DatabaseFile,
   b: DatabaseFile,
-  options: PairOptions = {},
+  options: ReadOptions = {},
   onProgress: OnDiffProgress = () => undefined,
 ): Promise<DatabaseDifferences> {
   const onHistoryProgress: OnDiffProgress = (done, total) =>
@@ -97,7 +97,7 @@ async function relateHistories(
   a: DatabaseFile,
   b: DatabaseFile,
   comparison: HistoryComparison,
-  options: PairOptions,
+  options: ReadOptions,
 ): Promise<HistoryRelation> {
   const lastCommonRevision = Math.min(a.revision, b.revision);
 

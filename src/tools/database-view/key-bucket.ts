@@ -24,7 +24,7 @@ import {
 } from "../../storage/mvcc/revisions/revision.ts";
 import type { BufferCollector } from "./buffer-collector.ts";
 import type { KeyHistory, KeySorter } from "./key-sorter.ts";
-import { hasPrefix, type PairOptions } from "./pair-source.ts";
+import { hasPrefix, type ReadOptions } from "./key-value-source.ts";
 import { type LocatedRow, maybeOffsetOf, readRows } from "./row-reader.ts";
 
 /** Identifies one change of a key. */
@@ -106,7 +106,7 @@ export class KeyBucket {
       });
 
       if (batch.length > 0) yield batch;
-      this.#collector.note(batchBytes);
+      this.#collector.countBytesRead(batchBytes);
     }
   }
 
@@ -120,7 +120,7 @@ export class KeyBucket {
   scanIntoSorter(
     sorter: KeySorter,
     from: Uint8Array,
-    { prefix, revision }: PairOptions,
+    { prefix, revision }: ReadOptions,
   ): Uint8Array | undefined {
     const { transaction, pageSize } = this.#source;
     const bucket = transaction.bucket(KEY_BUCKET);
@@ -166,14 +166,14 @@ export class KeyBucket {
       return true;
     });
 
-    this.#collector.note(scannedBytes);
+    this.#collector.countBytesRead(scannedBytes);
     return nextStart;
   }
 
   /** Looks up the version that was put at a revision. */
   maybeReadVersion(main: number, sub: number): KeyValue | undefined {
     const row = this.#source.transaction.bucket(KEY_BUCKET)?.getNear(revisionBytes(main, sub));
-    this.#collector.note(PAGE_BYTES_MIN + (row?.length ?? 0));
+    this.#collector.countBytesRead(PAGE_BYTES_MIN + (row?.length ?? 0));
     return row === undefined ? undefined : decodeKeyValue(row);
   }
 

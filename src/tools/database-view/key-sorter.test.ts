@@ -36,7 +36,7 @@ test("keys are sorted with the sums of their versions, also when most of them ar
       totalBytes: (before?.totalBytes ?? 0) + stored,
       offset,
     });
-    if (main % 100 === 0) await sorter.relieve();
+    if (main % 100 === 0) await sorter.spillIfNeeded();
   }
   const found: KeyHistory[] = [];
   for await (const batch of sorter.sorted()) found.push(...batch);

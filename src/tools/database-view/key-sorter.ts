@@ -107,8 +107,8 @@ export class KeySorter {
    * Moves the runs to the temporary file if they take too much memory. `add` is synchronous and
    * cannot do that, so call this after each batch of versions.
    */
-  relieve(): Promise<void> {
-    return this.#runFile.relieve(this.#runs);
+  spillIfNeeded(): Promise<void> {
+    return this.#runFile.spillIfNeeded(this.#runs);
   }
 
   /** Yields all keys in ascending order, in batches. Call it once, after the last `add`. */

@@ -26,9 +26,9 @@ import type { Disk } from "../../base/platform/disk.ts";
 import type { Log } from "../../base/platform/log.ts";
 import { DatabaseFile } from "./database-file.ts";
 import type { SorterLimits } from "./key-sorter.ts";
-import { type PairOptions, type PairSource } from "./pair-source.ts";
+import { type ReadOptions, type KeyValueSource } from "./key-value-source.ts";
 import type { OnDamage } from "./salvaged-file.ts";
-import { ServerPairs } from "./server-pairs.ts";
+import { ServerKeyValues } from "./server-key-values.ts";
 import { fetchSnapshot } from "./server-snapshot.ts";
 import { type CloneFile, cloneFile, openStable } from "./stable-file.ts";
 
@@ -40,7 +40,7 @@ export interface ViewDependencies {
    * The directory for temporary files, by default the system's. The files are unlinked at once, so
    * they vanish with the process.
    */
-  readonly temporaryFolder?: string;
+  readonly temporaryDirectory?: string;
   /** Replaces the function that makes a copy-on-write clone of a file. */
   readonly clone?: CloneFile;
   /** Smaller memory limits for sorting, for tests. */
@@ -74,7 +74,7 @@ export async function openDatabase(
 ): Promise<DatabaseFile> {
   const dependencies = {
     ...givenDependencies,
-    temporaryFolder: givenDependencies.temporaryFolder ?? tmpdir(),
+    temporaryDirectory: givenDependencies.temporaryDirectory ?? tmpdir(),
     clone: givenDependencies.clone ?? cloneFile,
   };
 
@@ -93,15 +93,16 @@ export async function openDatabase(
  * Opens a database for a caller that needs only one version of each key. A running server is then
  * read with range requests, which needs no copy of its database.
  *
- * @param options The keys that will be read. See `ServerPairs.open`.
+ * @param options The keys that will be read. See `ServerKeyValues.open`.
  * @throws The same errors as `openDatabase`.
  */
-export function openPairs(
+export function openKeyValues(
   dependencies: ViewDependencies,
   location: DatabaseLocation,
-  options?: PairOptions,
+  options?: ReadOptions,
   onCopy?: OnCopyProgress,
-): Promise<PairSource> {
-  if ("client" in location) return ServerPairs.open(location.client, location.endpoint, options);
+): Promise<KeyValueSource> {
+  if ("client" in location)
+    return ServerKeyValues.open(location.client, location.endpoint, options);
   return openDatabase(dependencies, location, onCopy);
 }

@@ -12,7 +12,7 @@
  * At the end, the tree is cut into a short list of parts, which together contain each key once.
  */
 import type { KeyHistory } from "./key-sorter.ts";
-import { hasPrefix } from "./pair-source.ts";
+import { hasPrefix } from "./key-value-source.ts";
 
 /** The space that a set of keys takes in the file, including the values and the revisions. */
 export interface KeyAmount {

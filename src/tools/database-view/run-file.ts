@@ -21,7 +21,7 @@ export class RunFile {
   }
 
   /** Moves all runs to the file if together they exceed the memory limit. */
-  async relieve(runs: readonly KeyRun[]): Promise<void> {
+  async spillIfNeeded(runs: readonly KeyRun[]): Promise<void> {
     let memoryBytes = 0;
     for (const run of runs) memoryBytes += run.memoryBytes;
     if (memoryBytes <= this.#memoryBytesMax) return;

@@ -18,7 +18,7 @@ export type OnDamage = (name: string, report: SalvageReport) => void;
 interface SalvagedFileDependencies {
   readonly disk: Disk;
   readonly clock: Clock;
-  readonly temporaryFolder: string;
+  readonly temporaryDirectory: string;
   readonly onDamage?: OnDamage;
 }
 
@@ -42,7 +42,7 @@ export function isDamage(error: unknown): boolean {
  * @throws DiskError
  */
 export async function maybeSalvage(
-  { disk, clock, temporaryFolder, onDamage }: SalvagedFileDependencies,
+  { disk, clock, temporaryDirectory, onDamage }: SalvagedFileDependencies,
   name: string,
   file: DiskFile,
   onProgress: OnProgress = () => undefined,
@@ -60,7 +60,7 @@ export async function maybeSalvage(
     };
     await withSalvage({ disk: oneFileDisk(file), clock }, options, async (salvage) => {
       if (salvage.report.damage.length === 0) return;
-      if (copyPath === undefined) copy = await createTemporary(disk, temporaryFolder);
+      if (copyPath === undefined) copy = await createTemporary(disk, temporaryDirectory);
       else copy = await disk.open(copyPath, "replace");
       await salvage.writeForReading(copy);
       onDamage(name, salvage.report);

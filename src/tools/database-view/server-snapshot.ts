@@ -15,10 +15,10 @@ import { createTemporary } from "./temporary-file.ts";
 export async function fetchSnapshot(
   client: Client,
   endpoint: string,
-  { disk, temporaryFolder }: { readonly disk: Disk; readonly temporaryFolder: string },
+  { disk, temporaryDirectory }: { readonly disk: Disk; readonly temporaryDirectory: string },
   onProgress: (done: number, total: number) => void = () => undefined,
 ): Promise<DiskFile> {
-  const file = await createTemporary(disk, temporaryFolder);
+  const file = await createTemporary(disk, temporaryDirectory);
   try {
     const { checksum } = await receiveSnapshot(
       client.snapshot(endpoint),
@@ -36,7 +36,7 @@ export async function fetchSnapshot(
     const isDiskFull = error instanceof DiskError && error.code === "DISK_FULL";
     if (!isDiskFull) throw error;
 
-    const detail = `${temporaryFolder} has no space for the database of ${endpoint}: set TMPDIR to a directory with enough space`;
+    const detail = `${temporaryDirectory} has no space for the database of ${endpoint}: set TMPDIR to a directory with enough space`;
     throw new ViewError("VIEW_NO_SPACE", detail, { cause: error });
   }
 }

@@ -15,9 +15,9 @@ import { PrefixSizes } from "./prefix-sizes.ts";
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 test("the parts of a db written by real etcd add up to the file, and the prefixes to its keys", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "sizes-"));
+  const directory = mkdtempSync(join(tmpdir(), "sizes-"));
   try {
-    const path = join(folder, "db");
+    const path = join(directory, "db");
     writeFileSync(
       path,
       gunzipSync(
@@ -33,14 +33,14 @@ test("the parts of a db written by real etcd add up to the file, and the prefixe
       assert.ok(part >= 0, JSON.stringify(report.file));
     }
     assert.equal(live + history + overhead + other + free + reserved, readFileSync(path).length);
-    let pairs = 0;
-    for await (const batch of database.pairs()) pairs += batch.length;
-    assert.equal(report.keys, pairs);
+    let keyValues = 0;
+    for await (const batch of database.keyValues()) keyValues += batch.length;
+    assert.equal(report.keys, keyValues);
     const sum = (figure: (part: SizesReport["prefixes"][number]) => number): number =>
       report.prefixes.reduce((total, part) => total + figure(part), 0);
     assert.equal(
       sum(({ keys }) => keys),
-      pairs,
+      keyValues,
     );
     assert.equal(
       sum(({ liveBytes, historyBytes }) => liveBytes + historyBytes),
@@ -51,7 +51,7 @@ test("the parts of a db written by real etcd add up to the file, and the prefixe
     assert.equal(report.problems, 0);
     await database.close();
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 });
 

@@ -6,7 +6,7 @@ import type { BoltFileReport } from "../../storage/bolt/check/offline.ts";
 import type { DatabaseFile } from "./database-file.ts";
 import type { FileParts } from "./file-parts.ts";
 import type { KeyHistory } from "./key-sorter.ts";
-import { hasPrefix } from "./pair-source.ts";
+import { hasPrefix } from "./key-value-source.ts";
 import { addHistory, type KeyAmount, type PrefixPart, PrefixSizes } from "./prefix-sizes.ts";
 
 /** A saved snapshot ends with a checksum of this size, after its last page. */

@@ -25,7 +25,7 @@ export const cloneFile: CloneFile = (from, to) =>
 export interface StableFileOptions {
   readonly disk: Disk;
   /** The directory for a clone or a copy. */
-  readonly temporaryFolder: string;
+  readonly temporaryDirectory: string;
   readonly clone: CloneFile;
   /** Called during a copy, with the bytes copied so far and the size of the file. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
@@ -66,9 +66,9 @@ export async function openStable(path: string, options: StableFileOptions): Prom
  */
 async function maybeOpenClone(
   path: string,
-  { disk, temporaryFolder, clone }: StableFileOptions,
+  { disk, temporaryDirectory, clone }: StableFileOptions,
 ): Promise<DiskFile | undefined> {
-  const directories = [temporaryFolder];
+  const directories = [temporaryDirectory];
   const dataDir = dataDirOfDb(path);
   if (dataDir !== undefined) directories.push(parentPath(dataDir));
 
@@ -88,10 +88,10 @@ async function maybeOpenClone(
 }
 
 async function copyToTemporaryFile(file: DiskFile, options: StableFileOptions): Promise<DiskFile> {
-  const copy = await createTemporary(options.disk, options.temporaryFolder);
+  const copy = await createTemporary(options.disk, options.temporaryDirectory);
   try {
     const isConsistent = await copyRunningDatabase(file, copy, options.onProgress);
-    if (!isConsistent) throw changedTooFast(file.path);
+    if (!isConsistent) throw changedTooFastError(file.path);
     return copy;
   } catch (error) {
     await copy.close();
@@ -99,14 +99,14 @@ async function copyToTemporaryFile(file: DiskFile, options: StableFileOptions): 
     if (!isDiskFull) throw error;
 
     const detail =
-      `${file.path} is in use by a running server, and ${options.temporaryFolder} has no space for a copy of ${await file.size()} ` +
+      `${file.path} is in use by a running server, and ${options.temporaryDirectory} has no space for a copy of ${await file.size()} ` +
       "bytes: set TMPDIR to a directory with enough space";
     throw new ViewError("VIEW_NO_SPACE", detail, { cause: error });
   }
 }
 
 /** Returns the error for a running server's `db` of which no attempt has made a consistent copy. */
-export function changedTooFast(path: string): ViewError {
+export function changedTooFastError(path: string): ViewError {
   return new ViewError(
     "VIEW_IN_USE",
     `${path} is in use by a running server, which changes it faster than it can be copied: use the server's client URL ` +

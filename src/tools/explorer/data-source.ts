@@ -11,7 +11,7 @@ import type { DatabaseFile } from "../database-view/database-file.ts";
 import { openDatabase } from "../database-view/open.ts";
 import { isDamage, maybeSalvage } from "../database-view/salvaged-file.ts";
 import { oneFileDisk } from "../database-view/one-file-disk.ts";
-import { changedTooFast, cloneFile } from "../database-view/stable-file.ts";
+import { changedTooFastError, cloneFile } from "../database-view/stable-file.ts";
 import { type LogSource, logSourceOf } from "../history/log-source.ts";
 import {
   databaseOf,
@@ -161,7 +161,7 @@ export class DataSource {
     await cloneFile(db, copy).catch(async () => {
       const onCopy = (done: number, total: number): void =>
         onProgress("Copying the database", done, total);
-      if (!(await copyDatabaseFile(disk, db, copy, onCopy))) throw changedTooFast(db);
+      if (!(await copyDatabaseFile(disk, db, copy, onCopy))) throw changedTooFastError(db);
     });
     await this.#check(original, copy);
     this.#copied = { log: log && { ...log, db: copy }, db: copy };
@@ -175,14 +175,14 @@ export class DataSource {
   ): Promise<Value> {
     const onCopy = (done: number, total: number): void =>
       onProgress("Copying the database", done, total);
-    const d = { ...this.#d, temporaryFolder: this.folder };
+    const d = { ...this.#d, temporaryDirectory: this.folder };
     if ("client" in this.place) {
       if (this.#snapshot === undefined) {
         const { client, endpoint } = this.place;
         const time = wallNow();
         this.#snapshot = await openDatabase(d, { client, endpoint }, onCopy);
         [this.#readAt, this.#revision] = [time, this.#snapshot.revision];
-        await d.checkFile?.({ path: endpoint }, this.#snapshot.view);
+        await d.checkFile?.({ path: endpoint }, this.#snapshot.asDisk);
       }
       return work(this.#snapshot);
     }
@@ -235,7 +235,7 @@ export class DataSource {
     const file = await this.#d.disk.open(db, "read");
     const show = (done: number, total: number): void =>
       onProgress("Reading the damaged database", done, total);
-    const d = { ...this.#d, temporaryFolder: this.folder };
+    const d = { ...this.#d, temporaryDirectory: this.folder };
     try {
       const copy = await maybeSalvage(d, db, file, show, this.#salvagedPath);
       await copy?.close();

@@ -109,7 +109,7 @@ export class Explorer {
       );
       // The timeline keeps what it has read itself.
       if (ofTimeline === undefined) this.#keep(name, json);
-      this.#collector.note(Number.MAX_SAFE_INTEGER);
+      this.#collector.countBytesRead(Number.MAX_SAFE_INTEGER);
       return json;
     });
   }

@@ -6,7 +6,7 @@
 import { mebibytes } from "../../base/units.ts";
 import type { DatabaseFile } from "../database-view/database-file.ts";
 import type { KeyHistory } from "../database-view/key-sorter.ts";
-import { hasPrefix, type PairOptions } from "../database-view/pair-source.ts";
+import { hasPrefix, type ReadOptions } from "../database-view/key-value-source.ts";
 import { KeyRun } from "../database-view/key-run.ts";
 import { RunFile } from "../database-view/run-file.ts";
 import type { Disk } from "../../base/platform/disk.ts";
@@ -39,7 +39,7 @@ export class KeyCatalog {
     try {
       for await (const histories of database.histories({}, onProgress)) {
         for (const history of histories) run.add(history.key, history);
-        await file.relieve([run]);
+        await file.spillIfNeeded([run]);
       }
       run.seal();
       return new KeyCatalog(run, file);
@@ -50,7 +50,7 @@ export class KeyCatalog {
   }
 
   /** The same as those of the database. */
-  async *histories({ prefix }: Pick<PairOptions, "prefix"> = {}): AsyncGenerator<
+  async *histories({ prefix }: Pick<ReadOptions, "prefix"> = {}): AsyncGenerator<
     readonly KeyHistory[]
   > {
     const reader = this.#run.reader(0);

@@ -3,7 +3,7 @@ import { quoteBytes } from "../../base/go/go-quote.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 import type { Client } from "../../client/client.ts";
 import { RpcError } from "../../client/errors.ts";
-import { ServerPairs } from "../database-view/server-pairs.ts";
+import { ServerKeyValues } from "../database-view/server-key-values.ts";
 import { ImportError } from "./errors.ts";
 import {
   type KeySource,
@@ -58,7 +58,7 @@ export class Comparison {
 
   /** Reads all keys below the prefix, also those that only the cluster has. */
   async *#matchByPrefix(source: KeySource, prefix: Uint8Array): AsyncGenerator<Matches> {
-    const cluster = await ServerPairs.open(this.#client, "the cluster", { prefix }).catch(
+    const cluster = await ServerKeyValues.open(this.#client, "the cluster", { prefix }).catch(
       (cause: unknown) => {
         if (!isDenied(cause)) throw cause;
         const finding = `this user may not read all keys that begin with ${quoteBytes(prefix)}`;
@@ -67,7 +67,7 @@ export class Comparison {
       },
     );
     await this.#begin(prefix);
-    const stored = cluster.pairs({ prefix, revision: this.#options.revision });
+    const stored = cluster.keyValues({ prefix, revision: this.#options.revision });
     for await (const matches of matchSorted(source.pairs, stored)) {
       yield matches.filter(({ key, a }) => a !== undefined || source.isLeftOut?.(key) !== true);
     }

@@ -1,7 +1,7 @@
 /** Puts the keys of two sources side by side, and compares their values. Revisions do not count. */
 import { compareBytes, equalBytes } from "../../base/binary/bytes.ts";
 import { mebibytes } from "../../base/units.ts";
-import { advancePair, BatchCursor } from "../database-view/batch-cursor.ts";
+import { advanceCursors, BatchCursor } from "../database-view/batch-cursor.ts";
 import { type Pair, placeOf } from "../key-files/file-pair.ts";
 
 const BATCH_KEYS = 128;
@@ -74,7 +74,7 @@ export async function* matchSorted<A extends Pair, B extends Pair>(
         yield batch;
         [batch, bytes] = [[], 0];
       }
-      const loading = advancePair(left, right, order);
+      const loading = advanceCursors(left, right, order);
       if (loading !== undefined) await loading;
     }
     if (batch.length > 0) yield batch;

@@ -124,7 +124,7 @@ export class ImportPlan {
     }
     this.#spool.append(records);
     await this.#spool.relieve();
-    this.#collector.note(size);
+    this.#collector.countBytesRead(size);
   }
 
   /** Call it after the last `add`. */
@@ -217,7 +217,7 @@ export class ImportPlan {
       const beforeEnd = keyEnd + Math.max(beforeBytes, 0);
       const body = this.#spool.read(offset + HEAD_BYTES, beforeEnd + Math.max(afterBytes, 0));
       offset += HEAD_BYTES + body.length;
-      this.#collector.note(HEAD_BYTES + body.length);
+      this.#collector.countBytesRead(HEAD_BYTES + body.length);
       if (!kinds.includes(kind)) continue;
       foundCount++;
       yield {

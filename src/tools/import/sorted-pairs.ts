@@ -28,8 +28,8 @@ export async function* sortedPairs(
         values.append(value);
       }
       await values.relieve();
-      await sorter.relieve();
-      collector.note(values.size - before);
+      await sorter.spillIfNeeded();
+      collector.countBytesRead(values.size - before);
     }
     await values.seal();
     for await (const histories of sorter.sorted()) {
@@ -43,7 +43,7 @@ export async function* sortedPairs(
           lease: isDeletion ? 1n : 0n,
           line,
         });
-        collector.note(valueBytes);
+        collector.countBytesRead(valueBytes);
         bytes += valueBytes;
         if (bytes < BATCH_BYTES) continue;
         yield batch;

@@ -81,7 +81,7 @@ export async function maybeLogOf(
     (await disk.stat(source.layout.snapDir)) !== undefined;
   return {
     layout: isSplitOverTwoSources ? { ...source.layout, walDir } : logSource.layout,
-    archive: logSource.kind === "archive" ? logSource.folder : undefined,
+    archive: logSource.kind === "archive" ? logSource.directory : undefined,
   };
 }
 
@@ -92,21 +92,21 @@ export async function maybeLogOf(
  */
 export async function logOf(disk: Disk, source: Source, walSource?: Source): Promise<FoundLog> {
   const log = await maybeLogOf(disk, source, walSource);
-  if (log === undefined) throw noLog(walSource ?? source);
+  if (log === undefined) throw noLogError(walSource ?? source);
   return log;
 }
 
 /** Returns the error for a source without a log. */
-export function noLog(source: Source): SourceError {
+export function noLogError(source: Source): SourceError {
   const advice = "name a data directory, the directory of a log, or an archive";
   switch (source.kind) {
     case "backup": {
       const backupAdvice = `\`walnut log ${shellWord(source.given)}\` lists its requests; otherwise ${advice}`;
-      return wrongKind(source, "the files of a log", backupAdvice);
+      return wrongKindError(source, "the files of a log", backupAdvice);
     }
     case "file":
     case "server":
-      return wrongKind(source, "a log", advice);
+      return wrongKindError(source, "a log", advice);
     case "unknown":
       return notFoundError(`no .wal file at ${describeUnknownPath(source)}: ${advice}`);
     case "directory":
@@ -136,9 +136,9 @@ export async function maybeDatabaseOf(
       return isFile ? { path: dbPath, archived: undefined } : undefined;
     }
     case "archive": {
-      const archived = (await listSnapshots(disk, source.folder)).at(-1);
+      const archived = (await listSnapshots(disk, source.directory)).at(-1);
       if (archived === undefined) return undefined;
-      return { path: joinPath(source.folder, SNAPSHOTS_DIRECTORY, archived.name), archived };
+      return { path: joinPath(source.directory, SNAPSHOTS_DIRECTORY, archived.name), archived };
     }
     case "server":
     case "backup":
@@ -173,10 +173,10 @@ export async function databaseOf(disk: Disk, source: Source): Promise<FoundDatab
 
 function noDatabaseError(source: Source): SourceError {
   if (source.kind === "server" || source.kind === "backup") {
-    return wrongKind(source, "a database file", snapshotAdvice(source));
+    return wrongKindError(source, "a database file", snapshotAdvice(source));
   }
   if (source.kind === "archive") {
-    return wrongKind(source, "a database, and it has no snapshot", snapshotAdvice(source));
+    return wrongKindError(source, "a database, and it has no snapshot", snapshotAdvice(source));
   }
   const location = source.kind === "directory" ? source.layout.dbPath : describeUnknownPath(source);
   return notFoundError(`no db at ${location}: name a data directory, a snapshot or an archive`);
@@ -234,7 +234,7 @@ export function describeWrongKind({ kind, given }: Source, need: string, advice:
 }
 
 /** Returns the error for a kind of source that cannot serve a command. */
-export function wrongKind(source: Source, need: string, advice: string): SourceError {
+export function wrongKindError(source: Source, need: string, advice: string): SourceError {
   return notFoundError(describeWrongKind(source, need, advice));
 }
 

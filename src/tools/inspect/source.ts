@@ -42,7 +42,7 @@ export type Source =
       readonly kind: "archive";
       readonly given: string;
       readonly path: string;
-      readonly folder: string;
+      readonly directory: string;
       readonly layout: Layout;
     }
   /** A saved snapshot, or a copy of `db`. Its content has not been checked. */
@@ -86,7 +86,13 @@ export async function findSource(disk: Disk, given: string, path: string = given
   const isArchiveSubdirectory = [SNAPSHOTS_DIRECTORY, TIMES_DIRECTORY].includes(baseName(path));
   const root = layout?.memberDir ?? (isArchiveSubdirectory ? parentPath(path) : path);
   if (await isArchive(disk, root, layout)) {
-    return { kind: "archive", given, path, folder: root, layout: layout ?? layoutOfMember(root) };
+    return {
+      kind: "archive",
+      given,
+      path,
+      directory: root,
+      layout: layout ?? layoutOfMember(root),
+    };
   }
 
   if (layout === undefined) return { kind: "unknown", given, path, exists: true };

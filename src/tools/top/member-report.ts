@@ -6,7 +6,7 @@ import { USAGE_PATH, USAGE_TABLES, type UsagePage } from "../../server/usage/rep
 import { reasonOf, timeoutSignal } from "../doctor/cluster/gather/endpoint-probe.ts";
 
 /** The outcome of a request for the report. */
-export type ReportAnswer =
+export type ReportResponse =
   | { readonly kind: "report"; readonly page: UsagePage }
   /** The server has no such page. That is how etcd responds. */
   | { readonly kind: "none" }
@@ -28,7 +28,7 @@ export async function readReport(
   endpoint: string,
   options: ClientOptions,
   seconds: number,
-): Promise<ReportAnswer> {
+): Promise<ReportResponse> {
   const path = `${USAGE_PATH}?seconds=${seconds}`;
   const headers = options.token ? { authorization: options.token } : {};
   try {
@@ -40,7 +40,7 @@ export async function readReport(
   }
 }
 
-function interpretResponse(status: number, body: string): ReportAnswer {
+function interpretResponse(status: number, body: string): ReportResponse {
   if (status === 404) return { kind: "none" };
   if (status === 401 || status === 403) {
     const problem = `${NEEDS_ROOT} (${body.trim().slice(0, 100)})`;

@@ -3,7 +3,7 @@
  * them. The list, the counts and the command all come from one selection, so they cannot differ.
  */
 import { utf8FromText } from "../../../base/binary/text.ts";
-import { hasPrefix } from "../../database-view/pair-source.ts";
+import { hasPrefix } from "../../database-view/key-value-source.ts";
 import { SourceError } from "../../inspect/source-parts.ts";
 import { type Change, isOfSeveral, totalOf } from "./read/change.ts";
 import type { MassDeletion } from "./read/deletions/deletion.ts";

@@ -1,7 +1,7 @@
 /** Asks the members every second who loads them. */
 import { escapeLine } from "../../../../base/display/control-characters.ts";
 import { pause } from "../../../../client/timers.ts";
-import { readReport, type ReportAnswer } from "../../../top/member-report.ts";
+import { readReport, type ReportResponse } from "../../../top/member-report.ts";
 import { loadOfReport, type RateRow, sumOfLoads } from "../../../top/rates.ts";
 import type { ClusterAccess } from "../access.ts";
 import { Activity, type OnBug } from "../activity.ts";
@@ -60,7 +60,7 @@ function isHealthCheck({ mostly, callsPerSecond, watchers }: RateRow): boolean {
   return HEALTH_CALLS.has(`${mostly.method} ${mostly.prefix}`.trim());
 }
 
-function clientsView(answers: readonly ReportAnswer[], own: OwnConnections): ClientsView {
+function clientsView(answers: readonly ReportResponse[], own: OwnConnections): ClientsView {
   const loads = answers.flatMap((answer) =>
     answer.kind === "report" ? [loadOfReport(answer.page)] : [],
   );

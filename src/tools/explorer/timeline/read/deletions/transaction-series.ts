@@ -3,7 +3,7 @@
  * limits the writes of a transaction, so such a job is a series of large transactions that one user
  * sends without a pause, and a smaller one with the rest. Their keys may have any prefix.
  */
-import { hasPrefix } from "../../../../database-view/pair-source.ts";
+import { hasPrefix } from "../../../../database-view/key-value-source.ts";
 import { nextSlash } from "../../../name.ts";
 import { type Change, totalOf } from "../change.ts";
 import {

@@ -6,7 +6,7 @@ import type { OnProgress } from "../../storage/bolt/check/check.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 
 /** Selects what is read. */
-export interface PairOptions {
+export interface ReadOptions {
   /** Reads only the keys that begin with this prefix. */
   readonly prefix?: Uint8Array;
   /**
@@ -16,7 +16,7 @@ export interface PairOptions {
   readonly revision?: number;
 }
 
-export interface PairSource {
+export interface KeyValueSource {
   /** The path or URL that was opened, for messages. */
   readonly name: string;
   /** The newest revision when the source was opened. Reads use it unless they name another. */
@@ -27,7 +27,7 @@ export interface PairSource {
    * @param onProgress A file calls this while it sorts its keys, before the first batch. A server
    *   calls it for each batch.
    */
-  pairs(options?: PairOptions, onProgress?: OnProgress): AsyncIterable<readonly KeyValue[]>;
+  keyValues(options?: ReadOptions, onProgress?: OnProgress): AsyncIterable<readonly KeyValue[]>;
   /** Ends all reads and removes temporary files. Further calls have no effect. */
   close(): Promise<void>;
 }

@@ -8,7 +8,7 @@ import { RangeRequest } from "../../base/proto/generated/etcdserverpb/kv.ts";
 import type { Client } from "../../client/client.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 import type { OnProgress } from "../../storage/bolt/check/check.ts";
-import type { PairOptions, PairSource } from "./pair-source.ts";
+import type { ReadOptions, KeyValueSource } from "./key-value-source.ts";
 
 /**
  * A page should have about this size. But a request can limit only the number of keys, so that
@@ -20,7 +20,7 @@ const PAGE_KEYS_MAX = 1_000;
 /** The limit grows at most by this factor from one page to the next. */
 const GROWTH_FACTOR_MAX = 4;
 
-export class ServerPairs implements PairSource {
+export class ServerKeyValues implements KeyValueSource {
   readonly name: string;
   readonly revision: number;
   readonly #client: Client;
@@ -41,15 +41,15 @@ export class ServerPairs implements PairSource {
   static async open(
     client: Client,
     name: string,
-    { prefix }: PairOptions = {},
-  ): Promise<ServerPairs> {
+    { prefix }: ReadOptions = {},
+  ): Promise<ServerKeyValues> {
     const range = prefixRange(prefix ?? new Uint8Array(0));
     const { header } = await client.range(RangeRequest.create({ ...range, countOnly: true }));
-    return new ServerPairs(client, name, header?.revision ?? 0);
+    return new ServerKeyValues(client, name, header?.revision ?? 0);
   }
 
-  async *pairs(
-    { prefix, revision = this.revision }: PairOptions = {},
+  async *keyValues(
+    { prefix, revision = this.revision }: ReadOptions = {},
     onProgress?: OnProgress,
   ): AsyncGenerator<readonly KeyValue[]> {
     const { key: firstKey, rangeEnd } = prefixRange(prefix ?? new Uint8Array(0));

@@ -88,8 +88,9 @@ async function writeKeyValues(path: string, count: number, pageSize: number): Pr
     ];
     return { key, value, createRevision: revision, modRevision: revision, version: 1, lease: 0n };
   });
-  for (const keyValue of keyValues)
+  for (const keyValue of keyValues) {
     bucket.put(revisionBytes(keyValue.modRevision, 0), encodeKeyValue(keyValue));
+  }
   await write.commit();
   await database.close();
   return keyValues;

@@ -102,7 +102,8 @@ export function openKeyValues(
   options?: ReadOptions,
   onCopy?: OnCopyProgress,
 ): Promise<KeyValueSource> {
-  if ("client" in location)
+  if ("client" in location) {
     return ServerKeyValues.open(location.client, location.endpoint, options);
+  }
   return openDatabase(dependencies, location, onCopy);
 }

@@ -110,8 +110,9 @@ function backupFigure(checkup: CheckupView | null): Figure {
   }
   const { backup } = checkup;
   if (backup === "none") return { value: "None", note: "on the members that respond" };
-  if (backup === "idle")
+  if (backup === "idle") {
     return { value: "Stopped", picture: badge("critical", "no member uploads") };
+  }
 
   const note = rehearsalText(backup);
   if (backup.uploadedAt === null) {

@@ -115,7 +115,7 @@ const LOADS: readonly { title: string; work: Work; tricks: Readonly<Record<strin
     tricks: {
       "lazy-modules": bundlerStep,
       "early-builtins": replacing("chunk-role.cjs", "load(`node:${name}`);", ";"),
-      "code-cache": replacing("walnut.cjs", "this.#compiled.get(file)", "void 0"),
+      "code-cache": replacing("walnut.cjs", "this.#cachedFiles.get(file)", "void 0"),
     },
   },
   {

@@ -1,4 +1,7 @@
-/** The setting `--emulate`, for the server and for the commands, and the versions that they print. */
+/**
+ * Reads the setting `--emulate`, which selects the version of etcd that a server or a command
+ * behaves like, and formats the version numbers that they print.
+ */
 import { DEFAULT_COMMAND_VERSION } from "../base/versions/commands.ts";
 import {
   ETCD_VERSIONS,
@@ -12,65 +15,71 @@ import { cleanEnvironment, type Environment } from "./environment.ts";
 import { clientName } from "./program-name.ts";
 import { ArgumentError } from "./server/arguments.ts";
 
+const EMULATE_FLAG = "--emulate";
+
 /**
- * Not an `ETCD_*` variable, so it can stay in an environment that real etcd and `etcdctl` read, and
- * it also applies with `--config-file`.
+ * The variable that takes the place of the flag. Its name does not begin with `ETCD_`, so it can
+ * stay in an environment that real etcd and etcdctl read, and it also applies with
+ * `--config-file`.
  */
 const EMULATE_VARIABLE = "WALNUT_EMULATE";
 
 /**
- * The version given by the flag, or else by the variable; undefined if neither is set.
+ * Returns the version that the flag selects, or else the variable. Returns undefined if both are
+ * unset or empty.
  *
- * @throws ArgumentError `FLAG_INVALID`
+ * @throws ArgumentError `FLAG_INVALID` for an unknown version
  */
 export function emulatedVersion(
   flag: string | undefined,
   env: Environment = cleanEnvironment(),
 ): EtcdVersion | undefined {
-  const [place, text] = flag ? ["--emulate", flag] : [EMULATE_VARIABLE, env[EMULATE_VARIABLE]];
+  const text = flag || env[EMULATE_VARIABLE];
   if (!text) return undefined;
   if (isEtcdVersion(text)) return text;
+
+  const setting = flag ? EMULATE_FLAG : EMULATE_VARIABLE;
   throw new ArgumentError(
     "FLAG_INVALID",
-    `${place}: "${text}" is not one of ${ETCD_VERSIONS.join(", ")}`,
+    `${setting}: "${text}" is not one of ${ETCD_VERSIONS.join(", ")}`,
   );
 }
 
-const EMULATE_FLAG = "--emulate";
-
 /**
- * Which version of `etcdctl` and `etcdutl` a command acts as. @throws ArgumentError for an unknown
- * version
+ * Returns the version of etcdctl and etcdutl that a command behaves like.
+ *
+ * @throws ArgumentError `FLAG_INVALID` for an unknown version
  */
-export function commandVersion(
-  flag: string | undefined,
-  env: Readonly<Record<string, string | undefined>>,
-): EtcdVersion {
+export function commandVersion(flag: string | undefined, env: Environment): EtcdVersion {
   return emulatedVersion(flag, env) ?? DEFAULT_COMMAND_VERSION;
 }
 
-/** The value of `--emulate`, in a command line that is not parsed. */
+/** Returns the value of the last `--emulate` in a command line that has not been parsed. */
 export function emulateFlagIn(args: readonly string[]): string | undefined {
-  const at = args.findLastIndex(isEmulateFlag);
-  if (at < 0) return undefined;
-  return args[at] === EMULATE_FLAG ? args[at + 1] : args[at]!.slice(EMULATE_FLAG.length + 1);
+  const prefix = `${EMULATE_FLAG}=`;
+  const position = args.findLastIndex((word) => word === EMULATE_FLAG || word.startsWith(prefix));
+  if (position < 0) return undefined;
+  const word = args[position]!;
+  return word === EMULATE_FLAG ? args[position + 1] : word.slice(prefix.length);
 }
 
-function isEmulateFlag(word: string): boolean {
-  return word === EMULATE_FLAG || word.startsWith(`${EMULATE_FLAG}=`);
-}
-
-/** For `version`: etcdctl's two lines, then this command's own. */
+/** Returns the output of `walnut version`: etcdctl's two lines, and then Walnut's own version. */
 export function clientVersions(version: EtcdVersion): string {
-  return `${clientName()} version: ${SERVERS[version].release}\nAPI version: ${version}\nwalnut version: ${VERSION}\n`;
+  return (
+    `${clientName()} version: ${SERVERS[version].release}\n` +
+    `API version: ${version}\n` +
+    `walnut version: ${VERSION}\n`
+  );
 }
 
 /**
- * For `--version`. Without a setting it is the version of a new cluster. @param flag the value of
- * `--emulate`
+ * Returns the output of `walnut --version`. If no version is selected, it shows the version of etcd
+ * that a new cluster would emulate.
+ *
+ * @param flag the value of `--emulate`
  */
 export function serverVersions(flag: string | undefined): string {
-  const { release } =
-    SERVERS[emulatedVersion(flag ?? cleanEnvironment()["ETCD_EMULATE"]) ?? NEW_CLUSTER_VERSION];
+  const selectedVersion = emulatedVersion(flag ?? cleanEnvironment()["ETCD_EMULATE"]);
+  const { release } = SERVERS[selectedVersion ?? NEW_CLUSTER_VERSION];
   return `etcd Version: ${release}\nWalnut Version: ${VERSION}\nNode Version: ${process.version}\n`;
 }

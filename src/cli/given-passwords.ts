@@ -1,67 +1,97 @@
 /**
- * Keeps the passwords of a command line out of messages, which end up in logs and tickets. An error
- * may quote any word, also a mistyped one.
+ * Keeps the passwords of a command line out of error messages, which end up in logs and tickets.
  *
- * A password is replaced only together with the text around it. Otherwise the password `root` would
- * garble each message, and give itself away.
+ * An error may quote any argument, even a mistyped flag with its value. So this file does not rely
+ * on the parser. It recognizes passwords in the raw arguments, and masks them in the finished
+ * message.
+ *
+ * A password is replaced only together with the text around it, such as its flag or its quotes.
+ * Otherwise the password `root` would garble each message with that word, and so give itself away.
  */
 import { MASK, maskEndpoint, maskUrlPasswords } from "../base/display/mask.ts";
 
-/** The name of a flag or variable whose value is a secret, with common typing errors. */
-const OF_SECRET = /^(?!--no-)[\w-]*(?:pas+(?:w[a-z]*|ord)?|pwd?|secret|jwt[-_]token)$/i;
-/** The same for a value of the form `NAME:PASSWORD`. */
-const OF_USER = /^(?:-u|[\w-]*[-_](?:users?|usr|uesr|username))$/i;
-/** `-pSECRET`, as other programs take it, but not a long flag that lacks a dash. */
+/** Matches the name of a flag or variable whose value is a secret, also with common typos. */
+const SECRET_SETTING = /^(?!--no-)[\w-]*(?:pas+(?:w[a-z]*|ord)?|pwd?|secret|jwt[-_]token)$/i;
+
+/** Matches the name of a flag or variable whose value may have the form `NAME:PASSWORD`. */
+const USER_SETTING = /^(?:-u|[\w-]*[-_](?:users?|usr|uesr|username))$/i;
+
+/**
+ * Matches `-pSECRET`, the form in which other programs take a password. It does not match a long
+ * flag that was typed with one dash, such as `-prefix`.
+ */
 const ATTACHED_PASSWORD = /^-p(?!re[fv-]|rint-|ro[gx]|eer-|hysical|ort\b|assword\b)./;
 
-/** The value of a flag or variable as it may be shown. */
+/** A text that a message may contain, and the text to show in its place. */
+type Replacement = readonly [given: string, shown: string];
+
+/** Returns the value of a flag or variable, with any password in it masked. */
 export function shownValue(name: string, value: string): string {
-  if (value !== "" && OF_SECRET.test(name)) return MASK;
-  return OF_USER.test(name) ? maskAfterColon(value) : value.split(",").map(maskEndpoint).join(",");
+  if (value !== "" && SECRET_SETTING.test(name)) return MASK;
+  if (USER_SETTING.test(name)) return maskAfterColon(value);
+  return value.split(",").map(maskEndpoint).join(",");
 }
 
-/** The message without the passwords in these arguments, and without those of URLs. */
+/** Returns the message with the passwords of these arguments, and those in any URL, masked. */
 export function withoutPasswords(
   message: string,
   args: readonly string[] = process.argv.slice(2),
 ): string {
+  const replacements = args.flatMap((_word, position) => replacementsFor(args, position));
   let text = message;
-  for (const [given, shown] of args.flatMap((_, at) => replacements(args, at))) {
-    if (given !== shown) {
-      text = text.replaceAll(given, () => shown).replaceAll(escaped(given), () => escaped(shown));
-    }
+  for (const [given, shown] of replacements) {
+    if (given === shown) continue;
+    // With a function as the replacement, a `$` in it has no special meaning.
+    text = text.replaceAll(given, () => shown);
+    text = text.replaceAll(escapeForQuotes(given), () => escapeForQuotes(shown));
   }
   return maskUrlPasswords(text);
 }
 
-type Replacement = readonly [given: string, shown: string];
+/** Returns a replacement for each form in which a message may repeat the argument at `position`. */
+function replacementsFor(args: readonly string[], position: number): Replacement[] {
+  const word = args[position]!;
+  const previousWord = args[position - 1] ?? "";
 
-/** The forms in which a message may repeat an argument, each with its replacement. */
-function replacements(args: readonly string[], at: number): Replacement[] {
-  const [before, word] = [args[at - 1] ?? "", args[at]!];
-  if (word !== "" && before.startsWith("-") && OF_SECRET.test(before)) return quoted(word, MASK);
-  const [, name, value = ""] = /^([\w-]+)=(.*)$/s.exec(word) ?? [];
+  // The word is the value in `--password SECRET`.
+  const followsSecretFlag = previousWord.startsWith("-") && SECRET_SETTING.test(previousWord);
+  if (word !== "" && followsSecretFlag) return quotedReplacements(word, MASK);
+
+  // The word is `-pSECRET`.
   if (ATTACHED_PASSWORD.test(word)) {
-    return [[` ${word}`, ` -p${MASK}`], ...quoted(word, `-p${MASK}`)];
+    return [[` ${word}`, ` -p${MASK}`], ...quotedReplacements(word, `-p${MASK}`)];
   }
+
+  // The word is `NAME=VALUE`. A value that is secret as a whole needs its name as the context.
+  const [, name, value = ""] = /^([\w-]+)=(.*)$/s.exec(word) ?? [];
   if (name !== undefined) {
     const shown = shownValue(name, value);
-    return [shown === MASK ? [word, `${name}=${MASK}`] : [value, shown]];
+    return shown === MASK ? [[word, `${name}=${MASK}`]] : [[value, shown]];
   }
-  const followsFlag = /^-[^=]*$/.test(before);
-  const isUser = word.startsWith("-u") || (args.slice(0, at).includes("user") && !followsFlag);
-  return [[word, isUser ? maskAfterColon(word) : shownValue(followsFlag ? before : "", word)]];
+
+  // The word is `-uNAME:PASSWORD`, or an argument of a command such as `user add NAME:PASSWORD`.
+  const followsFlag = /^-[^=]*$/.test(previousWord);
+  const isArgumentOfUserCommand = args.slice(0, position).includes("user") && !followsFlag;
+  if (word.startsWith("-u") || isArgumentOfUserCommand) return [[word, maskAfterColon(word)]];
+
+  // Any other word may be the value of `--user`, or a URL with a password.
+  return [[word, shownValue(followsFlag ? previousWord : "", word)]];
 }
 
-function quoted(given: string, shown: string): Replacement[] {
+/** Returns the replacements for a text that stands between quotes. */
+function quotedReplacements(given: string, shown: string): Replacement[] {
   return [
-    [`"${escaped(given)}"`, `"${shown}"`],
+    [`"${escapeForQuotes(given)}"`, `"${shown}"`],
     [`"${given}"`, `"${shown}"`],
     [`'${given}'`, `'${shown}'`],
   ];
 }
 
-const maskAfterColon = (user: string): string => user.replace(/:.+/s, `:${MASK}`);
+function maskAfterColon(user: string): string {
+  return user.replace(/:.+/s, `:${MASK}`);
+}
 
-/** As between the double quotes of a message. */
-const escaped = (text: string): string => JSON.stringify(text).slice(1, -1);
+/** Returns the text as it appears between the double quotes of a message. */
+function escapeForQuotes(text: string): string {
+  return JSON.stringify(text).slice(1, -1);
+}

@@ -1,16 +1,18 @@
 /**
- * Finds comments in variables. Docker's `--env-file` and systemd's `EnvironmentFile` keep the
- * comment of `ETCD_NAME=m1 # first` in the value.
+ * Finds environment variables whose value seems to end with a comment. Unlike a shell, Docker's
+ * `--env-file` and systemd's `EnvironmentFile` keep the comment of `ETCD_NAME=m1 # first` in the
+ * value.
  */
 import type { Environment } from "./environment.ts";
 
-/** What to do about such a variable. Its value is never shown, since it may be a secret. */
+/** The end of a message about such a variable. No message shows the value, which may be a secret. */
 export const COMMENT_ADVICE =
   "if the # begins a comment, move it to a line of its own in the file of variables";
 
 /**
- * The names of the variables that seem to end with a comment. @param isRead whether a variable has
- * an effect
+ * Returns the names of the variables whose value has a `#` after a space or a tab.
+ *
+ * @param isRead whether the caller reads a variable. The other variables are not checked.
  */
 export function variablesWithComments(
   environment: Environment,

@@ -1,6 +1,10 @@
 /**
- * What a command would hold as a whole, and what may exceed its memory limit: a response, or the
- * index of all keys.
+ * Keeps a command within its memory limit when it needs something large as a whole, such as a
+ * response or the index of all keys.
+ *
+ * A command may run in the container of a member, and so share that member's limit. It therefore
+ * takes only a part of the limit as ordinary memory. The rest of an index goes into a `FileMemory`,
+ * which is backed by a file.
  */
 import { tmpdir, totalmem } from "node:os";
 import type { FileMemory } from "../base/platform/file-memory.ts";
@@ -10,38 +14,39 @@ import { temporaryPath } from "../tools/database-view/temporary-file.ts";
 import { groupLimit } from "./server/memory/cgroup.ts";
 import { maybeRead } from "./server/memory/limit.ts";
 
-/** The share of the limit that is taken from the process. A member may run under the same limit. */
-const SHARE_MAX = 1 / 4;
+/** The share of the limit that `openLargeMemory` allocates as ordinary memory. */
+const ORDINARY_SHARE_MAX = 1 / 4;
 
 /**
- * The share of the limit for the hash table and the order of a replay's index. It counts all blocks
- * that were ever allocated. The table doubles as it grows and drops its old blocks, so it holds
- * only half of what it is charged for.
+ * The share of the limit for the parts of a replay's key index that are accessed at random: its
+ * hash table and its sort order. All blocks that were ever allocated count against it. The table
+ * doubles as it grows and drops its old blocks, so it holds only half of what it is charged for.
  */
 const SCATTERED_SHARE_MAX = 1 / 3;
 
-/** What Node takes before a command has done anything. */
+/** The memory that Node uses before a command has done anything. */
 const NODE_BYTES = mebibytes(64);
 
 /**
- * Whether a command can hold a response of this size. V8 lets the garbage of printing grow with the
- * memory in use, so that counts twice. The values may be secret, so a response is never moved to a
- * file.
+ * Whether a command can hold a response of this size. The response counts twice, because V8 lets
+ * the garbage of printing grow with the memory in use. A response is never moved to a file, because
+ * its values may be secret.
  */
 export function fitsIntoMemory(responseBytes: number, limitBytes = ownLimitBytes()): boolean {
   return NODE_BYTES + 2 * responseBytes <= limitBytes;
 }
 
 /**
- * What exceeds the share is in a file without a name in `TMPDIR`. The limit is read at the first
- * use, which most commands never make.
+ * Returns memory that is ordinary up to a share of the limit, and beyond that lies in an unnamed
+ * file in `TMPDIR`. The limit is read only at the first allocation, which most commands never
+ * make.
  */
 export function openLargeMemory(limitBytes: () => number = ownLimitBytes): FileMemory {
   let memory: FileMemory | undefined;
   return {
     allocate: (bytes, pattern) => {
       memory ??= openFileMemory(temporaryPath(tmpdir()), {
-        ordinaryBytes: limitBytes() * SHARE_MAX,
+        ordinaryBytes: limitBytes() * ORDINARY_SHARE_MAX,
       });
       return memory.allocate(bytes, pattern);
     },
@@ -51,14 +56,14 @@ export function openLargeMemory(limitBytes: () => number = ownLimitBytes): FileM
 }
 
 /**
- * The memory for the key index of a replay. Most of it is in a file, which has this path for a
- * moment.
+ * Returns the memory for the key index of a replay. Most of it lies in a file, which is created at
+ * `path` and unlinked at once.
  */
 export function openReplayMemory(path: string, limitBytes = ownLimitBytes()): FileMemory {
   return openFileMemory(path, { scatteredBytes: limitBytes * SCATTERED_SHARE_MAX });
 }
 
-/** The memory limit of this process's control group, or else the memory of the machine. */
+/** Returns the memory limit of this process's control group, or else the memory of the machine. */
 export function ownLimitBytes(): number {
   return groupLimit(maybeRead, totalmem())?.bytes ?? totalmem();
 }

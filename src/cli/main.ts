@@ -1,10 +1,18 @@
 #!/usr/bin/env node
 /**
- * The `walnut` command: it runs the command in its arguments, or else starts a server. Under the
- * names `etcdctl` and `etcdutl` it never starts one.
+ * The entry point of the `walnut` command. One program takes the place of `etcd`, `etcdctl` and
+ * `etcdutl`, and adds commands of its own. If the arguments name a command, it runs that command.
+ * Otherwise it starts a server, except under the names `etcdctl` and `etcdutl`.
  *
- * Modules are loaded only when a command needs them. So commands start fast, and `wal verify` of
- * any log takes less than 100 MB of memory. In the package, `start/launcher.ts` runs first.
+ * - `command-table.ts` declares every command, with its flags and its help.
+ * - `command-line/` finds the command in the arguments, parses its flags, and runs it.
+ * - `connection/` turns etcdctl's global flags into a client.
+ * - `process/` makes the process behave like a Go program: its signals, its streams and its exit.
+ * - `start/` runs before this file in the package. It sets V8's flags and loads cached code.
+ * - `server/` runs a server. Most other directories are named after the command that they contain.
+ *
+ * A module is loaded only when the command line needs it. So commands start fast, and `wal verify`
+ * of any log takes less than 100 MB of memory. Every start pays for the static imports below.
  */
 import { escapeLines } from "../base/display/control-characters.ts";
 import { describeFailure } from "../base/errors.ts";
@@ -26,73 +34,98 @@ import { isFlagName, flagDescription } from "./server/flags.ts";
 import { keepModesOfStandardStreams } from "./standard-streams.ts";
 
 async function main(args: readonly string[]): Promise<void> {
-  if (isGuardCommandLine(args)) return (await import("./lock/job-guard.ts")).runGuard();
-  const mayBeCommand =
-    !isPlainVersion(args) && (standsInFor() === "client" || !hasOnlyServerFlags(args));
-  if (mayBeCommand && (await (await import("./command-line/dispatch.ts")).dispatch(args))) return;
-  endOnOutputFailure(0);
-  if (isPlainVersion(args)) {
-    return void writeOutput(clientVersions(commandVersion(undefined, cleanEnvironment())));
+  // `walnut lock` starts this program a second time, as the guard of its job.
+  if (isGuardCommandLine(args)) {
+    const { runGuard } = await import("./lock/job-guard.ts");
+    return runGuard();
   }
+
+  if (isPlainVersion(args)) {
+    endOnOutputFailure(0);
+    writeOutput(clientVersions(commandVersion(undefined, cleanEnvironment())));
+    return;
+  }
+
+  const mayBeCommand = standsInFor() === "client" || !hasOnlyServerFlags(args);
+  if (mayBeCommand) {
+    const { dispatch } = await import("./command-line/dispatch.ts");
+    const wasHandled = await dispatch(args);
+    if (wasHandled) return;
+  }
+
+  await actAsServer(args);
+}
+
+/** Does what `etcd` does with these arguments: prints its help or its version, or serves. */
+async function actAsServer(args: readonly string[]): Promise<void> {
+  endOnOutputFailure(0);
   const commandLine = parseArguments(args);
-  if (commandLine.asked === "help") (await import("./help/pages.ts")).printHelp();
-  else if (commandLine.asked === "version") {
+  if (commandLine.asked === "help") {
+    const { printHelp } = await import("./help/pages.ts");
+    printHelp();
+  } else if (commandLine.asked === "version") {
     writeOutput(serverVersions(commandLine.given.get("emulate")));
   } else {
     keepTracedHangup();
-    await (await import("./server/run.ts")).runServer(commandLine);
+    const { runServer } = await import("./server/run.ts");
+    await runServer(commandLine);
   }
 }
 
 /**
- * Whether each word is a flag of the server or its value, so that the table of commands need not be
- * loaded.
+ * Whether each word is a flag of the server, or the value of such a flag. No word can then be a
+ * command, so the server starts without loading the command table.
  */
 function hasOnlyServerFlags(args: readonly string[]): boolean {
-  const takesValue = (word = ""): boolean => {
-    const name = word.replace(/^--?/, "");
-    return (
-      name !== word &&
-      isFlagName(name) &&
-      !["boolean", "ignored"].includes(flagDescription(name).kind)
-    );
-  };
-  return args.every((word, at) =>
-    word.startsWith("-") ? isFlagName(word.replace(/^--?|=.*/gs, "")) : takesValue(args[at - 1]),
+  return args.every((word, position) =>
+    word.startsWith("-")
+      ? isFlagName(word.replace(/^--?|=.*/gs, ""))
+      : isServerFlagWithValue(args[position - 1] ?? ""),
   );
 }
 
-/** Whether only the version is asked for, without flags that would have to be checked. */
+/** Whether the word is a flag of the server that takes the next word as its value. */
+function isServerFlagWithValue(word: string): boolean {
+  const name = word.replace(/^--?/, "");
+  if (name === word || !isFlagName(name)) return false;
+  const { kind } = flagDescription(name);
+  return kind !== "boolean" && kind !== "ignored";
+}
+
+/**
+ * Whether the command is `version`, without a flag or a variable that would have to be checked. It
+ * can then be served without loading the command table.
+ */
 function isPlainVersion(args: readonly string[]): boolean {
-  return (
-    args.length === 1 &&
-    args[0] === "version" &&
-    !Object.keys(cleanEnvironment()).some((name) => name.startsWith("ETCDCTL_"))
-  );
+  if (args.length !== 1 || args[0] !== "version") return false;
+  return !Object.keys(cleanEnvironment()).some((name) => name.startsWith("ETCDCTL_"));
 }
 
-// Node exits with success when no timer or I/O is left, even if a promise is still pending. That
-// must not look like success.
-function unfinished(): void {
+/**
+ * Reports that the event loop has become empty while `main` is still pending. Node would exit with
+ * 0 in that case, and a script would take the unfinished work for a success.
+ */
+function exitAsUnfinished(): void {
   process.stderr.write(
     "walnut: the process ended before its work was done, which is a bug of Walnut. The outcome is unknown: check it before you run the " +
       "command again, and please report the bug with the command line\n",
   );
   process.exit(EXIT_BUG);
 }
+
+function exitWithFailure(error: unknown): void {
+  const message = escapeLines(withoutPasswords(describeFailure(error)));
+  process.stderr.write(asErrorLines(`walnut: ${message}\n`));
+  process.exit(exitCodeOfFailedStart(error));
+}
+
+// These calls come before any file is opened, any standard stream is used, any worker thread is
+// started, and any other listener for a signal is added.
 noteInheritedDescriptors();
 keepModesOfStandardStreams();
-process.once("beforeExit", unfinished);
+process.once("beforeExit", exitAsUnfinished);
 skipLookupsAtExit();
 endFirstProcessOnSignals();
 keepIgnoredSignals();
 
-main(rawArguments()).then(
-  () => process.off("beforeExit", unfinished),
-  (error: unknown) => {
-    process.stderr.write(
-      asErrorLines(`walnut: ${escapeLines(withoutPasswords(describeFailure(error)))}\n`),
-    );
-    process.exit(exitCodeOfFailedStart(error));
-  },
-);
+main(rawArguments()).then(() => process.off("beforeExit", exitAsUnfinished), exitWithFailure);

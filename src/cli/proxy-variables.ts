@@ -1,9 +1,12 @@
-/** The variables that select a proxy for etcdctl and etcd, which are fewer than for gRPC in Node. */
+/**
+ * Selects a proxy as etcdctl and etcd do. They read fewer environment variables than gRPC for Node,
+ * whose rules Walnut's client follows.
+ */
 import type { Environment } from "../net/channel/proxy.ts";
 
 /**
- * Only `HTTPS_PROXY` and `NO_PROXY`, with or without TLS to the server. Capital letters come first,
- * as in Go.
+ * Returns the variables that the client may use: only `HTTPS_PROXY` and `NO_PROXY`, whether or not
+ * the server uses TLS. As in Go, an upper-case name takes precedence over its lower-case form.
  */
 export function proxyVariables(environment: Environment): Environment {
   const { HTTPS_PROXY, https_proxy, NO_PROXY, no_proxy } = environment;
@@ -13,9 +16,12 @@ export function proxyVariables(environment: Environment): Environment {
   };
 }
 
-/** etcdctl sends CONNECT without TLS to `https://` proxies, too. */
-function withoutTls(proxy: string): string {
-  if (!/^https:\/\//i.test(proxy) || !URL.canParse(proxy)) return proxy;
-  const { username, password, hostname, port } = new URL(proxy);
+/**
+ * Turns an `https://` URL into an `http://` URL with the same port, because etcdctl sends CONNECT
+ * without TLS even to such a proxy.
+ */
+function withoutTls(proxyUrl: string): string {
+  if (!/^https:\/\//i.test(proxyUrl) || !URL.canParse(proxyUrl)) return proxyUrl;
+  const { username, password, hostname, port } = new URL(proxyUrl);
   return `http://${username}:${password}@${hostname}:${port || 443}`;
 }

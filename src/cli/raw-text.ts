@@ -1,115 +1,134 @@
 /**
- * Keeps every byte of arguments, environment variables and lines of input. Node decodes them as
- * UTF-8 and replaces other bytes by U+FFFD: a key would be stored under another name, and another
- * data directory would be opened. Linux still provides the original bytes.
+ * Preserves every byte of arguments, environment variables and lines of input.
  *
- * A byte that is not valid UTF-8 is represented by a lone surrogate, U+DC00 + the byte, as in
- * Python. Such a character has no other source.
+ * Keys and paths may contain any bytes. Node decodes them as UTF-8, and replaces each invalid byte
+ * by U+FFFD. So a key would be stored under another name, or another data directory would be
+ * opened. On Linux, `/proc` still provides the original bytes.
+ *
+ * A raw text is a string in which each byte that is not valid UTF-8, a raw byte, is represented by
+ * the lone surrogate U+DC00 + the byte. Python's `surrogateescape` does the same. Valid UTF-8 never
+ * decodes to a lone surrogate, so the original bytes can always be restored.
  */
 import { isUtf8 } from "node:buffer";
 import { readFileSync } from "node:fs";
 import { concatBytes } from "../base/binary/bytes.ts";
 import { utf8FromText } from "../base/binary/text.ts";
 
-const REPLACED = "\ufffd";
-/** With the flag `u` only lone surrogates match. */
+const REPLACEMENT_CHARACTER = "\ufffd";
+const RAW_BYTE_BASE = 0xdc00;
+
+/** Matches a raw byte. Because of the flag `u`, it does not match half of a surrogate pair. */
 const RAW_BYTE = /[\udc80-\udcff]/u;
 
-/** The process's arguments. */
+/** Returns the arguments of the process, after the program's name, as raw texts. */
 export function rawArguments(): string[] {
   const args = process.argv.slice(2);
-  if (!args.some((arg) => arg.includes(REPLACED))) return args;
-  const given = entriesOf("/proc/self/cmdline").slice(-args.length);
-  return given.length === args.length ? given.map(textFromRaw) : args;
+  if (!args.some((arg) => arg.includes(REPLACEMENT_CHARACTER))) return args;
+
+  const originalArgs = readNulTerminated("/proc/self/cmdline").slice(-args.length);
+  return originalArgs.length === args.length ? originalArgs.map(textFromRaw) : args;
 }
 
-/** The process's environment. */
+/** Returns the environment of the process, with raw texts as its values. */
 export function rawEnvironment(): Readonly<Record<string, string | undefined>> {
-  if (!Object.values(process.env).some((value) => value?.includes(REPLACED))) return process.env;
+  if (!Object.values(process.env).some(mayHaveLostBytes)) return process.env;
+
   const environment = { ...process.env };
-  for (const entry of entriesOf("/proc/self/environ").map(textFromRaw)) {
+  for (const entry of readNulTerminated("/proc/self/environ").map(textFromRaw)) {
+    // `/proc` has the values at the start. Only values with lost bytes are taken from there, so
+    // that later changes to the environment are kept.
     const name = entry.slice(0, entry.indexOf("="));
-    // Variables that were changed since the start are kept.
-    if (environment[name]?.includes(REPLACED) === true) {
-      environment[name] = entry.slice(name.length + 1);
-    }
+    if (mayHaveLostBytes(environment[name])) environment[name] = entry.slice(name.length + 1);
   }
   return environment;
 }
 
-/** Whether a text contains bytes that are not valid UTF-8. */
+/** Whether a raw text contains bytes that are not valid UTF-8. */
 export function hasRawBytes(text: string): boolean {
   return RAW_BYTE.test(text);
 }
 
-/** The text with `\xff` for each byte that is not valid UTF-8. */
+/** Returns the text with an escape such as `\xff` in place of each raw byte. */
 export function escapeRawBytes(text: string): string {
-  return text.replace(
-    /[\udc80-\udcff]/gu,
-    (byte) => `\\x${(byte.charCodeAt(0) - 0xdc00).toString(16)}`,
-  );
+  return text.replace(/[\udc80-\udcff]/gu, (character) => `\\x${byteOf(character).toString(16)}`);
 }
 
-/** The text of one byte, which need not be valid UTF-8. */
+/** Returns the raw text of a single byte. */
 export function rawByte(byte: number): string {
-  return String.fromCharCode(byte < 0x80 ? byte : 0xdc00 + byte);
+  return String.fromCharCode(byte < 0x80 ? byte : RAW_BYTE_BASE + byte);
 }
 
-/** The original bytes of a text. */
+/** Returns the original bytes of a raw text. */
 export function bytesFromRaw(text: string): Uint8Array {
   if (!hasRawBytes(text)) return utf8FromText(text);
+
+  // Each part is either one raw byte or valid text.
+  const parts = text.split(/([\udc80-\udcff])/u);
   return concatBytes(
-    text
-      .split(/([\udc80-\udcff])/u)
-      .map((part) =>
-        hasRawBytes(part) ? Uint8Array.of(part.charCodeAt(0) - 0xdc00) : utf8FromText(part),
-      ),
+    parts.map((part) => (hasRawBytes(part) ? Uint8Array.of(byteOf(part)) : utf8FromText(part))),
   );
 }
 
-/** The text of any bytes. */
+/** Returns the raw text of any bytes. */
 export function textFromRaw(bytes: Uint8Array): string {
-  if (isUtf8(bytes)) return decode(bytes);
+  if (isUtf8(bytes)) return decodeUtf8(bytes);
+
   let text = "";
-  for (let at = 0; at < bytes.length;) {
-    const length = lengthOfCharacter(bytes, at);
-    text += length === 0 ? rawByte(bytes[at]!) : decode(bytes.subarray(at, at + length));
-    at += length || 1;
+  let offset = 0;
+  while (offset < bytes.length) {
+    const length = characterLengthAt(bytes, offset);
+    if (length === 0) {
+      text += rawByte(bytes[offset]!);
+      offset++;
+    } else {
+      text += decodeUtf8(bytes.subarray(offset, offset + length));
+      offset += length;
+    }
   }
   return text;
 }
 
-/** The bytes of the UTF-8 character at a position; 0 where there is none. */
-function lengthOfCharacter(bytes: Uint8Array, at: number): number {
-  const lead = bytes[at]!;
-  const length = lengthAfterLead(lead);
-  return length > 0 && isUtf8(bytes.subarray(at, at + length)) ? length : 0;
+function mayHaveLostBytes(value: string | undefined): boolean {
+  return value?.includes(REPLACEMENT_CHARACTER) === true;
+}
+
+/** Returns the byte that a lone surrogate represents. */
+function byteOf(surrogate: string): number {
+  return surrogate.charCodeAt(0) - RAW_BYTE_BASE;
+}
+
+/** Returns the length of the UTF-8 character at an offset, or 0 if no valid character begins there. */
+function characterLengthAt(bytes: Uint8Array, offset: number): number {
+  const length = announcedLength(bytes[offset]!);
+  return length > 0 && isUtf8(bytes.subarray(offset, offset + length)) ? length : 0;
 }
 
 /** Returns the length that the first byte of a character announces, or 0 for a continuation byte. */
-function lengthAfterLead(lead: number): number {
-  if (lead < 0x80) return 1;
-  if (lead < 0xc0) return 0;
-  if (lead < 0xe0) return 2;
-  if (lead < 0xf0) return 3;
+function announcedLength(firstByte: number): number {
+  if (firstByte < 0x80) return 1;
+  if (firstByte < 0xc0) return 0;
+  if (firstByte < 0xe0) return 2;
+  if (firstByte < 0xf0) return 3;
   return 4;
 }
 
-const decode = (bytes: Uint8Array): string => Buffer.from(bytes).toString("utf8");
+function decodeUtf8(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString("utf8");
+}
 
-/**
- * The entries of a file, which are each terminated by a NUL byte; none where the system has no such
- * file.
- */
-function entriesOf(path: string): Buffer[] {
+/** Reads a file whose entries each end with a NUL byte. Returns no entries if it cannot be read. */
+function readNulTerminated(path: string): Buffer[] {
   let content: Buffer;
   try {
     content = readFileSync(path);
   } catch {
+    // This system has no `/proc`.
     return [];
   }
+
   const entries: Buffer[] = [];
-  for (let start = 0; start < content.length;) {
+  let start = 0;
+  while (start < content.length) {
     const end = content.indexOf(0, start);
     entries.push(content.subarray(start, end));
     start = end + 1;

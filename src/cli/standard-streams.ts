@@ -1,94 +1,110 @@
 /**
  * Replaces `process.stdin`, `process.stdout` and `process.stderr` where they are pipes or sockets.
- * Node's own streams make those non-blocking, also for the other programs of a script, which then
- * lose output. Any mention of a stream does that, even one within Node, so they are replaced in
- * place.
+ *
+ * Node's own streams switch such a descriptor to non-blocking mode. That mode is shared with the
+ * other programs of a script that have inherited the descriptor, and they then lose output. The
+ * streams in this file leave the mode alone, and poll a `SharedDescriptor` instead.
+ *
+ * Node switches the mode at the first access to a stream, even if Node itself makes that access. So
+ * avoiding Node's streams is not enough: the properties of `process` are replaced.
  */
 import { Readable, Writable } from "node:stream";
-import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
+import { setImmediate as nextIteration, setTimeout as sleep } from "node:timers/promises";
 import { IS_NODE } from "../base/platform/node/runtime.ts";
 import {
   maybeSharedDescriptor,
   type SharedDescriptor,
 } from "../base/platform/node/shared-descriptor.ts";
 
+/** The properties of `process`, in the order of their descriptors. */
+const STREAM_NAMES = ["stdin", "stdout", "stderr"] as const;
+
 const READ_BYTES = 64 * 1024;
+
 /**
- * A busy program at the other end is ready again within this time. A timer would slow the pipeline
- * down.
+ * How long the first poll blocks the thread. A busy program at the other end of the pipe is ready
+ * again within this time, and waiting for it with a timer would slow the pipeline down.
  */
 const BLOCKING_WAIT_MS = 2;
-const PAUSE_MS_MAX = 20;
 
-/** Call it before any use of the streams. Each is created when it is first used, as Node's are. */
+/** The interval between later polls grows from 1 ms up to this limit. */
+const POLL_INTERVAL_MS_MAX = 20;
+
+/**
+ * Replaces the three streams. Call it before any of them is used. Like Node's own streams, each is
+ * created at its first use.
+ */
 export function keepModesOfStandardStreams(): void {
   if (!IS_NODE) return;
-  for (const [fd, name] of (["stdin", "stdout", "stderr"] as const).entries()) {
-    const ofNode = Object.getOwnPropertyDescriptor(process, name)!;
+  for (const [fd, name] of STREAM_NAMES.entries()) {
+    const nodeProperty = Object.getOwnPropertyDescriptor(process, name)!;
     let stream: unknown;
-    const open = (): unknown => {
-      const shared = maybeSharedDescriptor(fd);
-      if (shared === undefined) return ofNode.get!.call(process);
-      return Object.assign(name === "stdin" ? inputOf(shared) : outputOf(shared), { fd });
-    };
     Object.defineProperty(process, name, {
       get: () => {
-        stream ??= open();
+        stream ??= maybeSharedStream(fd) ?? nodeProperty.get!.call(process);
         return stream;
       },
     });
   }
 }
 
-function inputOf(shared: SharedDescriptor): Readable {
-  const buffer = Buffer.allocUnsafe(READ_BYTES);
-  const readChunk = async (stream: Readable): Promise<void> => {
+/** Returns a stream that keeps the descriptor's mode, or undefined if Node's stream is to be used. */
+function maybeSharedStream(fd: number): Readable | Writable | undefined {
+  const descriptor = maybeSharedDescriptor(fd);
+  if (descriptor === undefined) return undefined;
+  const stream = fd === 0 ? createInput(descriptor) : createOutput(descriptor);
+  return Object.assign(stream, { fd });
+}
+
+function createInput(descriptor: SharedDescriptor): Readable {
+  const scratchBuffer = Buffer.allocUnsafe(READ_BYTES);
+
+  const pushChunk = async (stream: Readable): Promise<void> => {
     while (!stream.destroyed) {
-      const count = shared.maybeRead(buffer);
-      if (count !== undefined) {
-        return void stream.push(count === 0 ? null : Buffer.from(buffer.subarray(0, count)));
+      const byteCount = descriptor.maybeRead(scratchBuffer);
+      if (byteCount !== undefined) {
+        const isEnd = byteCount === 0;
+        stream.push(isEnd ? null : Buffer.from(scratchBuffer.subarray(0, byteCount)));
+        return;
       }
-      await waitFor(shared, "read", stream);
+      await waitUntilReady(descriptor, "read", stream);
     }
   };
+
   return new Readable({
     read() {
-      // In a later turn, or an endless input would keep timers and signals waiting.
-      nextTurn(this)
-        .then(readChunk)
+      // Read in the next event loop iteration. Otherwise an endless input would starve timers and
+      // signals.
+      nextIteration(this)
+        .then(pushChunk)
         .catch((error: unknown) => this.destroy(error as Error));
     },
   });
 }
 
 /**
- * Writes at once as far as there is room, so that the two outputs keep their order, and an exit
- * loses nothing that fits.
+ * Creates a stream that writes synchronously as long as the pipe has free space. So standard output
+ * and standard error keep their order, and an exit loses nothing that fits into the pipe.
  */
-function outputOf(shared: SharedDescriptor): Writable {
-  const writeSome = (bytes: Uint8Array): Uint8Array => {
-    let rest = bytes;
-    while (rest.length > 0) {
-      const written = shared.write(rest);
-      if (written === 0) break;
-      rest = rest.subarray(written);
-    }
-    return rest;
-  };
+function createOutput(descriptor: SharedDescriptor): Writable {
   const writeAll = async (
     stream: Writable,
     bytes: Uint8Array,
     done: (error?: Error) => void,
   ): Promise<void> => {
     try {
-      for (let rest = writeSome(bytes); rest.length > 0; rest = writeSome(rest)) {
-        await waitFor(shared, "write", stream);
+      let unwritten = writeWhatFits(descriptor, bytes);
+      while (unwritten.length > 0) {
+        await waitUntilReady(descriptor, "write", stream);
+        unwritten = writeWhatFits(descriptor, unwritten);
       }
     } catch (error) {
-      return done(error as Error);
+      done(error as Error);
+      return;
     }
     done();
   };
+
   return new Writable({
     write(chunk: Buffer, _encoding, done) {
       void writeAll(this, chunk, done);
@@ -96,22 +112,33 @@ function outputOf(shared: SharedDescriptor): Writable {
   });
 }
 
+/** Writes until the pipe is full, and returns the bytes that are left. */
+function writeWhatFits(descriptor: SharedDescriptor, bytes: Uint8Array): Uint8Array {
+  let unwritten = bytes;
+  while (unwritten.length > 0) {
+    const byteCount = descriptor.write(unwritten);
+    if (byteCount === 0) break;
+    unwritten = unwritten.subarray(byteCount);
+  }
+  return unwritten;
+}
+
 /**
- * Node's event loop watches only non-blocking descriptors, and a thread that waits for one would
- * hold up the exit. So this polls.
+ * Resolves when the call would make progress, or when the stream is destroyed. It has to poll:
+ * Node's event loop watches only non-blocking descriptors, and a thread that waits for the
+ * descriptor would hold up the exit.
  */
-async function waitFor(
-  shared: SharedDescriptor,
+async function waitUntilReady(
+  descriptor: SharedDescriptor,
   call: "read" | "write",
   stream: Readable | Writable,
 ): Promise<void> {
-  await nextTurn();
-  if (shared.isReady(call, BLOCKING_WAIT_MS)) return;
-  for (
-    let pauseMs = 1;
-    !stream.destroyed && !shared.isReady(call);
-    pauseMs = Math.min(pauseMs + 1, PAUSE_MS_MAX)
-  ) {
-    await pause(pauseMs);
+  await nextIteration();
+  if (descriptor.isReady(call, BLOCKING_WAIT_MS)) return;
+
+  let intervalMs = 1;
+  while (!stream.destroyed && !descriptor.isReady(call)) {
+    await sleep(intervalMs);
+    intervalMs = Math.min(intervalMs + 1, POLL_INTERVAL_MS_MAX);
   }
 }

@@ -1,20 +1,25 @@
 /**
- * Temporary folders with copies of a database. They are removed however the process ends. After
- * SIGKILL, the next command does that (`abandoned-folders.ts`).
+ * Removes a command's temporary directories and unfinished files, however the process ends. They
+ * may hold whole copies of a database.
+ *
+ * While work with such files runs, this module listens for the exit and for the signals that would
+ * end the process. It removes the files first, and then lets the signal take its usual effect. No
+ * code runs after SIGKILL, so the next command removes the directories that are left
+ * (`abandoned-directories.ts`).
  */
 import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { constants, tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
-import { markInUse, removeAbandonedFolders } from "./abandoned-folders.ts";
+import { markInUse, removeAbandonedDirectories } from "./abandoned-folders.ts";
 import { straySignals } from "./ignored-signals.ts";
 import { DiskError } from "../base/platform/disk-error.ts";
 import { IS_FIRST_PROCESS } from "./first-process.ts";
 
 /**
- * The signals that end a process, without those of a faulty instruction, after which no code can
- * run.
+ * The signals that end a process. The signals of a faulty instruction are left out, because no code
+ * can run after them.
  */
-const SIGNALS: readonly NodeJS.Signals[] = [
+const FATAL_SIGNALS: readonly NodeJS.Signals[] = [
   "SIGINT",
   "SIGTERM",
   "SIGHUP",
@@ -23,87 +28,87 @@ const SIGNALS: readonly NodeJS.Signals[] = [
   ...straySignals(),
 ];
 
-/** Each of these removes the temporary files of some work that is under way. */
-const removals = new Set<() => void>();
+/** For each piece of work that is running, the function that removes its temporary files. */
+const cleanups = new Set<() => void>();
 
-/** Runs `work` with a new folder that only this user can open. */
+/**
+ * Runs `work` with a new directory, and removes the directory afterwards.
+ *
+ * @param createDirectory by default creates a directory in `TMPDIR` that only this user can open
+ */
 export async function withTemporaryFolder<Value>(
-  work: (folder: string) => Promise<Value>,
-  make: () => string = makeInTmpdir,
+  work: (directory: string) => Promise<Value>,
+  createDirectory: () => string = makeInTmpdir,
 ): Promise<Value> {
-  let removeFolder = (): void => undefined;
-  return withRemoval(
-    () => removeFolder(),
+  // The listeners are added before the directory exists, so that no signal can leave it behind.
+  let removeDirectory = (): void => undefined;
+  return withCleanupAtExit(
+    () => removeDirectory(),
     async () => {
-      const folder = make();
-      const unmark = markInUse(folder);
-      removeFolder = () => {
-        remove(folder);
+      const directory = createDirectory();
+      const unmark = markInUse(directory);
+      removeDirectory = () => {
+        removePath(directory);
         unmark();
       };
-      // Each command has looked in `TMPDIR`, but this folder may be somewhere else.
-      removeAbandonedFolders(dirname(folder));
+      // Each command cleans up `TMPDIR` when it starts, but this directory may be somewhere else.
+      removeAbandonedDirectories(dirname(directory));
+
       try {
-        return await work(folder);
+        return await work(directory);
       } finally {
-        removeFolder();
+        removeDirectory();
       }
     },
   );
 }
 
-/** The folders and files that `work` adds are removed if the process ends before it does. */
+/**
+ * Runs `work`, which registers files and directories with `addPath`. They are removed if the
+ * process ends before `work` does. Otherwise they stay.
+ */
 export function withRemovalAtExit<Value>(
-  work: (add: (folder: string) => void) => Promise<Value>,
+  work: (addPath: (path: string) => void) => Promise<Value>,
 ): Promise<Value> {
-  const added: string[] = [];
-  return withRemoval(
-    () => added.forEach(remove),
-    () => work((folder) => void added.push(folder)),
+  const paths: string[] = [];
+  const addPath = (path: string): void => {
+    paths.push(path);
+  };
+  return withCleanupAtExit(
+    () => paths.forEach(removePath),
+    () => work(addPath),
   );
 }
 
 /**
- * Runs `work`, which writes a file and then gives it its final name. If the process ends first, the
- * file is removed, together with the scratch files `PATH.*` that have appeared since the start.
+ * Runs `work`, which writes the file `path` and then renames it to its final name. If the process
+ * ends first, the file is removed, together with the scratch files `PATH.*` that have appeared
+ * since this call.
  */
 export function withUnfinished<Value>(path: string, work: () => Promise<Value>): Promise<Value> {
   const earlierFiles = new Set(scratchFilesOf(path));
-  return withRemoval(() => {
-    remove(path);
-    for (const file of scratchFilesOf(path)) if (!earlierFiles.has(file)) remove(file);
-  }, work);
+  const cleanup = (): void => {
+    removePath(path);
+    for (const file of scratchFilesOf(path)) {
+      if (!earlierFiles.has(file)) removePath(file);
+    }
+  };
+  return withCleanupAtExit(cleanup, work);
 }
 
-/** Call it before the process sends itself a signal. */
-export function removeTemporaryFolders(): void {
-  for (const removal of removals) removal();
+/**
+ * Removes the temporary files of all running work. Call it before the process ends itself with a
+ * signal, because Node emits no `exit` event then.
+ */
+export function removeTemporaryFiles(): void {
+  for (const cleanup of cleanups) cleanup();
 }
 
-async function withRemoval<Value>(removal: () => void, work: () => Promise<Value>): Promise<Value> {
-  if (removals.size === 0) listen("prependListener");
-  removals.add(removal);
-  try {
-    return await work();
-  } finally {
-    removals.delete(removal);
-    if (removals.size === 0) listen("off");
-  }
-}
-
-function scratchFilesOf(path: string): string[] {
-  try {
-    const names = readdirSync(dirname(path)).filter((name) =>
-      name.startsWith(`${basename(path)}.`),
-    );
-    return names.map((name) => join(dirname(path), name));
-  } catch {
-    // The work reports a directory that it cannot use.
-    return [];
-  }
-}
-
-/** Creates a folder in `TMPDIR`. @throws DiskError */
+/**
+ * Creates a directory in `TMPDIR` that only this user can open.
+ *
+ * @throws DiskError
+ */
 export function makeInTmpdir(): string {
   try {
     return mkdtempSync(join(tmpdir(), "walnut-"));
@@ -120,22 +125,63 @@ function diskErrorCodeOf(systemCode: string | undefined): DiskError["code"] {
   return "DISK_DENIED";
 }
 
-/** Other threads may still be creating a file in it. */
-function remove(folder: string): void {
-  if (existsSync(folder)) rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+/** Runs `work`. Calls `cleanup` only if the process ends before `work` does. */
+async function withCleanupAtExit<Value>(
+  cleanup: () => void,
+  work: () => Promise<Value>,
+): Promise<Value> {
+  if (cleanups.size === 0) addListeners();
+  cleanups.add(cleanup);
+  try {
+    return await work();
+  } finally {
+    cleanups.delete(cleanup);
+    if (cleanups.size === 0) removeListeners();
+  }
 }
 
-function listen(how: "prependListener" | "off"): void {
-  process[how]("exit", removeTemporaryFolders);
-  for (const signal of SIGNALS) process[how](signal, onSignal);
+function addListeners(): void {
+  process.prependListener("exit", removeTemporaryFiles);
+  for (const signal of FATAL_SIGNALS) process.prependListener(signal, onFatalSignal);
 }
 
-/** Gives the signal its usual effect, unless it is ignored or the command listens for it. */
-function onSignal(signal: NodeJS.Signals): void {
-  const hasDefault = IS_FIRST_PROCESS && (signal === "SIGINT" || signal === "SIGTERM");
-  if (process.listenerCount(signal) > (hasDefault ? 2 : 1)) return;
-  removeTemporaryFolders();
-  listen("off");
+function removeListeners(): void {
+  process.off("exit", removeTemporaryFiles);
+  for (const signal of FATAL_SIGNALS) process.off(signal, onFatalSignal);
+}
+
+/**
+ * Removes the temporary files, and ends the process by the signal. It does nothing if the signal
+ * has another listener, which means that the signal is ignored or that the command handles it.
+ */
+function onFatalSignal(signal: NodeJS.Signals): void {
+  // The listener of `first-process.ts` only stands in for the default action, so it does not count.
+  const hasStandIn = IS_FIRST_PROCESS && (signal === "SIGINT" || signal === "SIGTERM");
+  const ownListenerCount = hasStandIn ? 2 : 1;
+  if (process.listenerCount(signal) > ownListenerCount) return;
+
+  removeTemporaryFiles();
+  removeListeners();
   process.kill(process.pid, signal);
-  process.exit(128 + constants.signals[signal]); // process 1 gets no signal from itself
+  // Process 1 receives no signal from itself, so it has to exit.
+  process.exit(128 + constants.signals[signal]);
+}
+
+/** Returns the paths of the files `PATH.*`. */
+function scratchFilesOf(path: string): string[] {
+  const directory = dirname(path);
+  const prefix = `${basename(path)}.`;
+  try {
+    return readdirSync(directory)
+      .filter((name) => name.startsWith(prefix))
+      .map((name) => join(directory, name));
+  } catch {
+    // The work itself reports a directory that it cannot use.
+    return [];
+  }
+}
+
+/** Removes a file or a directory. It retries, because another thread may still create files there. */
+function removePath(path: string): void {
+  if (existsSync(path)) rmSync(path, { recursive: true, force: true, maxRetries: 3 });
 }

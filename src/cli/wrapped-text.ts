@@ -1,27 +1,36 @@
-/** Breaks sentences into lines for a terminal. */
+/** Wraps text into lines for a terminal. */
 import { escapeLine } from "../base/display/control-characters.ts";
 
-/** Lines of at most `width` characters, unless a word is longer. Line breaks in the text are kept. */
+/**
+ * Returns lines of at most `width` characters. A longer word is not split, and line breaks in the
+ * text are kept.
+ */
 export function wrapped(text: string, width: number): string[] {
-  return text.split("\n").flatMap((paragraph) => wrappedParagraph(paragraph, width));
+  return text.split("\n").flatMap((line) => wrapLine(line, width));
 }
 
 /**
- * Wraps a text after `start`. A line break in a member's name or in a server's error must not begin
- * a line that looks like a command.
+ * Wraps a text as one paragraph. Its first line begins with `prefix`, and the other lines are
+ * indented by as much.
+ *
+ * Control characters are escaped. A line break in a member's name or in a server's error must not
+ * begin a line that looks like a command.
  */
-export function paragraph(start: string, text: string, width: number): string[] {
-  const lines = wrapped(escapeLine(text), width - start.length);
-  return lines.map((line, i) => (i === 0 ? start : " ".repeat(start.length)) + line);
+export function paragraph(prefix: string, text: string, width: number): string[] {
+  const indent = " ".repeat(prefix.length);
+  const lines = wrapped(escapeLine(text), width - prefix.length);
+  return lines.map((line, index) => (index === 0 ? prefix : indent) + line);
 }
 
-function wrappedParagraph(text: string, width: number): string[] {
+function wrapLine(text: string, width: number): string[] {
   const lines: string[] = [];
   for (const word of text.split(" ")) {
-    const last = lines.at(-1);
-    if (last !== undefined && last.length + 1 + word.length <= width) {
-      lines[lines.length - 1] = `${last} ${word}`;
-    } else lines.push(word);
+    const lastLine = lines.at(-1);
+    if (lastLine !== undefined && lastLine.length + 1 + word.length <= width) {
+      lines[lines.length - 1] = `${lastLine} ${word}`;
+    } else {
+      lines.push(word);
+    }
   }
   return lines;
 }

@@ -12,7 +12,7 @@ import { type ArchiveReport, verifyArchive } from "../../backup/archive/verify.t
 import { WAL_DIRECTORY } from "../../backup/archive/layout.ts";
 import { describeWrongKind } from "../../tools/inspect/source-parts.ts";
 import type { Source } from "../../tools/inspect/source.ts";
-import { humanBytes } from "../command-line/go-text.ts";
+import { humanBytes } from "../../base/display/human-bytes.ts";
 import { withTemporaryFolder } from "../temporary-folders.ts";
 import type { VerifyFlags } from "./flags.ts";
 import { ageClause } from "../print/backup-age.ts";

@@ -16,7 +16,7 @@ import { RpcError } from "../../client/errors.ts";
 import type { Run, CommandContext } from "../command-line/command.ts";
 import { type CommandIo, rawLines } from "../command-line/command-io.ts";
 import { CommandFailure, ExitCode, rejectArguments } from "../command-line/failure.ts";
-import type { GoJson } from "../command-line/go-text.ts";
+import type { GoJson } from "../command-line/go-json.ts";
 import { headerJson } from "../print/messages-json.ts";
 import type { ShownMessage } from "../print/printer.ts";
 import { askSecret } from "../connection/global-flags.ts";

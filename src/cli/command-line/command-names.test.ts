@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { arrangeArguments, commandWords, unknownCommand } from "./argument-order.ts";
 import {
-  describeUnknown,
   resolveCommand,
   resolveInGroup,
   similarCommands,
@@ -10,6 +9,7 @@ import {
   entryOf,
 } from "./command-names.ts";
 import { flagsOf, type Group } from "./command.ts";
+import { describeUnknown } from "./unknown-command.ts";
 
 test("a command may be abbreviated to an unambiguous beginning of its name", () => {
   assert.equal(resolveCommand("get"), "get");

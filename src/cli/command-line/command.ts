@@ -1,4 +1,14 @@
-/** The fields of an entry in `command-table.ts`, and what the code of a command is called with. */
+/**
+ * The types of the entries in the command table, and of the arguments that the code of a command is
+ * called with.
+ *
+ * An entry is a command, or a `Group` of commands with a common first word. There are three kinds
+ * of command, which are told apart by their fields:
+ *
+ * - A `ClientCommand` has `usage` and `load`. It behaves like a command of etcdctl or etcdutl.
+ * - An `OwnCommand` has `arguments` and `load`. It follows Walnut's own conventions.
+ * - A `TextCommand` has `usage` and `loadText`. It only prints a text.
+ */
 import type { nodePlatform } from "../../base/platform/node/node-platform.ts";
 import type { FileMemory } from "../../base/platform/file-memory.ts";
 import type { Client } from "../../client/client.ts";
@@ -8,221 +18,258 @@ import type { Printer } from "../print/printer.ts";
 import type { CommandIo } from "./command-io.ts";
 
 /**
- * Flags by their form in the help: `--json`, `-y, --yes` or `--wal-dir <dir>`. A plain string is
- * the help text of a flag without options. The code gets each value under the flag's name in camel
- * case (`walDir`); a switch that is not given is false. The `flags: never` below admits any
- * function, because `flag-types.ts` compares each one with its own entry.
+ * The flags of a command, by their form in the help: `--json`, `-y, --yes` or `--wal-dir <dir>`. A
+ * plain string is the help text of a flag that needs no other field.
+ *
+ * The code of the command gets each value under the flag's name in camel case, such as `walDir`. A
+ * flag without a value is called a switch, and is false if it is not given.
  */
 export type Flags = Readonly<Record<string, string | Flag>>;
 
 export interface Flag {
   readonly help: string;
-  /** One of `flag-values.ts`. It also gets the value so far, for a flag that can be repeated. */
-  readonly parse?: (text: string, before: never) => unknown;
+  /**
+   * Checks and converts the value. Most such functions are in `flag-values.ts`. If the flag is
+   * repeated, the function also gets its previous result.
+   */
+  readonly parse?: (text: string, previous: never) => unknown;
   readonly default?: string | number;
-  /** For a switch. `--NAME=false` then reaches the code as the hidden switch `--not-NAME`. */
+  /**
+   * Whether a switch is on unless `--NAME=false` is given. That form reaches the code as the hidden
+   * switch `--not-NAME`, which the code must read instead of `--NAME`.
+   */
   readonly isOnByDefault?: boolean;
-  /** The only valid values. */
+  /** The valid values. The parser rejects any other value. */
   readonly choices?: readonly string[];
-  /** Values for completion, where the code checks them itself. */
+  /** The values that completion offers, for a flag whose value the code checks itself. */
   readonly suggestions?: readonly string[];
   readonly isRequired?: boolean;
-  /** The flags that cannot be given with this one. */
+  /** The flags that cannot be given together with this flag. */
   readonly conflicts?: readonly string[];
-  /** The section of the help, if it is not `Options:`. */
+  /** The section of the help that lists the flag. The default is `Options:`. */
   readonly heading?: string;
 }
 
-/** What the help says of a command or a group. `help`, which runs no command, has nothing else. */
-interface Described {
-  /** One line, without a full stop. */
+/** The fields that commands and groups share. The entry for `help` has only these fields. */
+interface BaseEntry {
+  /** The description in the help: one line, without a full stop. */
   readonly summary: string;
   /**
-   * One or two lines for a shell. A group has by default the first examples of its first two
-   * commands.
+   * One or two command lines for the help. By default, a group shows the first example of each of
+   * its first two commands.
    */
   readonly examples?: readonly string[];
   /** A second name. */
   readonly alias?: string;
   /**
-   * Whether it stands for another command. It is then not listed in the help, and cannot be
-   * abbreviated.
+   * Whether the entry is only a short name for another command, as `status` is for `endpoint
+   * status`. It is then not listed in the help, and cannot be abbreviated.
    */
   readonly isShortName?: boolean;
 }
 
-interface AnyCommand extends Described {
+/** The fields that all three kinds of command share. */
+interface BaseCommand extends BaseEntry {
   readonly examples: readonly string[];
   readonly flags?: Flags;
-  /** The end of the help, such as the exit codes. */
+  /** A text for the end of the help, such as the exit codes. */
   readonly notes?: string;
 }
 
 /**
- * One of Walnut's own commands. The parser counts its arguments, and refuses a URL for a flag whose
- * value is a `<dir>`, `<file>`, `<folder>` or `<path>`.
+ * One of Walnut's own commands. Before its code runs, the number of its arguments is checked, and a
+ * URL is rejected for each flag that takes a local path.
  */
-export interface OwnCommand extends AnyCommand {
+export interface OwnCommand extends BaseCommand {
   /** The help of each argument, by its form: `<required>`, `[optional]` or `[several...]`. */
   readonly arguments: Readonly<Record<string, string>>;
   /**
-   * What the command reads if its optional argument is left out:
+   * What the command reads if its optional argument is left out (`default-source.ts`):
    *
-   * - `backup`: the backup of `--cluster-dir`, whose URL becomes the argument;
-   * - `backup or cluster`: the same if there is such a backup; otherwise the argument stays away;
-   * - `cluster`: the cluster that the flags and variables name, which becomes `--endpoints`.
+   * - `backup`: the backup of `--cluster-dir`. Its URL becomes the argument.
+   * - `backup or cluster`: the same if there is such a backup. Otherwise the code gets no argument.
+   * - `cluster`: the cluster that the flags and variables name. Its URLs become `--endpoints`.
    */
   readonly withoutSource?: "backup" | "backup or cluster" | "cluster";
-  /** For a wrong command line or a failed connection; 1 by default. */
+  /** The exit code if the command line is wrong or the code throws. The default is 1. */
   readonly exitCodeOfFailure?: number;
-  /** Imports the code, which resolves to the exit code or to nothing for 0. */
+  /**
+   * Imports the code of the command. That function resolves to the exit code, or to nothing for 0.
+   * The type `never` admits any function here. `flag-types.ts` checks its flags against this
+   * entry.
+   */
   readonly load: () => Promise<
     (context: OwnContext, args: never, flags: never) => Promise<number | void>
   >;
 }
 
 /**
- * A command in the style of etcdctl: with its global flags and errors, and a name that can be
- * abbreviated. The code checks the arguments.
+ * A command in the style of etcdctl. It has etcdctl's global flags and error messages, and its name
+ * can be abbreviated. Its code checks the arguments itself.
  */
-export interface ClientCommand extends AnyCommand {
-  /** What follows the command's name in the help. */
+export interface ClientCommand extends BaseCommand {
+  /** The text after the command's name in the usage line of the help. */
   readonly usage: string;
-  /** The positions of the arguments that are keys or values, which may contain any bytes. */
+  /**
+   * The positions `[first, end)` of the arguments that are keys or values. They may contain any
+   * bytes, whereas the other arguments must be UTF-8.
+   */
   readonly keyArguments?: readonly [first: number, end: number];
-  /** Whether standard output is a snapshot or a report, which a prompt for a password would spoil. */
+  /**
+   * Returns whether standard output will be a snapshot or a report. A prompt for a password would
+   * spoil that output, so it goes to standard error.
+   */
   readonly printsData?: (args: readonly string[]) => boolean;
   /**
-   * Whether it makes no connection with these flags. It then ignores the settings for one, and must
-   * not use its client.
+   * Returns whether the command makes no connection with these flags. The settings for a connection
+   * are then ignored, and the code must not use its client.
    */
   readonly isOffline?: (flags: Readonly<Record<string, unknown>>) => boolean;
+  /** Imports the code of the command. */
   readonly load: () => Promise<Run<never>>;
 }
 
-/** A command without arguments and global flags, which only prints a text. */
-export interface TextCommand extends AnyCommand {
+/** A command that only prints a text. It has no arguments and no global flags. */
+export interface TextCommand extends BaseCommand {
   readonly usage: string;
+  /** Imports the function that returns the text. */
   readonly loadText: () => Promise<(flags: never) => string>;
 }
 
 export type Command = OwnCommand | ClientCommand | TextCommand;
 
 /**
- * Commands with a common first word. Only a group of etcdctl may also have commands of the other
- * kind.
+ * Commands with a common first word, such as `member`. A group of etcdctl may also contain Walnut's
+ * own commands, as `auth` does. A group of Walnut's own contains no other kind.
  */
-export interface Group extends Described {
+export interface Group extends BaseEntry {
+  /** The commands by their second word. */
   readonly commands: Readonly<Record<string, Command>>;
-  /** Runs when the second word is not the name of a command. */
+  /** The command that runs if the second word is not the name of a command. */
   readonly defaultCommand?: string;
 }
 
-/** What a first word names. */
-export type Entry = Command | Group | Described;
+/** What the first word of a command line names. */
+export type Entry = Command | Group | BaseEntry;
 
-/** The real disk, clock and network. */
+/** Commands and groups by their first word. */
+export type Entries = Readonly<Record<string, Entry>>;
+
+/** The real disk, clock and network, together with the memory that `large-memory.ts` provides. */
 export type NodePlatform = ReturnType<typeof nodePlatform> & {
   readonly openFileMemory: (path: string) => FileMemory;
   readonly openLargeMemory: () => FileMemory;
   readonly memoryLimitBytes: () => number;
 };
 
-/** What one of Walnut's own commands is called with. */
+/** The first argument for the code of an `OwnCommand`. */
 export interface OwnContext {
   readonly platform: NodePlatform;
-  /** The flags that are on the command line, such as `--json`. */
+  /** The long names of the flags that are on the command line, such as `--json`. */
   readonly givenFlags: readonly string[];
   /** Ends the command with an error about its command line. */
   readonly reject: (sentence: string) => never;
-  /** The same if a path is a URL. @param where the flag or the argument, as the help names it */
-  readonly rejectUrl: (where: string, path: string, wayOut?: string) => void;
+  /**
+   * Calls `reject` if `path` is a URL.
+   *
+   * @param label the flag or the argument, as the help names it
+   * @param advice what the error recommends instead
+   */
+  readonly rejectUrl: (label: string, path: string, advice?: string) => void;
 }
 
 /**
- * Parses the words after a command's name without the global flags, as in a line of `txn`. @throws
- * CommanderError
+ * Parses the words after a command's name, as in a line that `txn` reads. It knows the flags of
+ * that command, but not the global flags.
+ *
+ * @throws CommanderError
  */
 export type ParseLine = <Options>(
-  command: string,
+  commandName: string,
   words: readonly string[],
 ) => { args: string[]; flags: Options };
 
-/** What a command in the style of etcdctl is called with. */
+/** The first argument for the code of a `ClientCommand`. */
 export interface CommandContext {
   readonly io: CommandIo;
   readonly globals: Globals;
+  /** Prints responses in the format of `--write-out`. */
   readonly printer: Printer;
+  /** A client for the endpoints of `globals`. It is closed when the command ends. */
   readonly client: Client;
-  /** The words after `--`, where a command runs another one; undefined without a `--`. */
+  /** The program that `watch` runs, which is the words after `--`. Otherwise it is undefined. */
   readonly execWords: readonly string[] | undefined;
   readonly parseLine: ParseLine;
 }
 
-/** The code of a `ClientCommand`. */
+/** The code of a `ClientCommand`. To fail with a certain exit code, it throws a `CommandFailure`. */
 export type Run<Options> = (
   context: CommandContext,
   args: string[],
   options: Options,
 ) => Promise<void>;
 
-/** A flag with the parts of its form. */
+/** A flag together with its form, and the parts of that form. */
 export interface NamedFlag extends Flag {
+  /** The flag as the help shows it, such as `-o, --output <file>`. */
   readonly form: string;
-  /** The long name. Like `short`, it includes its dashes. */
+  /** The long name with its dashes, such as `--output`. */
   readonly long: string;
+  /** The short name with its dash, such as `-o`. */
   readonly short: string | undefined;
-  /** `dir` for `--wal-dir <dir>`; undefined if the flag can stand alone. */
+  /** The placeholder of the value, such as `file`. It is undefined for a switch. */
   readonly value: string | undefined;
 }
 
-/** Lists the flags with their parsed forms, in the order of the help. */
+/** The global flags, which every `ClientCommand` has. */
+export const GLOBALS: Flags = asFlags(GLOBAL_FLAGS, "Global Options:");
+
+/** Returns the flags with their parsed forms, in the order of the help. */
 export function listFlags(flags: Flags = {}): NamedFlag[] {
   return Object.entries(flags).map(([form, flag]) => {
     const [, short, long, value] = /^(?:(-\w), )?(\S+)(?: <(.*)>)?/.exec(form)!;
-    return {
-      ...(typeof flag === "string" ? { help: flag } : flag),
-      form,
-      long: long!,
-      short,
-      value,
-    };
+    const fields = typeof flag === "string" ? { help: flag } : flag;
+    return { ...fields, form, long: long!, short, value };
   });
 }
 
-/** Whether the value of a flag is a local path. */
+/** Whether the value of a flag is a local path. The placeholder in its form decides that. */
 export function takesPath({ value = "" }: NamedFlag): boolean {
   return ["dir", "file", "folder", "path"].includes(value);
 }
 
+/** Returns `--not-NAME`, the hidden switch that turns off a switch with `isOnByDefault`. */
+export function negatedName({ long }: NamedFlag): string {
+  return long.replace("--", "--not-");
+}
+
 /**
- * Global flags in the form of the table. They get no default here, because their variables come
- * before it.
+ * Converts global flags into the form of the command table. Their defaults appear only in the help
+ * text. The parser must not fill them in, because an environment variable takes precedence over a
+ * default.
  */
-export function asFlags(flags: readonly GlobalFlag[], heading: string): Flags {
-  return Object.fromEntries(
-    flags.map(({ name, short, kind, initial, help, parse }) => [
-      `${short === undefined ? "" : `-${short}, `}--${name} ${kind === "switch" ? "[boolean]" : "<value>"}`,
-      {
-        help: initial === "" || initial === "false" ? help : `${help} (default ${initial})`,
-        heading,
-        ...(parse && { parse }),
-      },
-    ]),
-  );
+export function asFlags(globalFlags: readonly GlobalFlag[], heading: string): Flags {
+  const flags: Record<string, Flag> = {};
+  for (const { name, short, kind, initial, help, parse } of globalFlags) {
+    const names = short === undefined ? `--${name}` : `-${short}, --${name}`;
+    const placeholder = kind === "switch" ? "[boolean]" : "<value>";
+    const showsDefault = initial !== "" && initial !== "false";
+    flags[`${names} ${placeholder}`] = {
+      help: showsDefault ? `${help} (default ${initial})` : help,
+      heading,
+      ...(parse === undefined ? {} : { parse }),
+    };
+  }
+  return flags;
 }
 
-/** The flags that every `ClientCommand` has. */
-export const GLOBALS: Flags = asFlags(GLOBAL_FLAGS, "Global Options:");
-
-/** The flags of a command, with the global ones if it has them. */
+/** Returns all flags that a command accepts, including the global flags of a `ClientCommand`. */
 export function flagsOf(command: Command): NamedFlag[] {
-  return listFlags(
-    "usage" in command && "load" in command ? { ...command.flags, ...GLOBALS } : command.flags,
-  );
+  const isClientCommand = "usage" in command && "load" in command;
+  return listFlags(isClientCommand ? { ...command.flags, ...GLOBALS } : command.flags);
 }
 
-/** The commands of a group, or the command itself. */
+/** Returns the commands of a group, or the command itself. The entry for `help` has none. */
 export function commandsIn(entry: Entry | undefined): Command[] {
   if (entry === undefined) return [];
   if ("commands" in entry) return Object.values(entry.commands);
@@ -235,14 +282,16 @@ export function isOwn(entry: Entry | undefined): boolean {
   return commands.length > 0 && commands.every((command) => "arguments" in command);
 }
 
-/** What follows the name of a command in its help. */
+/** Returns the text after the command's name in the usage line of its help. */
 export function usageOf(command: Command): string {
-  return "usage" in command
-    ? command.usage
-    : ["[options]", ...Object.keys(command.arguments)].join(" ");
+  if ("usage" in command) return command.usage;
+  return ["[options]", ...Object.keys(command.arguments)].join(" ");
 }
 
-/** The flags that the manual lists with a command: all but the global ones, which it describes once. */
+/**
+ * Returns the flags that the manual lists under a command. The global flags are left out, because
+ * the manual describes them once for all commands.
+ */
 export function documentedFlags(command: Command): NamedFlag[] {
   return listFlags(command.flags).filter(
     ({ form, long }) => !(form in GLOBALS) && long !== "--cluster-dir",

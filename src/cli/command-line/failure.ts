@@ -1,4 +1,8 @@
-/** Errors of commands: etcdctl's message and exit code, and what to do next. */
+/**
+ * Reports the error that ends a command. The first line, `Error: …`, and the exit code are
+ * etcdctl's, so scripts keep working. Where Walnut knows what to do next, it adds a line of advice
+ * that begins with `walnut:`.
+ */
 import { describeError } from "../../base/errors.ts";
 import { urlAsPathFault } from "../../base/addresses/url-as-path.ts";
 import { LoginError, SessionError } from "../../client/errors.ts";
@@ -15,13 +19,13 @@ export const ExitCode = {
   badArguments: 128,
 } as const;
 
-/** An error that ends a command. */
+/** An error that ends a command with a certain exit code. */
 export class CommandFailure extends Error {
   override readonly name = "CommandFailure";
   readonly exitCode: number;
-  /** Whether the error has been printed already. */
+  /** Whether the command has already printed the message. Only the advice is then printed. */
   readonly isReported: boolean;
-  /** What to do next. */
+  /** What the user can do next. If it is undefined, the advice is derived from the message. */
   readonly advice: string | undefined;
 
   constructor(
@@ -36,25 +40,51 @@ export class CommandFailure extends Error {
   }
 }
 
-/** The failure of a command whose arguments or flags are wrong. */
+/** Returns the failure of a command whose arguments or flags are wrong. */
 export function badArguments(sentence: string, options?: ErrorOptions): CommandFailure {
   return new CommandFailure(ExitCode.badArguments, sentence, options);
 }
 
-/** For commands without arguments. @throws CommandFailure with the sentence if there are any */
+/**
+ * Checks that a command was given no arguments.
+ *
+ * @throws CommandFailure with `sentence` as its message
+ */
 export function rejectArguments(args: readonly string[], sentence: string): void {
   if (args.length > 0) throw badArguments(sentence);
 }
 
-/** Returns a path that was given. @param where its flag or argument @throws CommandFailure for a URL */
-export function localPath(where: string, text: string): string {
-  const fault = urlAsPathFault(text);
-  if (fault !== undefined) throw badArguments(`${where}: ${fault}`);
-  return text;
+/**
+ * Checks that a path from the command line is not a URL, and returns it.
+ *
+ * @param label the flag or the argument, as the error names it
+ * @throws CommandFailure
+ */
+export function localPath(label: string, path: string): string {
+  const fault = urlAsPathFault(path);
+  if (fault !== undefined) throw badArguments(`${label}: ${fault}`);
+  return path;
 }
 
-/** By the texts of etcd's API and of gRPC. A failure of the command itself has its own `advice`. */
-const NEXT_STEPS: readonly (readonly [RegExp, string])[] = [
+/**
+ * Checks that all these flags are set, and returns them.
+ *
+ * @param flags the values, by the names that the error shows
+ * @throws CommandFailure that lists the missing flags
+ */
+export function requiredFlags<Name extends string>(
+  flags: Readonly<Record<Name, string | undefined>>,
+): Readonly<Record<Name, string>> {
+  const missingNames = (Object.keys(flags) as Name[]).filter((name) => flags[name] === undefined);
+  if (missingNames.length === 0) return flags as Record<Name, string>;
+  throw new CommandFailure(
+    ExitCode.error,
+    `required flag(s) ${missingNames.map(quoteText).join(", ")} not set`,
+  );
+}
+
+/** The advice for the error messages of etcd's API and of gRPC. The first matching row applies. */
+const NEXT_STEPS: readonly (readonly [message: RegExp, advice: string])[] = [
   [/has been compacted$/, "this part of the history is already deleted: use a newer revision"],
   [/is a future revision$/, "`walnut endpoint status -w fields` shows the current revision"],
   [
@@ -122,81 +152,78 @@ const NEXT_STEPS: readonly (readonly [RegExp, string])[] = [
   ],
 ];
 
-/** What to do about an error; undefined where its message says enough. */
-export function nextStep(sentence: string): string | undefined {
-  return NEXT_STEPS.find(([pattern]) => pattern.test(sentence))?.[1];
+/** Returns the advice for an error message, or undefined if the message says enough. */
+export function nextStep(message: string): string | undefined {
+  return NEXT_STEPS.find(([pattern]) => pattern.test(message))?.[1];
 }
 
-/** The lines for stderr: etcdctl's message, and a hint. */
+/** Returns the lines to print on standard error for any error, and the exit code. */
 export function failureLines(error: unknown): {
   readonly lines: readonly string[];
   readonly exitCode: number;
 } {
-  const next = adviceOf(error);
+  const lines: string[] = [];
   const isReported = error instanceof CommandFailure && error.isReported;
-  const first = isReported ? [] : [`Error: ${sentenceOf(error)}`];
-  return {
-    lines: [...first, ...(next === undefined ? [] : [`walnut: ${next}`])],
-    exitCode: exitCodeOf(error),
-  };
+  if (!isReported) lines.push(`Error: ${messageOf(error)}`);
+
+  const advice = maybeAdvice(error);
+  if (advice !== undefined) lines.push(`walnut: ${advice}`);
+  return { lines, exitCode: exitCodeOf(error) };
 }
 
-/** The same failure with other advice, for a connection that has flags of its own. */
+/**
+ * Returns the same failure with changed advice, for a command to which the usual advice does not
+ * apply. For example, the destination of `make-mirror` has flags of its own. An error without
+ * advice is returned unchanged.
+ */
 export function withRewrittenAdvice(error: unknown, rewrite: (advice: string) => string): unknown {
-  const advice = adviceOf(error);
+  const advice = maybeAdvice(error);
   if (advice === undefined) return error;
-  return new CommandFailure(exitCodeOf(error), sentenceOf(error), {
+  return new CommandFailure(exitCodeOf(error), messageOf(error), {
     cause: error,
     advice: rewrite(advice),
   });
 }
 
-function adviceOf(error: unknown): string | undefined {
+/**
+ * Returns the message of a failed call, for a line about one endpoint. Unlike etcdctl's message, it
+ * adds the reason if TLS has failed, or if a proxy did not connect.
+ */
+export function describeCallError(error: unknown): string {
+  const message = describeError(error);
+  const unreachable = unreachableIn(error);
+  if (unreachable?.tlsAdvice !== undefined) return `${message}: ${unreachable.tlsAdvice}`;
+  if (unreachable?.isProxied === true) return `${message}: ${unreachable.reason}`;
+  return message;
+}
+
+function maybeAdvice(error: unknown): string | undefined {
   if (error instanceof CommandFailure && error.advice !== undefined) return error.advice;
   if (error instanceof SessionError && error.code === "SESSION_OVER") {
     return "the lease could not be renewed in time, so another client may hold the lock or lead now. Check the members with `walnut endpoint health`";
   }
+
   const unreachable = unreachableIn(error);
   if (unreachable?.tlsAdvice !== undefined) return `no connection to ${unreachable.tlsAdvice}`;
   if (unreachable?.isRejected === true) return `check --endpoints (${unreachable.reason})`;
-  const reason = unreachable === undefined ? "" : ` (${unreachable.reason})`;
-  if (!/^(.*\()?context deadline exceeded\)?$/.test(sentenceOf(error))) {
-    return nextStep(sentenceOf(error));
-  }
-  return `no response in time${reason}. Check with \`walnut endpoint health\` that a member is running at --endpoints; --command-timeout allows more time`;
-}
 
-/**
- * The message of an error, for a line about one endpoint. Unlike etcdctl's, it names a proxy that
- * did not connect or a fault of TLS, and why.
- */
-export function describeCallError(error: unknown): string {
-  const unreachable = unreachableIn(error);
-  const reason =
-    unreachable?.tlsAdvice ?? (unreachable?.isProxied === true ? unreachable.reason : undefined);
-  return reason === undefined ? describeError(error) : `${describeError(error)}: ${reason}`;
+  const message = messageOf(error);
+  const isTimeout = /^(.*\()?context deadline exceeded\)?$/.test(message);
+  if (isTimeout) {
+    const reason = unreachable === undefined ? "" : ` (${unreachable.reason})`;
+    return `no response in time${reason}. Check with \`walnut endpoint health\` that a member is running at --endpoints; --command-timeout allows more time`;
+  }
+  return nextStep(message);
 }
 
 function exitCodeOf(error: unknown): number {
   if (error instanceof CommandFailure) return error.exitCode;
-  // etcdctl's client authenticates when it connects.
+  // etcdctl's client authenticates while it connects, so a failed login is a failed connection.
   return error instanceof LoginError ? ExitCode.badConnection : ExitCode.error;
 }
 
-/** The error's message in etcdctl's form. */
-function sentenceOf(error: unknown): string {
+/** Returns the message of an error as etcdctl prints it. */
+function messageOf(error: unknown): string {
   if (error instanceof SessionError) return error.detail;
   return error instanceof Error ? error.message : String(error);
-}
-
-/** @param flags by their names @throws CommandFailure with the names of those that are not set */
-export function requiredFlags<Name extends string>(
-  flags: Readonly<Record<Name, string | undefined>>,
-): Readonly<Record<Name, string>> {
-  const missing = (Object.keys(flags) as Name[]).filter((name) => flags[name] === undefined);
-  if (missing.length === 0) return flags as Record<Name, string>;
-  throw new CommandFailure(
-    ExitCode.error,
-    `required flag(s) ${missing.map(quoteText).join(", ")} not set`,
-  );
 }

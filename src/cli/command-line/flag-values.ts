@@ -1,6 +1,10 @@
 /**
- * Parsers for the values of flags in `command-table.ts`. Each throws `InvalidArgumentError` with a
- * sentence on the valid values.
+ * The functions that the command table names as `parse` of a flag. A `parse…` function converts the
+ * value. A `check…` function returns the text unchanged, and the command converts it later. A
+ * `collect…` function gathers the values of a repeated flag.
+ *
+ * For an invalid value they throw `InvalidArgumentError`. The parser prints its sentence after the
+ * flag and the value, so "It" in that sentence is the value.
  */
 import { existsSync } from "node:fs";
 import { pathToFileURL } from "node:url";
@@ -10,11 +14,15 @@ import { parseTime, parseSize, parseInterval } from "../../base/input/typed-valu
 import { USAGE_SECONDS_MAX } from "../../server/usage/report.ts";
 import { CHECK_NAMES, type CheckName } from "../../tools/doctor/cluster/facts.ts";
 import { quoteText, goInteger, clampInteger, quoteAscii } from "./go-text.ts";
-import { describeMoment, maybeMoment, type Moment } from "./moments.ts";
+import { describePointInTime, maybePointInTime, type PointInTime } from "./moments.ts";
+
+const MEGABYTE = 1e6;
+
+// ---- Numbers and IDs ----
 
 /**
- * Parses a whole number as Go does (decimal, 0x, 0o, 0b). Larger ones are reduced to 2^53-1, which
- * is above every revision.
+ * Parses a 64-bit integer as Go's flags do, in decimal or with `0x`, `0o` or `0b`. The result is
+ * limited to 2^53-1, which is above every revision.
  */
 export function parseInteger(text: string): number {
   const value = goInteger(text);
@@ -24,63 +32,82 @@ export function parseInteger(text: string): number {
   return clampInteger(value);
 }
 
-/** etcdutl's `--timeout`, in milliseconds. */
-export function parseTimeout(text: string): number {
-  return parseDuration(text) ?? invalid(`time: invalid duration ${quoteAscii(text)}`);
+/**
+ * Returns a parser for the decimal integers in `[min, max]`.
+ *
+ * @param description completes the error message "It must be …"
+ */
+function integerParser(min: number, max: number, description: string): (text: string) => number {
+  return (text) => {
+    const value = Number(text);
+    if (/^\d+$/.test(text) && value >= min && value <= max) return value;
+    throw new InvalidArgumentError(`It must be ${description}.`);
+  };
 }
 
-function invalid(sentence: string): never {
-  throw new InvalidArgumentError(sentence);
+export const parseIndex = integerParser(0, Number.MAX_SAFE_INTEGER, "the index of an entry");
+export const parseRevision = integerParser(1, Number.MAX_SAFE_INTEGER, "a revision, from 1 on");
+export const parseRevisionOrZero = integerParser(0, Number.MAX_SAFE_INTEGER, "a revision, or 0");
+export const parseTimeline = integerParser(0, 999_999, "the number of a timeline");
+export const parseSeconds = integerParser(0, 999_999, "a whole number of seconds");
+export const parseFileCount = integerParser(0, Number.MAX_SAFE_INTEGER, "a number of files");
+export const parseDepth = integerParser(1, 16, "a number from 1 to 16");
+export const parseOperations = integerParser(1, 1_000_000, "a number of operations, from 1 on");
+export const parsePort = integerParser(0, 65_535, "a number up to 65535");
+export const parsePid = integerParser(1, 9_999_999_999, "the ID of a process");
+
+/** Parses a lease ID in hexadecimal, as etcdctl prints it. */
+export function parseLeaseId(text: string): bigint {
+  if (!/^[0-9a-f]{1,16}$/i.test(text)) {
+    throw new InvalidArgumentError("It must be the ID of a lease, in hexadecimal.");
+  }
+  return BigInt.asIntN(64, BigInt(`0x${text}`));
 }
 
-/** A parser for the whole numbers from `min` to `max`. */
-function wholeNumber(min: number, max: number, what: string): (text: string) => number {
-  return (text) =>
-    /^\d+$/.test(text) && +text >= min && +text <= max ? +text : invalid(`It must be ${what}.`);
-}
+/**
+ * Parses a cluster ID, and returns it in hexadecimal without leading zeros.
+ *
+ * Logs print the ID in hexadecimal, and JSON output has it in decimal. A text counts as decimal if
+ * it has more digits than the 16 that a hexadecimal ID can have.
+ */
+export function parseClusterId(text: string): string {
+  const hexDigits = /^(?:0x)?([\da-f]{1,16})$/i.exec(text)?.[1];
+  let id: bigint | undefined;
+  if (hexDigits !== undefined) {
+    id = BigInt(`0x${hexDigits}`);
+  } else if (/^\d{17,20}$/.test(text)) {
+    id = BigInt(text);
+  }
 
-export const parseIndex = wholeNumber(0, Number.MAX_SAFE_INTEGER, "the index of an entry");
-export const parseRevision = wholeNumber(1, Number.MAX_SAFE_INTEGER, "a revision, from 1 on");
-export const parseRevisionOrZero = wholeNumber(0, Number.MAX_SAFE_INTEGER, "a revision, or 0");
-export const parseTimeline = wholeNumber(0, 999_999, "the number of a timeline");
-export const parseSeconds = wholeNumber(0, 999_999, "a whole number of seconds");
-export const parseFileCount = wholeNumber(0, Number.MAX_SAFE_INTEGER, "a number of files");
-export const parseDepth = wholeNumber(1, 16, "a number from 1 to 16");
-export const parseOperations = wholeNumber(1, 1_000_000, "a number of operations, from 1 on");
-export const parsePort = wholeNumber(0, 65_535, "a number up to 65535");
-export const parsePid = wholeNumber(1, 9_999_999_999, "the ID of a process");
-
-/** For `archive run --to`. A URL is checked later, by code that repeats no secret in it. */
-export function checkNoPath(text: string): string {
-  if (text === "" || /:\/\/|@/.test(text)) return text;
-  if (existsSync(`${text}/archive.json`)) {
-    return invalid(
-      "Make a new, empty folder, and give --to file:///NEW/FOLDER. " +
-        "This one has an archive in the older format, which is no longer written: keep it for recoveries.",
+  if (id === undefined || id === 0n || id >= 2n ** 64n) {
+    throw new InvalidArgumentError(
+      "It must be the ID of a cluster, as its log prints it, such as cdf818194e3a8c32.",
     );
   }
-  return invalid(
-    `It is a path, and the older archive format is no longer written: give --to ${pathToFileURL(text).href}.`,
-  );
+  return id.toString(16);
 }
 
-/** For a flag that can be repeated. */
-export function collect(text: string, before: readonly string[] = []): string[] {
-  return [...before, text];
+// ---- Durations and rates ----
+
+/** Parses etcdutl's `--timeout`, which is a duration in Go's form, into milliseconds. */
+export function parseTimeout(text: string): number {
+  const timeoutMs = parseDuration(text);
+  if (timeoutMs === undefined) {
+    throw new InvalidArgumentError(`time: invalid duration ${quoteAscii(text)}`);
+  }
+  return timeoutMs;
 }
 
-export function collectNames(text: string, before: readonly string[] = []): string[] {
-  // A variable of the shell that is not set must not give away all keys.
-  if (text === "") throw new InvalidArgumentError("It is empty. For all keys, use --role root.");
-  return [...before, text];
+/** Parses the validity period of a certificate into milliseconds. */
+export function parseValidity(text: string): number {
+  const validityMs = parseTime(text);
+  if (validityMs === undefined) {
+    throw new InvalidArgumentError("It must be a time such as 12h or 90d.");
+  }
+  return validityMs;
 }
 
-export function parseLife(text: string): number {
-  const lifeMs = parseTime(text);
-  if (lifeMs === undefined) throw new InvalidArgumentError("It must be a time such as 12h or 90d.");
-  return lifeMs;
-}
-
+/** Parses the time over which `top` averages, such as `5` or `5s`, into seconds. */
 export function parseUsageSeconds(text: string): number {
   const seconds = /^\d+$/.test(text) ? Number(text) : (parseTime(text) ?? 0) / 1000;
   if (!Number.isInteger(seconds) || seconds < 1 || seconds > USAGE_SECONDS_MAX) {
@@ -89,57 +116,41 @@ export function parseUsageSeconds(text: string): number {
   return seconds;
 }
 
-export function parseChecks(text: string, before: readonly CheckName[] = []): CheckName[] {
-  const names = text.split(",").map((name) => name.trim());
-  const unknown = names.find((name) => !(CHECK_NAMES as readonly string[]).includes(name));
-  if (unknown !== undefined) {
-    throw new InvalidArgumentError(`The checks are ${CHECK_NAMES.join(", ")}.`);
-  }
-  return [...before, ...(names as CheckName[])];
-}
-
-/** Parses a lease ID in hexadecimal, as `etcdctl` prints it. */
-export function parseLeaseId(text: string): bigint {
-  if (!/^[0-9a-f]{1,16}$/i.test(text)) {
-    throw new InvalidArgumentError("It must be the ID of a lease, in hexadecimal.");
-  }
-  return BigInt.asIntN(64, BigInt(`0x${text}`));
-}
-
-export function parseNamespace(text: string): string {
-  if (/^[a-z\d]([a-z\d-]*[a-z\d])?$/.test(text)) return text;
-  throw new InvalidArgumentError("It must be the name of a namespace, such as shop.");
-}
-
-const MEGABYTE = 1e6;
-
-/**
- * Bytes per second of a number of MB, or of a size such as `20MiB/s`; undefined for other texts and
- * for 0.
- */
-export function parseRate(text: string): number | undefined {
-  const size = text.trim().replace(/\/s$/i, "");
-  return Number(size) > 0 ? Number(size) * MEGABYTE : parseSize(size) || undefined;
-}
-
-export function checkTime(text: string): string {
+/** Accepts a duration above 0, or `forever`. */
+export function checkDuration(text: string): string {
   if (parseTime(text) === undefined) {
     throw new InvalidArgumentError("It must be a time such as 30s, 1h or 7d.");
   }
   return text;
 }
 
-export function checkInterval(text: string): string {
+/** Accepts a duration above 0, but not `forever`. */
+export function checkFiniteDuration(text: string): string {
   if (parseTime(text) === Infinity) {
     throw new InvalidArgumentError("It must be a time such as 100ms or 1s.");
   }
-  return checkTime(text);
+  return checkDuration(text);
 }
 
-export function checkTimeout(text: string): string {
-  return parseInterval(text) === 0 ? text : checkTime(text);
+/** Accepts what `checkDuration` accepts, and also `0`, `off` and `never`. */
+export function checkDurationOrOff(text: string): string {
+  return parseInterval(text) === 0 ? text : checkDuration(text);
 }
 
+/**
+ * Converts a number of MB per second, or a rate such as `20MiB/s`, into bytes per second. It does
+ * not throw, but returns undefined for 0 and for any other text.
+ */
+export function parseRate(text: string): number | undefined {
+  const size = text.trim().replace(/\/s$/i, "");
+  const megabytes = Number(size);
+  if (megabytes > 0) return megabytes * MEGABYTE;
+
+  const bytes = parseSize(size);
+  return bytes === 0 ? undefined : bytes;
+}
+
+/** Accepts what `parseRate` can convert. */
 export function checkRate(text: string): string {
   if (parseRate(text) === undefined) {
     throw new InvalidArgumentError(
@@ -149,104 +160,148 @@ export function checkRate(text: string): string {
   return text;
 }
 
-/** Public keys. They are checked later, by code that does not repeat a private key. */
-export function collectRecipients(text: string, earlier: readonly string[] = []): string[] {
-  return [...earlier, ...text.split(",").map((each) => each.trim())];
+// ---- Names and lists ----
+
+/**
+ * Rejects a local path for `archive run --to`, which needs a URL. The URL itself is checked later,
+ * because the parser's error would repeat any secret in it.
+ */
+export function checkNoPath(text: string): string {
+  const mayBeUrl = text === "" || /:\/\/|@/.test(text);
+  if (mayBeUrl) return text;
+
+  if (existsSync(`${text}/archive.json`)) {
+    throw new InvalidArgumentError(
+      "Make a new, empty folder, and give --to file:///NEW/FOLDER. " +
+        "This one has an archive in the older format, which is no longer written: keep it for recoveries.",
+    );
+  }
+  throw new InvalidArgumentError(
+    `It is a path, and the older archive format is no longer written: give --to ${pathToFileURL(text).href}.`,
+  );
+}
+
+/** Accepts the name of a Kubernetes namespace. */
+export function checkNamespace(text: string): string {
+  if (/^[a-z\d]([a-z\d-]*[a-z\d])?$/.test(text)) return text;
+  throw new InvalidArgumentError("It must be the name of a namespace, such as shop.");
+}
+
+/** Gathers the values of a flag that can be repeated. */
+export function collect(text: string, previous: readonly string[] = []): string[] {
+  return [...previous, text];
 }
 
 /**
- * In hexadecimal without leading zeros. Logs print that form; JSON has decimal numbers, of more
- * digits than it can have.
+ * Gathers the prefixes or roles that `certificate` grants. An empty value is rejected, because an
+ * unset variable of the shell must not grant access to all keys.
  */
-export function parseClusterId(text: string): string {
-  const hex = /^(?:0x)?([\da-f]{1,16})$/i.exec(text)?.[1];
-  let id = 0n;
-  if (hex !== undefined) id = BigInt(`0x${hex}`);
-  else if (/^\d{17,20}$/.test(text)) id = BigInt(text);
-  if (id === 0n || id >= 2n ** 64n) {
-    throw new InvalidArgumentError(
-      "It must be the ID of a cluster, as its log prints it, such as cdf818194e3a8c32.",
-    );
-  }
-  return id.toString(16);
+export function collectGrants(text: string, previous: readonly string[] = []): string[] {
+  if (text === "") throw new InvalidArgumentError("It is empty. For all keys, use --role root.");
+  return [...previous, text];
 }
 
-/** A point in a log: the index of an entry, a revision, or a time. */
+/** Gathers the comma-separated names of the checks that `doctor` is to skip. */
+export function collectChecks(text: string, previous: readonly CheckName[] = []): CheckName[] {
+  const names = text.split(",").map((name) => name.trim());
+  const areAllKnown = names.every((name) => (CHECK_NAMES as readonly string[]).includes(name));
+  if (!areAllKnown) throw new InvalidArgumentError(`The checks are ${CHECK_NAMES.join(", ")}.`);
+  return [...previous, ...(names as CheckName[])];
+}
+
+/**
+ * Gathers the comma-separated public keys for which a backup is encrypted. They are checked later,
+ * because the parser's error would repeat a private key that was given by mistake.
+ */
+export function collectRecipients(text: string, previous: readonly string[] = []): string[] {
+  return [...previous, ...text.split(",").map((recipient) => recipient.trim())];
+}
+
+// ---- Points in a log ----
+
+/** A point in a log, as a user names it: the index of an entry, a revision, or a time. */
 export type Point =
   | { readonly kind: "index"; readonly index: number }
   | { readonly kind: "revision"; readonly revision: number }
-  | ({ readonly kind: "time" } & Moment);
+  | ({ readonly kind: "time" } & PointInTime);
 
 const TIME_HELP = 'a time (14:02, 2026-12-21 14:02:11, 2026-12-21T13:02:11Z, "2h ago")';
 
-/** For the help of an option. */
+/** The forms of a point, for the help and the error message of a flag. */
 export const POINT_HELP = `an index (1419), a revision (rev:1200) or ${TIME_HELP}`;
 
-/** @throws InvalidArgumentError */
+/** The forms that `recover --to` accepts, for its help and its error message. */
+export const RECOVERY_POINT_HELP = `the index of an entry (1234), a revision (rev:880), ${TIME_HELP}, or end for everything`;
+
+/** A time may be this far in the future, because the clocks of two machines can differ by as much. */
+const CLOCK_TOLERANCE_MS = 5 * 60_000;
+
+/** Parses a point. A plain number is an index. */
 export function parsePoint(text: string): Point {
   const point = maybePoint(text);
   if (point === undefined) throw new InvalidArgumentError(`It must be ${POINT_HELP}.`);
   return point;
 }
 
-/** Undefined for any other text. */
-function maybePoint(text: string): Point | undefined {
-  const match = /^(?:(index|revision|rev)[:=])?(\d+)$/.exec(text);
-  const number = Number(match?.[2]);
-  if (Number.isSafeInteger(number)) {
-    return match?.[1]?.startsWith("rev") === true
-      ? { kind: "revision", revision: number }
-      : { kind: "index", index: number };
-  }
-  const time = maybeMoment(text, Date.now());
-  return time && { kind: "time", ...time };
-}
-
-/** A point, or the end of the log. */
+/** Parses a point, or the word `end` for the end of the log. */
 export function parsePointOrEnd(text: string): Point | "end" {
   return text === "end" ? text : parsePoint(text);
 }
 
+/** Like `parsePointOrEnd`, with the error message of `recover`. */
+export function parseRecoveryPoint(text: string): Point | "end" {
+  if (text === "end") return text;
+  const point = maybePoint(text);
+  if (point === undefined) throw new InvalidArgumentError(`It must be ${RECOVERY_POINT_HELP}.`);
+  return point;
+}
+
 /**
- * Says how the time of a flag was understood; undefined for another point.
+ * Like `parsePointOrEnd`, but rejects a time in the future, which was probably meant in another
+ * time zone. A restore to such a time would silently include the mistake that it is meant to undo.
+ */
+export function parseRestorePoint(text: string): Point | "end" {
+  const point = parsePointOrEnd(text);
+  const doubt = doubtAbout(point);
+  if (doubt === undefined) return point;
+  throw new InvalidArgumentError(`It ${doubt}, or give an index, or end for the newest state.`);
+}
+
+/**
+ * If the point is a time in the future, returns a sentence without its subject that says so, and
+ * blames the time zone. Otherwise it returns undefined.
+ */
+export function doubtAbout(point: Point | "end"): string | undefined {
+  if (point === "end" || point.kind !== "time") return undefined;
+  if (point.first <= Date.now() + CLOCK_TOLERANCE_MS) return undefined;
+  return `is in the future: this machine's time is ${new Date().toISOString()}. Check the time zone`;
+}
+
+/**
+ * Returns a sentence that shows how the time in a flag was understood. Returns undefined if the
+ * point is not a time.
  *
- * @param end which end of a minute or a day the command uses
+ * @param edge whether the command uses the first or the last millisecond of a typed minute or day
  */
 export function understoodTime(
   flag: string,
   point: Point | "end" | undefined,
-  end: keyof Moment = "first",
+  edge: keyof PointInTime = "first",
 ): string | undefined {
-  return typeof point === "object" && point.kind === "time"
-    ? `${flag} is ${describeMoment(point[end])}`
-    : undefined;
+  if (point === undefined || point === "end" || point.kind !== "time") return undefined;
+  return `${flag} is ${describePointInTime(point[edge])}`;
 }
 
-/** The usual difference between the clocks of two machines. */
-const CLOCK_TOLERANCE_MS = 5 * 60_000;
-
-/** Says why a point is probably in the wrong time zone; undefined if it is not in the future. */
-export function doubtAbout(point: Point | "end"): string | undefined {
-  if (point === "end" || point.kind !== "time" || point.first <= Date.now() + CLOCK_TOLERANCE_MS) {
-    return undefined;
+/** Returns undefined if the text has none of the forms of a point. */
+function maybePoint(text: string): Point | undefined {
+  const [, unit = "index", digits] = /^(?:(index|revision|rev)[:=])?(\d+)$/.exec(text) ?? [];
+  const number = Number(digits);
+  if (Number.isSafeInteger(number)) {
+    return unit === "index"
+      ? { kind: "index", index: number }
+      : { kind: "revision", revision: number };
   }
-  return `is in the future: this machine's time is ${new Date().toISOString()}. Check the time zone`;
-}
 
-/** The point of a restore, where a time in the wrong zone could bring the mistake back unnoticed. */
-export function parseRestorePoint(text: string): Point | "end" {
-  const point = parsePointOrEnd(text);
-  const doubt = doubtAbout(point);
-  return doubt === undefined
-    ? point
-    : invalid(`It ${doubt}, or give an index, or end for the newest state.`);
-}
-
-export const RECOVERY_POINT_HELP = `the index of an entry (1234), a revision (rev:880), ${TIME_HELP}, or end for everything`;
-
-/** The same with the error of `recover`. */
-export function parseRecoveryPoint(text: string): Point | "end" {
-  return text === "end"
-    ? text
-    : (maybePoint(text) ?? invalid(`It must be ${RECOVERY_POINT_HELP}.`));
+  const time = maybePointInTime(text, Date.now());
+  return time === undefined ? undefined : { kind: "time", ...time };
 }

@@ -3,7 +3,9 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { quoteBytes } from "../../base/go/go-quote.ts";
 import { bytesFromRaw } from "../raw-text.ts";
-import { goJson, goUnquote, hexEscaped, humanBytes } from "./go-text.ts";
+import { goJson } from "./go-json.ts";
+import { goUnquote, hexEscaped } from "./go-text.ts";
+import { humanBytes } from "../../base/display/human-bytes.ts";
 
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 

@@ -1,49 +1,43 @@
 /**
- * Formats and parses text as Go's standard library does, so that the output equals etcdctl's byte
- * for byte: quoted strings, JSON, durations, sizes.
+ * Quotes and parses strings and integers as Go's `strconv` does, so that the output and the error
+ * messages equal etcdctl's byte for byte. The strings are raw texts (`raw-text.ts`), so they may
+ * contain any bytes.
  */
 import { hexText } from "../../base/binary/text.ts";
-import { GO_ESCAPES, goJsonString, quoteBytes } from "../../base/go/go-quote.ts";
-import { base64FromBytes } from "../../base/proto/base64.ts";
+import { GO_ESCAPES, quoteBytes } from "../../base/go/go-quote.ts";
 import { parseGoInteger } from "../../base/go/go-values.ts";
 import { bytesFromRaw, rawByte } from "../raw-text.ts";
 
-export { humanBytes } from "../../base/display/human-bytes.ts";
-
-/** A string literal of Go, in double quotes or back quotes. */
+/** Matches a string literal of Go, in double quotes or back quotes. */
 export const GO_QUOTED = /"(?:[^"\\]|\\.)*"|`[^`]*`/;
 
-const LONG_ESCAPE = /\\(?:x([0-9a-fA-F]{2})|([0-7]{3})|u([0-9a-fA-F]{4})|U([0-9a-fA-F]{8})|(.))/g;
-const UNQUOTED = new Map([...GO_ESCAPES].map(([character, escape]) => [escape[1]!, character]));
+/** Matches an escape sequence: `\xff`, `\377`, `\u00ff`, `\U000000ff`, or one such as `\n`. */
+const ESCAPE_SEQUENCE = /\\(?:x[0-9a-fA-F]{2}|[0-7]{3}|u[0-9a-fA-F]{4}|U[0-9a-fA-F]{8}|.)/g;
+
+/** The characters that the short escape sequences stand for, such as a line feed for `\n`. */
+const SHORT_ESCAPES = new Map([...GO_ESCAPES].map(([character, escape]) => [escape, character]));
 
 /**
- * The value of such a literal, with every byte (`raw-text.ts`); undefined for an invalid escape
- * sequence.
+ * For each byte, the four characters of its escape `\xHH`, packed into one number. So `hexEscaped`
+ * needs only one store for each byte.
  */
-export function goUnquote(quoted: string): string | undefined {
-  const inner = quoted.slice(1, -1);
-  if (quoted.startsWith("`")) return inner;
-  let malformed = false;
-  const text = inner.replace(
-    LONG_ESCAPE,
-    (_whole, hex?: string, octal?: string, u4?: string, u8?: string, other?: string) => {
-      if (hex !== undefined) return rawByte(Number.parseInt(hex, 16));
-      if (octal !== undefined) return rawByte(Number.parseInt(octal, 8) & 0xff);
-      const code = u4 ?? u8;
-      if (code !== undefined) {
-        const point = Number.parseInt(code, 16);
-        if (point <= 0x10_ffff && (point < 0xd800 || point > 0xdfff)) {
-          return String.fromCodePoint(point);
-        }
-        malformed = true;
-        return "";
-      }
-      const character = UNQUOTED.get(other!);
-      malformed ||= character === undefined;
-      return character ?? "";
-    },
-  );
-  return malformed ? undefined : text;
+const HEX_ESCAPES = packHexEscapes();
+
+/**
+ * Returns the value of a literal that matches `GO_QUOTED`, like `strconv.Unquote`. Returns
+ * undefined if it has an invalid escape sequence.
+ */
+export function goUnquote(literal: string): string | undefined {
+  const content = literal.slice(1, -1);
+  if (literal.startsWith("`")) return content;
+
+  let isValid = true;
+  const text = content.replace(ESCAPE_SEQUENCE, (sequence) => {
+    const character = maybeUnescape(sequence);
+    if (character === undefined) isValid = false;
+    return character ?? "";
+  });
+  return isValid ? text : undefined;
 }
 
 /** Quotes a text as Go's `%q` does. */
@@ -51,117 +45,72 @@ export function quoteText(text: string): string {
   return quoteBytes(bytesFromRaw(text));
 }
 
-/** Quotes a text as Go's `time` package does: bytes beyond ASCII are escaped, too. */
+/** Quotes a text as the errors of Go's package `time` do, which also escape all bytes beyond ASCII. */
 export function quoteAscii(text: string): string {
   return quoteText(text).replace(/[^ -~]/gu, (character) =>
     hexEscaped(bytesFromRaw(character)).toString(),
   );
 }
 
-/** `strconv.ParseUint` in base 16 and 64 bits: the number, or the error message. */
-export function parseHexId(text: string): bigint | string {
-  const wrong = (what: string): string => `strconv.ParseUint: parsing ${quoteText(text)}: ${what}`;
-  if (!/^[0-9a-fA-F]+$/.test(text)) return wrong("invalid syntax");
-  const id = BigInt(`0x${text}`);
-  return id < 1n << 64n ? id : wrong("value out of range");
-}
-
-/** `strconv.ParseUint` of a decimal number up to 2^53-1: the number, or the error message. */
-export function parseUnsigned(text: string): number | string {
-  const wrong = (what: string): string => `strconv.ParseUint: parsing ${quoteText(text)}: ${what}`;
-  if (!/^\d+$/.test(text)) return wrong("invalid syntax");
-  const value = Number(text);
-  return Number.isSafeInteger(value) ? value : wrong("value out of range");
-}
-
-/**
- * A value to encode as Go does. Zero fields are omitted (`omitempty`), unless they are marked
- * `always`.
- */
-export type GoJson =
-  | string
-  | number
-  | bigint
-  | boolean
-  | undefined
-  | Uint8Array
-  | readonly GoJson[]
-  | EncodedList
-  /** Encoded already. */
-  | { readonly json: string }
-  | { readonly fields: readonly (readonly [name: string, value: GoJson, always?: "always"])[] };
-
-/** A list that may be too long for one string. Each element is encoded when it is its turn. */
-export interface EncodedList {
-  readonly length: number;
-  readonly encoded: Iterable<string>;
-}
-
-/** `encoding/json`: no spaces, bytes in base64, 64-bit integers in full, `<`, `>` and `&` escaped. */
-export function goJson(value: GoJson): string {
-  return [...goJsonParts(value)].join("");
-}
-
-/** The same in parts. */
-export function* goJsonParts(value: GoJson): Generator<string> {
-  if (value === undefined) yield "null";
-  else if (typeof value === "string") yield goJsonString(value);
-  else if (typeof value !== "object") yield String(value);
-  else if (value instanceof Uint8Array) yield `"${base64FromBytes(value)}"`;
-  else if ("json" in value) yield value.json;
-  else if ("fields" in value) {
-    const fields = value.fields.filter(
-      ([, field, always]) => always === "always" || !isZero(field),
-    );
-    yield "{";
-    for (const [nth, [name, field]] of fields.entries()) {
-      yield `${nth === 0 ? "" : ","}${goJsonString(name)}:`;
-      yield* goJsonParts(field);
-    }
-    yield "}";
-  } else if ("encoded" in value) {
-    let count = 0;
-    yield "[";
-    for (const element of value.encoded) yield count++ === 0 ? element : `,${element}`;
-    yield "]";
-  } else {
-    yield "[";
-    for (const [nth, element] of value.entries()) {
-      if (nth > 0) yield ",";
-      yield* goJsonParts(element);
-    }
-    yield "]";
-  }
-}
-
-function isZero(value: GoJson): boolean {
-  if (value === undefined || value === "" || value === 0 || value === 0n || value === false) {
-    return true;
-  }
-  return typeof value === "object" && "length" in value && value.length === 0;
-}
-
-/** For each byte, the four characters of its escape in one number. */
-const HEX_ESCAPES = new Uint32Array(
-  Uint8Array.from(
-    Buffer.from(Array.from({ length: 256 }, (_, byte) => `\\x${hexText(byte, 2)}`).join("")),
-  ).buffer,
-);
-
-/** Each byte as \xHH (etcdctl's --hex). */
+/** Writes each byte as `\xHH`, as etcdctl's `--hex` does. */
 export function hexEscaped(bytes: Uint8Array): Buffer {
   const escapes = new Uint32Array(bytes.length);
-  for (let at = 0; at < bytes.length; at++) escapes[at] = HEX_ESCAPES[bytes[at]!]!;
+  for (let index = 0; index < bytes.length; index++) escapes[index] = HEX_ESCAPES[bytes[index]!]!;
   return Buffer.from(escapes.buffer);
 }
 
-/** Parses a 64-bit number as Go does; undefined for an invalid one. */
-export function goInteger(text: string): bigint | undefined {
-  const value = parseGoInteger(text);
-  return value !== undefined && BigInt.asIntN(64, value) === value ? value : undefined;
+/**
+ * Parses a 64-bit ID in hexadecimal, like `strconv.ParseUint`.
+ *
+ * @returns the ID, or Go's error message
+ */
+export function parseHexId(text: string): bigint | string {
+  if (!/^[0-9a-fA-F]+$/.test(text)) return strconvError("ParseUint", text, "invalid syntax");
+  const id = BigInt(`0x${text}`);
+  return id < 1n << 64n ? id : strconvError("ParseUint", text, "value out of range");
 }
 
-/** Converts a number, and limits it to the exact ones. */
+/**
+ * Parses a decimal number like `strconv.ParseUint`, but only up to 2^53-1.
+ *
+ * @returns the number, or Go's error message
+ */
+export function parseUnsigned(text: string): number | string {
+  if (!/^\d+$/.test(text)) return strconvError("ParseUint", text, "invalid syntax");
+  const value = Number(text);
+  return Number.isSafeInteger(value)
+    ? value
+    : strconvError("ParseUint", text, "value out of range");
+}
+
+/**
+ * Parses a signed 64-bit integer in the given base, like `strconv.ParseInt`.
+ *
+ * @returns the integer, or Go's error message
+ */
+export function parseInteger64(text: string, base: 10 | 16): bigint | string {
+  const syntax = base === 16 ? /^[+-]?[0-9a-fA-F]+$/ : /^[+-]?\d+$/;
+  if (!syntax.test(text)) return strconvError("ParseInt", text, "invalid syntax");
+
+  const digits = text.replace(/^[+-]/, "");
+  const magnitude = BigInt(base === 16 ? `0x${digits}` : digits);
+  const value = text.startsWith("-") ? -magnitude : magnitude;
+  return isInt64(value) ? value : strconvError("ParseInt", text, "value out of range");
+}
+
+/**
+ * Parses a signed 64-bit integer as Go's flags do, where a prefix such as `0x` selects the base.
+ * Returns undefined if the text is invalid or out of range.
+ */
+export function goInteger(text: string): bigint | undefined {
+  const value = parseGoInteger(text);
+  return value !== undefined && isInt64(value) ? value : undefined;
+}
+
+/**
+ * Converts an integer to a number. Beyond ±(2^53-1), where numbers are inexact, it returns that
+ * limit.
+ */
 export function clampInteger(value: bigint): number {
   const max = BigInt(Number.MAX_SAFE_INTEGER);
   if (value > max) return Number(max);
@@ -169,12 +118,39 @@ export function clampInteger(value: bigint): number {
   return Number(value);
 }
 
-/** Parses a signed 64-bit number as Go's ParseInt does: the number, or the error message. */
-export function parseInteger64(text: string, base: 10 | 16): bigint | string {
-  const fault = (why: string): string => `strconv.ParseInt: parsing ${quoteText(text)}: ${why}`;
-  const pattern = base === 16 ? /^[+-]?[0-9a-fA-F]+$/ : /^[+-]?\d+$/;
-  if (!pattern.test(text)) return fault("invalid syntax");
-  const digits = BigInt(`${base === 16 ? "0x" : ""}${text.replace(/^[+-]/, "")}`);
-  const value = text.startsWith("-") ? -digits : digits;
-  return BigInt.asIntN(64, value) === value ? value : fault("value out of range");
+/** Returns what a match of `ESCAPE_SEQUENCE` stands for, or undefined if it is invalid. */
+function maybeUnescape(sequence: string): string | undefined {
+  if (sequence.length === 2) return SHORT_ESCAPES.get(sequence);
+
+  switch (sequence[1]) {
+    case "x":
+      return rawByte(Number.parseInt(sequence.slice(2), 16));
+    case "u":
+    case "U": {
+      const codePoint = Number.parseInt(sequence.slice(2), 16);
+      const isSurrogate = codePoint >= 0xd800 && codePoint <= 0xdfff;
+      return codePoint > 0x10_ffff || isSurrogate ? undefined : String.fromCodePoint(codePoint);
+    }
+    default:
+      return rawByte(Number.parseInt(sequence.slice(1), 8) & 0xff);
+  }
+}
+
+function packHexEscapes(): Uint32Array {
+  const escapes = Array.from({ length: 256 }, (_, byte) => `\\x${hexText(byte, 2)}`);
+  // The copy gets an `ArrayBuffer` of its own, whereas a small `Buffer` lies in Node's shared pool.
+  const bytes = Uint8Array.from(Buffer.from(escapes.join("")));
+  return new Uint32Array(bytes.buffer);
+}
+
+function isInt64(value: bigint): boolean {
+  return BigInt.asIntN(64, value) === value;
+}
+
+function strconvError(
+  goFunction: "ParseInt" | "ParseUint",
+  text: string,
+  reason: "invalid syntax" | "value out of range",
+): string {
+  return `strconv.${goFunction}: parsing ${quoteText(text)}: ${reason}`;
 }

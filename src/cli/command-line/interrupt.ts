@@ -1,27 +1,27 @@
-/** Work that runs until it is interrupted. */
+/** Lets a command such as `watch` or `lock` run until the user interrupts it. */
 import type { CommandIo } from "./command-io.ts";
 import { CommandFailure, ExitCode } from "./failure.ts";
 
 /**
- * Runs the work, and aborts its signal on SIGINT and SIGTERM. The signal's reason is the error of a
- * command that was interrupted before it was done, in etcdctl's words.
+ * Runs `work`. Meanwhile SIGINT and SIGTERM abort its `AbortSignal` instead of ending the process.
+ * The reason of the abort is etcdctl's error for an interrupted command, so `work` can throw it.
  */
 export async function untilInterrupted<Value>(
   io: CommandIo,
   work: (signal: AbortSignal) => Promise<Value>,
 ): Promise<Value> {
   const controller = new AbortController();
-  const release = io.onInterrupt(() =>
+  const removeListener = io.onInterrupt(() =>
     controller.abort(new CommandFailure(ExitCode.error, "context canceled")),
   );
   try {
     return await work(controller.signal);
   } finally {
-    release();
+    removeListener();
   }
 }
 
-/** Resolves when the signal is aborted. */
+/** Resolves when the signal is aborted, or at once if it already is. */
 export function aborted(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) resolve();

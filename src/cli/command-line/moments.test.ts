@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { describeMoment, maybeMoment } from "./moments.ts";
+import { describePointInTime, maybePointInTime } from "./moments.ts";
 
 const NOW = Date.parse("2026-12-21T13:30:00Z");
 
@@ -15,7 +15,7 @@ function setZone(t: TestContext, zone: string): void {
 
 /** The first moment in UTC, and the milliseconds that the text covers. */
 function read(text: string): readonly [string, number] | undefined {
-  const moment = maybeMoment(text, NOW);
+  const moment = maybePointInTime(text, NOW);
   return (
     moment && [
       new Date(moment.first).toISOString().replace(".000", ""),
@@ -52,14 +52,14 @@ test("typed times and the stamps of logs are read", (t) => {
   };
   for (const [text, moment] of Object.entries(expected)) assert.deepEqual(read(text), moment, text);
   assert.equal(
-    describeMoment(NOW),
+    describePointInTime(NOW),
     "2026-12-21 14:30:00 UTC+01:00, which is 2026-12-21T13:30:00.000Z",
   );
 });
 
 test("a moment in UTC is not said twice", (t) => {
   setZone(t, "UTC");
-  assert.equal(describeMoment(NOW), "2026-12-21T13:30:00.000Z");
+  assert.equal(describePointInTime(NOW), "2026-12-21T13:30:00.000Z");
 });
 
 test("a text that could be taken for another moment is refused", (t) => {
@@ -96,7 +96,7 @@ for (const zone of [
       assert.throws(() => read(text), /TZ is /, text);
     }
     assert.deepEqual(read("2026-07-01 14:02+02"), ["2026-07-01T12:02:00Z", 60_000]);
-    assert.equal(describeMoment(NOW), "2026-12-21T13:30:00.000Z");
+    assert.equal(describePointInTime(NOW), "2026-12-21T13:30:00.000Z");
   });
 }
 

@@ -1,14 +1,17 @@
 /**
- * `completion bash|zsh|fish|powershell` prints a script, which calls the hidden command
- * `__complete` for the candidates (`complete.ts`). So commands and flags are always those of the
- * installed program, even with an older script.
+ * The scripts that `walnut completion SHELL` prints.
+ *
+ * A script has no list of commands or flags. It asks the hidden command `__complete` for the
+ * candidates (`complete.ts`). So even a script that was saved long ago completes the commands of
+ * the installed program.
  */
 
 interface ScriptFlags {
+  /** Whether the shell shows the candidates without their descriptions. */
   readonly noDescriptions: boolean;
 }
 
-/** bash shows the candidates as they are inserted, so without descriptions. */
+/** Returns the script for bash. It has no descriptions, because bash inserts what it shows. */
 export const bash = (): string => `# bash completion for walnut
 _walnut() {
   local line words=("\${COMP_WORDS[@]:1:COMP_CWORD}")
@@ -24,6 +27,7 @@ _walnut() {
 complete -F _walnut walnut
 `;
 
+/** Returns the script for zsh. */
 export const zsh = ({ noDescriptions }: ScriptFlags): string => `#compdef walnut
 _walnut() {
   local line files=0
@@ -44,6 +48,7 @@ _walnut() {
 if [ "$funcstack[1]" = "_walnut" ]; then _walnut "$@"; else compdef _walnut walnut; fi
 `;
 
+/** Returns the script for fish. */
 export const fish = ({ noDescriptions }: ScriptFlags): string => `# fish completion for walnut
 function __walnut_complete
     set -l words (commandline -opc) (commandline -ct)
@@ -61,6 +66,7 @@ end
 complete -c walnut -f -a '(__walnut_complete)'
 `;
 
+/** Returns the script for PowerShell. */
 export const powershell = ({
   noDescriptions,
 }: ScriptFlags): string => `# PowerShell completion for walnut

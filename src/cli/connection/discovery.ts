@@ -1,6 +1,7 @@
 /**
- * Finds endpoints by a domain's SRV records: `_etcd-client-ssl._tcp.DOMAIN` for https,
- * `_etcd-client._tcp.DOMAIN` for http. The service may have a suffix `-NAME`.
+ * Finds the endpoints of a cluster in DNS, for `--discovery-srv`. The SRV records of
+ * `_etcd-client-ssl._tcp.DOMAIN` list the HTTPS endpoints, and those of `_etcd-client._tcp.DOMAIN`
+ * the HTTP endpoints.
  */
 import type { CommandIo } from "../command-line/command-io.ts";
 import { CommandFailure, ExitCode } from "../command-line/failure.ts";
@@ -11,36 +12,44 @@ const SERVICES = [
 ] as const;
 
 /**
- * @param name the suffix, or an empty text
- * @param insecure whether endpoints without TLS are accepted
- * @returns URLs, by priority; none where all endpoints are insecure and were skipped
- * @throws CommandFailure where neither service has records
+ * Returns the URLs of the endpoints: first those with HTTPS, then those with HTTP, each ordered by
+ * priority and weight. The result is empty if all endpoints are insecure and were skipped.
+ *
+ * @param serviceSuffix if not empty, it is appended to both service names, as in
+ *   `_etcd-client-NAME`
+ * @param allowsInsecure whether HTTP endpoints are accepted. Otherwise each is skipped with a
+ *   warning.
+ * @throws CommandFailure if the lookups of both services fail
  */
 export async function discoverEndpoints(
   domain: string,
-  name: string,
-  insecure: boolean,
+  serviceSuffix: string,
+  allowsInsecure: boolean,
   io: Pick<CommandIo, "resolveSrv" | "err">,
 ): Promise<string[]> {
-  const faults: string[] = [];
-  const found: string[] = [];
+  const suffix = serviceSuffix === "" ? "" : `-${serviceSuffix}`;
+  const lookupErrors: string[] = [];
+  const endpoints: string[] = [];
   for (const { scheme, service } of SERVICES) {
-    const record = `_${service}${name === "" ? "" : `-${name}`}._tcp.${domain}`;
-    const answer = await io.resolveSrv(record);
-    if (typeof answer === "string") {
-      faults.push(answer);
+    const result = await io.resolveSrv(`_${service}${suffix}._tcp.${domain}`);
+    if (typeof result === "string") {
+      lookupErrors.push(result);
       continue;
     }
-    const byPriority = [...answer].sort((a, b) => a.priority - b.priority || b.weight - a.weight);
-    found.push(...byPriority.map(({ target, port }) => `${scheme}://${target}.:${port}`));
+
+    const records = result.toSorted((a, b) => a.priority - b.priority || b.weight - a.weight);
+    for (const { target, port } of records) {
+      const endpoint = `${scheme}://${target}.:${port}`;
+      if (scheme === "https" || allowsInsecure) {
+        endpoints.push(endpoint);
+      } else {
+        io.err(`ignoring discovered insecure endpoint ${JSON.stringify(endpoint)}\n`);
+      }
+    }
   }
-  if (faults.length === SERVICES.length) {
-    throw new CommandFailure(ExitCode.error, `dns lookup errors: ${faults.join(" and ")}`);
+
+  if (lookupErrors.length === SERVICES.length) {
+    throw new CommandFailure(ExitCode.error, `dns lookup errors: ${lookupErrors.join(" and ")}`);
   }
-  if (insecure) return found;
-  return found.filter((endpoint) => {
-    const isSecure = endpoint.startsWith("https:");
-    if (!isSecure) io.err(`ignoring discovered insecure endpoint ${JSON.stringify(endpoint)}\n`);
-    return isSecure;
-  });
+  return endpoints;
 }

@@ -1,32 +1,37 @@
 /**
- * The flags of every command in the style of etcdctl. A server knows their names, too, so this file
- * loads nothing.
+ * Declares the global flags, which every command in the style of etcdctl accepts. This file imports
+ * nothing, because a server loads it, too, in order to recognize these names.
  */
+
 export interface GlobalFlag {
+  /** The long name, without its dashes. */
   readonly name: string;
+  /** The letter of the short name. */
   readonly short?: string;
+  /** The type of the value. A `switch` is a boolean, whose value may be left out. */
   readonly kind: "text" | "switch" | "duration" | "integer";
+  /** The default, as a user would type it. */
   readonly initial: string;
   readonly help: string;
   /**
-   * Set for a flag that etcdctl does not have, instead of an `ETCDCTL_*` variable. The flag
-   * overrides it.
+   * The environment variable of a flag that etcdctl does not have. The flag overrides that
+   * variable. The other flags have an `ETCDCTL_*` variable, with which they conflict.
    */
   readonly variable?: string;
-  /** Set for a flag that adds up when it is repeated. Of the others, the last value counts. */
+  /** Combines the values of a repeated flag. Without this function, the last value counts. */
   readonly parse?: typeof addEndpoints;
 }
 
 /**
- * Adds a value of `--endpoints` to the earlier ones. etcdctl reads each as a line of CSV, so an
- * endpoint may be in quotes.
+ * Appends a value of `--endpoints` to the previous values, as one comma-separated list. etcdctl
+ * reads each value as a line of CSV, so the quotes around an endpoint are removed.
  */
-export function addEndpoints(text: string, before = ""): string {
-  const added = text.replaceAll(/(?<=^|,)"|"(?=,|$)/g, "");
-  return [before, added].filter((list) => list !== "").join(",");
+export function addEndpoints(text: string, previous = ""): string {
+  const unquoted = text.replaceAll(/(?<=^|,)"|"(?=,|$)/g, "");
+  return [previous, unquoted].filter((list) => list !== "").join(",");
 }
 
-/** In the order of the help. */
+/** The global flags, in the order of the help. */
 export const GLOBAL_FLAGS: readonly GlobalFlag[] = [
   {
     name: "endpoints",
@@ -143,18 +148,19 @@ export const GLOBAL_FLAGS: readonly GlobalFlag[] = [
   },
 ];
 
-/** Flags that need a value. */
+/** The long and short names, with their dashes, of the global flags that need a value. */
 export const VALUE_FLAGS: ReadonlySet<string> = new Set(
   GLOBAL_FLAGS.filter(({ kind }) => kind !== "switch").flatMap(({ name, short }) =>
     short === undefined ? [`--${name}`] : [`--${name}`, `-${short}`],
   ),
 );
-/** Flags whose value may be omitted. */
+
+/** The names, with their dashes, of the global switches. */
 export const SWITCH_FLAGS: ReadonlySet<string> = new Set(
   GLOBAL_FLAGS.filter(({ kind }) => kind === "switch").map(({ name }) => `--${name}`),
 );
 
-/** Those with which Walnut's own commands connect. */
+/** The global flags that Walnut's own commands accept, too, if they connect to a server. */
 export const CONNECTION_FLAGS = GLOBAL_FLAGS.filter(({ name }) =>
   [
     "dial-timeout",

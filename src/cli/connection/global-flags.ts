@@ -1,29 +1,42 @@
-/** etcdctl's global flags, from the command line, from ETCDCTL_* variables or by default. */
+/**
+ * Turns etcdctl's global flags into the settings of a client and of the output.
+ *
+ * The value of a flag comes from the first of these sources that has one:
+ *
+ * 1. The command line, or the flag's `ETCDCTL_*` variable. As in etcdctl, setting both is an error.
+ * 2. The cluster directory, which `walnut init` or `walnut certificate` has written. It supplies
+ *    the endpoints and the certificates.
+ * 3. The `ETCDCTL_DEFAULT_*` variables, which the Helm chart sets.
+ * 4. The default in `global-flag-table.ts`.
+ *
+ * There is one exception. If the flag `--cluster-dir` supplies the endpoints, the variables for
+ * endpoints and credentials are ignored, because they may be left over from another cluster.
+ */
 import { existsSync } from "node:fs";
-import { parseGoBoolean, formatDuration, parseDuration } from "../../base/go/go-values.ts";
 import { maskEndpoint } from "../../base/display/mask.ts";
 import { type CommandBehaviour, COMMANDS } from "../../base/versions/commands.ts";
 import type { EtcdVersion } from "../../base/versions/server.ts";
-import { shownValue } from "../given-passwords.ts";
-import { COMMENT_ADVICE, variablesWithComments } from "../inline-comments.ts";
 import { Client, type ClientOptions } from "../../client/client.ts";
+import type { ClusterDir } from "../cluster-dir/cluster-dir.ts";
 import { maybeClusterDir } from "../cluster-dir/layout.ts";
-import { proxyVariables } from "../proxy-variables.ts";
 import { type CommandIo, rawLines } from "../command-line/command-io.ts";
-import { commandVersion } from "../emulated-version.ts";
-import { discoverEndpoints } from "./discovery.ts";
 import { CommandFailure, ExitCode } from "../command-line/failure.ts";
-import { addEndpoints, GLOBAL_FLAGS } from "./global-flag-table.ts";
-import { quoteAscii, quoteText, clampInteger, goInteger } from "../command-line/go-text.ts";
+import { commandVersion } from "../emulated-version.ts";
+import type { Environment } from "../environment.ts";
+import { proxyVariables } from "../proxy-variables.ts";
+import { discoverEndpoints } from "./discovery.ts";
+import { addEndpoints } from "./global-flag-table.ts";
+import {
+  builtInDefault,
+  type DefaultValues,
+  ETCDCTL_FLAGS,
+  GlobalFlagValues,
+  type ParsedFlags,
+} from "./global-flag-values.ts";
 import { readTls } from "./tls-files.ts";
 
-const ETCDCTL_FLAGS = GLOBAL_FLAGS.filter(({ variable }) => variable === undefined);
-
-/**
- * Their variables may be left over from another cluster, so the flag `--cluster-dir` overrides
- * them.
- */
-const OF_ONE_CLUSTER = [
+/** The flags that belong to one particular cluster. `--cluster-dir` overrides their variables. */
+const CLUSTER_SPECIFIC_FLAGS = [
   "endpoints",
   "discovery-srv",
   "cacert",
@@ -33,286 +46,117 @@ const OF_ONE_CLUSTER = [
   "auth-jwt-token",
 ];
 
-/** All other flags of etcdctl describe a connection. */
-const OF_OUTPUT = ["write-out", "hex", "debug"];
+/** The flags that concern the output. All other flags of etcdctl describe a connection. */
+const OUTPUT_FLAGS = ["write-out", "hex", "debug"];
 
-/** The values of the global flags. */
+/** The settings that result from the global flags. */
 export interface Globals {
-  /** The version of etcdctl and etcdutl that the command acts as. */
+  /** The version of etcdctl and etcdutl that the command behaves like. */
   readonly version: EtcdVersion;
+  /** What that version does differently from the other versions. */
   readonly behaviour: CommandBehaviour;
-  /** The value of `--emulate`, for commands that treat a missing one differently from 3.5. */
+  /** The value of `--emulate`, for commands that treat a missing flag differently from 3.5. */
   readonly emulateFlag: string | undefined;
   readonly endpoints: readonly string[];
   /** The value of `--cluster-dir`. */
   readonly clusterDirFlag: string | undefined;
-  /** Whether the endpoints are all members of a cluster directory. */
+  /** Whether the endpoints are those that the cluster directory lists, which are all members. */
   readonly hasListedEndpoints: boolean;
+  /** The name of the output format. It has not been checked yet. */
   readonly writeOut: string;
+  /** Whether keys and values are printed in hexadecimal. */
   readonly hex: boolean;
   readonly commandTimeoutMs: number;
-  /** Whether the timeout is set explicitly. By default a snapshot has none. */
+  /** Whether `--command-timeout` is on the command line. Without it, a snapshot has no timeout. */
   readonly commandTimeoutGiven: boolean;
   readonly client: ClientOptions;
-  /** Whether a user is set without a password. */
+  /** Whether a user was named without a password, so that `withPassword` has to prompt for it. */
   readonly asksForPassword: boolean;
 }
 
 /**
- * Reads the global flags. @throws CommandFailure for an invalid value, for a flag that is also set
- * in the environment, and where discovery finds nothing
+ * Reads the global flags of a command that connects. It looks up SRV records and reads the files
+ * for TLS, but neither connects nor prompts for a password.
+ *
+ * @throws CommandFailure if a value is invalid, if a flag is also set in the environment, or if
+ *   discovery fails
  */
-export async function resolveGlobals(
-  options: Readonly<Record<string, unknown>>,
-  io: CommandIo,
-): Promise<Globals> {
-  const emulateFlag = options["emulate"] as string | undefined;
-  const version = commandVersion(emulateFlag, io.env);
-  const behaviour = COMMANDS[version];
-  const clusterDir = maybeClusterDir(options["clusterDir"], io.env);
-  const folder =
-    clusterDir === undefined
-      ? undefined
-      : new (await import("../cluster-dir/cluster-dir.ts")).ClusterDir(clusterDir);
-  const listed = folder?.maybeEndpoints();
-  const overridden =
-    listed !== undefined && options["clusterDir"] !== undefined ? OF_ONE_CLUSTER : [];
-  const defaults =
-    listed === undefined ? defaultConnection(options, io.env) : { endpoints: listed };
-  const variables = variablesFor(
-    ETCDCTL_FLAGS.map(({ name }) => name).filter((name) => !overridden.includes(name)),
-    io,
-  );
-  const given = givenFlags(options);
-  const shadowed = [...given.keys()].find((name) => variables.has(name));
-  if (shadowed !== undefined) {
-    throw new CommandFailure(
-      ExitCode.error,
-      `conflicting environment variable "${variableOf(shadowed)}" is shadowed by corresponding command-line flag (either unset environment variable or disable flag)`,
-    );
-  }
-  const values = flagValues(given, variables, defaults);
-  const text = (name: string): string => values.get(name)!;
-  const toggle = (name: string): boolean => parseSwitch(name, text(name));
-  const duration = (name: string): number => durationOfFlag(name, text(name));
-  if (toggle("debug")) io.err(describeFlags(values, behaviour));
-  for (const name of ["cert", "key", "cacert"]) {
-    if (given.has(name) && text(name) === "") {
-      throw new CommandFailure(ExitCode.badArguments, `empty string is passed to --${name} option`);
-    }
-  }
-  const domain = text("discovery-srv");
-  const insecureDiscovery = toggle("insecure-discovery");
-  const discovered =
-    domain === ""
-      ? []
-      : await discoverEndpoints(domain, text("discovery-srv-name"), insecureDiscovery, io);
-  const named = addEndpoints(text("endpoints"))
-    .split(",")
-    .map((endpoint) => maskEndpoint(endpoint.trim())); // no connection uses a password in a URL
-  const endpoints = discovered.length > 0 ? discovered : named;
-  if (endpoints.every((endpoint) => endpoint === "")) {
-    const advice = "--endpoints is empty: give the address of a member, such as 127.0.0.1:2379";
-    throw new CommandFailure(ExitCode.badConnection, "etcdclient: no available endpoints", {
-      advice,
-    });
-  }
-  const anyServer = toggle("insecure-skip-tls-verify");
-  const tls = await readTls({
-    files: { cert: text("cert"), key: text("key"), cacert: text("cacert") },
-    isOffByDefault: toggle("insecure-transport") && !(anyServer && behaviour.skipVerifySelectsTls),
-    anyServer,
-    folder,
-    warn: (sentence) => io.err(`walnut: ${sentence}\n`),
-    serverName: insecureDiscovery ? "" : domain,
-  });
-  const token = text("auth-jwt-token");
-  const user = token === "" ? parseUser(text("user"), text("password")) : undefined;
+export async function resolveGlobals(options: ParsedFlags, io: CommandIo): Promise<Globals> {
+  const emulation = emulationOf(options, io.env);
+
+  // 1. Collect the values from all sources.
+  const clusterDir = await maybeOpenClusterDir(options, io.env);
+  const listedEndpoints = clusterDir?.maybeEndpoints();
+  const flags = readFlagValues(options, listedEndpoints, io);
+  flags.rejectConflicts();
+  if (flags.isOn("debug")) io.err(flags.describe(emulation.behaviour));
+  rejectEmptyPaths(flags);
+
+  // 2. Find the endpoints and the credentials. A token takes the place of a user.
+  const endpoints = await resolveEndpoints(flags, io);
+  const tls = await resolveTls(flags, emulation.behaviour, clusterDir, io);
+  const token = flags.text("auth-jwt-token");
+  const user = token === "" ? parseUser(flags.text("user"), flags.text("password")) : undefined;
+  const hasPassword = flags.text("password") !== "" || flags.text("user").includes(":");
+
+  // 3. Convert the remaining values.
   return {
-    version,
-    behaviour,
-    emulateFlag,
+    ...emulation,
     endpoints,
     clusterDirFlag: options["clusterDir"] as string | undefined,
-    hasListedEndpoints: text("endpoints") === listed,
-    writeOut: text("write-out"),
-    hex: toggle("hex"),
-    commandTimeoutMs: duration("command-timeout"),
-    commandTimeoutGiven: given.has("command-timeout"),
+    hasListedEndpoints: flags.text("endpoints") === listedEndpoints,
+    writeOut: flags.text("write-out"),
+    hex: flags.isOn("hex"),
+    commandTimeoutMs: flags.durationMs("command-timeout"),
+    commandTimeoutGiven: flags.isGiven("command-timeout"),
     client: {
       endpoints,
-      dialTimeoutMs: duration("dial-timeout"),
-      callTimeoutMs: duration("command-timeout"),
-      keepAliveMs: duration("keepalive-time"),
-      keepAliveTimeoutMs: duration("keepalive-timeout"),
+      dialTimeoutMs: flags.durationMs("dial-timeout"),
+      callTimeoutMs: flags.durationMs("command-timeout"),
+      keepAliveMs: flags.durationMs("keepalive-time"),
+      keepAliveTimeoutMs: flags.durationMs("keepalive-timeout"),
       ...(tls === undefined ? {} : { tls }),
       ...(user === undefined ? {} : { user }),
       ...(token === "" ? {} : { token }),
       proxyVariables: proxyVariables(io.env),
-      ...messageLimits(text("max-request-bytes"), text("max-recv-bytes")),
+      ...messageLimits(flags),
     },
-    asksForPassword: user !== undefined && text("password") === "" && !text("user").includes(":"),
+    asksForPassword: user !== undefined && !hasPassword,
   };
 }
 
 /**
- * The global flags of a command that makes no connection. As in etcdctl, settings for a connection
- * cannot make it fail: no file of theirs is read, and their variables are ignored. A flag for the
- * output overrides its variable.
+ * Reads the global flags of a command that makes no connection.
  *
- * @throws CommandFailure for a value of the wrong type
+ * As in etcdctl, the settings for a connection cannot make such a command fail: their files are not
+ * read, and their variables are ignored. A flag for the output overrides its variable.
+ *
+ * @throws CommandFailure if a value has the wrong type
  */
-export function resolveOfflineGlobals(
-  options: Readonly<Record<string, unknown>>,
-  io: CommandIo,
-): Globals {
-  const emulateFlag = options["emulate"] as string | undefined;
-  const version = commandVersion(emulateFlag, io.env);
-  const behaviour = COMMANDS[version];
-  const given = givenFlags(options);
-  const values = flagValues(given, variablesFor(OF_OUTPUT, io), {});
-  const description = describeFlags(values, behaviour); // it also checks the type of each value
-  if (parseSwitch("debug", values.get("debug")!)) io.err(description);
-  const endpoints = [ETCDCTL_FLAGS.find(({ name }) => name === "endpoints")!.initial];
-  const commandTimeoutMs = durationOfFlag("command-timeout", values.get("command-timeout")!);
+export function resolveOfflineGlobals(options: ParsedFlags, io: CommandIo): Globals {
+  const emulation = emulationOf(options, io.env);
+  const flags = new GlobalFlagValues(options, OUTPUT_FLAGS, {}, io);
+
+  // The description is made even without `--debug`, because that checks the type of each value.
+  const description = flags.describe(emulation.behaviour);
+  if (flags.isOn("debug")) io.err(description);
+
+  const endpoints = [builtInDefault("endpoints")];
   return {
-    version,
-    behaviour,
-    emulateFlag,
+    ...emulation,
     endpoints,
     clusterDirFlag: options["clusterDir"] as string | undefined,
     hasListedEndpoints: false,
-    writeOut: values.get("write-out")!,
-    hex: parseSwitch("hex", values.get("hex")!),
-    commandTimeoutMs,
-    commandTimeoutGiven: given.has("command-timeout"),
+    commandTimeoutMs: flags.durationMs("command-timeout"),
+    commandTimeoutGiven: flags.isGiven("command-timeout"),
+    writeOut: flags.text("write-out"),
+    hex: flags.isOn("hex"),
     client: { endpoints, dialTimeoutMs: 0, callTimeoutMs: 0 },
     asksForPassword: false,
   };
 }
 
-/** Values of flags, by their names. */
-type Values = ReadonlyMap<string, string>;
-
-const variableOf = (name: string): string => `ETCDCTL_${name.toUpperCase().replaceAll("-", "_")}`;
-
-/** etcdctl's flags that are on the command line. */
-function givenFlags(options: Readonly<Record<string, unknown>>): Values {
-  const given = new Map<string, string>();
-  for (const { name } of ETCDCTL_FLAGS) {
-    // The parser gives text, or true for a switch without a value.
-    const key = name.replace(/-(\w)/g, (_dash, letter: string) => letter.toUpperCase());
-    const option = options[key] as string | true | undefined;
-    if (option !== undefined) given.set(name, String(option));
-  }
-  return given;
-}
-
-/** A command may read its flags several times, and warns once. */
-const warnedOfComments = new Set<string>();
-
-/**
- * The variables of these flags that are set, even if they are empty. It warns of those that seem to
- * have a comment.
- */
-function variablesFor(names: readonly string[], { env, err }: CommandIo): Values {
-  for (const variable of variablesWithComments(env, (each) =>
-    names.map(variableOf).includes(each),
-  )) {
-    if (warnedOfComments.has(variable)) continue;
-    warnedOfComments.add(variable);
-    err(
-      `walnut: ${variable} seems to end with a comment, which is used as part of its value; ${COMMENT_ADVICE}\n`,
-    );
-  }
-  const set = names.filter((name) => env[variableOf(name)] !== undefined);
-  return new Map(set.map((name) => [name, env[variableOf(name)]!]));
-}
-
-/** The value of each of etcdctl's flags. */
-function flagValues(
-  given: Values,
-  variables: Values,
-  defaults: Readonly<Record<string, string | undefined>>,
-): Values {
-  return new Map(
-    ETCDCTL_FLAGS.map(({ name, initial }) => [
-      name,
-      given.get(name) ?? (variables.get(name) || defaults[name] || initial),
-    ]),
-  );
-}
-
-/**
- * The flags from `ETCDCTL_DEFAULT_*`, which the chart sets. Unlike etcdctl's variables, they do not
- * conflict with flags. They describe one server, so none applies to other endpoints. A missing file
- * is left out: the Secret of a public authority's certificate has no `ca.crt`.
- */
-function defaultConnection(
-  options: Readonly<Record<string, unknown>>,
-  env: CommandIo["env"],
-): Record<string, string | undefined> {
-  if (
-    options["endpoints"] ||
-    options["discoverySrv"] ||
-    env["ETCDCTL_ENDPOINTS"] ||
-    env["ETCDCTL_DISCOVERY_SRV"]
-  ) {
-    return {};
-  }
-  const file = (path: string | undefined): string | undefined =>
-    path && existsSync(path) ? path : undefined;
-  return {
-    endpoints: env["ETCDCTL_DEFAULT_ENDPOINTS"],
-    cacert: file(env["ETCDCTL_DEFAULT_CACERT"]),
-    cert: file(env["ETCDCTL_DEFAULT_CERT"]),
-    key: file(env["ETCDCTL_DEFAULT_KEY"]),
-  };
-}
-
-/** Values up to 0 select the defaults. */
-function messageLimits(
-  request: string,
-  response: string,
-): Pick<ClientOptions, "requestBytesMax" | "responseBytesMax"> {
-  const requestBytesMax = parseCount("max-request-bytes", request);
-  const responseBytesMax = parseCount("max-recv-bytes", response);
-  if (responseBytesMax > 0 && requestBytesMax > responseBytesMax) {
-    const sentence = `gRPC message recv limit (${responseBytesMax} bytes) must be greater than send limit (${requestBytesMax} bytes)`;
-    const advice = "--max-recv-bytes must be at least --max-request-bytes";
-    throw new CommandFailure(ExitCode.badConnection, sentence, { advice });
-  }
-  return {
-    ...(requestBytesMax > 0 ? { requestBytesMax } : {}),
-    ...(responseBytesMax > 0 ? { responseBytesMax } : {}),
-  };
-}
-
-/**
- * The output of etcdctl's --debug: sorted, with values in Go's form. Unlike there, secrets are
- * masked.
- */
-function describeFlags(values: ReadonlyMap<string, string>, behaviour: CommandBehaviour): string {
-  const flags = ETCDCTL_FLAGS.filter(({ name }) => !behaviour.flagsOmittedFromDebug.includes(name));
-  const lines = flags.map(({ name, kind }) => {
-    const value = shownValue(`--${name}`, values.get(name)!);
-    const shown = {
-      text: name === "endpoints" ? `[${value.split(",").map(csvField).join(",")}]` : value,
-      switch: String(parseSwitch(name, kind === "switch" ? value : "false")),
-      duration: kind === "duration" ? formatDuration(durationOfFlag(name, value)) : "",
-      integer: kind === "integer" ? String(parseCount(name, value)) : "",
-    };
-    return `${variableOf(name)}=${shown[kind]}\n`;
-  });
-  return lines.sort().join("");
-}
-
-/** An element of a list in Go's form: quoted where it begins with a space. */
-function csvField(text: string): string {
-  return /^\s|"/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
-}
-
-/** A client for these endpoints. */
+/** Creates a client with these settings. The caller must close it. */
 export function openClient(
   globals: Globals,
   endpoints: readonly string[] = globals.endpoints,
@@ -320,57 +164,59 @@ export function openClient(
   return new Client({ ...globals.client, endpoints });
 }
 
-/** Parses a boolean as Go's flag package does. @throws CommandFailure for other values */
-function parseSwitch(name: string, text: string): boolean {
-  const value = parseGoBoolean(text);
-  if (value !== undefined) return value;
-  throw new CommandFailure(
-    ExitCode.error,
-    `invalid argument ${quoteText(text)} for "--${name}" flag: strconv.ParseBool: parsing ${quoteText(text)}: invalid syntax`,
-  );
+/**
+ * Returns an endpoint whose member has all data: the first to respond to a linearizable read. If no
+ * member responds, as without a quorum, it returns the first endpoint of the list.
+ */
+export async function currentEndpoint(globals: Globals): Promise<string> {
+  const { endpoints } = globals;
+  const firstEndpoint = endpoints[0] ?? "";
+  if (endpoints.length <= 1) return firstEndpoint;
+
+  const clients = endpoints.map((endpoint) => openClient(globals, [endpoint]));
+  try {
+    const reads = clients.map((client, index) =>
+      client.memberList(true).then(() => endpoints[index]!),
+    );
+    return await Promise.any(reads).catch(() => firstEndpoint);
+  } finally {
+    for (const client of clients) client.close();
+  }
 }
 
-function parseCount(name: string, text: string): number {
-  const value = goInteger(text);
-  if (value !== undefined) return clampInteger(value);
-  throw new CommandFailure(
-    ExitCode.error,
-    `invalid argument ${quoteText(text)} for "--${name}" flag: strconv.ParseInt: parsing ${quoteText(text)}: invalid syntax`,
-  );
-}
-
-function durationOfFlag(name: string, text: string): number {
-  const milliseconds = parseDuration(text);
-  if (milliseconds !== undefined) return milliseconds;
-  throw new CommandFailure(
-    ExitCode.error,
-    `invalid argument ${quoteText(text)} for "--${name}" flag: time: invalid duration ${quoteAscii(text)}`,
-  );
-}
-
-/** Combines the user and the password. @param user may contain the password after a colon */
+/**
+ * Combines the values of `--user` and `--password`. If `password` is empty, `user` may have the
+ * form `NAME:PASSWORD`. Returns undefined if `user` is empty.
+ */
 export function parseUser(user: string, password: string): ClientOptions["user"] {
   if (user === "") return undefined;
   if (password !== "") return { name: user, password };
+
   const colon = user.indexOf(":");
   if (colon < 0) return { name: user, password: "" };
   return { name: user.slice(0, colon), password: user.slice(colon + 1) };
 }
 
-/** Prompts for the password where the user was given without one. */
+/** Prompts for the password if the user was named without one, and returns the settings with it. */
 export async function withPassword(globals: Globals, io: CommandIo): Promise<Globals> {
   const { user } = globals.client;
   if (user === undefined || !globals.asksForPassword) return globals;
+
   const lines = rawLines(io.stdin());
   try {
     const password = await askSecret("Password: ", lines, io);
     return { ...globals, client: { ...globals.client, user: { ...user, password } } };
   } finally {
-    await lines.return(undefined); // otherwise an open stdin keeps the process running
+    // Stop reading. Otherwise an open standard input would keep the process alive.
+    await lines.return(undefined);
   }
 }
 
-/** Prompts for a text that is not shown. @throws CommandFailure at the end of the input */
+/**
+ * Prints a prompt, and reads one line while the terminal's echo is off.
+ *
+ * @throws CommandFailure at the end of the input
+ */
 export async function askSecret(
   prompt: string,
   lines: AsyncGenerator<string>,
@@ -391,23 +237,134 @@ export async function askSecret(
   );
 }
 
+function emulationOf(
+  options: ParsedFlags,
+  env: Environment,
+): Pick<Globals, "version" | "behaviour" | "emulateFlag"> {
+  const emulateFlag = options["emulate"] as string | undefined;
+  const version = commandVersion(emulateFlag, env);
+  return { version, behaviour: COMMANDS[version], emulateFlag };
+}
+
+/** Opens the cluster directory, if a flag or a variable names one. Only then is its code loaded. */
+async function maybeOpenClusterDir(
+  options: ParsedFlags,
+  env: Environment,
+): Promise<ClusterDir | undefined> {
+  const path = maybeClusterDir(options["clusterDir"], env);
+  if (path === undefined) return undefined;
+  const { ClusterDir } = await import("../cluster-dir/cluster-dir.ts");
+  return new ClusterDir(path);
+}
+
 /**
- * The first endpoint that serves a linearizable read, and so has all data; without a quorum, the
- * first of all.
+ * Collects the values from the sources that the header of this file lists.
+ *
+ * @param listedEndpoints the comma-separated endpoints of the cluster directory, if it has any
  */
-export async function currentEndpoint(globals: Globals): Promise<string> {
-  const [first = "", ...others] = globals.endpoints;
-  if (others.length === 0) return first;
-  const clients = globals.endpoints.map((endpoint) => ({
-    endpoint,
-    client: openClient(globals, [endpoint]),
-  }));
-  try {
-    const reads = clients.map(({ endpoint, client }) =>
-      client.memberList(true).then(() => endpoint),
-    );
-    return await Promise.any(reads).catch(() => first);
-  } finally {
-    for (const { client } of clients) client.close();
+function readFlagValues(
+  options: ParsedFlags,
+  listedEndpoints: string | undefined,
+  io: CommandIo,
+): GlobalFlagValues {
+  const allFlags = ETCDCTL_FLAGS.map(({ name }) => name);
+  if (listedEndpoints === undefined) {
+    return new GlobalFlagValues(options, allFlags, defaultsOfChart(options, io.env), io);
   }
+
+  const isNamedByFlag = options["clusterDir"] !== undefined;
+  const flagsWithVariables = isNamedByFlag
+    ? allFlags.filter((name) => !CLUSTER_SPECIFIC_FLAGS.includes(name))
+    : allFlags;
+  return new GlobalFlagValues(options, flagsWithVariables, { endpoints: listedEndpoints }, io);
+}
+
+/**
+ * Returns the values of the `ETCDCTL_DEFAULT_*` variables. Unlike etcdctl's variables, they do not
+ * conflict with flags. Together they describe one server, so none of them applies if the user names
+ * other endpoints.
+ */
+function defaultsOfChart(options: ParsedFlags, env: Environment): DefaultValues {
+  const namesEndpoints =
+    options["endpoints"] ||
+    options["discoverySrv"] ||
+    env["ETCDCTL_ENDPOINTS"] ||
+    env["ETCDCTL_DISCOVERY_SRV"];
+  if (namesEndpoints) return {};
+
+  // A missing file is left out. The Secret of a certificate from a public CA has no `ca.crt`.
+  const ifExists = (path: string | undefined): string | undefined =>
+    path && existsSync(path) ? path : undefined;
+  return {
+    endpoints: env["ETCDCTL_DEFAULT_ENDPOINTS"],
+    cacert: ifExists(env["ETCDCTL_DEFAULT_CACERT"]),
+    cert: ifExists(env["ETCDCTL_DEFAULT_CERT"]),
+    key: ifExists(env["ETCDCTL_DEFAULT_KEY"]),
+  };
+}
+
+function rejectEmptyPaths(flags: GlobalFlagValues): void {
+  for (const name of ["cert", "key", "cacert"]) {
+    if (flags.isGiven(name) && flags.text(name) === "") {
+      throw new CommandFailure(ExitCode.badArguments, `empty string is passed to --${name} option`);
+    }
+  }
+}
+
+/** Returns the endpoints that discovery finds, or else those of `--endpoints`. */
+async function resolveEndpoints(flags: GlobalFlagValues, io: CommandIo): Promise<string[]> {
+  const domain = flags.text("discovery-srv");
+  const allowsInsecure = flags.isOn("insecure-discovery");
+  if (domain !== "") {
+    const serviceSuffix = flags.text("discovery-srv-name");
+    const discovered = await discoverEndpoints(domain, serviceSuffix, allowsInsecure, io);
+    if (discovered.length > 0) return discovered;
+  }
+
+  // No connection uses a password in a URL, so it can be masked before any message repeats it.
+  const endpoints = addEndpoints(flags.text("endpoints"))
+    .split(",")
+    .map((endpoint) => maskEndpoint(endpoint.trim()));
+  if (endpoints.every((endpoint) => endpoint === "")) {
+    throw new CommandFailure(ExitCode.badConnection, "etcdclient: no available endpoints", {
+      advice: "--endpoints is empty: give the address of a member, such as 127.0.0.1:2379",
+    });
+  }
+  return endpoints;
+}
+
+function resolveTls(
+  flags: GlobalFlagValues,
+  behaviour: CommandBehaviour,
+  clusterDir: ClusterDir | undefined,
+  io: CommandIo,
+): Promise<ClientOptions["tls"]> {
+  const skipsVerification = flags.isOn("insecure-skip-tls-verify");
+  const isTlsImplied = skipsVerification && behaviour.skipVerifySelectsTls;
+  return readTls({
+    files: { cert: flags.text("cert"), key: flags.text("key"), cacert: flags.text("cacert") },
+    isOffByDefault: flags.isOn("insecure-transport") && !isTlsImplied,
+    anyServer: skipsVerification,
+    clusterDir,
+    warn: (sentence) => io.err(`walnut: ${sentence}\n`),
+    // With secure discovery, the servers' certificates must be valid for the domain.
+    serverName: flags.isOn("insecure-discovery") ? "" : flags.text("discovery-srv"),
+  });
+}
+
+/** Returns the limits on the size of messages. A value up to 0 selects the client's default. */
+function messageLimits(
+  flags: GlobalFlagValues,
+): Pick<ClientOptions, "requestBytesMax" | "responseBytesMax"> {
+  const requestBytesMax = flags.integer("max-request-bytes");
+  const responseBytesMax = flags.integer("max-recv-bytes");
+  if (responseBytesMax > 0 && requestBytesMax > responseBytesMax) {
+    const sentence = `gRPC message recv limit (${responseBytesMax} bytes) must be greater than send limit (${requestBytesMax} bytes)`;
+    const advice = "--max-recv-bytes must be at least --max-request-bytes";
+    throw new CommandFailure(ExitCode.badConnection, sentence, { advice });
+  }
+  return {
+    ...(requestBytesMax > 0 ? { requestBytesMax } : {}),
+    ...(responseBytesMax > 0 ? { responseBytesMax } : {}),
+  };
 }

@@ -1,7 +1,10 @@
 /**
- * Finds the cluster that a command reads when it has no other source. The rules are those of `get`,
- * with two differences. There is no default address, because the source may have been forgotten.
- * And `--endpoints` overrides its variable, because `undo` writes only if that flag is given.
+ * Finds the running cluster that one of Walnut's own commands reads if it has no other source. The
+ * rules are those of `get`, with two differences:
+ *
+ * - There is no default address, because the user may just have forgotten the source.
+ * - `--endpoints` overrides its variable instead of conflicting with it, because `undo` writes only
+ *   if that flag is given.
  */
 import { maybeClusterDir } from "../cluster-dir/layout.ts";
 import { processIo } from "../command-line/command-io.ts";
@@ -21,16 +24,19 @@ export interface ClusterNameFlags {
 }
 
 /**
- * The endpoints of the cluster, separated by commas. Returns undefined if no flag and no variable
- * names one.
+ * Returns the endpoints of the cluster, separated by commas. Returns undefined if no flag and no
+ * variable names a cluster.
  *
  * @throws CommandFailure for an invalid flag or variable; ClusterDirError
  */
 export async function maybeNamedEndpoints(flags: ClusterNameFlags): Promise<string | undefined> {
   if (flags.endpoints !== undefined) return parseEndpoints(flags.endpoints).join(",");
+
   const io = processIo();
   const hasVariable = ENDPOINT_VARIABLES.some((name) => io.env[name]);
-  if (!hasVariable && maybeClusterDir(flags.clusterDir, io.env) === undefined) return undefined;
+  const hasClusterDir = maybeClusterDir(flags.clusterDir, io.env) !== undefined;
+  if (!hasVariable && !hasClusterDir) return undefined;
+
   const { endpoints } = await resolveGlobals({ ...flags }, io);
   return endpoints.join(",");
 }

@@ -1,88 +1,105 @@
-/** Reads the client's certificates and keys from the files that the flags name. */
+/**
+ * Reads a client's certificate, private key and CA certificates. They come from the files that the
+ * flags name, or else from the cluster directory.
+ */
 import type { ClientOptions } from "../../client/client.ts";
 import { PEM_FILE, readLimitedFile } from "../../base/platform/node/limited-file.ts";
 import { describeError } from "../../base/errors.ts";
 import type { ClusterDir } from "../cluster-dir/cluster-dir.ts";
 import { badArguments, localPath } from "../command-line/failure.ts";
 
-type Tls = NonNullable<ClientOptions["tls"]>;
-
-/** The values of the flags. */
+/** The flags that concern TLS. */
 export interface TlsFlags {
-  /** Paths; empty where the flag is not set. */
+  /** The paths of the PEM files. A path is empty if its flag is not set. */
   readonly files: { readonly cert: string; readonly key: string; readonly cacert: string };
-  /** Whether endpoints without a scheme are used without TLS if no file is set. */
+  /** Whether an endpoint without a scheme is used without TLS, unless another setting selects TLS. */
   readonly isOffByDefault: boolean;
+  /** Whether the server's certificate is accepted without verification. */
   readonly anyServer: boolean;
-  /** The name that server certificates must be valid for; empty for the host of the endpoint. */
+  /** The name that the server's certificate must be valid for. If empty, it is the endpoint's host. */
   readonly serverName: string;
-  /** Provides what the files do not. */
-  readonly folder?: ClusterDir | undefined;
-  /** Is told of a certificate that a server will reject. The server only closes the connection. */
+  /** The cluster directory, which supplies the files that the flags do not name. */
+  readonly clusterDir?: ClusterDir | undefined;
+  /**
+   * Receives a warning if the client's certificate is expired or not yet valid. The server would
+   * only close the connection, without giving the reason.
+   */
   readonly warn?: (sentence: string) => void;
 }
 
+/** Go's messages for a file that cannot be opened, by the system's error code. */
+const GO_OPEN_ERRORS: Readonly<Record<string, string>> = {
+  ENOENT: "no such file or directory",
+  EACCES: "permission denied",
+};
+
 /**
- * The settings for TLS; undefined where no flag sets any. Certificates of https endpoints are
- * verified against the system's CAs then, and `anyServer` alone has no effect, as in etcdctl.
+ * Returns the client's settings for TLS. The files are checked now, so that an invalid file does
+ * not show up only as a failed connection.
  *
- * @throws CommandFailure for files that cannot be read or are invalid
+ * Returns undefined if no flag selects TLS. An `https://` endpoint is then verified against the
+ * system's CAs. As in etcdctl, `anyServer` alone does not change that.
+ *
+ * @throws CommandFailure if a file cannot be read or is invalid
  */
-export async function readTls(flags: TlsFlags): Promise<Tls | undefined> {
-  const { files, isOffByDefault, anyServer, serverName, folder, warn } = flags;
+export async function readTls(flags: TlsFlags): Promise<ClientOptions["tls"]> {
+  const { files, isOffByDefault, anyServer, serverName, clusterDir, warn } = flags;
   const { cert, key, cacert } = files;
-  const isConfigured =
-    cert !== "" || key !== "" || cacert !== "" || serverName !== "" || !isOffByDefault;
-  if (!isConfigured && folder === undefined) return undefined;
+  const namesFile = cert !== "" || key !== "" || cacert !== "";
+  const usesTls = namesFile || serverName !== "" || !isOffByDefault || clusterDir !== undefined;
+  if (!usesTls) return undefined;
   if ((cert === "") !== (key === "")) {
     throw badArguments(`KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`);
   }
-  const { checkAuthorities, checkPair } = await import("./tls-checks.ts");
-  const pair =
+
+  const { checkAuthorities, checkCertificateAndKey } = await import("./tls-checks.ts");
+
+  const identity =
     cert === ""
-      ? folder?.clientPair()
-      : {
-          cert: read(localPath("the certificate", cert)),
-          key: read(localPath("the private key", key)),
-        };
-  const problem = pair && assertUsable(() => checkPair(pair.cert, pair.key));
-  if (problem !== undefined) {
-    warn?.(
-      `the certificate ${cert || "of the cluster directory"} ${problem}: replace it, or correct the clock of this machine`,
-    );
+      ? clusterDir?.clientPair()
+      : { cert: readPemFile("the certificate", cert), key: readPemFile("the private key", key) };
+  if (identity !== undefined) {
+    const problem = failAsBadArguments(() => checkCertificateAndKey(identity.cert, identity.key));
+    if (problem !== undefined) {
+      warn?.(
+        `the certificate ${cert || "of the cluster directory"} ${problem}: replace it, or correct the clock of this machine`,
+      );
+    }
   }
+
   const ca =
-    cacert === "" ? folder?.serverAuthorities() : read(localPath("the CA certificates", cacert));
-  if (ca !== undefined) assertUsable(() => checkAuthorities(ca));
+    cacert === "" ? clusterDir?.serverAuthorities() : readPemFile("the CA certificates", cacert);
+  if (ca !== undefined) failAsBadArguments(() => checkAuthorities(ca));
+
   return {
     anyServer,
-    ...pair,
+    ...identity,
     ...(ca === undefined ? {} : { ca }),
     ...(serverName === "" ? {} : { serverName }),
   };
 }
 
-/** Reports an invalid file now, not at the first connection. */
-function assertUsable<Value>(use: () => Value): Value {
+/** Runs a check, and turns its error into the failure of a command with wrong arguments. */
+function failAsBadArguments<Value>(check: () => Value): Value {
   try {
-    return use();
+    return check();
   } catch (cause) {
     throw badArguments(describeError(cause), { cause });
   }
 }
 
-/** Go's messages for a file that cannot be read. */
-const FILE_FAULTS: Readonly<Record<string, string>> = {
-  ENOENT: "no such file or directory",
-  EACCES: "permission denied",
-};
-
-function read(path: string): Buffer {
+/**
+ * Reads a file, and reports a failure in Go's words.
+ *
+ * @param label what the file is, for the error if its path is a URL
+ */
+function readPemFile(label: string, givenPath: string): Buffer {
+  const path = localPath(label, givenPath);
   try {
     return readLimitedFile(path, PEM_FILE);
   } catch (cause) {
     const { code = "", message } = cause as NodeJS.ErrnoException;
     if (code === "EISDIR") throw badArguments(`read ${path}: is a directory`, { cause });
-    throw badArguments(`open ${path}: ${FILE_FAULTS[code] ?? message}`, { cause });
+    throw badArguments(`open ${path}: ${GO_OPEN_ERRORS[code] ?? message}`, { cause });
   }
 }

@@ -9,7 +9,7 @@ import type { Platform } from "../../base/platform/platform.ts";
 import { nodePlatform } from "../../base/platform/node/node-platform.ts";
 import { formatDuration } from "../../base/go/go-values.ts";
 import type { CommandIo } from "../command-line/command-io.ts";
-import { humanBytes } from "../command-line/go-text.ts";
+import { humanBytes } from "../../base/display/human-bytes.ts";
 import { withReadingBar } from "../print/reading-bar.ts";
 import { whenUnlocked, withPlainErrors, type TimeoutFlag } from "../sources/file-access.ts";
 import { sourceAt } from "../sources/source.ts";

@@ -14,7 +14,7 @@ import {
 import { openDatabase } from "../../tools/database-view/open.ts";
 import { type DatabaseFile, historyText } from "../../tools/database-view/database-file.ts";
 import type { Source } from "../../tools/inspect/source.ts";
-import { humanBytes } from "../command-line/go-text.ts";
+import { humanBytes } from "../../base/display/human-bytes.ts";
 import { isOutputLost } from "../output.ts";
 import { databaseLocation } from "../sources/source.ts";
 import { checkDatabaseFlags, type DatabaseFlags, withDatabase } from "../sources/sources.ts";

@@ -20,7 +20,7 @@ import type { KnownBackup } from "../../tools/doctor/directory/ways/new-director
 import { damageLines, salvageJson, salvageLines } from "../../recovery/salvage/report-text.ts";
 import { describeSuspectedCorruption } from "../../recovery/restore/findings.ts";
 import { shellPath } from "../../base/display/shell-word.ts";
-import { humanBytes } from "../command-line/go-text.ts";
+import { humanBytes } from "../../base/display/human-bytes.ts";
 
 /** One object for each directory. */
 export function verdictJson(

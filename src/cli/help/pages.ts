@@ -1,4 +1,7 @@
-/** The pages of `walnut --help` and `walnut help TOPIC`. The parser writes the help of each command. */
+/**
+ * Lays out the pages of `walnut --help` and `walnut help TOPIC` for the width of the terminal. The
+ * help of a single command is not here: the parser writes it (`command-line/parser.ts`).
+ */
 import { wrapped } from "../wrapped-text.ts";
 import { defaultText, flagNames, type FlagDescription } from "../server/flag-description.ts";
 import {
@@ -13,24 +16,30 @@ import { writeOutput } from "../output.ts";
 import { standsInFor } from "../program-name.ts";
 import type { Entry } from "../command-line/command.ts";
 
+/** The width of the pages if the output is not a terminal. */
 const WIDTH_DEFAULT = 80;
-/** Where the text beside a name begins. A longer name has a line of its own. */
+
+// An item of a list has a name, and a text beside it. These are the columns where the text begins.
 const TEXT_COLUMN = 34;
-/** In a terminal narrower than this, every text is on the lines below its name. */
-const WIDTH_MIN = 60;
-const INDENT = 6;
-/** Where the commands of a group begin. */
-const GROUP_COLUMN = 12;
-/** Where the summary of a command begins. */
+const COMMAND_LIST_COLUMN = 12;
 const SUMMARY_COLUMN = 15;
 
+/** In a terminal narrower than this, all texts begin at `NARROW_TEXT_COLUMN`, below their names. */
+const TWO_COLUMN_WIDTH_MIN = 60;
+const NARROW_TEXT_COLUMN = 6;
+
+/** For each topic, the function that returns the blocks of lines of its page. */
 const PAGES = {
-  overview,
-  commands,
-  server,
-  backup: (width: number): string[] => recipes(BACKUP, width),
-  restore: (width: number): string[] => recipes(RESTORE, width),
-  all: (width: number): string[] => [overview, commands, server].flatMap((page) => page(width)),
+  overview: overviewPage,
+  commands: commandsPage,
+  server: serverPage,
+  backup: (width: number): string[] => tasksPage(BACKUP, width),
+  restore: (width: number): string[] => tasksPage(RESTORE, width),
+  all: (width: number): string[] => [
+    ...overviewPage(width),
+    ...commandsPage(width),
+    ...serverPage(width),
+  ],
 } as const;
 
 /** The name of a page. */
@@ -41,60 +50,60 @@ export function isHelpTopic(word: string): word is HelpTopic {
   return Object.hasOwn(PAGES, word);
 }
 
-/** @param columns the terminal's width; 0 or undefined where there is no terminal */
+/**
+ * Returns the text of a page.
+ *
+ * @param columns the width of the terminal. It is 0 or undefined if there is no terminal.
+ */
 export function helpPage(topic: HelpTopic, columns?: number): string {
-  return PAGES[topic](columns === undefined || columns === 0 ? WIDTH_DEFAULT : columns).join("\n");
+  const width = columns === undefined || columns === 0 ? WIDTH_DEFAULT : columns;
+  return PAGES[topic](width).join("\n");
 }
 
 /**
- * Prints `walnut --help`. Scripts search it for the server's flags, and etcd's users expect them
- * there.
+ * Prints `walnut --help`. On a terminal, that is the overview. A pipe gets all pages, because
+ * scripts search the help for the server's flags. So does the name `etcd`, whose users expect those
+ * flags.
  */
 export function printHelp(): void {
-  const isShort = process.stdout.isTTY && standsInFor() !== "server";
-  writeOutput(helpPage(isShort ? "overview" : "all", process.stdout.columns));
+  const isOverviewEnough = process.stdout.isTTY && standsInFor() !== "server";
+  writeOutput(helpPage(isOverviewEnough ? "overview" : "all", process.stdout.columns));
 }
 
-function listed(): [task: string, entries: [name: string, entry: Entry][]][] {
-  return Object.entries(COMMANDS_BY_TASK).map(([task, entries]) => [
-    task,
-    Object.entries(entries).filter(([, { isShortName }]) => isShortName !== true),
-  ]);
-}
-
-function overview(width: number): string[] {
-  const items = (tasks: readonly Task[]): string[] =>
-    tasks.map(([name, text]) => helpItem(name, text, width));
+function overviewPage(width: number): string[] {
+  const taskItem = ([task, command]: Task): string => listItem(task, command, width);
+  const commandLists = listedEntriesByTask().map(([task, entries]) => {
+    const names = entries.map(([name]) => name);
+    return listItem(task, names.join(", "), width, COMMAND_LIST_COLUMN);
+  });
   return [
     "Usage:",
-    helpItem("walnut [flags]", "Start a server for etcd's v3 API.", width),
-    helpItem("walnut COMMAND --help", "Show the flags of a command, with examples.", width),
-    helpItem("walnut help server", "List the flags of the server.", width),
-    helpItem("walnut help commands", "Describe each command in a line.", width),
+    listItem("walnut [flags]", "Start a server for etcd's v3 API.", width),
+    listItem("walnut COMMAND --help", "Show the flags of a command, with examples.", width),
+    listItem("walnut help server", "List the flags of the server.", width),
+    listItem("walnut help commands", "Describe each command in a line.", width),
     "",
     "To set up:",
-    ...items(SET_UP),
+    ...SET_UP.map(taskItem),
     "",
     paragraph("When something is wrong (DIR is the data directory, URL a client URL):", width),
-    ...items(MISHAPS),
+    ...MISHAPS.map(taskItem),
     "",
     "Commands:",
-    ...listed().map(([title, entries]) =>
-      helpItem(title, entries.map(([name]) => name).join(", "), width, GROUP_COLUMN),
-    ),
+    ...commandLists,
     "",
   ];
 }
 
-function commands(width: number): string[] {
-  return listed().flatMap(([title, entries]) => [
-    `${title}:`,
-    ...entries.map(([name, { summary }]) => helpItem(name, summary, width, SUMMARY_COLUMN)),
+function commandsPage(width: number): string[] {
+  return listedEntriesByTask().flatMap(([task, entries]) => [
+    `${task}:`,
+    ...entries.map(([name, { summary }]) => listItem(name, summary, width, SUMMARY_COLUMN)),
     "",
   ]);
 }
 
-function server(width: number): string[] {
+function serverPage(width: number): string[] {
   return [
     "Flags of the server:",
     paragraph(
@@ -102,12 +111,12 @@ function server(width: number): string[] {
       width,
       2,
     ),
-    helpItem("--version", "Show the versions of Walnut and of etcd's API.", width),
+    listItem("--version", "Show the versions of Walnut and of etcd's API.", width),
     ...Object.entries(FLAG_GROUPS).flatMap(([title, flags]) => [
       "",
       paragraph(`${title}:`, width),
       ...Object.entries(flags).map(([name, flag]) =>
-        helpItem(`--${name}`, describeFlag(flag), width),
+        listItem(`--${name}`, describeFlag(flag), width),
       ),
     ]),
     "",
@@ -120,32 +129,45 @@ function server(width: number): string[] {
     paragraph(flagNames(IGNORED_FLAGS), width, 2),
     "",
     "Not supported:",
-    helpItem(flagNames(UNSUPPORTED_FLAGS), UNSUPPORTED_FLAGS_TEXT, width),
+    listItem(flagNames(UNSUPPORTED_FLAGS), UNSUPPORTED_FLAGS_TEXT, width),
     "",
   ];
 }
 
-/** The commands are not wrapped, so that they can be pasted. */
-function recipes(tasks: readonly Task[], width: number): string[] {
+/** Lists tasks with their commands. The commands are not wrapped, so that they can be pasted. */
+function tasksPage(tasks: readonly Task[], width: number): string[] {
   return tasks.flatMap(([task, command]) => [paragraph(`${task}:`, width), `  ${command}`, ""]);
 }
 
+/** Returns the command table without the short names, which the help does not list. */
+function listedEntriesByTask(): [task: string, entries: [name: string, entry: Entry][]][] {
+  return Object.entries(COMMANDS_BY_TASK).map(([task, entries]) => [
+    task,
+    Object.entries(entries).filter(([, { isShortName }]) => isShortName !== true),
+  ]);
+}
+
+/** Returns the help of a server's flag, followed by its default in brackets. */
+function describeFlag(flag: FlagDescription): string {
+  const help = flag.help ?? "";
+  const defaultValue = defaultText(flag);
+  return defaultValue === "" ? help : `${help} [${defaultValue}]`;
+}
+
+/** Wraps a text, and indents all its lines. */
 function paragraph(text: string, width: number, indent = 0): string {
   return wrapped(text, width - indent)
     .map((line) => " ".repeat(indent) + line)
     .join("\n");
 }
 
-function describeFlag(flag: FlagDescription): string {
-  const usual = defaultText(flag);
-  return `${flag.help ?? ""}${usual === "" ? "" : ` [${usual}]`}`;
-}
+/** Formats a name with its text beside it. If the name is too long for that, the text goes below. */
+function listItem(name: string, text: string, width: number, textColumn = TEXT_COLUMN): string {
+  const column = width < TWO_COLUMN_WIDTH_MIN ? NARROW_TEXT_COLUMN : textColumn;
+  const label = `  ${name}`;
+  const indentedText = paragraph(text, width, column);
 
-/** A name, and its text beside it where there is room, else below it. */
-function helpItem(name: string, text: string, width: number, textColumn = TEXT_COLUMN): string {
-  const left = `  ${name}`;
-  const column = width < WIDTH_MIN ? INDENT : textColumn;
-  const lines = wrapped(text, width - column).map((line) => " ".repeat(column) + line);
-  if (left.length + 2 > column) return [left, ...lines].join("\n");
-  return [left + lines[0]!.slice(left.length), ...lines.slice(1)].join("\n");
+  // Beside the text, the name takes the place of a part of the first line's indentation.
+  const fitsBeside = label.length + 2 <= column;
+  return fitsBeside ? label + indentedText.slice(label.length) : `${label}\n${indentedText}`;
 }

@@ -1,15 +1,22 @@
-/** What people want to do, and the commands for it. */
+/**
+ * The content of the help pages that begin with what a user wants to do, and name the command for
+ * it. `pages.ts` lays them out.
+ */
 
-/** A task and a command line for it. */
+/** Something that a user wants to do, and the command line that does it. */
 export type Task = readonly [task: string, command: string];
 
+/** The section "To set up" of the overview. */
 export const SET_UP: readonly Task[] = [
   ["a secure cluster", "walnut init prod m1=HOST m2=HOST m3=HOST"],
   ["a switch from etcd", "walnut check switch"],
   ["a continuous backup", "walnut help backup"],
 ];
 
-/** These commands also work on the data directory of an etcd server. */
+/**
+ * The section "When something is wrong" of the overview. Its commands also work on the data
+ * directory of an etcd server.
+ */
 export const MISHAPS: readonly Task[] = [
   ["a member does not start", "walnut doctor DIR"],
   ["no quorum, or a slow cluster", "walnut doctor --endpoints URL"],

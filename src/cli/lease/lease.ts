@@ -16,7 +16,8 @@ import {
   rejectArguments,
 } from "../command-line/failure.ts";
 import type { Globals } from "../connection/global-flags.ts";
-import { type GoJson, parseInteger64 } from "../command-line/go-text.ts";
+import type { GoJson } from "../command-line/go-json.ts";
+import { parseInteger64 } from "../command-line/go-text.ts";
 import { headerFields, headerJson } from "../print/messages-json.ts";
 
 export const leaseGrant: Run<object> = async ({ globals, client, printer }, args) => {

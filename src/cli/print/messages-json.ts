@@ -24,7 +24,7 @@ import type { WatchResponse } from "../../base/proto/generated/etcdserverpb/watc
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 import { base64FromBytes } from "../../base/proto/base64.ts";
 import type { CommandBehaviour } from "../../base/versions/commands.ts";
-import type { GoJson } from "../command-line/go-text.ts";
+import type { GoJson } from "../command-line/go-json.ts";
 
 /** How IDs of members and clusters are shown. */
 export type IdForm = (id: bigint) => GoJson;

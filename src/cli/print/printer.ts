@@ -30,7 +30,8 @@ import type { CommandBehaviour } from "../../base/versions/commands.ts";
 import type { Chunks } from "../../client/calls/chunks.ts";
 import { CommandFailure, ExitCode } from "../command-line/failure.ts";
 import { quoteBytes } from "../../base/go/go-quote.ts";
-import { goJson, goJsonParts, hexEscaped, type GoJson } from "../command-line/go-text.ts";
+import { goJson, goJsonParts, type GoJson } from "../command-line/go-json.ts";
+import { hexEscaped } from "../command-line/go-text.ts";
 import {
   alarmJson,
   asHexText,

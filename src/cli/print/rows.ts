@@ -10,7 +10,7 @@ import type {
 } from "../../base/proto/generated/etcdserverpb/maintenance.ts";
 import type { SnapshotStatus } from "../../recovery/restore/status.ts";
 import type { CommandBehaviour } from "../../base/versions/commands.ts";
-import { humanBytes } from "../command-line/go-text.ts";
+import { humanBytes } from "../../base/display/human-bytes.ts";
 
 /** The response of one endpoint. */
 export interface AtEndpoint<Response> {

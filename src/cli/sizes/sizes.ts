@@ -18,7 +18,7 @@ import type { PrefixPart } from "../../tools/database-view/prefix-sizes.ts";
 import { type Advice, adviseOnSizes } from "../../tools/database-view/size-advice.ts";
 import { measureSizes, type SizesReport } from "../../tools/database-view/sizes.ts";
 import { gibibytes } from "../../base/units.ts";
-import { humanBytes } from "../command-line/go-text.ts";
+import { humanBytes } from "../../base/display/human-bytes.ts";
 import { type BackupFlags, databaseLocation, sourceOrEndpoint } from "../sources/source.ts";
 import { checkBackupFlags, withDatabase } from "../sources/sources.ts";
 import { clientsOf, flagsToRepeat } from "../connection/client-flags.ts";

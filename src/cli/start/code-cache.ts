@@ -1,13 +1,23 @@
 /**
- * Keeps the compiled code of the bundle's files between two starts, since V8 needs a third of a
- * start to compile them.
+ * Stores the compiled code of the bundle between two starts. Without it, V8 spends a third of a
+ * start on compiling.
  *
- * V8 checks its version, its flags and the length of the source, but not whether the data are
- * complete. So a cache belongs to one build of the command and one Node binary, names the size and
- * time of each source file, and is synced before it gets its name. It holds code that will run, so
- * it must be as hard to change as the command: it is beside the command, or below the user's own
- * cache folder, and its owner is checked. Without a usable cache the command starts as before; no
- * failure here is reported.
+ * The cache holds code that will run, which brings two dangers:
+ *
+ * - The code could be stale or incomplete. V8 checks only its own version, its flags and the length
+ *   of the source. So a cache belongs to one build of the command and one Node binary, records the
+ *   size and time of each source file, and is synced before it gets its name.
+ * - Another user could change the code. So the cache must be as hard to change as the command. It
+ *   lies beside the command or in the user's own cache directory, and its owner and mode are
+ *   checked.
+ *
+ * Without a usable cache, the command only starts more slowly. So no failure here is reported.
+ *
+ * A cache file has these parts:
+ *
+ * 1. the offset of part 3, in 4 bytes, little-endian;
+ * 2. the `Header` as JSON, padded with spaces;
+ * 3. the compiled code of each file, aligned to 8 bytes.
  */
 import {
   accessSync,
@@ -27,76 +37,146 @@ import {
 import { open, rename, rm } from "node:fs/promises";
 import { dirname, isAbsolute, join } from "node:path";
 
-/** V8 copies data that do not begin at a multiple of this. */
+/** V8 makes a copy of compiled code that does not begin at a multiple of this. */
 const ALIGNMENT = 8;
+const HEADER_OFFSET = 4;
+
 const WRITABLE_BY_OTHERS = 0o022;
 const FILE_MODE = 0o644;
 
-/** A source file and its compiled code. */
+/** The compiled code of one source file. */
 export interface CompiledFile {
-  /** Size and time of the source: the code of a file that somebody has changed must not be used. */
+  /** The `stampOf` the source. If the source has changed since, the code must not be used. */
   readonly stamp: string;
   readonly data: Uint8Array;
 }
 
+/** Where the code of one file lies. `offset` counts from the end of the padded header. */
+type HeaderEntry = readonly [name: string, stamp: string, offset: number, size: number];
+
 interface Header {
+  /** The `cacheKey` of the process that has written the cache. */
   readonly key: string;
-  readonly files: readonly (readonly [name: string, stamp: string, start: number, size: number])[];
+  readonly files: readonly HeaderEntry[];
 }
 
-/** What must be the same for compiled code to be usable: the command's build, and the Node binary. */
+/**
+ * Returns a text that identifies the command's build, the Node binary and V8's flags. A cache is
+ * used only if it has the same key.
+ */
 export function cacheKey(build: string, v8Tag: number): string {
   const { size, mtimeMs } = statSync(process.execPath);
   return [build, process.version, process.arch, v8Tag, size, mtimeMs].join(" ");
 }
 
-/** Size and time of a file, for `CompiledFile.stamp`. */
+/** Returns the size and the modification time of a file, as one text. */
 export function stampOf(path: string): string {
   const { size, mtimeMs } = statSync(path);
   return `${size} ${mtimeMs}`;
 }
 
 /**
- * The folders in which a cache may be, best first: beside the command, and the user's own. None on
- * systems without owners of files.
- *
- * Root uses only the first: under `sudo` the home folder may be that of another user.
+ * Returns the directories in which a cache may lie, in the order of preference: beside the command,
+ * and in the user's cache directory. Returns none on a system whose files have no user IDs.
  */
-export function cacheFolders(
-  packageFolder: string,
+export function cacheDirectories(
+  bundleDirectory: string,
   environment: NodeJS.ProcessEnv = process.env,
 ): string[] {
-  const user = process.getuid?.();
-  if (user === undefined) return [];
-  const folders = [join(packageFolder, "cache")];
-  const { XDG_CACHE_HOME: caches = "", HOME: home = "" } = environment;
-  let own: string | undefined;
-  if (isAbsolute(caches)) own = caches;
-  else if (isAbsolute(home)) own = join(home, ".cache");
-  if (user !== 0 && own !== undefined) folders.push(join(own, "walnut"));
-  return folders;
+  const uid = process.getuid?.();
+  if (uid === undefined) return [];
+
+  const besideCommand = join(bundleDirectory, "cache");
+  // Root uses no home directory, because under `sudo` it may be that of another user.
+  if (uid === 0) return [besideCommand];
+
+  const { XDG_CACHE_HOME: cacheHome = "", HOME: home = "" } = environment;
+  if (isAbsolute(cacheHome)) return [besideCommand, join(cacheHome, "walnut")];
+  if (isAbsolute(home)) return [besideCommand, join(home, ".cache", "walnut")];
+  return [besideCommand];
 }
 
-/** Reads the first usable cache with this name. Empty when there is none. */
+/** Reads the first usable cache with this name. Returns an empty map if there is none. */
 export function readCodeCache(
-  folders: readonly string[],
+  directories: readonly string[],
   name: string,
   key: string,
 ): Map<string, CompiledFile> {
-  for (const folder of folders) {
+  for (const directory of directories) {
     try {
-      const files = parse(readTrusted(folder, name), key);
+      const files = maybeDecodeCache(readTrustedFile(directory, name), key);
       if (files !== undefined) return files;
     } catch {
-      // Missing, unreadable or of another owner: the next one, or none.
+      // The cache is missing, unreadable or not trusted, so try the next directory.
     }
   }
   return new Map();
 }
 
-function readTrusted(folder: string, name: string): Buffer {
-  mustBeTrusted(folder, lstatSync(folder));
-  const fd = openSync(join(folder, name), constants.O_RDONLY | constants.O_NOFOLLOW);
+/** Writes a cache into the first usable directory. Returns whether it has succeeded. */
+export function writeCodeCache(
+  directories: readonly string[],
+  name: string,
+  key: string,
+  files: ReadonlyMap<string, CompiledFile>,
+): boolean {
+  const directory = directories.find(prepareDirectory);
+  if (directory === undefined) return false;
+
+  const temporaryPath = join(directory, `${name}.${process.pid}.tmp`);
+  try {
+    const fd = openSync(temporaryPath, "wx", FILE_MODE);
+    try {
+      for (const part of encodeCache(key, files)) {
+        let offset = 0;
+        while (offset < part.length) offset += writeSync(fd, part, offset);
+      }
+      // Under its final name the file must be complete, even after a power failure.
+      fsyncSync(fd);
+    } finally {
+      closeSync(fd);
+    }
+    renameSync(temporaryPath, join(directory, name));
+    return true;
+  } catch {
+    // The disk may be full.
+    rmSync(temporaryPath, { force: true });
+    return false;
+  }
+}
+
+/** Like `writeCodeCache`, but writes and syncs without blocking the event loop of a server. */
+export async function writeCodeCacheAsync(
+  directories: readonly string[],
+  name: string,
+  key: string,
+  files: ReadonlyMap<string, CompiledFile>,
+): Promise<boolean> {
+  const directory = directories.find(prepareDirectory);
+  if (directory === undefined) return false;
+
+  const temporaryPath = join(directory, `${name}.${process.pid}.tmp`);
+  try {
+    const file = await open(temporaryPath, "wx", FILE_MODE);
+    try {
+      for (const part of encodeCache(key, files)) await file.writeFile(part);
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+    await rename(temporaryPath, join(directory, name));
+    return true;
+  } catch {
+    // The disk may be full. A temporary file that cannot be removed is never read.
+    await rm(temporaryPath, { force: true }).catch(() => undefined);
+    return false;
+  }
+}
+
+/** Reads a file. Throws if another user could have changed the file or its directory. */
+function readTrustedFile(directory: string, name: string): Buffer {
+  mustBeTrusted(directory, lstatSync(directory));
+  const fd = openSync(join(directory, name), constants.O_RDONLY | constants.O_NOFOLLOW);
   try {
     mustBeTrusted(name, fstatSync(fd));
     return readFileSync(fd);
@@ -105,126 +185,82 @@ function readTrusted(folder: string, name: string): Buffer {
   }
 }
 
-/** Only this user and root may be able to change what runs in this process. */
+/** Throws unless only this user and root can change the file or directory. */
 function mustBeTrusted(
   path: string,
   { uid, mode }: { readonly uid: number; readonly mode: number },
 ): void {
-  if ((uid !== 0 && uid !== process.getuid?.()) || (mode & WRITABLE_BY_OTHERS) !== 0) {
+  const hasTrustedOwner = uid === 0 || uid === process.getuid?.();
+  if (!hasTrustedOwner || (mode & WRITABLE_BY_OTHERS) !== 0) {
     throw new Error(`${path} can be changed by other users`);
   }
 }
 
-function parse(bytes: Buffer, key: string): Map<string, CompiledFile> | undefined {
-  const base = bytes.readUInt32LE(0);
-  const header = JSON.parse(bytes.toString("utf8", 4, base)) as Header;
-  const [, , start = 0, size = 0] = header.files.at(-1) ?? [];
-  if (header.key !== key || base + start + size !== bytes.length) return undefined;
-  return new Map(
-    header.files.map(([name, stamp, at, length]) => [
-      name,
-      { stamp, data: bytes.subarray(base + at, base + at + length) },
-    ]),
-  );
-}
-
-/** Writes a cache into the first folder where that is possible; returns whether it was. */
-export function writeCodeCache(
-  folders: readonly string[],
-  name: string,
-  key: string,
-  files: ReadonlyMap<string, CompiledFile>,
-): boolean {
-  const folder = folders.find(canKeep);
-  if (folder === undefined) return false;
-  const temporary = join(folder, `${name}.${process.pid}.tmp`);
+/** Creates the directory if it is missing, and returns whether a cache may be written into it. */
+function prepareDirectory(directory: string): boolean {
   try {
-    const fd = openSync(temporary, "wx", FILE_MODE);
-    try {
-      for (const part of encode(key, files)) {
-        for (let at = 0; at < part.length;) at += writeSync(fd, part, at);
-      }
-      fsyncSync(fd); // so that the file is complete under its name, also after a power failure
-    } finally {
-      closeSync(fd);
-    }
-    renameSync(temporary, join(folder, name));
+    if (isInDataDirectory(directory)) return false;
+    mkdirSync(directory, { recursive: true, mode: 0o755 });
+    mustBeTrusted(directory, lstatSync(directory));
+    accessSync(directory, constants.W_OK);
     return true;
   } catch {
-    rmSync(temporary, { force: true });
-    return false; // a full disk
-  }
-}
-
-/** The same without blocking the event loop, for a server. */
-export async function writeCodeCacheLater(
-  folders: readonly string[],
-  name: string,
-  key: string,
-  files: ReadonlyMap<string, CompiledFile>,
-): Promise<boolean> {
-  const folder = folders.find(canKeep);
-  if (folder === undefined) return false;
-  const temporary = join(folder, `${name}.${process.pid}.tmp`);
-  try {
-    const file = await open(temporary, "wx", FILE_MODE);
-    try {
-      for (const part of encode(key, files)) await file.writeFile(part);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
-    await rename(temporary, join(folder, name));
-    return true;
-  } catch {
-    await rm(temporary, { force: true }).catch(() => undefined);
+    // The installation may be read-only.
     return false;
   }
 }
 
-/** Makes the folder where it is missing. */
-function canKeep(folder: string): boolean {
-  try {
-    if (isInDataDirectory(folder)) return false;
-    mkdirSync(folder, { recursive: true, mode: 0o755 });
-    mustBeTrusted(folder, lstatSync(folder));
-    accessSync(folder, constants.W_OK);
-    return true;
-  } catch {
-    return false; // a read-only installation
-  }
-}
-
 /**
- * A home folder may be the data directory of a service. It belongs to the member alone. The path is
- * not taken from `data-directory/`, because this file runs before any other module is loaded.
+ * Whether the path lies in a data directory, which belongs to its member alone. That can happen
+ * because the data directory of a service may also be its home directory.
+ *
+ * The names are not imported from `storage/data-directory/`, because this file runs before any
+ * other module is loaded.
  */
-function isInDataDirectory(folder: string): boolean {
-  for (let at = folder; dirname(at) !== at; at = dirname(at)) {
-    if (statSync(join(at, "member", "snap"), { throwIfNoEntry: false }) !== undefined) return true;
+function isInDataDirectory(path: string): boolean {
+  for (let ancestor = path; dirname(ancestor) !== ancestor; ancestor = dirname(ancestor)) {
+    const snapDirectory = statSync(join(ancestor, "member", "snap"), { throwIfNoEntry: false });
+    if (snapDirectory !== undefined) return true;
   }
   return false;
 }
 
-/**
- * The size of the header, the header as JSON, and the compiled code, whose places count from the
- * end of the header.
- */
-function encode(key: string, files: ReadonlyMap<string, CompiledFile>): Uint8Array[] {
-  let end = 0;
-  const placed = [...files].map(([name, { stamp, data }]) => {
-    const start = aligned(end);
-    const gap = new Uint8Array(start - end);
-    end = start + data.length;
-    return { entry: [name, stamp, start, data.length] as const, parts: [gap, data] };
-  });
-  const json = JSON.stringify({ key, files: placed.map(({ entry }) => entry) } satisfies Header);
-  const header = Buffer.alloc(aligned(4 + Buffer.byteLength(json)), " ");
-  header.writeUInt32LE(header.length, 0);
-  header.write(json, 4);
-  return [header, ...placed.flatMap(({ parts }) => parts)];
+/** Returns the files of a cache, or undefined if it has another key or the wrong length. */
+function maybeDecodeCache(bytes: Buffer, key: string): Map<string, CompiledFile> | undefined {
+  const codeStart = bytes.readUInt32LE(0);
+  const header = JSON.parse(bytes.toString("utf8", HEADER_OFFSET, codeStart)) as Header;
+  const [, , lastOffset = 0, lastSize = 0] = header.files.at(-1) ?? [];
+  const isComplete = codeStart + lastOffset + lastSize === bytes.length;
+  if (header.key !== key || !isComplete) return undefined;
+
+  const files = new Map<string, CompiledFile>();
+  for (const [name, stamp, offset, size] of header.files) {
+    const start = codeStart + offset;
+    files.set(name, { stamp, data: bytes.subarray(start, start + size) });
+  }
+  return files;
 }
 
-function aligned(size: number): number {
-  return Math.ceil(size / ALIGNMENT) * ALIGNMENT;
+/** Returns the bytes of a cache file, in parts that are to be written one after the other. */
+function encodeCache(key: string, files: ReadonlyMap<string, CompiledFile>): Uint8Array[] {
+  const entries: HeaderEntry[] = [];
+  const codeParts: Uint8Array[] = [];
+  let end = 0;
+  for (const [name, { stamp, data }] of files) {
+    const offset = alignUp(end);
+    const padding = new Uint8Array(offset - end);
+    entries.push([name, stamp, offset, data.length]);
+    codeParts.push(padding, data);
+    end = offset + data.length;
+  }
+
+  const json = JSON.stringify({ key, files: entries } satisfies Header);
+  const header = Buffer.alloc(alignUp(HEADER_OFFSET + Buffer.byteLength(json)), " ");
+  header.writeUInt32LE(header.length, 0);
+  header.write(json, HEADER_OFFSET);
+  return [header, ...codeParts];
+}
+
+function alignUp(offset: number): number {
+  return Math.ceil(offset / ALIGNMENT) * ALIGNMENT;
 }

@@ -1,47 +1,62 @@
 /**
- * Runs the files of the bundle as CommonJS modules. The caller compiles them, from a folder or from
- * the single executable.
+ * Runs the files of the bundle as CommonJS modules, without Node's loader. The caller reads and
+ * compiles each file, from a directory or from the single executable.
  */
 import { join } from "node:path";
 import type { Script } from "node:vm";
 
 type Require = (name: string) => unknown;
-type Wrapper = (
+
+interface Module {
+  exports: object;
+}
+
+/** The function that the `wrapped` source of a file evaluates to. */
+type ModuleFunction = (
   exports: object,
   require: Require,
-  module: { exports: object },
-  ...paths: string[]
+  module: Module,
+  filename: string,
+  dirname: string,
 ) => void;
 
-/** The text to compile for a file. Its lines keep their numbers. */
+/** Wraps the source of a file in a function, as Node does. The lines keep their numbers. */
 export function wrapped(source: string): string {
   return `(function (exports, require, module, __filename, __dirname) {${source}\n})`;
 }
 
 /**
- * Returns a function that runs a file of the bundle once, and returns its exports.
+ * Returns a function that loads a file of the bundle, and returns the file's exports. Each file
+ * runs only once.
  *
- * @param compile compiles the `wrapped` text of a file
- * @param requireOther loads packages and Node's own modules
+ * @param compile compiles the `wrapped` source of a file
+ * @param requireExternal loads packages and Node's built-in modules
  */
 export function moduleLoader(
-  folder: string,
+  bundleDirectory: string,
   compile: (file: string, path: string) => Script,
-  requireOther: Require,
+  requireExternal: Require,
 ): (file: string) => unknown {
-  const modules = new Map<string, { exports: object }>();
-  const requireFrom: Require = (name) =>
-    name.startsWith("./") && name.endsWith(".cjs") ? load(name.slice(2)) : requireOther(name);
+  const modules = new Map<string, Module>();
+
+  function requireInBundle(name: string): unknown {
+    const isBundleFile = name.startsWith("./") && name.endsWith(".cjs");
+    return isBundleFile ? load(name.slice("./".length)) : requireExternal(name);
+  }
 
   function load(file: string): unknown {
-    const known = modules.get(file);
-    if (known !== undefined) return known.exports;
-    const module = { exports: {} };
+    const loadedModule = modules.get(file);
+    if (loadedModule !== undefined) return loadedModule.exports;
+
+    // The module is registered before it runs, so that a cycle of `require` calls ends.
+    const module: Module = { exports: {} };
     modules.set(file, module);
-    const path = join(folder, file);
-    const run = compile(file, path).runInThisContext() as Wrapper;
-    run.call(module.exports, module.exports, requireFrom, module, path, folder);
+
+    const path = join(bundleDirectory, file);
+    const run = compile(file, path).runInThisContext() as ModuleFunction;
+    run.call(module.exports, module.exports, requireInBundle, module, path, bundleDirectory);
     return module.exports;
   }
+
   return load;
 }

@@ -1,17 +1,19 @@
 /**
- * Gives Node its flags. The command's first line cannot have any: package managers make their
- * launchers for Windows from it, and BusyBox's `env` takes one word. V8 reads the size of the heap
- * only at its start, so the process replaces itself with Node and the flags, and keeps its ID.
+ * Restarts Node with the flags that size the heap. V8 reads those flags only at its start, so the
+ * process replaces itself with `execv`, which keeps its process ID.
+ *
+ * The flags cannot stand in the command's `#!` line. Package managers make their launchers for
+ * Windows from that line, and BusyBox's `env` takes only one word.
  */
 import { cLibrary } from "../../base/platform/node/libc.ts";
 import { inheritedDescriptors } from "./inherited-descriptors.ts";
 import { NODE_FLAGS, roleOf } from "./role.ts";
 
 /**
- * First arguments of commands whose heap stays small. A second start of Node would be a third of
- * their time.
+ * The first arguments of the commands whose heap stays small. They are not restarted, because a
+ * second start of Node would be a third of their time.
  */
-const SMALL = new Set([
+const SMALL_COMMANDS = new Set([
   "--help",
   "-h",
   "--version",
@@ -36,54 +38,66 @@ const SMALL = new Set([
   "status",
   "user",
 ]);
-/** These print any number of keys, but keep them only for an output format other than the default. */
-const SMALL_BY_DEFAULT = new Set(["del", "get", "txn"]);
+
+/**
+ * The commands whose heap stays small in the default output format. They print any number of keys,
+ * but keep the keys in memory only for the other formats.
+ */
+const SMALL_IN_DEFAULT_FORMAT = new Set(["del", "get", "txn"]);
 
 const F_SETFD = 2;
 
 /** How a process was started. */
 export interface Start {
+  /** The arguments after the program's name. */
   readonly args: readonly string[];
-  /** Node's flags on the command line. */
+  /** Node's own flags on the command line. */
   readonly execArgv: readonly string[];
   /** The value of `NODE_OPTIONS`. */
   readonly nodeOptions: string;
 }
 
-/** The flags to restart Node with; none if it goes on as it is. */
+/** Returns the flags to restart Node with, or none if the process is not to be restarted. */
 export function missingFlags({ args, execArgv, nodeOptions }: Start): readonly string[] {
-  if (execArgv.length > 0) return []; // restarted already, or its user has chosen the flags
-  if (nodeOptions.includes("--inspect")) return []; // a debugger would lose the process
-  // The original bytes would be lost (`raw-text.ts`).
+  // The process has already been restarted, or its user has chosen the flags.
+  if (execArgv.length > 0) return [];
+  // A debugger would lose the process.
+  if (nodeOptions.includes("--inspect")) return [];
+  // The original bytes of an argument that is not UTF-8 would be lost (`raw-text.ts`).
   if (args.some((arg) => arg.includes("\ufffd"))) return [];
-  const first = args[0]?.split("=")[0] ?? "";
-  const hasFormat = args.some((arg) => /^(?:-w|--write-out)/.test(arg));
-  return SMALL.has(first) || (SMALL_BY_DEFAULT.has(first) && !hasFormat)
-    ? []
-    : NODE_FLAGS[roleOf(args)];
+
+  return hasSmallHeap(args) ? [] : NODE_FLAGS[roleOf(args)];
 }
 
 /**
- * Returns only if no flag is missing, or if the process cannot be replaced: on Windows, without the
- * native package, or with a channel of `fork`.
+ * Replaces the process with a Node that has the missing flags. It returns only if no flag is
+ * missing, or if the process cannot be replaced: on Windows, without the native package, or with
+ * the IPC channel of `child_process.fork`.
  */
 export function restartWithFlags(): void {
   const { argv, argv0, execArgv, execPath, env } = process;
   const { NODE_OPTIONS: nodeOptions = "" } = env;
   const flags = missingFlags({ args: argv.slice(2), execArgv, nodeOptions });
-  if (flags.length === 0 || process.platform === "win32" || process.send !== undefined) return;
+  if (flags.length === 0) return;
+  if (process.platform === "win32" || process.send !== undefined) return;
+
   try {
+    // Node has marked the inherited descriptors close-on-exec, so clear that mark first.
     const { declare } = cLibrary();
     const fcntl = declare("int fcntl(int fd, int command, ...)");
-    // Node has marked them to be closed.
     for (const fd of [0, 1, 2, ...inheritedDescriptors()]) fcntl(fd, F_SETFD, "int", 0);
-    declare("int execv(const char *path, const char **argv)")(execPath, [
-      argv0,
-      ...flags,
-      ...argv.slice(1),
-      null,
-    ]);
+
+    const execv = declare("int execv(const char *path, const char **argv)");
+    execv(execPath, [argv0, ...flags, ...argv.slice(1), null]);
   } catch {
-    // Node's own sizes work, too.
+    // The command also works with Node's default heap sizes.
   }
+}
+
+function hasSmallHeap(args: readonly string[]): boolean {
+  const firstArgument = args[0]?.split("=")[0] ?? "";
+  if (SMALL_COMMANDS.has(firstArgument)) return true;
+
+  const selectsFormat = args.some((arg) => /^(?:-w|--write-out)/.test(arg));
+  return SMALL_IN_DEFAULT_FORMAT.has(firstArgument) && !selectsFormat;
 }

@@ -7,15 +7,15 @@
  *
  * The thread may need a text days later, after the package was upgraded. Package managers replace
  * files, so the open descriptor still reads this release. If the file is overwritten instead, the
- * digest no longer matches, and the thread refuses the text.
+ * digest no longer matches, and the thread rejects the text.
  */
 import { openSync } from "node:fs";
 
-/** The module with the texts. */
+/** The name of the module that has the thread's files as texts. */
 export const THREAD_FILES = "backup-thread-files.cjs";
 
-/** Where one text lies in that module, as a JSON string. */
-interface TextPlace {
+/** The bytes of that module that hold one text, as a JSON string. */
+interface TextLocation {
   readonly offset: number;
   readonly length: number;
   /** SHA-256 of those bytes, in base64. */
@@ -23,15 +23,15 @@ interface TextPlace {
 }
 
 /**
- * Replaced by `scripts/bundle/placeholders.ts`: the place of each of the thread's files, by its
- * name.
+ * The location of each of the thread's files, by file name. `scripts/bundle/placeholders.ts` fills
+ * it in.
  */
-declare const WALNUT_THREAD_FILE_PLACES: Record<string, TextPlace>;
+declare const WALNUT_THREAD_FILE_PLACES: Record<string, TextLocation>;
 
 /**
  * Whether the module can stay open. On Windows, an open file would prevent an upgrade. Inside the
- * archives of Yarn's Plug'n'Play, a descriptor is none of the system, so other threads cannot use
- * it.
+ * archives of Yarn's Plug'n'Play, `open` does not return a descriptor of the operating system, so
+ * other threads could not use it.
  */
 export function canKeepThreadFilesOpen(): boolean {
   return process.platform !== "win32" && process.versions["pnp"] === undefined;
@@ -40,13 +40,14 @@ export function canKeepThreadFilesOpen(): boolean {
 /**
  * Opens the module for the life of the process.
  *
- * @returns the source of a module that has a descriptor and a place instead of each text
+ * @returns the source of a substitute for the module, which exports the descriptor and a location
+ *   in place of each text
  */
 export function openThreadFiles(path: string): string {
   const descriptor = openSync(path, "r");
-  const files = Object.entries(WALNUT_THREAD_FILE_PLACES).map(([name, place]) => [
+  const files = Object.entries(WALNUT_THREAD_FILE_PLACES).map(([name, location]) => [
     name,
-    { descriptor, ...place },
+    { descriptor, ...location },
   ]);
   return `module.exports = ${JSON.stringify(Object.fromEntries(files))};`;
 }

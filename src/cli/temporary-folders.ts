@@ -114,7 +114,7 @@ export function makeInTmpdir(): string {
     return mkdtempSync(join(tmpdir(), "walnut-"));
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException;
-    const detail = `cannot create a folder in ${tmpdir()} (${code}): set TMPDIR to a folder with room for the database`;
+    const detail = `cannot create a directory in ${tmpdir()} (${code}): set TMPDIR to a directory with enough free space for the database`;
     throw new DiskError(diskErrorCodeOf(code), tmpdir(), detail, { cause });
   }
 }

@@ -59,7 +59,7 @@ test("no new backup begins in the folder of an older archive, but one that is th
   t.after(() => rmSync(path, { recursive: true }));
   writeFileSync(join(path, "archive.json"), "{}");
   assert.throws(() => checkNoPath(path), {
-    message: /^Make a new, empty folder, and give --to file:\/\/\/NEW/,
+    message: /^Make a new, empty directory, and give --to file:\/\/\/NEW/,
   });
 
   const store = new DirectoryStore({ url: pathToFileURL(path).href, path });

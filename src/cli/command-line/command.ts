@@ -235,7 +235,7 @@ export function listFlags(flags: Flags = {}): NamedFlag[] {
 
 /** Whether the value of a flag is a local path. The placeholder in its form decides that. */
 export function takesPath({ value = "" }: NamedFlag): boolean {
-  return ["dir", "file", "folder", "path"].includes(value);
+  return ["dir", "file", "path"].includes(value);
 }
 
 /** Returns `--not-NAME`, the hidden switch that turns off a switch with `isOnByDefault`. */

@@ -142,7 +142,7 @@ function rejectRawBytes(args: readonly string[]): void {
   if (invalidArgument === undefined) return;
   throw new ArgumentError(
     "FLAG_INVALID",
-    `"${invalidArgument}" is not UTF-8: rename the file or the folder`,
+    `"${invalidArgument}" is not UTF-8: rename the file or the directory`,
   );
 }
 

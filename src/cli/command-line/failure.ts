@@ -144,7 +144,7 @@ const NEXT_STEPS: readonly (readonly [message: RegExp, advice: string])[] = [
   [/duplicate key/, "a transaction can write each key only once"],
   [
     /code = Unavailable desc = (walnut: (?!the disk|too many)|there is no connection available)/,
-    "the member does not serve yet, and has refused the request. `walnut doctor` with your --endpoints or --cluster-dir shows what it waits for",
+    "the member does not serve yet, and has rejected the request. `walnut doctor` with your --endpoints or --cluster-dir shows what it waits for",
   ],
   [
     /server stopped$|code = Unavailable/,

@@ -172,8 +172,8 @@ export function checkNoPath(text: string): string {
 
   if (existsSync(`${text}/archive.json`)) {
     throw new InvalidArgumentError(
-      "Make a new, empty folder, and give --to file:///NEW/FOLDER. " +
-        "This one has an archive in the older format, which is no longer written: keep it for recoveries.",
+      "Make a new, empty directory, and give --to file:///NEW/DIRECTORY. " +
+        "This directory has an archive in the older format, which is no longer written: keep it for recoveries.",
     );
   }
   throw new InvalidArgumentError(

@@ -15,7 +15,7 @@ export function outputFileFault(
   // Resolving `backups/` would drop the slash, and the command would write a file `backups`.
   const lacksFileName = /(^|\/)\.{0,2}$/.test(path);
   if (lacksFileName) {
-    return `${quotedPath} has no file name: give the path of a file in a folder that exists`;
+    return `${quotedPath} has no file name: give the path of a file in a directory that exists`;
   }
 
   // The finished file is renamed to the path, which would replace a device or a named pipe.

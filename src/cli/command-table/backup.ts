@@ -115,7 +115,7 @@ export const BACKUP_COMMANDS = {
         ],
         arguments: {
           "<data-dir>":
-            "the data directory of a running etcd or Walnut, a part of it, or the folder of its log",
+            "the data directory of a running etcd or Walnut, a part of it, or the directory of its log",
         },
         flags: {
           "--to <url>": {
@@ -157,8 +157,8 @@ export const BACKUP_COMMANDS = {
             parse: checkDurationOrOff,
             default: "24h",
           },
-          "--scratch <folder>":
-            "a folder with space for one database; by default the system's folder for temporary files",
+          "--scratch <dir>":
+            "a directory with space for one database; by default the system's temporary directory",
           ...BACKUP_IDENTITY,
           ...CONNECTION,
         },
@@ -187,25 +187,25 @@ export const BACKUP_COMMANDS = {
         ],
         arguments: {
           "[url]": orOwnBackup(
-            "the URL of a backup, or the folder of an archive in the older format",
+            "the URL of a backup, or the directory of an archive in the older format",
           ),
         },
         withoutSource: "backup",
         flags: {
           ...BACKUP_IDENTITY,
-          "--scratch <folder>":
-            "a folder with space for two databases; by default the system's folder for temporary files",
+          "--scratch <dir>":
+            "a directory with space for two databases; by default the system's temporary directory",
           "--json": "print one JSON object per line",
           ...CLUSTER_DIR,
         },
         load: async () => (await import("../archive/verify.ts")).archiveVerify,
       },
       fetch: {
-        summary: "Download an archive in the older folder format from other storage",
+        summary: "Download an archive in the older directory format from other storage",
         examples: [
           "walnut archive fetch /backup/etcd --restore-command 'rclone copyto remote:etcd/%f %p'",
         ],
-        arguments: { "<folder>": "the archive's folder; created if it does not exist" },
+        arguments: { "<dir>": "the archive's directory; created if it does not exist" },
         flags: {
           "--restore-command <command>": {
             help: "shell command that downloads a file: %f is its name, %p the path to write it to",
@@ -258,13 +258,13 @@ export const BACKUP_COMMANDS = {
     load: async () => (await import("../export/export.ts")).exportKeys,
   },
   import: {
-    summary: "Make the keys of a cluster equal to a file, a folder or another cluster",
+    summary: "Make the keys of a cluster equal to a file, a directory or another cluster",
     examples: [
       "walnut import flags.yaml --prefix=/app/ --prune --dry-run",
-      "walnut import flags.yaml files=/app/files/ --prefix=/app/ --prune --cluster-dir=prod    # a file and a folder",
+      "walnut import flags.yaml files=/app/files/ --prefix=/app/ --prune --cluster-dir=prod    # a file and a directory",
     ],
     arguments: {
-      "<source...>": `${SOURCE_HELP.keys}; PATH=PREFIX puts the keys of a file or a folder below a prefix`,
+      "<source...>": `${SOURCE_HELP.keys}; PATH=PREFIX puts the keys of a file or a directory below a prefix`,
     },
     flags: {
       "--dry-run": "print the plan and its fingerprint, and write nothing",

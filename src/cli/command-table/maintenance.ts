@@ -119,7 +119,7 @@ export const MAINTENANCE_COMMANDS = {
         suggestions: ETCD_VERSIONS,
       },
       "--force":
-        "store the version even if the conversion is refused; a member may then fail to start",
+        "store the version even if the conversion is rejected; a member may then fail to start",
     },
     isOffline: () => true,
     load: async () => (await import("../migrate/migrate.ts")).migrate,

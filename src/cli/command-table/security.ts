@@ -51,13 +51,14 @@ const PASSWORD_PROMPT = {
 
 export const SECURITY_COMMANDS = {
   init: {
-    summary: "Create the certificate authorities and settings for a secure cluster, in one folder",
+    summary:
+      "Create the certificate authorities and settings for a secure cluster, in one directory",
     examples: [
       "walnut init prod m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3 --backup-url s3://bucket/prod",
       "walnut init trial m1=localhost m2=localhost:22379:22380 m3=localhost:32379:32380",
     ],
     arguments: {
-      "<dir>": "the folder to write; it must be new or empty",
+      "<dir>": "the directory to write; it must be new or empty",
       "<members...>": "NAME=HOST for each member, or NAME=HOST:CLIENT_PORT:PEER_PORT",
     },
     flags: {
@@ -78,7 +79,7 @@ export const SECURITY_COMMANDS = {
     },
     flags: {
       "-o, --output <dir>":
-        "the folder for ca.pem, cert.pem, key.pem and endpoints; by default it has the name of the user",
+        "the directory for ca.pem, cert.pem, key.pem and endpoints; by default it has the name of the user",
       "--readwrite <prefix>": {
         help: "let the user read and write the keys with this prefix; can be repeated",
         parse: collectGrants,
@@ -99,7 +100,7 @@ export const SECURITY_COMMANDS = {
         help: "validity period of the certificate, such as 90d (default ten years)",
         parse: parseValidity,
       },
-      "--force": "replace the files in the output folder, to renew a certificate",
+      "--force": "replace the files in the output directory, to renew a certificate",
       "--secret <name>": {
         help: "print a Kubernetes Secret instead of writing files",
         conflicts: ["--output"],
@@ -122,7 +123,7 @@ export const SECURITY_COMMANDS = {
         arguments: {},
         flags: {
           "--all":
-            "also replace the backup's key and root's password, as after a leak of the folder",
+            "also replace the backup's key and root's password, as after a leak of the directory",
           "--only <what>": {
             help: "replace only the authority of one port, the backup's key or root's password",
             choices: [...PORTS, ...SECRETS],

@@ -22,7 +22,7 @@ export const SOURCE_HELP = {
   filesOrBackup:
     "a data directory or a part of it, a snapshot file, an archive, or the URL of a backup",
   any: "a data directory or a part of it, a snapshot file, an archive, or the URL of a backup or of a running server",
-  keys: "a YAML or JSON map, JSON lines, - for standard input, a folder of files, a cluster directory, or what export reads",
+  keys: "a YAML or JSON map, JSON lines, - for standard input, a directory of files, a cluster directory, or what export reads",
 };
 
 /** Extends the help of a source whose default is the backup of the cluster directory. */
@@ -71,9 +71,9 @@ export const FURTHER_SOURCES = {
 
 /** The flags that say which pages a salvage uses if the page checksum of `db` is wrong. */
 export const SALVAGE_MODE = {
-  "--keep-db": "if the sum of the pages is wrong: keep the tree of db, and fill its gaps",
+  "--keep-db": "if the page checksum is wrong: keep the tree of db, and fill its gaps",
   "--all-pages": {
-    help: "if the sum of the pages is wrong: take the keys from all pages, including free ones",
+    help: "if the page checksum is wrong: take the keys from all pages, including free ones",
     conflicts: ["--keep-db"],
   },
 } satisfies Flags;
@@ -92,7 +92,7 @@ export const LOCK_WAIT = {
 
 export const CONSISTENCY = {
   "--consistency <value>": {
-    help: "l (linearizable) or s (serializable, answered by one member alone)",
+    help: "l (linearizable) or s (serializable, served by one member alone)",
     default: "l",
     suggestions: ["l", "s"],
   },

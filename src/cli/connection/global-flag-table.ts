@@ -65,7 +65,7 @@ export const GLOBAL_FLAGS: readonly GlobalFlag[] = [
     name: "keepalive-timeout",
     kind: "duration",
     initial: "6s",
-    help: "time to wait for the answer to a keepalive ping",
+    help: "time to wait for the response to a keepalive ping",
   },
   {
     name: "max-request-bytes",
@@ -136,7 +136,7 @@ export const GLOBAL_FLAGS: readonly GlobalFlag[] = [
     name: "cluster-dir",
     kind: "text",
     initial: "",
-    help: "folder that `walnut init` or `walnut certificate` wrote; it supplies the endpoints and the credentials",
+    help: "directory that `walnut init` or `walnut certificate` wrote; it supplies the endpoints and the credentials",
     variable: "WALNUT_CLUSTER_DIR",
   },
   {

@@ -29,7 +29,7 @@ export const MISHAPS: readonly Task[] = [
 /** The page `walnut help backup`. */
 export const BACKUP: readonly Task[] = [
   [
-    "Set up a new cluster with a continuous, encrypted backup. The URL is s3://bucket/prefix, or file:///path for a folder that exists",
+    "Set up a new cluster with a continuous, encrypted backup. The URL is s3://bucket/prefix, or file:///path for a directory that exists",
     "walnut init prod m1=HOST m2=HOST m3=HOST --backup-url s3://bucket/prod",
   ],
   [

@@ -9,7 +9,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setFlagsFromString } from "node:v8";
 import { Script } from "node:vm";
-import { wrapped } from "../../src/cli/start/module-loader.ts";
+import { wrapAsModule } from "../../src/cli/start/module-loader.ts";
 import { type Role, setFlagsOf } from "../../src/cli/start/role.ts";
 import { compiledName } from "./assets.ts";
 
@@ -17,7 +17,9 @@ const [role, folder, ...files] = process.argv.slice(2) as [Role, string, ...stri
 setFlagsOf(role);
 for (const file of files) {
   setFlagsFromString("--no-lazy");
-  const script = new Script(wrapped(readFileSync(join(folder, file), "utf8")), { filename: file });
+  const script = new Script(wrapAsModule(readFileSync(join(folder, file), "utf8")), {
+    filename: file,
+  });
   setFlagsFromString("--lazy"); // the code is marked with the flags of this moment
   const path = join(folder, compiledName(role, file));
   mkdirSync(dirname(path), { recursive: true });

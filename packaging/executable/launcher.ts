@@ -6,7 +6,7 @@
 import { createRequire } from "node:module";
 import { debuglog } from "node:util";
 import { Script } from "node:vm";
-import { moduleLoader, wrapped } from "../../src/cli/start/module-loader.ts";
+import { moduleLoader, wrapAsModule } from "../../src/cli/start/module-loader.ts";
 import { nameProcess } from "../../src/cli/start/process-name.ts";
 import { roleOf, setFlagsOf } from "../../src/cli/start/role.ts";
 import { compiledName } from "./assets.ts";
@@ -18,7 +18,7 @@ const role = roleOf(process.argv.slice(2));
 setFlagsOf(role);
 
 function compile(file: string, filename: string): Script {
-  const script = new Script(wrapped(asset(file).toString()), {
+  const script = new Script(wrapAsModule(asset(file).toString()), {
     filename,
     cachedData: asset(compiledName(role, file)),
   });

@@ -20,10 +20,10 @@ import { asErrorLines } from "../base/platform/node/logging/journal.ts";
 import { withoutPasswords } from "./given-passwords.ts";
 import { commandVersion, clientVersions, serverVersions } from "./emulated-version.ts";
 import { cleanEnvironment } from "./environment.ts";
-import { skipLookupsAtExit } from "./exit.ts";
-import { endFirstProcessOnSignals } from "./first-process.ts";
-import { keepIgnoredSignals, keepTracedHangup } from "./ignored-signals.ts";
-import { noteInheritedDescriptors } from "./job-descriptors.ts";
+import { skipLookupsAtExit } from "./process/exit.ts";
+import { endFirstProcessOnSignals } from "./process/first-process.ts";
+import { keepIgnoredSignals, keepTracedHangup } from "./process/ignored-signals.ts";
+import { noteInheritedDescriptors } from "./process/job-descriptors.ts";
 import { isGuardCommandLine } from "./lock/guard-arguments.ts";
 import { endOnOutputFailure, writeOutput } from "./output.ts";
 import { standsInFor } from "./program-name.ts";
@@ -31,7 +31,7 @@ import { rawArguments } from "./raw-text.ts";
 import { parseArguments } from "./server/arguments.ts";
 import { EXIT_BUG, exitCodeOfFailedStart } from "./server/exit-codes.ts";
 import { isFlagName, flagDescription } from "./server/flags.ts";
-import { keepModesOfStandardStreams } from "./standard-streams.ts";
+import { keepModesOfStandardStreams } from "./process/standard-streams.ts";
 
 async function main(args: readonly string[]): Promise<void> {
   // `walnut lock` starts this program a second time, as the guard of its job.

@@ -11,7 +11,7 @@
  */
 import { once } from "node:events";
 import { fstatSync, writeSync } from "node:fs";
-import { removeTemporaryFiles } from "./temporary-folders.ts";
+import { removeTemporaryFiles } from "./process/temporary-directories.ts";
 
 const STDOUT = 1;
 

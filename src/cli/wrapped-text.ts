@@ -5,7 +5,7 @@ import { escapeLine } from "../base/display/control-characters.ts";
  * Returns lines of at most `width` characters. A longer word is not split, and line breaks in the
  * text are kept.
  */
-export function wrapped(text: string, width: number): string[] {
+export function wrapText(text: string, width: number): string[] {
   return text.split("\n").flatMap((line) => wrapLine(line, width));
 }
 
@@ -18,7 +18,7 @@ export function wrapped(text: string, width: number): string[] {
  */
 export function paragraph(prefix: string, text: string, width: number): string[] {
   const indent = " ".repeat(prefix.length);
-  const lines = wrapped(escapeLine(text), width - prefix.length);
+  const lines = wrapText(escapeLine(text), width - prefix.length);
   return lines.map((line, index) => (index === 0 ? prefix : indent) + line);
 }
 

@@ -12,8 +12,8 @@ import { run } from "../support/tools.ts";
 const HOLDS_FILES = `
   import { writeFileSync } from "node:fs";
   import { withScratch } from "${new URL("../../src/cli/sources/scratch.ts", import.meta.url).href}";
-  import { withUnfinished } from "${new URL("../../src/cli/temporary-folders.ts", import.meta.url).href}";
-  await withUnfinished("out.part", () => withScratch("Reading", async ({ scratch }) => {
+  import { withUnfinishedFile } from "${new URL("../../src/cli/process/temporary-directories.ts", import.meta.url).href}";
+  await withUnfinishedFile("out.part", () => withScratch("Reading", async ({ scratch }) => {
     for (const path of [scratch, "out.part", "out.part.base"]) writeFileSync(path, "values");
     console.log("written");
     await new Promise(() => setInterval(() => undefined, 1000));

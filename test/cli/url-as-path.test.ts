@@ -77,7 +77,7 @@ function linesOf(name: string, command: Command): string[][] {
       words[at - 1]!.startsWith("--") && words[at - 1] !== "--data-dir" ? URL : OTHER_URL,
     );
   const flags = flagsOf(command)
-    .filter(({ form, long }) => /<(dir|file|folder|path)/.test(form) && !words.includes(long))
+    .filter(({ form, long }) => /<(dir|file|path)/.test(form) && !words.includes(long))
     .map(({ long }) => long);
   // A certificate is read only with its key, which is read after it.
   const others = flags.filter((flag) => flag !== "--dest-key");

@@ -13,7 +13,7 @@ import { WAL_DIRECTORY } from "../../backup/archive/layout.ts";
 import { describeWrongKind } from "../../tools/inspect/source-parts.ts";
 import type { Source } from "../../tools/inspect/source.ts";
 import { humanBytes } from "../../base/display/human-bytes.ts";
-import { withTemporaryFolder } from "../temporary-folders.ts";
+import { withTemporaryDirectory } from "../process/temporary-directories.ts";
 import type { VerifyFlags } from "./flags.ts";
 import { ageClause } from "../print/backup-age.ts";
 import { print } from "../print/print.ts";
@@ -51,7 +51,7 @@ export async function archiveVerify(
     return report.isComplete && report.recovered?.warnings === undefined;
   };
   const parent = scratch === undefined ? tmpdir() : resolve(scratch);
-  return (await withTemporaryFolder(verify, () => makeScratch(parent))) ? 0 : EXIT_LOST;
+  return (await withTemporaryDirectory(verify, () => makeScratch(parent))) ? 0 : EXIT_LOST;
 }
 
 function archiveFolderOf(source: Source): string {

@@ -16,7 +16,7 @@ import type { Client } from "../../client/client.ts";
 import type { Run, CommandContext } from "../command-line/command.ts";
 import { CommandFailure, ExitCode, rejectArguments } from "../command-line/failure.ts";
 import { openClient } from "../connection/global-flags.ts";
-import { aborted, untilInterrupted } from "../command-line/interrupt.ts";
+import { whenAborted, untilInterrupted } from "../command-line/interrupt.ts";
 import { createBar } from "../print/progress.ts";
 import { counted, type LoadFigures, paced, runLoad } from "./run-load.ts";
 
@@ -88,7 +88,7 @@ export const checkPerf: Run<CheckFlags> = async (context, args, flags) => {
     untilInterrupted(io, async (interrupted) => {
       const stop = new AbortController();
       const stopTimer = stopAfter(context, PERF_SECONDS, stop);
-      void aborted(interrupted).then(() => stop.abort());
+      void whenAborted(interrupted).then(() => stop.abort());
       const before = performance.eventLoopUtilization();
       try {
         const pace = paced({ perSecond, waitingMax: count }, stop.signal, io);

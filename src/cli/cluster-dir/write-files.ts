@@ -6,7 +6,7 @@ import { mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { describeError } from "../../base/errors.ts";
 import { NodeDisk } from "../../base/platform/node/disk.ts";
-import { withRemovalAtExit } from "../temporary-folders.ts";
+import { withRemovalAtExit } from "../process/temporary-directories.ts";
 import { FILES, refuse } from "./layout.ts";
 
 /** Contents by name, in the order in which the files appear. */

@@ -4,8 +4,8 @@
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { isatty } from "node:tty";
-import { isHangupIgnored } from "../ignored-signals.ts";
-import { type JobInput, stdioOfJob } from "../job-descriptors.ts";
+import { isHangupIgnored } from "../process/ignored-signals.ts";
+import { type JobInput, stdioOfJob } from "../process/job-descriptors.ts";
 
 /** How a program has failed. */
 export interface ChildFailure {

@@ -10,17 +10,17 @@
  *    Only now is the code of the command loaded.
  */
 import { tmpdir } from "node:os";
-import { removeAbandonedDirectories } from "../abandoned-folders.ts";
+import { removeAbandonedDirectories } from "../process/abandoned-directories.ts";
 import { commandVersion, emulateFlagIn, clientVersions } from "../emulated-version.ts";
 import { cleanEnvironment } from "../environment.ts";
-import { exitDespiteLookups } from "../exit.ts";
+import { exitDespiteLookups } from "../process/exit.ts";
 import { withoutPasswords } from "../given-passwords.ts";
-import { keepTracedHangup } from "../ignored-signals.ts";
+import { keepTracedHangup } from "../process/ignored-signals.ts";
 import { endOnOutputFailure, writeOutput } from "../output.ts";
 import { standsInFor } from "../program-name.ts";
 import { hasRawBytes } from "../raw-text.ts";
 import { ArgumentError } from "../server/arguments.ts";
-import { fitThreadPool } from "../thread-limit.ts";
+import { fitThreadPool } from "../process/thread-limit.ts";
 import {
   arrangeArguments,
   commandWords,

@@ -10,7 +10,7 @@ test("only the refusal of a waiting member says that a request had no effect", (
   assert.match(stepFor("walnut: the disk is stalled"), /may or may not have been applied/);
 });
 
-test("a restore into a folder with data names both ways out", () => {
+test("a restore into a directory with data names both ways out", () => {
   assert.match(
     nextStep('data-dir "d" not empty or could not be read')!,
     /a new --data-dir, or move the old one aside/,

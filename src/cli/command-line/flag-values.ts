@@ -14,7 +14,7 @@ import { parseTime, parseSize, parseInterval } from "../../base/input/typed-valu
 import { USAGE_SECONDS_MAX } from "../../server/usage/report.ts";
 import { CHECK_NAMES, type CheckName } from "../../tools/doctor/cluster/facts.ts";
 import { quoteText, goInteger, clampInteger, quoteAscii } from "./go-text.ts";
-import { describePointInTime, maybePointInTime, type PointInTime } from "./moments.ts";
+import { describePointInTime, maybePointInTime, type PointInTime } from "./point-in-time.ts";
 
 const MEGABYTE = 1e6;
 
@@ -262,7 +262,7 @@ export function parseRecoveryPoint(text: string): Point | "end" {
  */
 export function parseRestorePoint(text: string): Point | "end" {
   const point = parsePointOrEnd(text);
-  const doubt = doubtAbout(point);
+  const doubt = maybeFutureTimeWarning(point);
   if (doubt === undefined) return point;
   throw new InvalidArgumentError(`It ${doubt}, or give an index, or end for the newest state.`);
 }
@@ -271,7 +271,7 @@ export function parseRestorePoint(text: string): Point | "end" {
  * If the point is a time in the future, returns a sentence without its subject that says so, and
  * blames the time zone. Otherwise it returns undefined.
  */
-export function doubtAbout(point: Point | "end"): string | undefined {
+export function maybeFutureTimeWarning(point: Point | "end"): string | undefined {
   if (point === "end" || point.kind !== "time") return undefined;
   if (point.first <= Date.now() + CLOCK_TOLERANCE_MS) return undefined;
   return `is in the future: this machine's time is ${new Date().toISOString()}. Check the time zone`;

@@ -22,7 +22,7 @@ export type GoJson =
   | { readonly fields: readonly (readonly [name: string, value: GoJson, always?: "always"])[] };
 
 /** A list whose JSON may be too long for one string. */
-export interface EncodedList {
+interface EncodedList {
   readonly length: number;
   /** The JSON of each element. It is iterated only while the list is being written. */
   readonly encoded: Iterable<string>;

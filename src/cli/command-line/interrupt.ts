@@ -22,7 +22,7 @@ export async function untilInterrupted<Value>(
 }
 
 /** Resolves when the signal is aborted, or at once if it already is. */
-export function aborted(signal: AbortSignal): Promise<void> {
+export function whenAborted(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) resolve();
     else signal.addEventListener("abort", () => resolve(), { once: true });

@@ -25,7 +25,7 @@ import { historyOf } from "../../recovery/verdict/rules/own-files.ts";
 import { readDirectory } from "../../recovery/verdict/read-directory.ts";
 import { salvageOptionsOf } from "../../recovery/verdict/salvage/options.ts";
 import { appendDigest } from "../../recovery/replay/recover.ts";
-import { withUnfinished } from "../temporary-folders.ts";
+import { withUnfinishedFile } from "../process/temporary-directories.ts";
 import type { NodePlatform, OwnContext } from "../command-line/command.ts";
 import { readDatabasePoint } from "../../storage/data-directory/database-facts.ts";
 import { note, print } from "../print/print.ts";
@@ -68,7 +68,7 @@ export async function dbSalvage(
       report: salvage.report,
       other: salvage.other?.report,
       keyList: isAccepted(salvage.report)
-        ? await withUnfinished(`${output}.part`, () => write(platform, salvage, output))
+        ? await withUnfinishedFile(`${output}.part`, () => write(platform, salvage, output))
         : null,
     })),
   );

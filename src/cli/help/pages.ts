@@ -2,7 +2,7 @@
  * Lays out the pages of `walnut --help` and `walnut help TOPIC` for the width of the terminal. The
  * help of a single command is not here: the parser writes it (`command-line/parser.ts`).
  */
-import { wrapped } from "../wrapped-text.ts";
+import { wrapText } from "../wrapped-text.ts";
 import { defaultText, flagNames, type FlagDescription } from "../server/flag-description.ts";
 import {
   FLAG_GROUPS,
@@ -156,7 +156,7 @@ function describeFlag(flag: FlagDescription): string {
 
 /** Wraps a text, and indents all its lines. */
 function paragraph(text: string, width: number, indent = 0): string {
-  return wrapped(text, width - indent)
+  return wrapText(text, width - indent)
     .map((line) => " ".repeat(indent) + line)
     .join("\n");
 }

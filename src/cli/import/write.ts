@@ -8,7 +8,7 @@ import { maybeAdministratorDir, OWN_CLUSTER } from "../cluster-dir/layout.ts";
 import { processIo } from "../command-line/command-io.ts";
 import { untilInterrupted } from "../command-line/interrupt.ts";
 import { connectionOf } from "../connection/client-flags.ts";
-import { isHangupIgnored } from "../ignored-signals.ts";
+import { isHangupIgnored } from "../process/ignored-signals.ts";
 import { mustWriteOutput } from "../output.ts";
 import { createBar, openBar } from "../print/progress.ts";
 import { withHistoryKept } from "../undo/full-database.ts";

@@ -8,7 +8,7 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { type ChildFailure, startChild } from "../command-line/child-process.ts";
-import { IS_FIRST_PROCESS, STOP_SIGNALS } from "../first-process.ts";
+import { IS_FIRST_PROCESS, STOP_SIGNALS } from "../process/first-process.ts";
 import { closeStandardInput } from "../hidden-input.ts";
 import { JobGuard } from "./job-guard.ts";
 import { ProcessTree } from "./process-tree.ts";

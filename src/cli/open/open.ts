@@ -18,7 +18,7 @@ import { issuedBy, userOf } from "../cluster-dir/issued.ts";
 import { maybeAdministratorDir } from "../cluster-dir/layout.ts";
 import { cleanEnvironment } from "../environment.ts";
 import { databaseOf, maybeDatabaseOf, maybePartText } from "../../tools/inspect/source-parts.ts";
-import { withTemporaryFolder } from "../temporary-folders.ts";
+import { withTemporaryDirectory } from "../process/temporary-directories.ts";
 import {
   type BackupFlags,
   identityFileOf,
@@ -163,7 +163,7 @@ async function serve(
     platform.forgetChecks();
     await noteState?.();
   };
-  return withTemporaryFolder(async (scratch) => {
+  return withTemporaryDirectory(async (scratch) => {
     const wording = { time: LOCAL_TIME, key: shownKey, verdict: verdictParts };
     const explorer = await Explorer.open({ ...platform, wording, onReload }, place, scratch);
     const server = await serveExplorer(explorer, port, reportBug, live).catch(

@@ -1,6 +1,6 @@
 /** Tables in etcdctl's form: centred headers in capitals, right-aligned cells. */
 import type { CommandBehaviour } from "../../base/versions/commands.ts";
-import { wrapped } from "../wrapped-text.ts";
+import { wrapText } from "../wrapped-text.ts";
 import type { Rows } from "./rows.ts";
 
 /** Width above which a cell is wrapped between words, in the style `ascii`. */
@@ -48,5 +48,5 @@ function centred(text: string, width: number): string {
 function wrap(text: string): string[] {
   const words = text.split(/\s+/).filter((word) => word !== "");
   const limit = Math.max(CELL_WIDTH_MAX, ...words.map((word) => word.length));
-  return wrapped(words.join(" "), limit);
+  return wrapText(words.join(" "), limit);
 }

@@ -22,11 +22,11 @@ import { print, note } from "../print/print.ts";
 import { restoreAdvice } from "../print/restore-advice.ts";
 import { withBar } from "../print/progress.ts";
 import { sourceAt } from "../sources/source.ts";
-import { doubtAbout, type Point } from "../command-line/flag-values.ts";
+import { maybeFutureTimeWarning, type Point } from "../command-line/flag-values.ts";
 import { withPhases, withStore } from "../sources/backup-store.ts";
 import type { Findings } from "../../recovery/restore/findings.ts";
 import { noteWholeLog } from "../sources/scope-notes.ts";
-import { withUnfinished } from "../temporary-folders.ts";
+import { withUnfinishedFile } from "../process/temporary-directories.ts";
 
 const EXIT_DOUBTFUL = 4;
 
@@ -54,7 +54,7 @@ export async function recoverPoint(
   }
   noteWholeLog(source);
   const output = resolve(flags.output);
-  const { access, ...recovered } = await withUnfinished(`${output}.tmp`, () =>
+  const { access, ...recovered } = await withUnfinishedFile(`${output}.tmp`, () =>
     recoverTo(platform, source, output, flags),
   );
   const later =
@@ -70,7 +70,7 @@ export async function recoverPoint(
   if (later.lines.length > 0) {
     note([...later.lines, ...later.commands.map((line) => `  ${line}`)].join("\n"));
   }
-  const doubt = doubtAbout(flags.to ?? "end");
+  const doubt = maybeFutureTimeWarning(flags.to ?? "end");
   if (doubt !== undefined) note(`the time in --to ${doubt} before you restore ${flags.output}`);
   // A sign in a backup is only a warning, so that the commands after this one still run.
   const isOfBackup = source.kind !== "directory" || flags.base !== undefined;

@@ -15,7 +15,7 @@ import {
   type FetchNeed,
 } from "../../backup/continuous/reading/fetch.ts";
 import type { Source } from "../../tools/inspect/source.ts";
-import { withTemporaryFolder } from "../temporary-folders.ts";
+import { withTemporaryDirectory } from "../process/temporary-directories.ts";
 import type { NodePlatform } from "../command-line/command.ts";
 import { note } from "../print/print.ts";
 import type { BackupFlags, Local } from "./source.ts";
@@ -108,7 +108,7 @@ function withHiddenFolder<Value>(
   url: string,
   work: (folder: string, shown: Local["shown"]) => Promise<Value>,
 ): Promise<Value> {
-  return withTemporaryFolder(async (folder) => {
+  return withTemporaryDirectory(async (folder) => {
     const shown = (text: string): string =>
       text
         .split(folder)

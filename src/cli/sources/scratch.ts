@@ -5,7 +5,10 @@ import { join } from "node:path";
 import { UnsyncedDisk } from "../../base/platform/node/disk.ts";
 import type { HistoryOptions } from "../../tools/history/key-history.ts";
 import type { NodePlatform } from "../command-line/command.ts";
-import { makeInTmpdir, withTemporaryFolder } from "../temporary-folders.ts";
+import {
+  createTemporaryDirectory,
+  withTemporaryDirectory,
+} from "../process/temporary-directories.ts";
 import { withBar } from "../print/progress.ts";
 
 /**
@@ -28,12 +31,12 @@ export async function withScratch<Value>(
     );
   let folder: string;
   try {
-    folder = makeInTmpdir();
+    folder = createTemporaryDirectory();
   } catch (error) {
     if (!mayBeUnused) throw error;
-    return withTemporaryFolder(run, () => join(tmpdir(), `walnut-${randomUUID()}.db`));
+    return withTemporaryDirectory(run, () => join(tmpdir(), `walnut-${randomUUID()}.db`));
   }
-  return withTemporaryFolder(
+  return withTemporaryDirectory(
     () => run(join(folder, "db")),
     () => folder,
   );

@@ -14,7 +14,7 @@ import { findSource, type Source } from "../../tools/inspect/source.ts";
 import type { Disk, DiskFile } from "../../base/platform/disk.ts";
 import { isBackupUrl, urlAsPathFault } from "../../base/addresses/url-as-path.ts";
 import { nodePlatform } from "../../base/platform/node/node-platform.ts";
-import { openLargeMemory, openReplayMemory, ownLimitBytes } from "../large-memory.ts";
+import { openLargeMemory, openReplayMemory, ownLimitBytes } from "../process/large-memory.ts";
 import { note } from "../print/print.ts";
 import type { Clients } from "../connection/client-flags.ts";
 import type { ReadingPlatform } from "./damage-notes.ts";

@@ -26,14 +26,14 @@ const FILES = new Map<string, CompiledFile>([
   ["chunk-ä.cjs", { stamp: "20 2.5", data: new Uint8Array(1000).fill(7) }],
 ]);
 
-function folderFor(t: TestContext): string {
+function directoryFor(t: TestContext): string {
   const directory = mkdtempSync(join(tmpdir(), "walnut-cache-"));
   t.after(() => rmSync(directory, { recursive: true, force: true }));
   return directory;
 }
 
 test("a cache is read as it was written, and only with the same key", async (t) => {
-  const directories = [join(folderFor(t), "a/cache")];
+  const directories = [join(directoryFor(t), "a/cache")];
   assert.equal(readCodeCache(directories, "server", KEY).size, 0);
   assert.equal(writeCodeCache(directories, "server", KEY, FILES), true);
   const written = readFileSync(join(directories[0]!, "server"));
@@ -51,7 +51,7 @@ test("a cache is read as it was written, and only with the same key", async (t) 
 });
 
 test("a cache that is cut off, or that others could change, is not used", (t) => {
-  const directory = join(folderFor(t), "cache");
+  const directory = join(directoryFor(t), "cache");
   const path = join(directory, "server");
   writeCodeCache([directory], "server", KEY, FILES);
   const isUsed = (): boolean => readCodeCache([directory], "server", KEY).size > 0;
@@ -76,7 +76,7 @@ test("a cache that is cut off, or that others could change, is not used", (t) =>
 });
 
 test("where the first directory cannot be used, the second one is, but never one in a data directory", (t) => {
-  const directory = folderFor(t);
+  const directory = directoryFor(t);
   writeFileSync(join(directory, "file"), "");
   const [blocked, own] = [join(directory, "file/cache"), join(directory, "home/.cache/walnut")];
   assert.equal(writeCodeCache([blocked, own], "server", KEY, FILES), true);

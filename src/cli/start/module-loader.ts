@@ -11,7 +11,7 @@ interface Module {
   exports: object;
 }
 
-/** The function that the `wrapped` source of a file evaluates to. */
+/** The function that the result of `wrapAsModule` evaluates to. */
 type ModuleFunction = (
   exports: object,
   require: Require,
@@ -21,7 +21,7 @@ type ModuleFunction = (
 ) => void;
 
 /** Wraps the source of a file in a function, as Node does. The lines keep their numbers. */
-export function wrapped(source: string): string {
+export function wrapAsModule(source: string): string {
   return `(function (exports, require, module, __filename, __dirname) {${source}\n})`;
 }
 
@@ -29,7 +29,7 @@ export function wrapped(source: string): string {
  * Returns a function that loads a file of the bundle, and returns the file's exports. Each file
  * runs only once.
  *
- * @param compile compiles the `wrapped` source of a file
+ * @param compile reads a file, and compiles the result of `wrapAsModule`
  * @param requireExternal loads packages and Node's built-in modules
  */
 export function moduleLoader(

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { missingFlags, type Start } from "./restart.ts";
+import { missingFlags, type ProcessStart } from "./restart.ts";
 
-const flagsOf = (line: string, more: Partial<Start> = {}): string =>
+const flagsOf = (line: string, more: Partial<ProcessStart> = {}): string =>
   missingFlags({
     args: line.split(" ").filter(Boolean),
     execArgv: [],

@@ -48,7 +48,7 @@ const SMALL_IN_DEFAULT_FORMAT = new Set(["del", "get", "txn"]);
 const F_SETFD = 2;
 
 /** How a process was started. */
-export interface Start {
+export interface ProcessStart {
   /** The arguments after the program's name. */
   readonly args: readonly string[];
   /** Node's own flags on the command line. */
@@ -58,7 +58,7 @@ export interface Start {
 }
 
 /** Returns the flags to restart Node with, or none if the process is not to be restarted. */
-export function missingFlags({ args, execArgv, nodeOptions }: Start): readonly string[] {
+export function missingFlags({ args, execArgv, nodeOptions }: ProcessStart): readonly string[] {
   // The process has already been restarted, or its user has chosen the flags.
   if (execArgv.length > 0) return [];
   // A debugger would lose the process.

@@ -10,7 +10,7 @@ import {
 } from "../../base/platform/node/library-directories.ts";
 import { maybeMountOf } from "../../base/platform/node/mounts.ts";
 import { maybeRead } from "../server/memory/limit.ts";
-import { RUNTIME_THREADS, type ThreadLimit, threadLimitOf } from "../thread-limit.ts";
+import { RUNTIME_THREADS, type ThreadLimit, threadLimitOf } from "../process/thread-limit.ts";
 import { type EtcdProcess, maybeFileId, procNumber } from "./etcd-process.ts";
 
 const EXECUTE = 0o1;
@@ -22,7 +22,7 @@ export interface Conditions {
   readonly outOfReach: readonly string[];
   /** The folders that the executable would try, if none of them can hold its native library. */
   readonly uselessFolders: readonly string[] | undefined;
-  /** Its room is what would be left for the thread pool. */
+  /** Its `availableThreads` are what would be left for the thread pool. */
   readonly threads: ThreadLimit | undefined;
   /** The value of `NODE_OPTIONS`, if the program is Node, which obeys it. */
   readonly nodeOptions: string;
@@ -56,7 +56,7 @@ export function conditionsOf(
   return {
     outOfReach: program.filter((path) => !view.canRun(path)),
     uselessFolders: hasLibrary ? undefined : folders,
-    threads: limit && { ...limit, room: limit.room + freed },
+    threads: limit && { ...limit, availableThreads: limit.availableThreads + freed },
     nodeOptions: isExecutable ? "" : nodeOptions.trim(),
     dataBytesMax: Number(
       /^Max data size\s+(\d+)/m.exec(maybeRead(`/proc/${etcd.pid}/limits`) ?? "")?.[1],

@@ -27,7 +27,7 @@ import { isKnown, type KeysHash, type Unknown } from "../../tools/doctor/cluster
 import { reasonOf } from "../../tools/doctor/cluster/gather/endpoint-probe.ts";
 import { fetchSnapshot } from "../../tools/database-view/server-snapshot.ts";
 import { withBar } from "../print/progress.ts";
-import { withTemporaryFolder } from "../temporary-folders.ts";
+import { withTemporaryDirectory } from "../process/temporary-directories.ts";
 import { copyAndClose, copyLog, copySnapshots } from "./copy-directory.ts";
 
 /** A replay up to the state that etcd has hashed. */
@@ -102,7 +102,7 @@ export function runOnCopy(
       .replaceAll(folder, source.layout.dataDir);
     return { kind: "refused", reason: `${refusal.code}: ${detail}` };
   };
-  return withTemporaryFolder(work).catch(asUnknown);
+  return withTemporaryDirectory(work).catch(asUnknown);
 }
 
 /**

@@ -22,7 +22,7 @@ import type { Warning } from "../server/arguments.ts";
 import { flagDescription, isFlagName } from "../server/flags.ts";
 import { hasRoom, LIMIT_BYTES_MIN, suggestedLimit } from "../server/memory/sizes.ts";
 import { POOL_THREADS } from "../start/role.ts";
-import { poolThreads, threadAdvice } from "../thread-limit.ts";
+import { poolThreads, threadAdvice } from "../process/thread-limit.ts";
 import type { Conditions } from "./conditions.ts";
 import type { EtcdProcess } from "./etcd-process.ts";
 import type { AcceptedSettings } from "./read-settings.ts";
@@ -132,7 +132,7 @@ function settingProblem({ kind, message, fields }: Warning): Problem {
 }
 
 function threadProblems({ threads }: Conditions): Problem[] {
-  const pool = poolThreads(POOL_THREADS, threads?.room ?? Infinity);
+  const pool = poolThreads(POOL_THREADS, threads?.availableThreads ?? Infinity);
   if (threads === undefined || pool === POOL_THREADS) return [];
   const effect =
     pool === 0

@@ -5,8 +5,8 @@
  * lasts up to minutes. It delays the exit in two ways: it keeps the event loop alive, and even
  * `process.exit` waits for the threads of the pool. This file has a function against each.
  */
-import { cLibrary } from "../base/platform/node/libc.ts";
-import { hasPendingLookups } from "../base/platform/node/dns/pending-lookups.ts";
+import { cLibrary } from "../../base/platform/node/libc.ts";
+import { hasPendingLookups } from "../../base/platform/node/dns/pending-lookups.ts";
 
 const POLL_INTERVAL_MS = 50;
 

@@ -15,7 +15,7 @@
  */
 import { readFileSync, readlinkSync } from "node:fs";
 import { constants } from "node:os";
-import { hasTraceOfIgnoredHangup, IGNORED_SIGNALS_VARIABLE } from "./start/inherited-signals.ts";
+import { hasTraceOfIgnoredHangup, IGNORED_SIGNALS_VARIABLE } from "../start/inherited-signals.ts";
 
 const O_ACCESS_MODE = 0o3;
 const O_WRONLY = 0o1;

@@ -3,8 +3,8 @@
  * gets the descriptors that this process was started with, such as `3<key.pem`. Node would pass
  * only the standard streams.
  */
-import { IS_NODE } from "../base/platform/node/runtime.ts";
-import { inheritedDescriptors } from "./start/inherited-descriptors.ts";
+import { IS_NODE } from "../../base/platform/node/runtime.ts";
+import { inheritedDescriptors } from "../start/inherited-descriptors.ts";
 
 /** The descriptors above standard error that this process was started with. */
 let extraDescriptors: readonly number[] = [];

@@ -10,11 +10,11 @@
  */
 import { Readable, Writable } from "node:stream";
 import { setImmediate as nextIteration, setTimeout as sleep } from "node:timers/promises";
-import { IS_NODE } from "../base/platform/node/runtime.ts";
+import { IS_NODE } from "../../base/platform/node/runtime.ts";
 import {
   maybeSharedDescriptor,
   type SharedDescriptor,
-} from "../base/platform/node/shared-descriptor.ts";
+} from "../../base/platform/node/shared-descriptor.ts";
 
 /** The properties of `process`, in the order of their descriptors. */
 const STREAM_NAMES = ["stdin", "stdout", "stderr"] as const;

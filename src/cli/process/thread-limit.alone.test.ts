@@ -33,7 +33,11 @@ const SIXTEEN = {
 
 test("the limit of a user counts the threads of all its processes", () => {
   assert.equal(limitWith({}), undefined);
-  assert.deepEqual(limitWith(SIXTEEN), { setting: "LimitNPROC=16 (ulimit -u)", max: 16, room: 7 });
+  assert.deepEqual(limitWith(SIXTEEN), {
+    setting: "LimitNPROC=16 (ulimit -u)",
+    max: 16,
+    availableThreads: 7,
+  });
 });
 
 test("root and privileged processes are exempt from it, except in a user namespace", () => {
@@ -44,7 +48,7 @@ test("root and privileged processes are exempt from it, except in a user namespa
   );
   assert.equal(
     limitWith({ ...SIXTEEN, "/proc/7/status": status(0, 6), "/proc/7/uid_map": " 0 1000 1\n" })
-      ?.room,
+      ?.availableThreads,
     10,
   );
 });
@@ -57,12 +61,14 @@ test("the tightest limit counts, also that of a parent group, in both versions o
   };
   for (const version of [{}, version1]) {
     const limit = limitWith({ ...SIXTEEN, ...slice, ...version });
-    assert.equal(limit?.room, 3);
+    assert.equal(limit?.availableThreads, 3);
     assert.match(limit.setting, /^TasksMax=40.*\/groups\/slice\/pids\.max/);
   }
 });
 
 test("the pool leaves two threads, but takes the last one", () => {
-  const sizes = [-1, 0, 1, 3, 4, 13, 14, Infinity].map((room) => poolThreads(12, room));
+  const sizes = [-1, 0, 1, 3, 4, 13, 14, Infinity].map((availableThreads) =>
+    poolThreads(12, availableThreads),
+  );
   assert.deepEqual(sizes, [0, 0, 1, 1, 2, 11, 12, 12]);
 });

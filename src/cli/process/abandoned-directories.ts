@@ -19,7 +19,7 @@ import {
   writeSync,
 } from "node:fs";
 import { basename, join } from "node:path";
-import { lockDescriptor } from "../base/platform/node/files/locks.ts";
+import { lockDescriptor } from "../../base/platform/node/files/locks.ts";
 
 const DIRECTORY_PREFIX = "walnut-";
 const OWNER_SUFFIX = ".owner";

@@ -10,9 +10,9 @@
 import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { constants, tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
-import { markInUse, removeAbandonedDirectories } from "./abandoned-folders.ts";
+import { markInUse, removeAbandonedDirectories } from "./abandoned-directories.ts";
 import { straySignals } from "./ignored-signals.ts";
-import { DiskError } from "../base/platform/disk-error.ts";
+import { DiskError } from "../../base/platform/disk-error.ts";
 import { IS_FIRST_PROCESS } from "./first-process.ts";
 
 /**
@@ -36,9 +36,9 @@ const cleanups = new Set<() => void>();
  *
  * @param createDirectory by default creates a directory in `TMPDIR` that only this user can open
  */
-export async function withTemporaryFolder<Value>(
+export async function withTemporaryDirectory<Value>(
   work: (directory: string) => Promise<Value>,
-  createDirectory: () => string = makeInTmpdir,
+  createDirectory: () => string = createTemporaryDirectory,
 ): Promise<Value> {
   // The listeners are added before the directory exists, so that no signal can leave it behind.
   let removeDirectory = (): void => undefined;
@@ -85,7 +85,10 @@ export function withRemovalAtExit<Value>(
  * ends first, the file is removed, together with the scratch files `PATH.*` that have appeared
  * since this call.
  */
-export function withUnfinished<Value>(path: string, work: () => Promise<Value>): Promise<Value> {
+export function withUnfinishedFile<Value>(
+  path: string,
+  work: () => Promise<Value>,
+): Promise<Value> {
   const earlierFiles = new Set(scratchFilesOf(path));
   const cleanup = (): void => {
     removePath(path);
@@ -109,7 +112,7 @@ export function removeTemporaryFiles(): void {
  *
  * @throws DiskError
  */
-export function makeInTmpdir(): string {
+export function createTemporaryDirectory(): string {
   try {
     return mkdtempSync(join(tmpdir(), "walnut-"));
   } catch (cause) {

@@ -6,10 +6,10 @@
  * `TasksMax` and containers set, and the limit on all processes of a user (`ulimit -u`).
  */
 import { readdirSync } from "node:fs";
-import { CodedError } from "../base/errors.ts";
-import { cgroupDirectories } from "../base/platform/node/process/cgroup.ts";
-import type { ReadText } from "./server/memory/cgroup.ts";
-import { maybeRead } from "./server/memory/limit.ts";
+import { CodedError } from "../../base/errors.ts";
+import { cgroupDirectories } from "../../base/platform/node/process/cgroup.ts";
+import type { ReadText } from "../server/memory/cgroup.ts";
+import { maybeRead } from "../server/memory/limit.ts";
 
 /**
  * The threads that the single executable has before its pool starts. The program `node` has one
@@ -35,7 +35,7 @@ export interface ThreadLimit {
   readonly setting: string;
   readonly max: number;
   /** How many more threads the process can start. */
-  readonly room: number;
+  readonly availableThreads: number;
 }
 
 class ThreadLimitError extends CodedError<"THREAD_LIMIT"> {
@@ -54,7 +54,7 @@ export function fitThreadPool(): Readonly<Record<string, string | number>> | und
 
   const configuredSize = process.env["UV_THREADPOOL_SIZE"] ?? `${NODE_POOL_THREADS}`;
   const wantedThreads = Number.parseInt(configuredSize) || 1;
-  const threads = poolThreads(wantedThreads, limit.room);
+  const threads = poolThreads(wantedThreads, limit.availableThreads);
   if (threads === wantedThreads) return undefined;
 
   const advice = threadAdvice(limit, wantedThreads);
@@ -79,7 +79,7 @@ export function poolThreads(wantedThreads: number, availableThreads: number): nu
 
 /** Returns the advice that names the lowest limit under which the whole pool fits. */
 export function threadAdvice(limit: ThreadLimit, wantedThreads: number): string {
-  const usedThreads = limit.max - limit.room;
+  const usedThreads = limit.max - limit.availableThreads;
   return `raise the limit to ${usedThreads + wantedThreads + SPARE_THREADS} or more`;
 }
 
@@ -99,8 +99,8 @@ export function threadLimitOf(
   if (userLimit !== undefined) limits.push(userLimit);
 
   // The filter also drops the control groups without a limit, whose numbers are NaN.
-  const tightLimits = limits.filter((limit) => limit.room < AMPLE_THREADS);
-  return tightLimits.toSorted((a, b) => a.room - b.room)[0];
+  const tightLimits = limits.filter((limit) => limit.availableThreads < AMPLE_THREADS);
+  return tightLimits.toSorted((a, b) => a.availableThreads - b.availableThreads)[0];
 }
 
 /** Returns the limits of the process's control group, and of all groups above it. */
@@ -111,7 +111,7 @@ function controlGroupLimits(pid: number | "self", read: ReadText): ThreadLimit[]
     const max = Number.parseInt(read(`${directory}/pids.max`) ?? "");
     const usedThreads = Number(read(`${directory}/pids.current`));
     const setting = `TasksMax=${max}, or the container's limit of processes (${directory}/pids.max)`;
-    return { setting, max, room: max - usedThreads };
+    return { setting, max, availableThreads: max - usedThreads };
   });
 }
 
@@ -139,7 +139,7 @@ function maybeUserLimit(
   if (isPrivileged && isRootRealRoot(pid, read)) return undefined;
 
   const usedThreads = countThreadsOfUser(uid, read, listProc);
-  return { setting: `LimitNPROC=${max} (ulimit -u)`, max, room: max - usedThreads };
+  return { setting: `LimitNPROC=${max} (ulimit -u)`, max, availableThreads: max - usedThreads };
 }
 
 /** Whether user 0 in the process's user namespace is also user 0 outside it. */

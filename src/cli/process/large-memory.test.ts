@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { mebibytes } from "../base/units.ts";
+import { mebibytes } from "../../base/units.ts";
 import { fitsIntoMemory, openLargeMemory, openReplayMemory } from "./large-memory.ts";
 
 test(

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { describePointInTime, maybePointInTime } from "./moments.ts";
+import { describePointInTime, maybePointInTime } from "./point-in-time.ts";
 
 const NOW = Date.parse("2026-12-21T13:30:00Z");
 
@@ -13,14 +13,11 @@ function setZone(t: TestContext, zone: string): void {
   });
 }
 
-/** The first moment in UTC, and the milliseconds that the text covers. */
+/** The first instant in UTC, and the milliseconds that the text covers. */
 function read(text: string): readonly [string, number] | undefined {
-  const moment = maybePointInTime(text, NOW);
+  const time = maybePointInTime(text, NOW);
   return (
-    moment && [
-      new Date(moment.first).toISOString().replace(".000", ""),
-      moment.last - moment.first + 1,
-    ]
+    time && [new Date(time.first).toISOString().replace(".000", ""), time.last - time.first + 1]
   );
 }
 
@@ -50,19 +47,19 @@ test("typed times and the stamps of logs are read", (t) => {
     "Dec 31 14:02:11": ["2025-12-31T13:02:11Z", 1000],
     "Jul  4 14:02:11": ["2026-07-04T12:02:11Z", 1000],
   };
-  for (const [text, moment] of Object.entries(expected)) assert.deepEqual(read(text), moment, text);
+  for (const [text, time] of Object.entries(expected)) assert.deepEqual(read(text), time, text);
   assert.equal(
     describePointInTime(NOW),
     "2026-12-21 14:30:00 UTC+01:00, which is 2026-12-21T13:30:00.000Z",
   );
 });
 
-test("a moment in UTC is not said twice", (t) => {
+test("a time in UTC is not shown twice", (t) => {
   setZone(t, "UTC");
   assert.equal(describePointInTime(NOW), "2026-12-21T13:30:00.000Z");
 });
 
-test("a text that could be taken for another moment is refused", (t) => {
+test("a text that could be taken for another time is rejected", (t) => {
   setZone(t, "Europe/Berlin");
   for (const text of [
     "2026-12-21 14:02 CST",

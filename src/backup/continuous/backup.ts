@@ -7,6 +7,9 @@
  * any point in time. Frames form a timeline, which is one history of one cluster without gaps. A
  * restore, a change of the owner, or a loss of entries begins the next timeline.
  *
+ * The leader also checks the backup. An audit looks for missing objects, and a rehearsal is a trial
+ * restore.
+ *
  * ## Why two clusters cannot write one backup
  *
  * If a second cluster wrote into a backup, a restore could bring back staging's data in place of
@@ -253,6 +256,7 @@ export class Backup implements BackupService {
     return this.#writer?.maybeOwner();
   }
 
+  /** Returns the fault of the identity file, if there is one, as a problem of the task `store`. */
   #keyProblems(): Problem[] {
     const error = this.#dependencies.codec.keyFault?.error;
     if (error === undefined) return [];

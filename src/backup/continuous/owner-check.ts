@@ -7,9 +7,9 @@
  * answer therefore proves that the owner ran after the question was written, whatever the clocks
  * say. An idle owner only reads, which costs far less than writing a heartbeat.
  *
- * A clone, or a member that was forced into a new cluster, has the owner's cluster ID, and so have
- * the asker's fellow members. Such an asker accepts only the answer of a leader, because its own
- * side has no other leader.
+ * An asker may have the owner's cluster ID, as a clone does, or a member that is forced into a new
+ * cluster. The other members of its own cluster would then take the question for theirs, and answer
+ * it. So such an asker accepts only the answer of a leader: its own cluster has no other leader.
  *
  * The bucket has one object for the question and one for the answer, so several askers replace each
  * other's questions. An asker then waits for the answer to the newer question.
@@ -116,6 +116,7 @@ export class OwnerProbe {
     this.#openQuestion = undefined;
   }
 
+  /** Returns the open question if `ask` may go on waiting for its answer. */
   #maybeQuestionToContinue(to: Addressee, isNew: boolean): OpenQuestion | undefined {
     if (!isNew) return this.#openQuestion;
     // A member that has waited out the silence before its start does not wait again before it
@@ -167,7 +168,10 @@ export class OwnerProbe {
   }
 }
 
-/** Whether everybody whose answer the asker needs would answer this question, too. */
+/**
+ * Whether an asker can wait on a question that another process may have written. That requires that
+ * every member which would answer the asker's own question answers this question, too.
+ */
 function isUsableFor(to: Addressee, question: OwnerQuestion): boolean {
   if (question.clusterId !== to.clusterId || question.isRoutine === true) return false;
   return to.needsLeader || question.needsLeader !== true;
@@ -253,9 +257,9 @@ function mustAnswer(owner: Owner, question: OwnerQuestion, isOwnQuestion: boolea
 }
 
 /**
- * Rethrows the failure of a question's write, with advice if the write was denied. A bucket with an
- * object lock accepts new objects, but denies the question, which is the only object that a start
- * must replace.
+ * Rethrows the failure of a question's write, with advice if the write was denied. A bucket with a
+ * lock or a retention policy may accept new objects, and still deny the question, which is the only
+ * object that a start must replace.
  */
 function explainDeniedQuestion(error: unknown): never {
   if (!(error instanceof BackupError) || error.code !== "BACKUP_DENIED") throw error;

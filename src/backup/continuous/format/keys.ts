@@ -45,8 +45,9 @@ export function rehearsalKey(timeline: number): string {
 }
 
 /**
- * Returns the key of a timeline's dispute record. That object exists once a cluster has served that
- * has the timeline's cluster ID, but another history.
+ * Returns the key of a timeline's dispute record. The record says that a second cluster has served
+ * with the timeline's cluster ID, but with another history. From then on, a member that cannot
+ * compare its log with the backup's end is not assumed to have the same history.
  */
 export function disputeKey(timeline: number): string {
   return `${prefixOf("rehearsals", timeline)}disputed.json`;

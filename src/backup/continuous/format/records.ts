@@ -92,7 +92,10 @@ export interface TimelineRecord {
   readonly format: number;
   /** Timelines are numbered from 1. The timeline with the highest number is the current one. */
   readonly number: number;
-  /** 32 random digits. Each frame repeats them, so that no frame of another backup is accepted. */
+  /**
+   * 32 random hexadecimal digits. Each frame repeats them, so that no frame of another backup is
+   * accepted.
+   */
   readonly id: string;
   /** The cluster that writes the timeline. */
   readonly clusterId: string;
@@ -266,15 +269,18 @@ export const decodeManifest = decoder<Manifest>("the manifest of a snapshot", {
   logBytes: count,
 });
 
-/** Counts the rehearsals in a row that have begun and never ended. The last began `at` that time. */
+/**
+ * Counts the rehearsals in a row that have begun and never ended. `at` is when the last of them
+ * began.
+ */
 export interface UnfinishedRehearsals {
   readonly count: number;
   readonly at: number;
 }
 
 /**
- * What the leaders of a timeline pass on about its rehearsals. The fields of the last outcome are
- * missing until a rehearsal has ended.
+ * Records a timeline's rehearsals (trial restores), so that the next leader knows of them. The
+ * fields of the last outcome are missing until a rehearsal has ended.
  */
 export interface RehearsalRecord extends Partial<Rehearsal> {
   readonly unfinished?: UnfinishedRehearsals | undefined;
@@ -326,8 +332,9 @@ export const decodeOwnerQuestion = decoder<OwnerQuestion>("a question to the bac
 });
 
 /**
- * A note about the backup that a member keeps in its own directory `member`. It names an end of the
- * backup and a cluster. The two files below say what it means.
+ * A note about the backup that a member keeps in its own directory `member`. It names a cluster,
+ * and the frame with which the backup ended at the time. Its meaning depends on the file:
+ * `RESTORE_NOTE_FILE` or `REJECTION_NOTE_FILE`.
  */
 export interface BackupNote {
   readonly timelineId: string;
@@ -337,7 +344,7 @@ export interface BackupNote {
 
 /**
  * The note that a restore leaves. It lets the restored cluster, `clusterId`, take over the backup
- * if the backup still has that end.
+ * if no frame has been added since.
  */
 export const RESTORE_NOTE_FILE = "restored-from.json";
 

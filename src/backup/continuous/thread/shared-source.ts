@@ -1,8 +1,9 @@
 /**
  * Serves a member's `BackupSource` to the worker. It runs in the member's thread, and has two jobs:
  *
- * - It holds back the status of an idle member, like a long poll. Checking for news in this thread
- *   is cheap, but a message between the threads is not.
+ * - It holds back the status of an idle member, like a long poll, until there is news: a new role,
+ *   or an entry that the writer has not handled. Checking for news in this thread is cheap, but a
+ *   message between the threads is not.
  * - It keeps the snapshots that the worker is reading, and closes them if the worker ends. A
  *   snapshot that stayed open would keep `db` from reusing its free pages.
  */

@@ -44,8 +44,8 @@ export class CopyGuard {
   }
 
   async #guard<Result>(write: () => Promise<Result>): Promise<Result> {
-    // A `Backup` begins its probe in its constructor, and learns its cluster later in the same
-    // event loop iteration.
+    // A `Backup` begins its probe in its constructor, and learns its cluster only from the call
+    // that follows. Waiting for one microtask lets that call come first.
     if (this.#clusterId === undefined) await Promise.resolve();
     if (this.#uncheckedCopyId !== undefined) await this.#checkOwner(this.#uncheckedCopyId);
     return write();

@@ -8,8 +8,10 @@ export interface BackupTiming {
   /** A frame ends with the entry that brings it to this size. */
   readonly frameBytesMax: number;
   /**
-   * For how long a writer assumes, without a listing, that its head is still the newest frame. It
-   * must be at most a third of `upkeepMs`, for the reason that `log/frame-appender.ts` gives.
+   * For how long a writer assumes, without a listing, that the last frame it knows is still the
+   * newest. It must be at most a third of `upkeepMs`. An upload counts for up to twice this time
+   * after the last confirmation, and must end before upkeep can have removed a frame with the same
+   * number (`log/frame-appender.ts`).
    */
   readonly confirmedMsMax: number;
   /** The interval between two passes of upkeep, which audit, merge and remove objects. */
@@ -34,7 +36,10 @@ export interface BackupTiming {
   readonly rehearsalMs: number | undefined;
   /** The retention time: how far back any point in time can be restored. Undefined means for ever. */
   readonly keepMs: number | undefined;
-  /** The rate limit of snapshots, rehearsals and merges. The first two share the member's disk. */
+  /**
+   * The rate limit of snapshots, rehearsals and merges. Snapshots and rehearsals share the disk
+   * with the member.
+   */
   readonly bytesPerSecondMax: number;
 }
 

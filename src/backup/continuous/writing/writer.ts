@@ -4,7 +4,8 @@
  * - The `leader` uploads the committed entries, and also maintains the timeline.
  * - A `stand-in` is a member that has lost touch with its leader. It uploads the entries that the
  *   leader may have missed, but only if the bucket has conditional writes.
- * - A follower has the role `none`. It uploads nothing until it stops.
+ * - A follower has the role `none`. It uploads only at its stop, if it has recently applied
+ *   entries.
  *
  * Before it uploads, a writer must attach: it finds or begins the timeline that it may write, and
  * gets a `FrameAppender` for it. That is where a second cluster is rejected. The writer attaches
@@ -12,8 +13,8 @@
  * lost the race for a frame, and when the bucket differs from what it expects.
  *
  * `attach/` finds or begins the timeline, `log/` appends the entries to it, and `maintenance/` has
- * the leader's other work. The member never waits for its writer, which reads the entries from the
- * files of the WAL.
+ * the leader's other work. A running member never waits for its writer, which reads the entries
+ * from the files of the WAL.
  */
 import { describeError } from "../../../base/errors.ts";
 import type {
@@ -86,7 +87,7 @@ export interface WriterDependencies extends BackupDependencies {
 /** The part of the backup's state that a writer knows. */
 type WriterState = Omit<BackupState, "isConditional" | "problems" | "failures" | keyof Totals>;
 
-/** Returns the status of the member by which an upload goes. */
+/** Returns the member's status for an upload, which then uploads up to that status's applied index. */
 type StatusReader = () => Promise<SourceStatus>;
 
 /** The last entry that the bucket was seen to have. */
@@ -212,6 +213,8 @@ export class Writer implements LogWriter {
     if (answerRole === undefined) return undefined;
     return { clusterId: status.clusterId, isLeader: answerRole === "leader" };
   }
+
+  // The maintainer calls the next three methods, which `LogWriter` describes.
 
   attachAgain(): void {
     this.#mustAttach = true;
@@ -513,8 +516,8 @@ export class Writer implements LogWriter {
 
   /**
    * Uploads the entries of the stopped member. There may be no member left to upload them later. So
-   * until the deadline, it repeats an upload that could not reach the bucket, or that has lost its
-   * frame number to a member with fewer entries.
+   * until the deadline, it repeats an upload that could not reach the bucket, could not read an
+   * entry yet, or has lost its frame number to a member with fewer entries.
    */
   async #uploadLastEntries(role: UploadRole, deadline: Pacer): Promise<void> {
     // A stopped member cannot give a snapshot, so it attaches as a stand-in, which begins no

@@ -1,16 +1,20 @@
-/** `walnut auth export`, `auth import` and `auth diff`: the users and roles of a cluster as a file. */
-import { X509Certificate } from "node:crypto";
+/**
+ * The commands `auth export`, `auth diff` and `auth import`, which keep the users and roles of a
+ * cluster in a file. `tools/import/users/` plans, checks and applies the changes. This file
+ * connects to the cluster, and prints the plan and its result.
+ */
 import { counted } from "../../base/display/counted.ts";
 import type { Client, ClientOptions } from "../../client/client.ts";
 import { ImportError } from "../../tools/import/errors.ts";
 import {
   changedPlanFault,
-  Fingerprint,
   fingerprintFlagFault,
   fingerprintLine,
 } from "../../tools/import/fingerprint.ts";
 import { applySteps } from "../../tools/import/users/apply-steps.ts";
+import { maybeCallerOf } from "../../tools/import/users/caller.ts";
 import { checkSteps } from "../../tools/import/users/check-steps.ts";
+import { planFingerprint } from "../../tools/import/users/plan-fingerprint.ts";
 import { planSteps, type Step, type Unlisted } from "../../tools/import/users/plan-steps.ts";
 import { type ClusterAccess, readCluster } from "../../tools/import/users/read-cluster.ts";
 import { readUsersFile, type UsersFile } from "../../tools/import/users/read-file.ts";
@@ -27,34 +31,42 @@ import { isOutputLost } from "../output.ts";
 import { note, print, writeSlowly } from "../print/print.ts";
 import { openBar } from "../print/progress.ts";
 
+/** The path that stands for standard input. */
 const STANDARD_INPUT = "-";
 
-/** The parser adds the flags of the connection. */
+/**
+ * The flags for the connection, such as `--endpoints`, which the parser adds to each of these
+ * commands.
+ */
 type ConnectionFlags = Readonly<Record<string, unknown>>;
 
 interface ImportFlags {
   readonly dryRun: boolean;
+  /** Whether the import deletes what the file does not list. */
   readonly prune: boolean;
+  /** The fingerprint of a plan that somebody has reviewed. Any other plan is rejected. */
   readonly fingerprint?: string;
 }
 
-/** An open connection, with the users and roles that it has read. */
+/** An open connection to the cluster, with the users and roles that were read through it. */
 interface Target {
   readonly client: Client;
   readonly options: ClientOptions;
   readonly cluster: ClusterAccess;
 }
 
+/** Prints the users and roles of the cluster, in the format of the file. */
 export function authExport(_context: OwnContext, _args: [], flags: ConnectionFlags): Promise<void> {
   return withTarget(flags, ({ cluster }) => writeSlowly(usersFileText(cluster.access)));
 }
 
+/** Prints the changes that would make the cluster equal to the file. Returns the exit code. */
 export async function authDiff(
   context: OwnContext,
   [path]: [string],
   flags: ConnectionFlags,
 ): Promise<number> {
-  const file = await readFile(context, path, "prune");
+  const file = await readFileArgument(context, path, "prune");
   return withTarget(flags, async (target) => {
     const steps = planSteps(target.cluster.access, file.access, "prune");
     await printPlan(target, steps);
@@ -64,6 +76,7 @@ export async function authDiff(
   });
 }
 
+/** Prints the plan that gives the cluster the users and roles of the file, and carries it out. */
 export async function authImport(
   context: OwnContext,
   [path]: [string],
@@ -72,34 +85,47 @@ export async function authImport(
   const flagFault = fingerprintFlagFault(flags.fingerprint);
   if (flagFault !== undefined) context.reject(flagFault);
   const unlisted = flags.prune ? "prune" : "keep";
-  const file = await readFile(context, path, unlisted);
+  const file = await readFileArgument(context, path, unlisted);
 
   await withTarget({ ...flags }, async (target) => {
     const { cluster, options } = target;
+
+    // 1. Print the plan, and reject it if it is dangerous.
     const steps = planSteps(cluster.access, file.access, unlisted);
     await printPlan(target, steps);
     checkSteps(steps, cluster, file, maybeCallerOf(options));
     print(steps.length === 0 ? "Nothing to write." : `Plan: ${counted(steps.length, "change")}.`);
 
-    const fingerprint = fingerprintOf(cluster, steps);
-    const reviewed = flags.fingerprint ?? fingerprint;
+    // 2. If the user has named a reviewed plan, this plan must still be the same.
+    const fingerprint = planFingerprint(cluster, steps);
+    const reviewedFingerprint = flags.fingerprint ?? fingerprint;
+    const hasPlanChanged = reviewedFingerprint !== fingerprint;
     if (flags.dryRun && steps.length > 0) print("Nothing was written, because of --dry-run.");
-    if (flags.dryRun || reviewed !== fingerprint) print(fingerprintLine(fingerprint));
-    if (reviewed !== fingerprint) {
-      throw new ImportError("IMPORT_CONFLICT", changedPlanFault(reviewed));
+    if (flags.dryRun || hasPlanChanged) print(fingerprintLine(fingerprint));
+    if (hasPlanChanged) {
+      throw new ImportError("IMPORT_CONFLICT", changedPlanFault(reviewedFingerprint));
     }
-    // If the plan could not be printed, the process fails for that reason.
-    if (!flags.dryRun && steps.length > 0 && !isOutputLost()) await write(target, steps);
+
+    // 3. Write the changes. If the plan could not be printed, nothing is written, and the process
+    //    fails because of its lost output.
+    if (flags.dryRun || steps.length === 0 || isOutputLost()) return;
+    await applyPlan(target, steps);
   });
 }
 
-function readFile({ rejectUrl }: OwnContext, path: string, unlisted: Unlisted): Promise<UsersFile> {
+/** Reads the users file at `path`, or from standard input. */
+function readFileArgument(
+  { rejectUrl }: OwnContext,
+  path: string,
+  unlisted: Unlisted,
+): Promise<UsersFile> {
   rejectUrl("<file>", path);
   if (path !== STANDARD_INPUT) return readUsersFile(readKeyFile(path), path, unlisted);
   const name = "standard input";
   return readUsersFile(readKeyStream(processIo().stdin(), name), name, unlisted);
 }
 
+/** Connects to the cluster, reads its users and roles, and runs `work` with them. */
 async function withTarget<Value>(
   flags: ConnectionFlags,
   work: (target: Target) => Promise<Value>,
@@ -123,26 +149,8 @@ async function printPlan({ cluster, options }: Target, steps: readonly Step[]): 
   await writeSlowly(`${lines.join("\n")}\n\n`);
 }
 
-function fingerprintOf({ clusterId }: ClusterAccess, steps: readonly Step[]): string {
-  const fingerprint = new Fingerprint("auth import", clusterId);
-  for (const step of steps) fingerprint.add(stepText(step));
-  return fingerprint.text();
-}
-
-/**
- * The user that a server sees. A token comes first and shows none, then a password, then a
- * certificate.
- */
-function maybeCallerOf({ token, user, tls }: ClientOptions): string | undefined {
-  if (token !== undefined) return undefined;
-  if (user !== undefined && user.password !== "") return user.name;
-  if (tls?.cert === undefined) return undefined;
-  const commonName = new X509Certificate(tls.cert).toLegacyObject().subject?.CN;
-  return typeof commonName === "string" ? commonName : undefined;
-}
-
-/** Says how far it came, however the writing ends. */
-async function write({ client, cluster }: Target, steps: readonly Step[]): Promise<void> {
+/** Applies the steps, and reports how many are done, also after an error or an interrupt. */
+async function applyPlan({ client, cluster }: Target, steps: readonly Step[]): Promise<void> {
   const bar = openBar("Writing");
   let appliedCount = 0;
   const onApplied = (): void => {

@@ -1,10 +1,13 @@
 /**
- * `walnut autopilot`. `continue` and `set-aside` show what a decision would lose, ask, and give it
- * to the member.
+ * The commands `autopilot continue` and `autopilot set-aside`. Autopilot never makes a choice that
+ * may lose data, so an operator gives it such a decision as an _order_. Both commands show what the
+ * order would lose, ask for confirmation, and then carry it out
+ * (`autopilot/orders/plan-order.ts`).
  */
 import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { urlAsPathFault } from "../../base/addresses/url-as-path.ts";
+import type { Disk } from "../../base/platform/disk.ts";
 import { AutopilotError } from "../../autopilot/errors.ts";
 import type { OrderKind } from "../../autopilot/orders/order.ts";
 import { type PlannedOrder, planOrder } from "../../autopilot/orders/plan-order.ts";
@@ -18,50 +21,73 @@ import { choiceLines, factParts, WAIT_WIDTH } from "./wait-text.ts";
 const EXIT_NOT_CONFIRMED = 2;
 
 interface OrderFlags {
+  /** Confirms the order without a prompt. */
   readonly yes: boolean;
   readonly walDir?: string;
 }
 
-const commandFor =
-  (kind: OrderKind) =>
-  (context: OwnContext, [path]: [string], flags: OrderFlags): Promise<number | void> =>
-    runOrder(context, kind, path, flags);
-export const autopilotContinue = commandFor("continue");
-export const autopilotSetAside = commandFor("set-aside");
+export function autopilotContinue(
+  context: OwnContext,
+  [path]: [string],
+  flags: OrderFlags,
+): Promise<number | void> {
+  return runOrder(context, "continue", path, flags);
+}
 
+export function autopilotSetAside(
+  context: OwnContext,
+  [path]: [string],
+  flags: OrderFlags,
+): Promise<number | void> {
+  return runOrder(context, "set-aside", path, flags);
+}
+
+/** Plans an order, and carries it out if the user confirms it. Otherwise, returns an exit code. */
 async function runOrder(
   { platform }: OwnContext,
   kind: OrderKind,
   path: string,
   flags: OrderFlags,
 ): Promise<number | void> {
-  const { disk } = platform;
-  const isPart = (await locateLayout(disk, resolve(path))) !== undefined;
-  const dataDir = await (isPart
-    ? maybeDataDirAround(disk, resolve(path))
-    : maybeDataDirNear(disk, path, "existing"));
-  if (dataDir === undefined) {
-    const advice =
-      "name the --data-dir of a member that has data; `walnut doctor --endpoints` says which";
-    throw new AutopilotError(
-      "AUTOPILOT_NO_CHOICE",
-      urlAsPathFault(path, advice) ?? `${path} has no member's data: ${advice}`,
-    );
-  }
+  const dataDir = await mustFindDataDir(platform.disk, path);
   const order = await planOrder(platform, kind, dataDir, flags.walDir && resolve(flags.walDir));
   const width = Math.min(WAIT_WIDTH, process.stdout.columns || Infinity);
   print(...confirmationText(order, width));
-  if (flags.yes || (await isConfirmed())) return print(...linesOf(await order.carryOut()));
-  note("Nothing was changed. To go ahead, run the command again with --yes.");
-  return EXIT_NOT_CONFIRMED;
+
+  const isConfirmed = flags.yes || (await askForConfirmation());
+  if (!isConfirmed) {
+    note("Nothing was changed. To go ahead, run the command again with --yes.");
+    return EXIT_NOT_CONFIRMED;
+  }
+  const result = await order.carryOut();
+  print(...splitSentences(`${result}.`));
 }
 
-/** The cause, the facts, all choices, and last what this command does. */
+/** Returns the data directory that `path` is, is a part of, or is near to. */
+async function mustFindDataDir(disk: Disk, path: string): Promise<string> {
+  const isInDataDir = (await locateLayout(disk, resolve(path))) !== undefined;
+  const dataDir = isInDataDir
+    ? await maybeDataDirAround(disk, resolve(path))
+    : await maybeDataDirNear(disk, path, "existing");
+  if (dataDir !== undefined) return dataDir;
+
+  const advice =
+    "name the --data-dir of a member that has data; `walnut doctor --endpoints` says which";
+  throw new AutopilotError(
+    "AUTOPILOT_NO_CHOICE",
+    urlAsPathFault(path, advice) ?? `${path} has no member's data: ${advice}`,
+  );
+}
+
+/**
+ * Returns the lines above the prompt: what the member has found, the facts, all choices, and last
+ * what this order does. An empty line follows each block.
+ */
 export function confirmationText(
   { brief, choices, effect }: Omit<PlannedOrder, "carryOut">,
   width: number,
 ): string[] {
-  const parts = [
+  const blocks = [
     paragraph("", `${brief.finding}.`, width),
     ...factParts(brief, width),
     ...choices.map(({ when, loses, command }) =>
@@ -69,16 +95,20 @@ export function confirmationText(
     ),
     paragraph("", `${effect}.`, width),
   ];
-  return parts.flatMap((lines) => (lines.length === 0 ? [] : [...lines, ""]));
+  return blocks.flatMap((lines) => (lines.length === 0 ? [] : [...lines, ""]));
 }
 
-const linesOf = (sentences: string): string[] => `${sentences}.`.split(/(?<=\.) (?=[A-Z`])/);
+/** Splits a text into its sentences, so that each is printed on a line of its own. */
+function splitSentences(text: string): string[] {
+  return text.split(/(?<=\.) (?=[A-Z`])/);
+}
 
-async function isConfirmed(): Promise<boolean> {
+/** Asks the user at the terminal. Without a terminal, nothing is confirmed. */
+async function askForConfirmation(): Promise<boolean> {
   if (!process.stdin.isTTY) return false;
   process.stderr.write("Go ahead? [y/N] ");
   const lines = createInterface({ input: process.stdin, terminal: false });
-  const answer = await lines[Symbol.asyncIterator]().next();
+  const reply = await lines[Symbol.asyncIterator]().next();
   lines.close();
-  return answer.done !== true && /^y(es)?$/i.test(answer.value.trim());
+  return reply.done !== true && /^y(es)?$/i.test(reply.value.trim());
 }

@@ -3,24 +3,20 @@ import { fetchPage } from "../../client/http-page.ts";
 import type { ClientTls } from "../../client/secure-credentials.ts";
 
 /**
- * Reads the page. @param endpoint as in `--endpoints`; without a scheme no TLS is used. @throws
- * Error that begins like etcdctl's
+ * Returns the text of an endpoint's page `/metrics`.
+ *
+ * @param endpoint as in `--endpoints`. Without a scheme, the page is read without TLS
+ * @throws Error whose message begins like etcdctl's
  */
 export async function fetchMetrics(endpoint: string, tls: ClientTls | undefined): Promise<string> {
   const url = /^https?:/.test(endpoint) ? endpoint : `http://${endpoint}`;
+  const options = tls === undefined ? {} : { tls };
+  const neverAborted = new AbortController().signal;
   try {
-    return (
-      await fetchPage(
-        url,
-        "/metrics",
-        tls === undefined ? {} : { tls },
-        new AbortController().signal,
-      )
-    ).text;
+    const page = await fetchPage(url, "/metrics", options, neverAborted);
+    return page.text;
   } catch (cause) {
-    throw new Error(
-      `fetch error: Get ${JSON.stringify(`${url}/metrics`)}: ${(cause as Error).message}`,
-      { cause },
-    );
+    const quotedUrl = JSON.stringify(`${url}/metrics`);
+    throw new Error(`fetch error: Get ${quotedUrl}: ${(cause as Error).message}`, { cause });
   }
 }

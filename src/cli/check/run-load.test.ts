@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { perfVerdict } from "./check.ts";
-import { counted, figuresOf, paced } from "./run-load.ts";
+import { perfVerdict } from "./perf.ts";
+import { constantRate, fixedCount } from "./pace.ts";
+import { figuresOf } from "./run-load.ts";
 
 /** A clock that the test advances by a millisecond at a time. */
 function handClock() {
@@ -30,7 +31,7 @@ function handClock() {
 test("puts start at the given rate, the first one at once", async () => {
   const clock = handClock();
   const stop = new AbortController();
-  const pace = paced({ perSecond: 125, waitingMax: 10 }, stop.signal, clock);
+  const pace = constantRate({ perSecond: 125, waitingMax: 10 }, stop.signal, clock);
   let begun = 0;
   const worker = async (): Promise<void> => {
     while (await pace()) begun++;
@@ -49,7 +50,7 @@ test("puts start at the given rate, the first one at once", async () => {
 test("delayed puts are queued up to the limit; further ones are dropped", async () => {
   const clock = handClock();
   const stop = new AbortController();
-  const pace = paced({ perSecond: 1_000, waitingMax: 5 }, stop.signal, clock);
+  const pace = constantRate({ perSecond: 1_000, waitingMax: 5 }, stop.signal, clock);
   await clock.pass(100);
   let begun = 0;
   const worker = (async () => {
@@ -63,9 +64,9 @@ test("delayed puts are queued up to the limit; further ones are dropped", async 
 
 test("a fixed number of puts ends after the last one, or when it is stopped", async () => {
   const stop = new AbortController();
-  const pace = counted(2, stop.signal);
+  const pace = fixedCount(2, stop.signal);
   assert.deepEqual([await pace(), await pace(), await pace()], [true, true, false]);
-  const more = counted(2, stop.signal);
+  const more = fixedCount(2, stop.signal);
   stop.abort();
   assert.equal(await more(), false);
 });

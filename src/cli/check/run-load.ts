@@ -1,6 +1,6 @@
 /**
- * Concurrent puts for `check`, and their statistics. Each client has one put in flight, so the
- * number of clients limits the concurrent puts.
+ * Runs the concurrent puts of `check`, and computes their statistics. Each client has at most one
+ * put in flight, so the number of clients limits the concurrency.
  */
 import { randomBytes } from "node:crypto";
 import type { Client } from "../../client/client.ts";
@@ -8,46 +8,54 @@ import { concatBytes } from "../../base/binary/bytes.ts";
 import { describeError } from "../../base/errors.ts";
 import { PutRequest } from "../../base/proto/generated/etcdserverpb/kv.ts";
 import type { CommandIo } from "../command-line/command-io.ts";
+import type { Pace } from "./pace.ts";
 
-/** The statistics of a load. Times are in seconds. */
+const RANDOM_KEY_BYTES = 8;
+
+/** The statistics of a load. Puts that have failed count only in `errors`. */
 export interface LoadFigures {
+  /** The number of puts per second. */
   readonly perSecond: number;
+  /** The duration of the slowest put, in seconds. */
   readonly slowest: number;
+  /** The standard deviation of the puts' durations, in seconds. */
   readonly deviation: number;
   /** The number of failed puts by the error's text. */
   readonly errors: ReadonlyMap<string, number>;
 }
 
-/** Resolves when the next put may start; to false when there are no more. */
-export type Pace = () => Promise<boolean>;
-
 /** What each put writes. */
-export interface PutSizes {
+export interface PutShape {
   readonly prefix: Uint8Array;
-  /** Bytes of a key after the prefix. */
+  /** The length of a key after its prefix. */
   readonly keyBytes: number;
   readonly valueBytes: number;
 }
 
-/** Runs puts at this pace until there are no more, and waits for the last ones. */
+/**
+ * Sends puts for as long as `pace` allows, and waits until all have ended.
+ *
+ * @param onPut is called after each put, whether or not it has succeeded
+ */
 export async function runLoad(
   clients: readonly Client[],
   pace: Pace,
-  sizes: PutSizes,
+  shape: PutShape,
   { now }: Pick<CommandIo, "now">,
   onPut: () => void = () => undefined,
 ): Promise<LoadFigures> {
-  const seconds: number[] = [];
+  const durations: number[] = [];
   const errors = new Map<string, number>();
-  const value = new Uint8Array(sizes.valueBytes);
-  const began = now();
-  const work = async (client: Client): Promise<void> => {
+  const value = new Uint8Array(shape.valueBytes);
+  const startedAt = now();
+
+  const runClient = async (client: Client): Promise<void> => {
     while (await pace()) {
-      const request = { ...PutRequest.create(), key: randomKey(sizes), value };
-      const start = now();
+      const request = { ...PutRequest.create(), key: randomKey(shape), value };
+      const putStartedAt = now();
       try {
         await client.put(request, { timeoutMs: Number.POSITIVE_INFINITY });
-        seconds.push((now() - start) / 1000);
+        durations.push((now() - putStartedAt) / 1000);
       } catch (error) {
         const text = describeError(error);
         errors.set(text, (errors.get(text) ?? 0) + 1);
@@ -55,72 +63,41 @@ export async function runLoad(
       onPut();
     }
   };
-  await Promise.all(clients.map(work));
-  return figuresOf(seconds, errors, (now() - began) / 1000);
+
+  await Promise.all(clients.map(runClient));
+  return figuresOf(durations, errors, (now() - startedAt) / 1000);
 }
 
-/** The prefix, eight random bytes, then zeros. */
-function randomKey({ prefix, keyBytes }: PutSizes): Uint8Array {
-  return concatBytes([prefix, randomBytes(8), new Uint8Array(keyBytes - 8)]);
+/** Returns a new key: the prefix, some random bytes, and zeros up to the full length. */
+function randomKey({ prefix, keyBytes }: PutShape): Uint8Array {
+  return concatBytes([
+    prefix,
+    randomBytes(RANDOM_KEY_BYTES),
+    new Uint8Array(keyBytes - RANDOM_KEY_BYTES),
+  ]);
 }
 
 /**
- * Computes the statistics. @param tookSeconds from the start of the first put to the end of the
- * last one
+ * Computes the statistics of a load.
+ *
+ * @param durations the duration of each successful put, in seconds
+ * @param tookSeconds the time from the start of the first put to the end of the last put
  */
 export function figuresOf(
-  seconds: readonly number[],
+  durations: readonly number[],
   errors: ReadonlyMap<string, number>,
   tookSeconds: number,
 ): LoadFigures {
-  const count = seconds.length;
-  const average = seconds.reduce((sum, each) => sum + each, 0) / count;
-  const squares = seconds.reduce((sum, each) => sum + (each - average) ** 2, 0);
+  const count = durations.length;
+  const average = durations.reduce((total, duration) => total + duration, 0) / count;
+  const squaredDeviations = durations.reduce(
+    (total, duration) => total + (duration - average) ** 2,
+    0,
+  );
   return {
     perSecond: count / tookSeconds,
-    slowest: seconds.reduce((most, each) => Math.max(most, each), 0),
-    deviation: Math.sqrt(squares / count),
+    slowest: durations.reduce((longest, duration) => Math.max(longest, duration), 0),
+    deviation: Math.sqrt(squaredDeviations / count),
     errors,
-  };
-}
-
-/** A fixed number of puts, as fast as possible. @param stop ends it early */
-export function counted(count: number, stop: AbortSignal): Pace {
-  let left = count;
-  return () => Promise.resolve(!stop.aborted && left-- > 0);
-}
-
-/**
- * A constant rate of puts until the signal. While all clients are busy, delayed puts are queued, at
- * most `waitingMax`; further ones are dropped.
- */
-export function paced(
-  { perSecond, waitingMax }: { readonly perSecond: number; readonly waitingMax: number },
-  stop: AbortSignal,
-  { now, every }: Pick<CommandIo, "now" | "every">,
-): Pace {
-  const waiting: ((mayBegin: boolean) => void)[] = [];
-  let due = 1; // the first one starts at once
-  let last = now();
-  const release = (): void => {
-    const time = now();
-    due = Math.min(due + ((time - last) * perSecond) / 1000, waitingMax);
-    last = time;
-    while (due >= 1 && waiting.length > 0) {
-      due--;
-      waiting.shift()!(true);
-    }
-  };
-  const stopTimer = every(1, release);
-  stop.addEventListener("abort", () => {
-    stopTimer();
-    for (const resolve of waiting.splice(0)) resolve(false);
-  });
-  return () => {
-    if (stop.aborted) return Promise.resolve(false);
-    const { promise, resolve } = Promise.withResolvers<boolean>();
-    waiting.push(resolve);
-    release();
-    return promise;
   };
 }

@@ -1,4 +1,7 @@
-/** `version`: that of this program, and with `--cluster` that of each member. */
+/**
+ * The command `version`. It prints the version of this program, and with `--cluster` the version of
+ * each member.
+ */
 import { escapeLine } from "../../base/display/control-characters.ts";
 import { describeError } from "../../base/errors.ts";
 import { versionText } from "../../tools/doctor/cluster/facts.ts";
@@ -9,7 +12,6 @@ import type { CommandContext, Run } from "../command-line/command.ts";
 import { CommandFailure, ExitCode, rejectArguments } from "../command-line/failure.ts";
 import { clientVersions } from "../emulated-version.ts";
 
-/** `version` */
 export const printVersion: Run<{ readonly cluster: boolean }> = async (
   context,
   args,
@@ -20,29 +22,18 @@ export const printVersion: Run<{ readonly cluster: boolean }> = async (
   if (cluster) await printMemberVersions(context);
 };
 
-/** @throws CommandFailure, after the lines of all members, if one of them does not tell */
+/**
+ * Prints a line for each member, sorted by name.
+ *
+ * @throws CommandFailure after all lines, if the version of a member is unknown
+ */
 async function printMemberVersions({ io, globals, client }: CommandContext): Promise<void> {
-  const versionAt = async ({ ID, clientURLs: [url] }: Member): Promise<string> => {
-    if (url === undefined) throw new Error("it has not started");
-    const page = await fetchPage(
-      url,
-      "/metrics",
-      globals.client,
-      AbortSignal.timeout(globals.commandTimeoutMs),
-    );
-    const metrics = new Metrics(page.text);
-    const [version] = metrics.labelsSet("etcd_server_version", "server_version");
-    if (version === undefined) throw new Error(`${url}/metrics has no version`);
-    const [id] = metrics.labelsSet("etcd_server_id", "server_id");
-    if (id !== ID.toString(16)) throw new Error(`another member answers at ${url}`);
-    return versionText({ version, walnutVersion: metrics.walnutVersion });
-  };
-  const members = (await client.memberList(false)).members.toSorted((a, b) =>
-    a.name < b.name ? -1 : 1,
-  );
-  const results = await Promise.allSettled(members.map(versionAt));
-  for (const [at, result] of results.entries()) {
-    const { name, ID } = members[at]!;
+  const response = await client.memberList(false);
+  const members = response.members.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  const results = await Promise.allSettled(members.map((member) => fetchVersion(member, globals)));
+
+  for (const [position, result] of results.entries()) {
+    const { name, ID } = members[position]!;
     const text =
       result.status === "fulfilled" ? result.value : `unknown (${describeError(result.reason)})`;
     io.out(`${escapeLine(`member ${name || ID.toString(16)}: ${text}`)}\n`);
@@ -50,4 +41,21 @@ async function printMemberVersions({ io, globals, client }: CommandContext): Pro
   if (results.some(({ status }) => status === "rejected")) {
     throw new CommandFailure(ExitCode.error, "not all members have told their version");
   }
+}
+
+/** Reads a member's version from its metrics, which also show whether it runs Walnut or etcd. */
+async function fetchVersion(
+  { ID, clientURLs: [url] }: Member,
+  globals: CommandContext["globals"],
+): Promise<string> {
+  if (url === undefined) throw new Error("it has not started");
+  const timeout = AbortSignal.timeout(globals.commandTimeoutMs);
+  const page = await fetchPage(url, "/metrics", globals.client, timeout);
+
+  const metrics = new Metrics(page.text);
+  const [version] = metrics.labelsSet("etcd_server_version", "server_version");
+  if (version === undefined) throw new Error(`${url}/metrics has no version`);
+  const [id] = metrics.labelsSet("etcd_server_id", "server_id");
+  if (id !== ID.toString(16)) throw new Error(`another member answers at ${url}`);
+  return versionText({ version, walnutVersion: metrics.walnutVersion });
 }

@@ -14,7 +14,7 @@ import type { FileMemory } from "../../base/platform/file-memory.ts";
 import type { Client } from "../../client/client.ts";
 import { GLOBAL_FLAGS, type GlobalFlag } from "../connection/global-flag-table.ts";
 import type { Globals } from "../connection/global-flags.ts";
-import type { Printer } from "../print/printer.ts";
+import type { Printer } from "../print/responses/printer.ts";
 import type { CommandIo } from "./command-io.ts";
 
 /**

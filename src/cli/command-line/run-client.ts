@@ -14,7 +14,7 @@ import {
 } from "../connection/global-flags.ts";
 import { commandVersion, emulateFlagIn } from "../emulated-version.ts";
 import { closeStandardInput } from "../hidden-input.ts";
-import { createPrinter } from "../print/printer.ts";
+import { createPrinter } from "../print/responses/create-printer.ts";
 import { hasRawBytes } from "../raw-text.ts";
 import { arrangeArguments } from "./argument-order.ts";
 import { type ClientCommand, type Group, listFlags, type ParseLine } from "./command.ts";

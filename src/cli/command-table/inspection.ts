@@ -128,7 +128,7 @@ export const INSPECTION_COMMANDS = {
     usage: "<filename> [options]",
     flags: { ...LOCK_WAIT, ...HASH_REVISION },
     isOffline: () => true,
-    load: async () => (await import("../snapshot/snapshot.ts")).hashKv,
+    load: async () => (await import("../snapshot/inspect.ts")).hashKv,
   },
   db: {
     summary: "Check or describe the database file of a stopped server",

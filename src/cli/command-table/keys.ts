@@ -47,7 +47,7 @@ export const KEY_COMMANDS = {
       "--count-only": "show only the number of keys; needs -w fields",
       "--print-value-only": "show only the values; needs -w simple",
     },
-    load: async () => (await import("../keys/keys.ts")).get,
+    load: async () => (await import("../keys/get.ts")).get,
   },
   put: {
     summary: "Store a value under a key",
@@ -67,7 +67,7 @@ export const KEY_COMMANDS = {
         parse: parseRevisionOrZero,
       },
     },
-    load: async () => (await import("../keys/keys.ts")).put,
+    load: async () => (await import("../keys/put.ts")).put,
   },
   del: {
     summary: "Delete a key or a range of keys",
@@ -80,7 +80,7 @@ export const KEY_COMMANDS = {
       "--from-key": "delete all keys from this key on, in byte order",
       "--range": "delete all keys from key up to range_end; needed with two arguments",
     },
-    load: async () => (await import("../keys/keys.ts")).del,
+    load: async () => (await import("../keys/del.ts")).del,
   },
   txn: {
     summary: "Run a transaction that is read from standard input",
@@ -170,6 +170,6 @@ export const KEY_COMMANDS = {
     usage: "[options] <election-name> [proposal]",
     keyArguments: [0, Infinity],
     flags: { "-l, --listen": "observe the election without taking part" },
-    load: async () => (await import("../lock/lock.ts")).elect,
+    load: async () => (await import("../lock/elect.ts")).elect,
   },
 } as const satisfies Entries;

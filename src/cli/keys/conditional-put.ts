@@ -1,4 +1,7 @@
-/** `put --if-revision`: a write that cannot overwrite a change that its author has not seen. */
+/**
+ * `put --if-revision`: a write that cannot overwrite a change that its author has not seen. It is a
+ * transaction that compares the key's mod revision, and reads that revision if it differs.
+ */
 import {
   Compare,
   Compare_CompareResult,
@@ -12,13 +15,15 @@ import { CommandFailure, ExitCode } from "../command-line/failure.ts";
 import { shownKey } from "../print/print.ts";
 
 /**
- * @param revision that of the key's last change; 0 if it must not exist @throws CommandFailure if
- *   it is another
+ * Writes a key if its last change was at `expectedRevision`. Revision 0 means that the key must not
+ * exist.
+ *
+ * @throws CommandFailure if the key has another revision; nothing is written then
  */
 export async function putIfRevision(
   client: Client,
   request: PutRequest,
-  revision: number,
+  expectedRevision: number,
 ): Promise<PutResponse> {
   const { key } = request;
   const compare = Compare.create({
@@ -27,22 +32,32 @@ export async function putIfRevision(
     result: Compare_CompareResult.EQUAL,
   });
   const { header, responses } = await client.txn({
-    compare: [{ ...compare, targetUnion: { $case: "modRevision", value: revision } }],
+    compare: [{ ...compare, targetUnion: { $case: "modRevision", value: expectedRevision } }],
     success: [{ request: { $case: "requestPut", value: request } }],
     failure: [
       { request: { $case: "requestRange", value: RangeRequest.create({ key, keysOnly: true }) } },
     ],
   });
+
   const response = responses[0]?.response;
   if (response?.$case === "responsePut") return { ...response.value, header };
-  const current =
-    response?.$case === "responseRange" ? response.value.kvs[0]?.modRevision : undefined;
-  const found =
-    current === undefined ? "does not exist" : `was last changed at revision ${current}`;
-  const expected = revision === 0 ? "that it does not exist" : `revision ${revision}`;
-  const advice = current === undefined ? "To create it, use" : "Check its value, and then use";
-  throw new CommandFailure(
+  const current = response?.$case === "responseRange" ? response.value.kvs[0] : undefined;
+  throw conflictFailure(key, expectedRevision, current?.modRevision);
+}
+
+/** Explains why nothing was written. `foundRevision` is undefined if the key does not exist. */
+function conflictFailure(
+  key: Uint8Array,
+  expectedRevision: number,
+  foundRevision: number | undefined,
+): CommandFailure {
+  const isMissing = foundRevision === undefined;
+  const found = isMissing ? "does not exist" : `was last changed at revision ${foundRevision}`;
+  const expected =
+    expectedRevision === 0 ? "that it does not exist" : `revision ${expectedRevision}`;
+  const advice = isMissing ? "To create it, use" : "Check its value, and then use";
+  return new CommandFailure(
     ExitCode.error,
-    `nothing was written: ${shownKey(key)} ${found}, but --if-revision expects ${expected}. ${advice} --if-revision=${current ?? 0}`,
+    `nothing was written: ${shownKey(key)} ${found}, but --if-revision expects ${expected}. ${advice} --if-revision=${foundRevision ?? 0}`,
   );
 }

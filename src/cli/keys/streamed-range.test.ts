@@ -4,7 +4,7 @@ import { ResponseHeader } from "../../base/proto/generated/etcdserverpb/header.t
 import { RangeRequest, RangeResponse } from "../../base/proto/generated/etcdserverpb/kv.ts";
 import { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 import type { Chunks } from "../../client/calls/chunks.ts";
-import { readRange } from "../print/encoded-range.ts";
+import { readRange } from "../print/responses/encoded-range.ts";
 import { streamedRange, type RangeReader } from "./streamed-range.ts";
 
 const PART_COUNT = 20;

@@ -1,6 +1,6 @@
 /**
  * Receives a range in several messages, for `get --stream`. The result is one encoded response:
- * protobuf reads the parts, one after the other, as a single message with all their pairs.
+ * protobuf reads the parts, one after the other, as a single message with all their key-values.
  *
  * The header is printed first, but the server sends it last. So the parts are held until the end,
  * like the response of any other `get`. If they outgrow the memory, they are dropped. A small read
@@ -11,18 +11,25 @@ import { RangeRequest, RangeResponse } from "../../base/proto/generated/etcdserv
 import type { Chunks } from "../../client/calls/chunks.ts";
 import type { Client } from "../../client/client.ts";
 
+/** The methods of the client that this file uses. */
 export type RangeReader = Pick<Client, "range" | "rangeStream">;
 
-/** @param fits whether a response of this size can be held */
+/**
+ * Reads a range with `RangeStream`, and returns it as an encoded `RangeResponse` that begins with
+ * its header.
+ *
+ * @param fitsInMemory tells whether a response of this size can be held
+ */
 export async function streamedRange(
   client: RangeReader,
   request: RangeRequest,
-  fits: (bytes: number) => boolean,
+  fitsInMemory: (bytes: number) => boolean,
 ): Promise<Chunks> {
-  const heldResponse = await maybeHeldResponse(client, request, fits);
+  const heldResponse = await maybeHeldResponse(client, request, fitsInMemory);
   if (heldResponse !== undefined) return heldResponse;
 
-  // The user may read the first key of the range, but perhaps no key outside of it.
+  // Fetch a header with a read of the range's first key, because the user may have no permission
+  // for any key outside of the range.
   const { key, serializable } = request;
   const { header } = await client.range(
     RangeRequest.create({ key, serializable, countOnly: true }),
@@ -31,11 +38,11 @@ export async function streamedRange(
   return arrivingResponse(client, { ...request, revision }, header);
 }
 
-/** Returns undefined as soon as the response is too large. */
+/** Receives the whole response into memory. Returns undefined as soon as it is too large. */
 async function maybeHeldResponse(
   client: RangeReader,
   request: RangeRequest,
-  fits: (bytes: number) => boolean,
+  fitsInMemory: (bytes: number) => boolean,
 ): Promise<Uint8Array[] | undefined> {
   const chunks: Uint8Array[] = [];
   let heldBytes = 0;
@@ -45,12 +52,13 @@ async function maybeHeldResponse(
     header = rangeResponse.header ?? header;
     const chunk = encodeWithoutHeader(rangeResponse);
     heldBytes += chunk.length;
-    if (!fits(heldBytes)) return undefined;
+    if (!fitsInMemory(heldBytes)) return undefined;
     chunks.push(chunk);
   }
   return [encodeHeader(header), ...chunks];
 }
 
+/** Yields the given header, and then the parts of the range as they arrive. */
 async function* arrivingResponse(
   client: RangeReader,
   request: RangeRequest,

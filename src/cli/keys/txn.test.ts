@@ -7,7 +7,9 @@ import {
 import { CommandFailure } from "../command-line/failure.ts";
 import { prefixEnd } from "../../base/key-ranges.ts";
 import { rawLines } from "../command-line/command-io.ts";
-import { parseCompare, parseOperation, readTxn, splitWords } from "./txn.ts";
+import { splitWords } from "./input-line.ts";
+import { parseCompare } from "./txn-compare.ts";
+import { parseOperation, readTxn } from "./txn.ts";
 import { parseLine } from "../command-line/run-client.ts";
 
 const silent = (): void => undefined;
@@ -69,7 +71,7 @@ test("words are split as in a shell, with Go's escape sequences in double quotes
 
 test("letters beyond ASCII are kept in keys, values and messages", async () => {
   // The last byte of à is a non-breaking space in latin1.
-  const operation = await parseOperation('put à "x\\xff é"', { warn: silent, parseLine });
+  const operation = await parseOperation('put à "x\\xff é"', { guardRange: silent, parseLine });
   assert.equal(operation.request?.$case, "requestPut");
   assert.equal(Buffer.from(operation.request.value.key).toString(), "à");
   assert.deepEqual([...operation.request.value.value], [0x78, 0xff, 0x20, 0xc3, 0xa9]);
@@ -77,25 +79,28 @@ test("letters beyond ASCII are kept in keys, values and messages", async () => {
   assert.throws(() => parseCompare('val("é") = à'), { message });
   const pieces = rawLines(chunks("put \xc3", "\xa0 1\n"));
   assert.equal((await pieces.next()).value, "put à 1", "a letter in two pieces");
-  await assert.rejects(parseOperation("put é 1 --lease=à", { warn: silent, parseLine }), {
+  await assert.rejects(parseOperation("put é 1 --lease=à", { guardRange: silent, parseLine }), {
     message: 'bad lease ID (strconv.ParseInt: parsing "à": invalid syntax), expecting ID in Hex',
   });
 });
 
 test("operations accept the flags of their commands", async () => {
-  const get = await parseOperation("get a --prefix --limit 3", { warn: silent, parseLine });
+  const get = await parseOperation("get a --prefix --limit 3", { guardRange: silent, parseLine });
   assert.equal(get.request?.$case, "requestRange");
   assert.deepEqual(get.request.value.rangeEnd, Uint8Array.of(0x62));
   assert.equal(get.request.value.limit, 3);
-  const put = await parseOperation("put k v --lease=7 --prev-kv", { warn: silent, parseLine });
+  const put = await parseOperation("put k v --lease=7 --prev-kv", {
+    guardRange: silent,
+    parseLine,
+  });
   assert.equal(put.request?.$case, "requestPut");
   assert.equal(put.request.value.lease, 7n);
-  const del = await parseOperation("del k --from-key", { warn: silent, parseLine });
+  const del = await parseOperation("del k --from-key", { guardRange: silent, parseLine });
   assert.equal(del.request?.$case, "requestDeleteRange");
-  await assert.rejects(parseOperation("watch k", { warn: silent, parseLine }), {
+  await assert.rejects(parseOperation("watch k", { guardRange: silent, parseLine }), {
     message: "invalid txn request: watch k",
   });
-  await assert.rejects(parseOperation("get", { warn: silent, parseLine }), {
+  await assert.rejects(parseOperation("get", { guardRange: silent, parseLine }), {
     message: "invalid txn compare request: get",
   });
 });
@@ -109,7 +114,7 @@ test("a transaction has three sections, each terminated by an empty line; the in
       return next.done === true ? undefined : next.value;
     },
     prompt: (text) => prompts.push(text),
-    warn: silent,
+    guardRange: silent,
     parseLine,
   });
   assert.deepEqual(
@@ -128,7 +133,7 @@ test("an incomplete transaction is rejected", async () => {
     const next = await lines.next();
     return next.done === true ? undefined : next.value;
   };
-  await assert.rejects(readTxn({ nextLine, prompt: silent, warn: silent, parseLine }), {
+  await assert.rejects(readTxn({ nextLine, prompt: silent, guardRange: silent, parseLine }), {
     message: "EOF",
     exitCode: 3,
   });

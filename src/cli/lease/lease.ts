@@ -1,4 +1,7 @@
-/** The commands of `lease`, and their output. */
+/**
+ * The commands `lease grant`, `revoke`, `timetolive`, `list` and `keep-alive`, with etcdctl's
+ * output, errors and exit codes.
+ */
 import { quoteBytes } from "../../base/go/go-quote.ts";
 import { signedLeaseText } from "../../base/display/lease-text.ts";
 import { ResponseHeader } from "../../base/proto/generated/etcdserverpb/header.ts";
@@ -7,6 +10,7 @@ import {
   LeaseRevokeResponse,
   type LeaseTimeToLiveResponse,
 } from "../../base/proto/generated/etcdserverpb/lease.ts";
+import { describeError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import type { Run } from "../command-line/command.ts";
 import {
@@ -15,27 +19,26 @@ import {
   ExitCode,
   rejectArguments,
 } from "../command-line/failure.ts";
+import { onlyArgument } from "../command-line/only-argument.ts";
 import type { Globals } from "../connection/global-flags.ts";
 import type { GoJson } from "../command-line/go-json.ts";
 import { parseInteger64 } from "../command-line/go-text.ts";
-import { headerFields, headerJson } from "../print/messages-json.ts";
+import { headerFields, headerJson } from "../print/responses/messages-json.ts";
 
 export const leaseGrant: Run<object> = async ({ globals, client, printer }, args) => {
-  const [text] = args;
-  if (text === undefined || args.length !== 1) {
-    throw badArguments("lease grant command needs TTL argument");
-  }
+  const text = onlyArgument(args, "lease grant command needs TTL argument");
   const ttl = parseInteger64(text, 10);
   if (typeof ttl === "string") throw badArguments(`bad TTL (${ttl})`);
   const response = await client
     .leaseGrant({ ID: 0n, TTL: Number(ttl) })
-    .catch((cause: unknown) => fail("failed to grant lease", cause));
+    .catch((cause: unknown) => throwWithContext("failed to grant lease", cause));
   const { header, ID, TTL, error } = response;
+
   printer.show({
     simple: `lease ${signedLeaseText(ID)} granted with TTL(${TTL}s)\n`,
     header,
-    fields: [idField(globals, ID), field("TTL", TTL)],
-    json: flat(header, [
+    fields: [idLine(globals, ID), fieldLine("TTL", TTL)],
+    json: jsonWithEmbeddedHeader(header, [
       ["ID", ID, "always"],
       ["TTL", TTL, "always"],
       ["Error", error, "always"],
@@ -45,14 +48,12 @@ export const leaseGrant: Run<object> = async ({ globals, client, printer }, args
 };
 
 export const leaseRevoke: Run<object> = async ({ client, printer }, args) => {
-  const [text] = args;
-  if (text === undefined || args.length !== 1) {
-    throw badArguments("lease revoke command needs 1 argument");
-  }
-  const id = leaseOf(text);
+  const text = onlyArgument(args, "lease revoke command needs 1 argument");
+  const id = parseLeaseId(text);
   const response = await client
     .leaseRevoke(id)
-    .catch((cause: unknown) => fail("failed to revoke lease", cause));
+    .catch((cause: unknown) => throwWithContext("failed to revoke lease", cause));
+
   printer.show({
     simple: `lease ${signedLeaseText(id)} revoked\n`,
     header: response.header,
@@ -67,24 +68,22 @@ export const leaseTimeToLive: Run<{ keys?: boolean }> = async (
   args,
   { keys },
 ) => {
-  const [text] = args;
-  if (text === undefined || args.length !== 1) {
-    throw badArguments("lease timetolive command needs lease ID as argument");
-  }
-  const response = await atServer(
-    client.leaseTimeToLive({ ID: leaseOf(text), keys: keys === true }),
+  const text = onlyArgument(args, "lease timetolive command needs lease ID as argument");
+  const response = await failAsBadConnection(
+    client.leaseTimeToLive({ ID: parseLeaseId(text), keys: keys === true }),
   );
   const { header, ID, TTL, grantedTTL } = response;
+
   printer.show({
-    simple: describeTime(response, keys === true),
+    simple: timeToLiveText(response, keys === true),
     header,
     fields: [
-      idField(globals, ID),
-      field("TTL", TTL),
-      field("GrantedTTL", grantedTTL),
-      ...response.keys.map((key) => field("Key", quoteBytes(key))),
+      idLine(globals, ID),
+      fieldLine("TTL", TTL),
+      fieldLine("GrantedTTL", grantedTTL),
+      ...response.keys.map((key) => fieldLine("Key", quoteBytes(key))),
     ],
-    json: flat(header, [
+    json: jsonWithEmbeddedHeader(header, [
       ["id", ID, "always"],
       ["ttl", TTL, "always"],
       ["granted-ttl", grantedTTL, "always"],
@@ -94,22 +93,25 @@ export const leaseTimeToLive: Run<{ keys?: boolean }> = async (
   });
 };
 
-function describeTime(
+/** Formats the response of `lease timetolive` for the format `simple`. */
+function timeToLiveText(
   { ID, TTL, grantedTTL, keys }: LeaseTimeToLiveResponse,
   withKeys: boolean,
 ): string | Uint8Array {
   if (grantedTTL === 0 && TTL === -1) return `lease ${signedLeaseText(ID)} already expired\n`;
   const times = `lease ${signedLeaseText(ID)} granted with TTL(${grantedTTL}s), remaining(${TTL}s)`;
   if (!withKeys) return `${times}\n`;
-  const parts = keys.flatMap((key, i) => (i === 0 ? [key] : [" ", key]));
-  return Buffer.concat(
-    [times, ", attached keys([", ...parts, "])\n"].map((part) => Buffer.from(part as Uint8Array)),
-  );
+
+  // Keys need not be UTF-8, so this line is joined as bytes.
+  const keyParts = keys.flatMap((key, position) => (position === 0 ? [key] : [" ", key]));
+  const parts = [times, ", attached keys([", ...keyParts, "])\n"];
+  return Buffer.concat(parts.map((part) => Buffer.from(part)));
 }
 
 export const leaseList: Run<object> = async ({ globals, client, printer }, args) => {
   rejectArguments(args, "lease list command accepts no arguments");
-  const { header, leases } = await atServer(client.leaseLeases());
+  const { header, leases } = await failAsBadConnection(client.leaseLeases());
+
   printer.show({
     simple: [
       `found ${leases.length} leases`,
@@ -117,39 +119,38 @@ export const leaseList: Run<object> = async ({ globals, client, printer }, args)
       "",
     ].join("\n"),
     header,
-    fields: leases.map(({ ID }) => idField(globals, ID)),
-    json: flat(header, [
+    fields: leases.map(({ ID }) => idLine(globals, ID)),
+    json: jsonWithEmbeddedHeader(header, [
       ["leases", leases.map(({ ID }) => ({ fields: [["id", ID, "always"]] }) as const), "always"],
     ]),
     protobuf: headerBytes(header),
   });
 };
 
+/** Renews a lease until it expires or is revoked, or with `--once` a single time. */
 export const leaseKeepAlive: Run<{ once?: boolean }> = async (context, args, { once }) => {
-  const [text] = args;
-  if (text === undefined || args.length !== 1) {
-    throw badArguments("lease keep-alive command needs lease ID as argument");
-  }
-  const id = leaseOf(text);
+  const text = onlyArgument(args, "lease keep-alive command needs lease ID as argument");
+  const id = parseLeaseId(text);
   const { globals, printer, client, io } = context;
-  const show = (response: LeaseKeepAliveResponse): void => {
+  const printRenewal = (response: LeaseKeepAliveResponse): void => {
     const { header, ID, TTL } = response;
     printer.show({
       simple: `lease ${signedLeaseText(ID)} keepalived with TTL(${TTL})\n`,
       header,
-      fields: [idField(globals, ID), field("TTL", TTL)],
-      json: flat(header, [
+      fields: [idLine(globals, ID), fieldLine("TTL", TTL)],
+      json: jsonWithEmbeddedHeader(header, [
         ["ID", ID, "always"],
         ["TTL", TTL, "always"],
       ]),
       protobuf: headerBytes(header),
     });
   };
+
   if (once === true) {
-    show(await atServer(renewOnce(client, id)));
+    printRenewal(await failAsBadConnection(renewOnce(client, id)));
     return;
   }
-  for await (const response of client.leaseKeepAlive(id)) show(response);
+  for await (const response of client.leaseKeepAlive(id)) printRenewal(response);
   if (printer.format === "simple") io.out(`lease ${signedLeaseText(id)} expired or revoked.\n`);
 };
 
@@ -159,55 +160,52 @@ async function renewOnce(client: Client, id: bigint): Promise<LeaseKeepAliveResp
   throw new CommandFailure(ExitCode.badConnection, "etcdserver: requested lease not found");
 }
 
-function field(name: string, value: string | number | bigint): string {
+/** Returns one line of the format `fields`. */
+function fieldLine(name: string, value: string | number | bigint): string {
   return `"${name}" : ${value}`;
 }
 
-function idField({ hex, behaviour }: Globals, id: bigint): string {
-  return field("ID", hex && behaviour.fieldsShowHexIds ? signedLeaseText(id) : id);
+/** Returns the line of the format `fields` for a lease's ID. */
+function idLine({ hex, behaviour }: Globals, id: bigint): string {
+  return fieldLine("ID", hex && behaviour.fieldsShowHexIds ? signedLeaseText(id) : id);
 }
 
-function leaseOf(text: string): bigint {
+function parseLeaseId(text: string): bigint {
   const id = parseInteger64(text, 16);
   if (typeof id === "bigint") return id;
   throw badArguments(`bad lease ID arg (${id}), expecting ID in Hex`);
 }
 
+/**
+ * Returns the output for the format `protobuf`. etcd's client embeds the header in a struct of its
+ * own, and etcdctl encodes only that header.
+ */
 function headerBytes(header: ResponseHeader | undefined): Uint8Array {
   return header === undefined ? new Uint8Array(0) : ResponseHeader.encode(header).finish();
 }
 
 /**
- * etcd's client embeds the header in these responses, so its fields are on the same level as the
- * others.
+ * Describes a response for the format `json`. etcd's client embeds the header in these responses,
+ * so the header's fields are on the same level as `fields`.
  */
-function flat(
+function jsonWithEmbeddedHeader(
   header: ResponseHeader | undefined,
   fields: readonly (readonly [name: string, value: GoJson, always?: "always"])[],
 ): GoJson {
   return { fields: [...headerFields(header), ...fields] };
 }
 
-function fail(what: string, cause: unknown): never {
-  throw new CommandFailure(
-    ExitCode.error,
-    `${what} (${cause instanceof Error ? cause.message : String(cause)})`,
-    {
-      cause,
-    },
-  );
+/** Fails with a sentence that says what has failed, followed by the cause in parentheses. */
+function throwWithContext(sentence: string, cause: unknown): never {
+  throw new CommandFailure(ExitCode.error, `${sentence} (${describeError(cause)})`, { cause });
 }
 
-/** Reports any error as a bad connection, as etcdctl does here. */
-async function atServer<Answer>(answer: Promise<Answer>): Promise<Answer> {
+/** Awaits a call. Any error gets the exit code of a bad connection, as it does in etcdctl. */
+async function failAsBadConnection<Response>(call: Promise<Response>): Promise<Response> {
   try {
-    return await answer;
+    return await call;
   } catch (cause) {
     if (cause instanceof CommandFailure) throw cause;
-    throw new CommandFailure(
-      ExitCode.badConnection,
-      cause instanceof Error ? cause.message : String(cause),
-      { cause },
-    );
+    throw new CommandFailure(ExitCode.badConnection, describeError(cause), { cause });
   }
 }

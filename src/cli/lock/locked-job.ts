@@ -1,10 +1,12 @@
 /**
- * The program that `lock` runs, which must never run beside the next holder of the lock.
+ * Runs the job of `walnut lock`, which must never run at the same time as the next holder of the
+ * lock.
  *
- * - If the command gets SIGTERM, so do the job and its descendants, but not twice. They may take as
- *   long as they need, because the command holds the lock until all have ended.
+ * - If `lock` gets SIGTERM, it passes the signal to the job and its descendants, unless they have
+ *   received it already. They may take as long as they need, because `lock` holds the lock until
+ *   all of them have ended.
  * - If the lock may be lost, they get SIGTERM, and SIGKILL after a grace period.
- * - If the command is killed, its guard does the same (`job-guard.ts`).
+ * - If `lock` is killed, its guard sends those two signals (`job-guard.ts`).
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { type ChildFailure, startChild } from "../command-line/child-process.ts";
@@ -14,67 +16,77 @@ import { JobGuard } from "./job-guard.ts";
 import { ProcessTree } from "./process-tree.ts";
 import { SignalWitness } from "./signal-witness.ts";
 
-/** How often the processes of a job that was asked to stop are looked for. */
+/** The interval between checks whether a job that was asked to stop still has processes. */
 const STOP_POLL_MS = 100;
 
 /**
- * Ctrl-C reaches the job through its process group, so SIGINT is not passed on. Process 1 is the
- * exception, because the signal that stops a container reaches no other process.
+ * The signals that make `lock` send SIGTERM to the job. Ctrl-C reaches the job through its process
+ * group, so SIGINT is not among them. Process 1 is the exception, because the signal that stops a
+ * container reaches no other process.
  */
 const PASSED_SIGNALS: readonly NodeJS.Signals[] = IS_FIRST_PROCESS ? STOP_SIGNALS : ["SIGTERM"];
 
-/** The system itself ends the children of process 1, and on Windows those of any Node program. */
+/**
+ * No guard is needed where the operating system ends the children of a dead process. It does that
+ * for process 1, and on Windows for any Node program.
+ */
 const NEEDS_GUARD = !IS_FIRST_PROCESS && process.platform !== "win32";
 
 export interface LockedJobOptions {
-  /** The variables that the job gets in addition to those of the command. */
+  /** The environment variables that the job gets in addition to those of this process. */
   readonly variables: Readonly<Record<string, string>>;
-  /** One of those variables as `NAME=VALUE`, which no process outside the job has. */
-  readonly mark: string | undefined;
+  /**
+   * One of these variables as `NAME=VALUE`, which no process outside the job has. It identifies
+   * processes of the job whose parent has ended. Undefined if there is no such variable.
+   */
+  readonly marker: string | undefined;
   /** Is aborted when the lock may be lost. */
-  readonly lost: AbortSignal;
+  readonly lockLost: AbortSignal;
   /** The time between SIGTERM and SIGKILL. */
   readonly graceMs: number;
+  /** Prints a warning for the user. */
   readonly warn: (text: string) => void;
 }
 
-/** Runs a job to its end. @returns undefined if it has succeeded */
+/** Runs a job to its end. Returns how the job has failed, or undefined if it has succeeded. */
 export async function runLockedJob(
   words: readonly string[],
   options: LockedJobOptions,
 ): Promise<ChildFailure | undefined> {
-  // After a prompt for a password, the command would go on reading the job's input.
+  // After a prompt for a password, this process would go on reading the job's input.
   closeStandardInput();
+
   const warnOfGuard = (): void =>
     options.warn(
       "the guard process has ended, so the command would run on if this process were killed",
     );
   const guard = NEEDS_GUARD ? new JobGuard(warnOfGuard) : undefined;
   const witness = new SignalWitness();
-  // The command may be killed before it can tell the guard the job's ID. The guard then finds the
-  // job by its mark.
-  guard?.instruct(ProcessTree.ofChildren([], options.mark), options.graceMs);
+  // This process may be killed before it can tell the guard the job's PID. The guard then finds the
+  // job by its marker.
+  guard?.instruct(ProcessTree.ofChildren([], options.marker), options.graceMs);
+
   try {
     const { pid, outcome } = startChild(words, options.variables, "inherit");
     if (pid === undefined) return await outcome;
-    return await new LockedJob(
-      ProcessTree.ofChildren([pid], options.mark),
-      guard,
-      witness,
-      options,
-    ).supervise(outcome);
+    const tree = ProcessTree.ofChildren([pid], options.marker);
+    return await new LockedJob(tree, guard, witness, options).supervise(outcome);
   } finally {
     guard?.dismiss();
     witness.dismiss();
   }
 }
 
+/** A job that has started. It reacts to signals and to a loss of the lock. */
 class LockedJob {
   readonly #tree: ProcessTree;
   readonly #guard: JobGuard | undefined;
   readonly #witness: SignalWitness;
   readonly #options: LockedJobOptions;
-  /** Each of these resolves when no process of the job is left. */
+  /**
+   * One promise for each time that the job was told to end. Each resolves when no process of the
+   * job is left.
+   */
   readonly #endings: Promise<void>[] = [];
 
   constructor(
@@ -91,42 +103,51 @@ class LockedJob {
 
   /** Waits for the job. If it was told to end, this waits for its descendants, too. */
   async supervise(outcome: Promise<ChildFailure | undefined>): Promise<ChildFailure | undefined> {
-    const { lost, graceMs } = this.#options;
-    const onStop = (): void => void this.#endings.push(this.#stop());
+    const { lockLost, graceMs } = this.#options;
+    const onStop = (): void => {
+      this.#endings.push(this.#stop());
+    };
     const onLoss = (): void => {
       this.#endings.push(this.#tree.end(graceMs));
       this.#instructGuard();
     };
+
     this.#instructGuard();
     for (const signal of PASSED_SIGNALS) process.on(signal, onStop);
-    lost.addEventListener("abort", onLoss);
+    lockLost.addEventListener("abort", onLoss);
     try {
       const failure = await outcome;
       for (const ending of this.#endings) await ending;
       return failure;
     } finally {
       for (const signal of PASSED_SIGNALS) process.off(signal, onStop);
-      lost.removeEventListener("abort", onLoss);
+      lockLost.removeEventListener("abort", onLoss);
     }
   }
 
+  /** Passes a SIGTERM on to the job, and waits without a limit until all its processes have ended. */
   async #stop(): Promise<void> {
-    // This finds the descendants while their parents still live.
+    // Record the descendants now, while their parents are still alive.
     this.#tree.signal(0);
     const isShared = await this.#witness.wasSignalShared();
-    // A process that has made a group of its own may not have got a shared signal.
+
+    // A shared signal may have missed a process that has made a process group of its own.
     let runningCount = this.#tree.signal("SIGTERM", isShared ? "other groups" : "all");
     while (runningCount > 0) {
-      // The guard could not find a descendant whose parent has ended meanwhile.
+      // Keep the guard up to date. By itself, it could not find a descendant whose parent has ended
+      // meanwhile.
       this.#instructGuard();
       await pause(STOP_POLL_MS);
       runningCount = this.#tree.signal(0);
     }
   }
 
-  /** After a loss, the grace period is running already, so the guard must not grant another. */
+  /**
+   * Sends the known processes of the job to the guard. After a loss of the lock, the grace period
+   * is already running, so the guard must not grant a second one.
+   */
   #instructGuard(): void {
-    const { lost, graceMs } = this.#options;
-    this.#guard?.instruct(this.#tree, lost.aborted ? 0 : graceMs);
+    const { lockLost, graceMs } = this.#options;
+    this.#guard?.instruct(this.#tree, lockLost.aborted ? 0 : graceMs);
   }
 }

@@ -1,53 +1,58 @@
 /**
- * A process with all its descendants, so that `lock` can end a job. The job has no process group of
- * its own, because it would then miss Ctrl-C, and outlive a signal to the group of its caller.
+ * Finds a process with all its descendants, so that `lock` can end a job.
+ *
+ * A process group for the job would be simpler. But the job would then miss Ctrl-C, and would
+ * outlive a signal to the group of its caller. So the tree is rebuilt from the system's list of
+ * processes before each signal.
  */
 import { spawnSync } from "node:child_process";
-import { readdirSync, readFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
+import {
+  environmentOf,
+  isProcessListUsable,
+  maybeOwnProcess,
+  type RunningProcess,
+  runningProcesses,
+} from "./process-list.ts";
 
-/** How often the processes of a tree that is being ended are looked for. */
+/** The interval between checks whether a tree that is being ended still has processes. */
 const ENDING_POLL_MS = 25;
 
-/** What another process needs to find a tree. */
+/** What another process needs to know in order to find a tree. */
 export interface TreeDescription {
-  /** The processes that are known to belong to it. */
+  /** The processes that are known to belong to the tree. */
   readonly pids: readonly number[];
-  /** The process group in which its root has started. */
+  /** The process group in which the tree's root has started. It is known only on Linux. */
   readonly group: number | undefined;
-  /** An entry `NAME=VALUE` that only the root has brought into the environment. */
-  readonly mark: string | undefined;
-}
-
-interface Running {
-  readonly pid: number;
-  readonly parent: number;
-  readonly group: number;
+  /** An environment entry `NAME=VALUE` that only the tree's root and its descendants have. */
+  readonly marker: string | undefined;
 }
 
 export class ProcessTree {
   /**
-   * Those found so far. They are remembered, since a process loses its place in the tree when its
-   * parent ends.
+   * The processes that the last search has found. They are remembered, because a process that
+   * outlives its parent can no longer be traced to the root.
    */
-  #members: ReadonlySet<number>;
+  #knownPids: ReadonlySet<number>;
   readonly #group: number | undefined;
-  readonly #mark: string | undefined;
+  readonly #marker: string | undefined;
 
-  constructor({ pids, group, mark }: TreeDescription) {
-    this.#members = new Set(pids);
+  constructor({ pids, group, marker }: TreeDescription) {
+    this.#knownPids = new Set(pids);
     this.#group = group;
-    this.#mark = mark;
+    this.#marker = marker;
   }
 
-  /** The tree of children of this process. Only on Linux can their mark be looked for. */
-  static ofChildren(pids: readonly number[], mark: string | undefined): ProcessTree {
-    const [own] = process.platform === "linux" ? parseProcesses(lineOfProc("self")) : [];
-    return new ProcessTree({ pids, group: own?.group, mark });
+  /**
+   * Returns the tree whose roots are these children of this process. The marker works only on
+   * Linux.
+   */
+  static ofChildren(pids: readonly number[], marker: string | undefined): ProcessTree {
+    return new ProcessTree({ pids, group: maybeOwnProcess()?.group, marker });
   }
 
   describe(): TreeDescription {
-    return { pids: [...this.#members], group: this.#group, mark: this.#mark };
+    return { pids: [...this.#knownPids], group: this.#group, marker: this.#marker };
   }
 
   /** Sends SIGTERM, and SIGKILL after the grace period. Resolves when no process is left. */
@@ -56,111 +61,83 @@ export class ProcessTree {
     let runningCount = this.signal("SIGTERM");
     while (runningCount > 0) {
       await pause(ENDING_POLL_MS);
-      const isInGrace = performance.now() + ENDING_POLL_MS < killAt;
-      runningCount = this.signal(isInGrace ? 0 : "SIGKILL");
+      const isInGracePeriod = performance.now() + ENDING_POLL_MS < killAt;
+      runningCount = this.signal(isInGracePeriod ? 0 : "SIGKILL");
     }
   }
 
   /**
-   * Sends a signal to each process, or with 0 only looks for them.
+   * Searches for the processes of the tree, and sends a signal to each. As with `kill`, the signal
+   * 0 only checks that a process exists. Returns the number of processes that were reached.
    *
-   * @param receivers `other groups` only looks for those in the process group of the root's parent
-   * @returns how many it has reached
+   * @param receivers with `other groups`, the processes in the root's original process group are
+   *   counted, but get no signal
    */
   signal(signal: "SIGTERM" | "SIGKILL" | 0, receivers: "all" | "other groups" = "all"): number {
     if (process.platform === "win32") return this.#endOnWindows();
-    const running = hasOwnProcessList() ? runningProcesses() : this.#knownProcesses();
-    // The mark finds those whose parent had ended before. A daemon has left the group, and is meant
-    // to outlive the job.
-    const isMember = ({ pid, group }: Running): boolean =>
-      this.#members.has(pid) ||
-      (group === this.#group &&
-        this.#mark !== undefined &&
-        environmentOf(pid).includes(this.#mark));
-    const members = new Set(running.filter(isMember).map(({ pid }) => pid));
-    for (const member of members) {
-      for (const { pid, parent } of running) if (parent === member) members.add(pid);
+    const processes = isProcessListUsable() ? runningProcesses() : this.#knownProcesses();
+    this.#knownPids = this.#findPids(processes);
+
+    let reachedCount = 0;
+    for (const { pid, group } of processes) {
+      if (!this.#knownPids.has(pid)) continue;
+      const isSpared = receivers === "other groups" && group === this.#group;
+      const wasReached = sendSignal(pid, isSpared ? 0 : signal);
+      if (wasReached) reachedCount++;
     }
-    this.#members = members;
-    const isSpared = (group: number): boolean =>
-      receivers === "other groups" && group === this.#group;
-    return running.filter(
-      ({ pid, group }) => members.has(pid) && send(pid, isSpared(group) ? 0 : signal),
-    ).length;
+    return reachedCount;
   }
 
-  /** The members, as far as they can be told without a list of processes. */
-  #knownProcesses(): Running[] {
-    return [...this.#members].map((pid) => ({ pid, parent: process.pid, group: this.#group ?? 0 }));
+  /** Returns the PIDs of the known and the marked processes, and of all their descendants. */
+  #findPids(processes: readonly RunningProcess[]): Set<number> {
+    const roots = processes.filter(
+      (running) => this.#knownPids.has(running.pid) || this.#hasMarker(running),
+    );
+    const pids = new Set(roots.map(({ pid }) => pid));
+    // The loop also visits the PIDs that it adds, and so finds descendants of any depth.
+    for (const parentPid of pids) {
+      for (const { pid, parent } of processes) {
+        if (parent === parentPid) pids.add(pid);
+      }
+    }
+    return pids;
   }
 
-  /** Windows has no gentle way. */
+  /**
+   * Recognizes a process of the job whose parent ended before any search saw it. A process that has
+   * left the process group does not count: it is a daemon, which is meant to outlive the job.
+   */
+  #hasMarker({ pid, group }: RunningProcess): boolean {
+    if (group !== this.#group || this.#marker === undefined) return false;
+    return environmentOf(pid).includes(this.#marker);
+  }
+
+  /**
+   * Stands in for the system's list of processes where that is not usable. No descendants are found
+   * then.
+   */
+  #knownProcesses(): RunningProcess[] {
+    return [...this.#knownPids].map((pid) => ({
+      pid,
+      parent: process.pid,
+      group: this.#group ?? 0,
+    }));
+  }
+
+  /** Kills the tree at once, whatever the signal, because Windows cannot ask a process to stop. */
   #endOnWindows(): 0 {
-    for (const pid of this.#members) spawnSync("taskkill", ["/T", "/F", "/PID", String(pid)]);
-    this.#members = new Set();
+    for (const pid of this.#knownPids) spawnSync("taskkill", ["/T", "/F", "/PID", String(pid)]);
+    this.#knownPids = new Set();
     return 0;
   }
 }
 
-function send(pid: number, signal: NodeJS.Signals | 0): boolean {
+/** Returns whether the signal has reached the process. */
+function sendSignal(pid: number, signal: NodeJS.Signals | 0): boolean {
   try {
     return process.kill(pid, signal);
   } catch {
-    return false; // it has just ended, or belongs to another user
+    // The process has just ended, or belongs to another user.
+    return false;
   }
-}
-
-function environmentOf(pid: number): string[] {
-  try {
-    return readFileSync(`/proc/${pid}/environ`, "utf8").split("\0");
-  } catch {
-    return []; // it has just ended or belongs to another user, or this is not Linux
-  }
-}
-
-/** A PID namespace without its own `/proc` shows the processes of its parent, under other numbers. */
-function hasOwnProcessList(): boolean {
-  if (process.platform !== "linux") return true;
-  const [own] = parseProcesses(lineOfProc("self"));
-  return own?.pid === process.pid;
-}
-
-function runningProcesses(): Running[] {
-  return parseProcesses(process.platform === "linux" ? linesOfProc() : linesOfPs());
-}
-
-/** Leaves out the processes that have ended, and only wait for their parent. */
-function parseProcesses(lines: readonly string[]): Running[] {
-  return lines.flatMap((line) => {
-    const [pid, state, parent, group] = line.trim().split(/\s+/);
-    return state === undefined || state.startsWith("Z")
-      ? []
-      : [{ pid: Number(pid), parent: Number(parent), group: Number(group) }];
-  });
-}
-
-/**
- * For each process, a line that begins with its ID, its state, its parent and its group. Containers
- * often lack `ps`.
- */
-function linesOfProc(): string[] {
-  return readdirSync("/proc")
-    .filter((name) => /^\d+$/.test(name))
-    .flatMap(lineOfProc);
-}
-
-/** Returns no line for a process that has just ended. */
-function lineOfProc(pid: string): string[] {
-  try {
-    // The name in parentheses may contain spaces.
-    return [readFileSync(`/proc/${pid}/stat`, "latin1").replace(/\(.*\)/s, "")];
-  } catch {
-    return [];
-  }
-}
-
-function linesOfPs(): string[] {
-  return spawnSync("/bin/ps", ["-A", "-o", "pid=", "-o", "state=", "-o", "ppid=", "-o", "pgid="], {
-    encoding: "latin1",
-  }).stdout.split("\n");
 }

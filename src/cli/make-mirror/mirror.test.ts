@@ -27,7 +27,7 @@ test("keys get the destination's prefix instead of the source's", () => {
 });
 
 test("changes of one revision are in one transaction up to its limit; those of two revisions never are", () => {
-  const answer = WatchResponse.fromPartial({
+  const response = WatchResponse.fromPartial({
     events: [
       { kv: { key: bytes("a"), modRevision: 5, value: bytes("1") } },
       { kv: { key: bytes("b"), modRevision: 5 } },
@@ -35,7 +35,7 @@ test("changes of one revision are in one transaction up to its limit; those of t
       { kv: { key: bytes("d"), modRevision: 6 } },
     ],
   });
-  const described = transactions(answer, (key) => key, 2).map((operations) =>
+  const described = transactions(response, (key) => key, 2).map((operations) =>
     operations.map(({ request }) => {
       assert.ok(request?.$case === "requestPut" || request?.$case === "requestDeleteRange");
       return `${request.$case} ${text(request.value.key)}`;
@@ -48,7 +48,7 @@ test("changes of one revision are in one transaction up to its limit; those of t
   ]);
 });
 
-test("a page contains more small pairs, and down to one large pair", () => {
+test("a page contains more small key-values, and down to one large key-value", () => {
   assert.equal(nextLimit(100, 100 * 50), 200);
   assert.equal(nextLimit(900, 900 * 50), 1000);
   assert.equal(nextLimit(100, 100 * 1024 * 1024), 4);

@@ -1,6 +1,7 @@
 /**
- * The connection of the commands that the page prints. They are run in another terminal, because
- * `walnut open` occupies its own. So what this one took from variables becomes flags.
+ * Finds the connection flags for the commands that the page prints. The user runs those commands in
+ * another terminal, because `walnut open` occupies its own. That terminal may lack the environment
+ * variables of this process, so their values become flags.
  */
 import { type Connection, variableOf } from "../../tools/doctor/cluster/command-lines.ts";
 import { maybeClusterDir } from "../cluster-dir/layout.ts";
@@ -8,30 +9,36 @@ import { connectionOf, flagsToRepeat } from "../connection/client-flags.ts";
 import { cleanEnvironment } from "../environment.ts";
 
 /**
- * The flag `--cluster-dir` overrides the variables of these flags, which may be those of another
- * cluster.
+ * The flags for credentials, by the names under which the parser stores them. `--cluster-dir`
+ * overrides their variables, which may be meant for another cluster.
  */
 const CREDENTIAL_FLAGS = { cacert: "cacert", cert: "cert", key: "key", user: "user" };
+/** The flags whose variables apply with `--cluster-dir`, too. */
 const OTHER_FLAGS = {
   insecureSkipTlsVerify: "insecure-skip-tls-verify",
   dialTimeout: "dial-timeout",
   commandTimeout: "command-timeout",
 };
 
-/** Like every `Connection`, it has no password and no token. */
-export function printedConnectionOf(given: Readonly<Record<string, unknown>>): Connection {
+/**
+ * Returns the connection for the printed commands. Like every `Connection`, it has no password and
+ * no token.
+ */
+export function printedConnectionOf(givenFlags: Readonly<Record<string, unknown>>): Connection {
   const environment = cleanEnvironment();
-  const names =
-    given["clusterDir"] === undefined ? { ...CREDENTIAL_FLAGS, ...OTHER_FLAGS } : OTHER_FLAGS;
-  const fromVariables = Object.entries(names).map(([option, flag]) => [
+  const inheritableFlags =
+    givenFlags["clusterDir"] === undefined ? { ...CREDENTIAL_FLAGS, ...OTHER_FLAGS } : OTHER_FLAGS;
+  const variableValues = Object.entries(inheritableFlags).map(([option, flag]) => [
     option,
     environment[variableOf(flag)],
   ]);
-  const clusterDir = maybeClusterDir(given["clusterDir"], environment);
-  const { flags, variables } = connectionOf({ ...given, clusterDir });
+
+  const clusterDir = maybeClusterDir(givenFlags["clusterDir"], environment);
+  const { flags, variables } = connectionOf({ ...givenFlags, clusterDir });
   return {
-    flags: { ...flagsToRepeat(Object.fromEntries(fromVariables)), ...flags },
-    // Other variables conflict with their flags, so the commands unset them. This one does not.
+    flags: { ...flagsToRepeat(Object.fromEntries(variableValues)), ...flags },
+    // The commands unset each variable that would conflict with its flag. The variable of
+    // `--cluster-dir` causes no conflict.
     variables: variables.filter((name) => name !== "cluster-dir"),
   };
 }

@@ -1,4 +1,7 @@
-/** Lets the Timeline of a running cluster read the backup of its cluster directory. */
+/**
+ * Lets the page's Timeline read the backup of a running cluster. The backup's URL comes from the
+ * configuration in the cluster directory.
+ */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { ClientOptions } from "../../client/client.ts";
@@ -10,11 +13,12 @@ import { cleanEnvironment } from "../environment.ts";
 import type { BackupFlags } from "../sources/source.ts";
 
 /**
- * Undefined without a cluster directory that has settings; that of the chart has only the
- * authorities.
+ * Returns the function with which the page downloads the backup. Returns undefined unless there is
+ * a cluster directory with a configuration. The directory of the Helm chart, for example, has only
+ * the certificate authorities.
  *
- * @param client reaches the cluster that the page shows
- * @param signal ends a fetch from a store that hangs
+ * @param client the options that reach the cluster that the page shows
+ * @param signal ends a download from backup storage that hangs
  */
 export function maybeFetchBackup(
   platform: NodePlatform,
@@ -22,37 +26,45 @@ export function maybeFetchBackup(
   client: ClientOptions,
   signal: AbortSignal,
 ): FetchBackup | undefined {
-  const dir = maybeClusterDir(flags.clusterDir, cleanEnvironment());
-  if (dir === undefined || !existsSync(resolve(dir, FILES.configuration))) return undefined;
-  return async (folder, onProgress) => {
+  const clusterDir = maybeClusterDir(flags.clusterDir, cleanEnvironment());
+  if (clusterDir === undefined || !existsSync(resolve(clusterDir, FILES.configuration))) {
+    return undefined;
+  }
+
+  return async (directory, onProgress) => {
+    // The backup's code is loaded only when the page asks for the backup.
     const { mustBackupUrlIn } = await import("../cluster-dir/configuration.ts");
     const { parseBackupUrl } = await import("../../backup/continuous/node/url.ts");
     const { PHASE_TITLES } = await import("../sources/backup-store.ts");
     const { fetchOwnBackup, maybeIdentityIn } = await import("../sources/own-backup.ts");
-    const { url } = parseBackupUrl(mustBackupUrlIn(dir, "set it there and restart the members"));
+
+    const { url } = parseBackupUrl(
+      mustBackupUrlIn(clusterDir, "set it there and restart the members"),
+    );
     const { timeline, warnings, reach } = await fetchOwnBackup(platform, url, flags, {
-      directory: folder,
+      directory,
       need: { kind: "newest", log: "uncompacted" },
       onProgress: ({ phase, done, total }) => onProgress(PHASE_TITLES[phase], done, total),
       client,
       signal,
     });
+
+    // If the backup is not known to be as new as the cluster, the first warning says so.
+    const reachWarnings = reach === undefined || reach.kind === "current" ? [] : [reach.text];
     return {
       url,
-      warnings: [
-        ...(reach === undefined || reach.kind === "current" ? [] : [reach.text]),
-        ...warnings,
-      ],
-      undoFlags: backupFlagsToRepeat(flags, maybeIdentityIn(new ClusterDir(dir)), timeline),
+      warnings: [...reachWarnings, ...warnings],
+      undoFlags: backupFlagsToRepeat(flags, maybeIdentityIn(new ClusterDir(clusterDir)), timeline),
     };
   };
 }
 
 /**
- * The flags with which a command in another terminal reads the same timeline of a backup.
+ * Returns the flags with which a command in another terminal reads the same timeline of a backup.
  *
- * @param defaultIdentity the file of keys that is used without a flag. It is named if the variable
- *   has supplied it, since the other terminal may lack that
+ * @param defaultIdentity the file with the decryption keys that is used without a flag. If an
+ *   environment variable has supplied it, it becomes a flag, because the other terminal may lack
+ *   that variable
  */
 export function backupFlagsToRepeat(
   { backupIdentityFile }: BackupFlags,

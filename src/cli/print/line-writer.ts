@@ -1,25 +1,29 @@
-/** Prints any number of lines, many in one write, and without control characters. */
+/**
+ * Prints any number of lines with few system calls. The caller adds lines, and awaits `flush`
+ * whenever `isFull` is true, and once at the end.
+ */
 import { escapeLine } from "../../base/display/control-characters.ts";
 import { writePacedOutput } from "../output.ts";
 
-const WRITE_SIZE = 64 * 1024;
+const WRITE_CHARACTERS = 64 * 1024;
 
 export class LineWriter {
-  #text = "";
+  #unwrittenText = "";
 
-  /** Whether `flush` is due. */
+  /** Whether enough text for one write has been added, so that the caller should flush. */
   get isFull(): boolean {
-    return this.#text.length >= WRITE_SIZE;
+    return this.#unwrittenText.length >= WRITE_CHARACTERS;
   }
 
+  /** Buffers lines, with their control characters escaped. */
   add(lines: readonly string[]): void {
-    for (const line of lines) this.#text += `${escapeLine(line)}\n`;
+    for (const line of lines) this.#unwrittenText += `${escapeLine(line)}\n`;
   }
 
-  /** Waits while the reader is slow. */
+  /** Writes the buffered lines, and waits while the reader of the output is slow. */
   async flush(): Promise<void> {
-    const text = this.#text;
-    this.#text = "";
+    const text = this.#unwrittenText;
+    this.#unwrittenText = "";
     if (text !== "") await writePacedOutput(text);
   }
 }

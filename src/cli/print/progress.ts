@@ -1,32 +1,40 @@
 /**
- * Progress bars on standard error, which are shown only on a terminal. `output.ts` keeps them from
- * erasing other text.
+ * Draws progress bars on standard error, if that is a terminal. A bar redraws its line, and would
+ * erase any text that appears meanwhile. So `output.ts` closes the bar before it prints, and the
+ * next `show` draws it again.
  */
 import progress, { type Options, SingleBar } from "cli-progress";
 import { claimTerminal } from "../output.ts";
 
+/** The remaining time is shown only after this long, because the first estimates are far off. */
 const ESTIMATE_AFTER_MS = 2_000;
 
+/** A progress bar. Without a terminal, its methods do nothing. */
 export interface Bar extends Disposable {
-  /** @param texts replace the names in braces in the format */
+  /**
+   * Draws or updates the bar.
+   *
+   * @param texts values for the placeholders of the bar's format, such as `state` for `{state}`
+   */
   show(done: number, total: number, texts?: Readonly<Record<string, string>>): void;
+  /** Removes the bar from the terminal. */
   close(): void;
 }
 
 /**
- * Creates a bar, which is drawn by the first `show`. The terminal's cursor and line wrapping stay
- * as they are, because a signal would leave them off.
+ * Creates a bar, which the first `show` draws. The terminal's cursor and line wrapping stay on,
+ * because a signal that ends the process would leave them off.
  *
- * @param format for `cli-progress`, such as `{bar} {percentage}% | {value} of {total}`
+ * @param format a format of `cli-progress`, such as `{bar} {percentage}% | {value} of {total}`
  */
 export function createBar(format: string, options: Options = {}): Bar {
-  const began = performance.now();
-  // The first estimates are far off, and without progress the library gives a word instead of a
-  // number.
-  const formatTime = (seconds: number, given: Options, step: number): string =>
-    Number.isFinite(seconds) && performance.now() - began > ESTIMATE_AFTER_MS
-      ? progress.Format.TimeFormat(seconds, given, step)
-      : "";
+  const createdAt = performance.now();
+  const formatTime = (seconds: number, barOptions: Options, roundingStep: number): string => {
+    // Without any progress, the estimate is not a finite number.
+    const hasEstimate =
+      Number.isFinite(seconds) && performance.now() - createdAt > ESTIMATE_AFTER_MS;
+    return hasEstimate ? progress.Format.TimeFormat(seconds, barOptions, roundingStep) : "";
+  };
   const bar = new SingleBar({
     format,
     formatTime,
@@ -38,11 +46,13 @@ export function createBar(format: string, options: Options = {}): Bar {
   const close = (): void => bar.stop();
   return {
     show: (done, total, texts = {}) => {
-      // Which does nothing without a terminal.
       if (bar.isActive) {
         bar.setTotal(total);
         bar.update(done, texts);
-      } else if (claimTerminal(close)) bar.start(total, done, texts);
+      } else if (claimTerminal(close)) {
+        // Without a terminal, `start` does nothing, and the bar stays inactive.
+        bar.start(total, done, texts);
+      }
     },
     close,
     [Symbol.dispose]: close,
@@ -50,8 +60,8 @@ export function createBar(format: string, options: Options = {}): Bar {
 }
 
 /**
- * Draws a bar with a title, a percentage and the remaining time; undefined where stderr is no
- * terminal.
+ * Draws the standard bar, which has a title, a percentage and the remaining time. Returns undefined
+ * if standard error is not a terminal.
  */
 export function openBar(title: string): Bar | undefined {
   if (!process.stderr.isTTY) return undefined;
@@ -60,7 +70,7 @@ export function openBar(title: string): Bar | undefined {
   return bar;
 }
 
-/** Shows such a bar while `work` runs. */
+/** Shows the standard bar while `work` runs. `work` reports its progress through `show`. */
 export async function withBar<Value>(
   title: string,
   work: (show: (done: number, total: number) => void) => Promise<Value>,
@@ -70,8 +80,11 @@ export async function withBar<Value>(
 }
 
 /**
- * Shows such a bar for each phase of `work`. @param onChange called before the first phase, between
- * two, and after the last
+ * Shows the standard bar for each phase of `work`, one after the other. `work` names its current
+ * phase in each call of `show`, and may call `close` to remove the bar early.
+ *
+ * @param onChange is called while no bar is drawn: before the first phase, between two phases, and
+ *   after the last phase
  */
 export async function withBars<Phase extends string, Value>(
   titles: Readonly<Record<Phase, string>>,
@@ -81,19 +94,25 @@ export async function withBars<Phase extends string, Value>(
   ) => Promise<Value>,
   onChange: () => void = () => undefined,
 ): Promise<Value> {
-  let shown: { readonly phase: Phase; readonly bar: Bar | undefined } | undefined;
-  const change = (phase?: Phase): void => {
-    if (shown?.phase === phase) return;
-    shown?.bar?.close();
+  let currentPhase: Phase | undefined;
+  let bar: Bar | undefined;
+
+  /** Replaces the bar by that of `phase`, or removes it if there is no phase. */
+  const switchTo = (phase?: Phase): void => {
+    if (currentPhase === phase) return;
+    bar?.close();
     onChange();
-    shown = phase && { phase, bar: openBar(titles[phase]) };
+    bar = phase === undefined ? undefined : openBar(titles[phase]);
+    currentPhase = phase;
   };
+  const show = (phase: Phase, done: number, total: number): void => {
+    switchTo(phase);
+    bar?.show(done, total);
+  };
+
   try {
-    return await work((phase, done, total) => {
-      change(phase);
-      shown?.bar?.show(done, total);
-    }, change);
+    return await work(show, switchTo);
   } finally {
-    change();
+    switchTo();
   }
 }

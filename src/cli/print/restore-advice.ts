@@ -1,9 +1,14 @@
-/** The step after a command that has written a snapshot. */
+/** Tells the user what to do next after a command has written a snapshot file. */
 import { shellPath } from "../../base/display/shell-word.ts";
 import type { Clock } from "../../base/platform/clock.ts";
 import { bumpFlags } from "../../recovery/restore/bump-flags.ts";
 
-/** @param path as the user gave it */
+/**
+ * Returns a sentence and the command that restores the snapshot with a revision bump.
+ *
+ * @param path the path of the snapshot, as the user gave it
+ * @param revision the revision of the snapshot
+ */
 export function restoreAdvice(path: string, revision: number, clock: Clock): string[] {
   const dataDir = shellPath(`${path.replace(/\.db$/, "")}.etcd`);
   return [

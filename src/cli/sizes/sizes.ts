@@ -1,37 +1,29 @@
 /**
- * `walnut sizes`: what fills a database, and what to do about it. Exit codes: 0; 1 when the command
- * failed.
+ * The command `sizes`, which shows what fills a database, and what to do about it. The database is
+ * a file, or a snapshot that is downloaded from a member or a backup. `tools/database-view/`
+ * measures it, and decides on the advice.
+ *
+ * The exit code is 0, or 1 if the command has failed.
  */
-import { columnsTable } from "../../base/display/columns.ts";
-import { escapeLine } from "../../base/display/control-characters.ts";
-import { quotaBytesText } from "../../base/display/human-bytes.ts";
-import { type PrefixQuota, quotaShare } from "../../base/reports/quota-page.ts";
 import { readQuotas } from "../../tools/doctor/cluster/gather/read-quotas.ts";
 import type { Source } from "../../tools/inspect/source.ts";
 import { shellWord } from "../../base/display/shell-word.ts";
 import { dataDirOfDb } from "../../storage/data-directory/layout.ts";
-import { historyText } from "../../tools/database-view/database-file.ts";
-import { FILE_PARTS } from "../../tools/database-view/file-parts.ts";
-import type { KeyHistory } from "../../tools/database-view/key-sorter.ts";
 import { openDatabase } from "../../tools/database-view/open.ts";
-import type { PrefixPart } from "../../tools/database-view/prefix-sizes.ts";
-import { type Advice, adviseOnSizes } from "../../tools/database-view/size-advice.ts";
-import { measureSizes, type SizesReport } from "../../tools/database-view/sizes.ts";
-import { gibibytes } from "../../base/units.ts";
-import { humanBytes } from "../../base/display/human-bytes.ts";
+import { adviseOnSizes } from "../../tools/database-view/size-advice.ts";
+import { measureSizes } from "../../tools/database-view/sizes.ts";
 import { type BackupFlags, databaseLocation, sourceOrEndpoint } from "../sources/source.ts";
 import { checkBackupFlags, withDatabase } from "../sources/sources.ts";
 import { clientsOf, flagsToRepeat } from "../connection/client-flags.ts";
 import { cleanEnvironment } from "../environment.ts";
-import { note, print, base64, shownKey } from "../print/print.ts";
+import { note, print } from "../print/print.ts";
 import { withBar } from "../print/progress.ts";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.ts";
 import type { OwnContext } from "../command-line/command.ts";
+import { JSON_LIMITS, jsonLines } from "./sizes-json.ts";
+import { TEXT_LIMITS, textLines } from "./sizes-text.ts";
 
 const EXIT_FAILED = 1;
-/** Lines for prefixes and for keys, so that everything fits a screen; and for `--json`. */
-const LINES = { partsMax: 12, keysMax: 3 };
-const JSON_LINES = { partsMax: 200, keysMax: 20 };
 
 interface SizesFlags extends BackupFlags {
   readonly endpoints?: string;
@@ -46,39 +38,28 @@ export function sizes(
   flags: SizesFlags,
 ): Promise<number> {
   return withDamageNotes(platform, EXIT_FAILED, async (reading) => {
-    const named = await sourceOrEndpoint(reading.disk, path, flags.endpoints);
-    checkBackupFlags([named], flags);
-    return withDatabase(reading, named, flags, (source) => printSizes(reading, source, flags));
+    const source = await sourceOrEndpoint(reading.disk, path, flags.endpoints);
+    checkBackupFlags([source], flags);
+    return withDatabase(reading, source, flags, (database) => printSizes(reading, database, flags));
   });
 }
 
-/** The flags with which the advised commands reach the member. */
-function connectionFlags(member: string, flags: SizesFlags): string {
-  // Those commands inherit ETCDCTL_ENDPOINTS, and reject the flag beside it.
-  const inherited = cleanEnvironment()["ETCDCTL_ENDPOINTS"];
-  const isInherited =
-    flags.clusterDir === undefined && inherited?.split(",").includes(member) === true;
-  const all = Object.entries({
-    ...(isInherited ? {} : { endpoints: member }),
-    ...flagsToRepeat({ ...flags }),
-  });
-  return all.map(([name, value]) => `--${name}=${shellWord(value)}`).join(" ");
-}
-
+/** Measures one database, prints the result, and returns the exit code. */
 async function printSizes(
   platform: ReadingPlatform,
-  named: Source,
+  source: Source,
   flags: SizesFlags,
 ): Promise<number> {
   const clients =
-    named.kind === "server" ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;
-  const place = await databaseLocation(platform.disk, named, note, clients);
+    source.kind === "server" ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;
+  const location = await databaseLocation(platform.disk, source, note, clients);
   try {
-    const database = await withBar("Copying", (show) => openDatabase(platform, place, show));
+    const database = await withBar("Copying", (show) => openDatabase(platform, location, show));
     try {
+      // 1. Measure the file, and note any damage in it.
       const { prefix, depth, json } = flags;
       const options = {
-        ...(json ? JSON_LINES : LINES),
+        ...(json ? JSON_LIMITS : TEXT_LIMITS),
         ...(prefix === undefined ? {} : { prefix: Buffer.from(prefix) }),
         ...(depth === undefined ? {} : { depth }),
       };
@@ -86,16 +67,25 @@ async function printSizes(
         measureSizes(database, { ...options, onProgress }),
       );
       await platform.checkFile({ path: database.name }, database.asDisk);
-      const isDirectory = dataDirOfDb(database.name) !== undefined;
+
+      // 2. Decide on the advice. Its commands name the running member, or the data directory of a
+      //    stopped member.
+      const isStoppedMember = dataDirOfDb(database.name) !== undefined && !database.isInUse;
       const advice = adviseOnSizes(report, {
-        endpointFlag: named.kind === "server" ? connectionFlags(database.name, flags) : "",
-        stoppedPath: isDirectory && !database.isInUse ? named.given : undefined,
+        endpointFlag: source.kind === "server" ? connectionFlags(database.name, flags) : "",
+        stoppedPath: isStoppedMember ? source.given : undefined,
       });
-      const page = clients && (await readQuotas(database.name, clients.options));
-      if (page?.isCounting === true) {
+
+      // 3. Ask a running member for its prefix quotas.
+      const quotaPage =
+        clients === undefined ? undefined : await readQuotas(database.name, clients.options);
+      if (quotaPage?.isCounting === true) {
         note("The member still counts its keys, so the use of its quotas is too low.");
       }
-      print(...(json ? jsonLines : textLines)(database.name, report, advice, page?.quotas ?? []));
+
+      const result = { name: database.name, report, advice, quotas: quotaPage?.quotas ?? [] };
+      const lines = json ? jsonLines(result) : textLines(result);
+      print(...lines);
     } finally {
       await database.close();
     }
@@ -105,182 +95,15 @@ async function printSizes(
   return 0;
 }
 
-// ---- text -----------------------------------------------------------------------------------------------------------
-
-const ADVICE: Readonly<Record<Advice["reason"], (bytes: number) => string>> = {
-  compact: (bytes) =>
-    `Delete older versions (${humanBytes(bytes)}) while the server is running; their space becomes free pages:`,
-  defragment: (bytes) => `Return free pages (${humanBytes(bytes)}) to the file system:`,
-  quota: (bytes) =>
-    `Above its quota, by default ${bytes / gibibytes(1)} GiB, a server rejects writes. Start it with a larger one:`,
-  alarm: () => "Writes are rejected until the alarm is cleared, after the commands above:",
-};
-
-function textLines(
-  name: string,
-  report: SizesReport,
-  advice: readonly Advice[],
-  quotas: readonly PrefixQuota[],
-): string[] {
-  const { bytes, keys, versions, file, problems } = report;
-  const lines = [
-    `${name}: ${humanBytes(bytes)}`,
-    `${count(keys, "key")}, ${count(versions, "version")}, ${historyText(report)}`,
-    "",
-    ...table(
-      ["size", "share", "what"],
-      FILE_PARTS.map(([part, what]) => [humanBytes(file[part]), share(file[part], bytes), what]),
-      FILE_PARTS.map(([part]) => file[part] / bytes),
-    ),
-  ];
-  const listed = report.prefixes.filter((part) => part.versions > 0);
-  const listedBytes = listed.reduce((sum, part) => sum + bytesOf(part), 0);
-  if (listed.length > 0) {
-    const rows = listed.map((part) => [
-      humanBytes(bytesOf(part)),
-      share(bytesOf(part), listedBytes),
-      humanBytes(part.liveBytes),
-      humanBytes(part.historyBytes),
-      String(part.keys),
-      String(part.versions),
-      describePart(part),
-    ]);
-    const headings = ["size", "share", "newest", "older", "keys", "versions", "prefix"];
-    const shares = listed.map((part) => bytesOf(part) / listedBytes);
-    lines.push("", ...table(headings, rows, shares));
-  }
-  lines.push(...quotaLines(quotas.slice(0, LINES.partsMax)));
-  lines.push(
-    ...keyLines("Most versions", report.mostVersions, ({ versions: number }) => String(number)),
-  );
-  lines.push(
-    ...keyLines("Largest values", report.largestValues, ({ valueBytes }) => humanBytes(valueBytes)),
-  );
-  if (problems > 0) {
-    lines.push(
-      "",
-      "The file is damaged, and the sizes may be too low: walnut db check shows where.",
-    );
-  }
-  for (const { reason, bytes: freed, command } of advice) {
-    lines.push("", ADVICE[reason](freed), `  ${command}`);
-  }
-  return lines;
-}
-
-function quotaLines(quotas: readonly PrefixQuota[]): string[] {
-  if (quotas.length === 0) return [];
-  const rows = quotas.map(({ prefix, usedBytes, limitBytes }) => [
-    quotaBytesText(limitBytes, usedBytes),
-    quotaBytesText(limitBytes),
-    share(usedBytes, limitBytes),
-    escapeLine(prefix),
-  ]);
-  const shares = quotas.map((quota) => Math.min(1, quotaShare(quota)));
-  return ["", ...table(["used", "quota", "share", "prefix"], rows, shares)];
-}
-
-function describePart({ prefix, kind, prefixes }: PrefixPart): string {
-  const name = prefix.length === 0 ? "" : shownKey(prefix);
-  if (kind === "others") {
-    return `${name}… (${count(prefixes, "smaller prefix", "smaller prefixes")})`;
-  }
-  if (kind === "directly") {
-    return name === "" ? "(keys without /)" : `${name} (keys without another /)`;
-  }
-  return name === "" ? "(all keys)" : name;
-}
-
-function keyLines(
-  title: string,
-  keys: readonly KeyHistory[],
-  figureOf: (key: KeyHistory) => string,
-): string[] {
-  if (keys.length === 0) return [];
-  const rows = keys.map((each) => [figureOf(each), shownKey(each.key)]);
-  return ["", title, ...columnsTable(rows, 1)];
-}
-
-/**
- * Numbers are right-aligned, the last column is text. On a terminal, a bar shows the share of each
- * row.
- */
-function table(
-  headings: readonly string[],
-  rows: readonly (readonly string[])[],
-  shares: readonly number[],
-): string[] {
-  const last = headings.length - 1;
-  const withBar = (cells: readonly string[], text: string): readonly string[] =>
-    process.stdout.isTTY ? cells.toSpliced(last, 0, text.padEnd(BAR_CELLS)) : cells;
-  return columnsTable(
-    [withBar(headings, ""), ...rows.map((row, i) => withBar(row, bar(shares[i]!)))],
-    last,
-  );
-}
-
-const BAR_CELLS = 10;
-/** A cell that is filled by eighths. */
-const EIGHTHS = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];
-
-function bar(part: number): string {
-  const eighths = Math.round(Math.max(0, part) * BAR_CELLS * 8);
-  return "█".repeat(Math.floor(eighths / 8)) + EIGHTHS[eighths % 8]!;
-}
-
-function share(part: number, whole: number): string {
-  const percent = whole === 0 ? 0 : (part / whole) * 100;
-  return percent > 0 && percent < 0.5 ? "<1 %" : `${Math.round(percent)} %`;
-}
-
-function count(number: number, one: string, many = `${one}s`): string {
-  return `${number} ${number === 1 ? one : many}`;
-}
-
-const bytesOf = ({ liveBytes, historyBytes }: PrefixPart): number => liveBytes + historyBytes;
-
-// ---- JSON -----------------------------------------------------------------------------------------------------------
-
-function jsonLines(
-  name: string,
-  report: SizesReport,
-  advice: readonly Advice[],
-  quotas: readonly PrefixQuota[],
-): string[] {
-  const { bytes, file, revision, compactRevision, keys, versions, hasSpaceAlarm, problems } =
-    report;
-  const keyLine = (type: string) => (key: KeyHistory) => ({
-    type,
-    key: base64(key.key),
-    versions: key.versions,
-    bytes: key.totalBytes,
-    valueBytes: key.valueBytes,
+/** Returns the flags with which the advised commands reach the member at this URL. */
+function connectionFlags(member: string, flags: SizesFlags): string {
+  // The advised commands inherit ETCDCTL_ENDPOINTS, and reject `--endpoints` beside it.
+  const inherited = cleanEnvironment()["ETCDCTL_ENDPOINTS"];
+  const isInherited =
+    flags.clusterDir === undefined && inherited?.split(",").includes(member) === true;
+  const flagValues = Object.entries({
+    ...(isInherited ? {} : { endpoints: member }),
+    ...flagsToRepeat({ ...flags }),
   });
-  return [
-    {
-      type: "file",
-      name,
-      bytes,
-      ...file,
-      revision,
-      compactRevision,
-      keys,
-      versions,
-      hasSpaceAlarm,
-      problems,
-    },
-    ...report.prefixes.map(({ prefix, ...part }) => ({
-      type: "prefix",
-      prefix: base64(prefix),
-      ...part,
-    })),
-    ...quotas.map(({ prefix, ...use }) => ({
-      type: "quota",
-      prefix: base64(Buffer.from(prefix)),
-      ...use,
-    })),
-    ...report.mostVersions.map(keyLine("mostVersions")),
-    ...report.largestValues.map(keyLine("largestValue")),
-    ...advice.map((line) => ({ type: "advice", ...line })),
-  ].map((line) => JSON.stringify(line));
+  return flagValues.map(([name, value]) => `--${name}=${shellWord(value)}`).join(" ");
 }

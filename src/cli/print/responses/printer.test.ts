@@ -4,20 +4,21 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextIteration } from "node:timers/promises";
 import {
   MemberAddResponse,
   MemberListResponse,
-} from "../../base/proto/generated/etcdserverpb/cluster.ts";
-import { RangeResponse } from "../../base/proto/generated/etcdserverpb/kv.ts";
+} from "../../../base/proto/generated/etcdserverpb/cluster.ts";
+import { RangeResponse } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import {
   HashKVResponse,
   StatusResponse,
-} from "../../base/proto/generated/etcdserverpb/maintenance.ts";
-import { COMMANDS } from "../../base/versions/commands.ts";
-import type { EtcdVersion } from "../../base/versions/server.ts";
-import type { CommandIo } from "../command-line/command-io.ts";
-import { createPrinter, type Printer } from "./printer.ts";
+} from "../../../base/proto/generated/etcdserverpb/maintenance.ts";
+import { COMMANDS } from "../../../base/versions/commands.ts";
+import type { EtcdVersion } from "../../../base/versions/server.ts";
+import type { CommandIo } from "../../command-line/command-io.ts";
+import { createPrinter } from "./create-printer.ts";
+import type { Printer } from "./printer.ts";
 
 function printed(version: EtcdVersion, format: string, print: (printer: Printer) => void): string {
   let text = "";
@@ -147,7 +148,7 @@ for (const [writeOut, hex] of [
       out: (data: Uint8Array) => void whole.push(data),
       outPaced: async (data: Uint8Array) => {
         const count = paced.push(data);
-        await nextTurn();
+        await nextIteration();
         assert.equal(paced.length, count, "the next write waits for this one");
       },
     } as CommandIo;

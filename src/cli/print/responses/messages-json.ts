@@ -1,42 +1,44 @@
 /**
- * Messages as Go's encoding/json encodes etcd's structs: with the names of the definitions and
- * without zero fields.
+ * Describes responses for the format `json`. etcdctl passes its structs to Go's `encoding/json`, so
+ * the field names are those of the `.proto` files, and a field with its zero value is omitted
+ * unless it is marked `always`. `goJson` turns a description into text.
  */
 import type {
   Member,
   MemberAddResponse,
   MemberListResponse,
-} from "../../base/proto/generated/etcdserverpb/cluster.ts";
-import type { ResponseHeader } from "../../base/proto/generated/etcdserverpb/header.ts";
+} from "../../../base/proto/generated/etcdserverpb/cluster.ts";
+import type { ResponseHeader } from "../../../base/proto/generated/etcdserverpb/header.ts";
 import type {
   DeleteRangeResponse,
   PutResponse,
   RangeResponse,
   ResponseOp,
   TxnResponse,
-} from "../../base/proto/generated/etcdserverpb/kv.ts";
+} from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import type {
   AlarmResponse,
   HashKVResponse,
   StatusResponse,
-} from "../../base/proto/generated/etcdserverpb/maintenance.ts";
-import type { WatchResponse } from "../../base/proto/generated/etcdserverpb/watch.ts";
-import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
-import { base64FromBytes } from "../../base/proto/base64.ts";
-import type { CommandBehaviour } from "../../base/versions/commands.ts";
-import type { GoJson } from "../command-line/go-json.ts";
+} from "../../../base/proto/generated/etcdserverpb/maintenance.ts";
+import type { WatchResponse } from "../../../base/proto/generated/etcdserverpb/watch.ts";
+import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
+import { base64FromBytes } from "../../../base/proto/base64.ts";
+import type { CommandBehaviour } from "../../../base/versions/commands.ts";
+import type { GoJson } from "../../command-line/go-json.ts";
 
-/** How IDs of members and clusters are shown. */
+/** Converts the ID of a member or a cluster to JSON: a number, or with `--hex` a string. */
 export type IdForm = (id: bigint) => GoJson;
 
 export const asNumber: IdForm = (id) => id;
 export const asHexText: IdForm = (id) => id.toString(16);
 
+/** Describes a header as an object. A missing header gives undefined, which omits its field. */
 export function headerJson(header: ResponseHeader | undefined, idForm = asNumber): GoJson {
   return header === undefined ? undefined : { fields: headerFields(header, idForm) };
 }
 
-/** The header's fields, for messages that contain them directly. */
+/** Returns the fields of a header, for a struct that embeds the header instead of nesting it. */
 export function headerFields(
   header: ResponseHeader | undefined,
   idForm = asNumber,
@@ -50,7 +52,10 @@ export function headerFields(
   ];
 }
 
-/** Written out, because an output may have millions of pairs. */
+/**
+ * Returns the JSON text of a key-value. It bypasses `goJson` for speed, because an output may have
+ * millions of key-values.
+ */
 export function keyValueText({
   key,
   createRevision,
@@ -73,6 +78,7 @@ function keyValueJson(kv: KeyValue): GoJson {
   return { json: keyValueText(kv) };
 }
 
+/** Describes a list whose key-values are encoded only while it is printed. */
 function keyValuesJson(kvs: readonly KeyValue[]): GoJson {
   function* encode(): Generator<string> {
     for (const kv of kvs) yield keyValueText(kv);
@@ -80,7 +86,10 @@ function keyValuesJson(kvs: readonly KeyValue[]): GoJson {
   return { length: kvs.length, encoded: encode() };
 }
 
-/** Within the response of a transaction. `get` prints the same text in parts. */
+/**
+ * Describes a range within a transaction's response. `get` prints the same text in pieces
+ * (`JsonPrinter.rangeFormat`).
+ */
 function rangeJson(response: RangeResponse): GoJson {
   return {
     fields: [
@@ -142,7 +151,7 @@ function operationJson({ response }: ResponseOp): GoJson {
   }
 }
 
-/** Also the responses to all calls that change members. */
+/** Describes the response of `member list`, `member remove`, `member update` or `member promote`. */
 export function membersJson(
   { header, members }: Pick<MemberListResponse, "header" | "members">,
   idForm: IdForm,
@@ -150,7 +159,7 @@ export function membersJson(
   return {
     fields: [
       ["header", headerJson(header, idForm)],
-      ["members", members.map((each) => memberJson(each, idForm))],
+      ["members", members.map((listedMember) => memberJson(listedMember, idForm))],
     ],
   };
 }
@@ -163,7 +172,7 @@ export function memberAddJson(
     fields: [
       ["header", headerJson(header, idForm)],
       ["member", member === undefined ? undefined : memberJson(member, idForm)],
-      ["members", members.map((each) => memberJson(each, idForm))],
+      ["members", members.map((listedMember) => memberJson(listedMember, idForm))],
     ],
   };
 }
@@ -196,15 +205,15 @@ export function alarmJson(response: AlarmResponse): GoJson {
 }
 
 /**
- * etcd's client converts these responses to its own struct, whose fields keep Go's names and are
- * never omitted.
+ * Describes a response of a watch. etcd's client converts these responses to a struct of its own,
+ * whose fields keep their Go names and are never omitted.
  */
 export function watchJson(
   response: WatchResponse,
   { watchJsonHasCancelReason }: CommandBehaviour,
 ): GoJson {
   const { header, events, compactRevision, canceled, created, cancelReason } = response;
-  const shown = events.map(({ type, kv, prevKv }): GoJson => ({
+  const eventsJson = events.map(({ type, kv, prevKv }): GoJson => ({
     fields: [
       ["type", type],
       ["kv", kv === undefined ? undefined : keyValueJson(kv)],
@@ -214,7 +223,7 @@ export function watchJson(
   return {
     fields: [
       ["Header", headerJson(header) ?? { fields: [] }, "always"],
-      ["Events", shown, "always"],
+      ["Events", eventsJson, "always"],
       ["CompactRevision", compactRevision, "always"],
       ["Canceled", canceled, "always"],
       ["Created", created, "always"],
@@ -223,6 +232,7 @@ export function watchJson(
   };
 }
 
+/** Describes the response of one endpoint to `endpoint status`. */
 export function statusJson(
   status: StatusResponse,
   { statusShowsStorage }: CommandBehaviour,
@@ -244,6 +254,7 @@ export function statusJson(
   };
 }
 
+/** Returns the fields of a status that older versions of etcdctl do not print. */
 function storageFields({
   storageVersion,
   dbSizeQuota,
@@ -262,6 +273,7 @@ function storageFields({
   ];
 }
 
+/** Describes the response of one endpoint to `endpoint hashkv`. */
 export function hashKvJson(
   response: HashKVResponse,
   { hashShowsRevision }: CommandBehaviour,

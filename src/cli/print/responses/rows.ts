@@ -1,44 +1,49 @@
 /**
- * The columns of the responses that are printed as rows. The formats `table` and `simple` have the
- * same ones.
+ * Defines the columns of the responses that are printed as rows. The formats `table` and `simple`
+ * have the same columns, but only `table` prints their titles.
  */
-import type { HistoryHash } from "../../storage/mvcc/hashes/closed-store.ts";
-import type { MemberListResponse } from "../../base/proto/generated/etcdserverpb/cluster.ts";
+import type { HistoryHash } from "../../../storage/mvcc/hashes/closed-store.ts";
+import type { MemberListResponse } from "../../../base/proto/generated/etcdserverpb/cluster.ts";
 import type {
   HashKVResponse,
   StatusResponse,
-} from "../../base/proto/generated/etcdserverpb/maintenance.ts";
-import type { SnapshotStatus } from "../../recovery/restore/status.ts";
-import type { CommandBehaviour } from "../../base/versions/commands.ts";
-import { humanBytes } from "../../base/display/human-bytes.ts";
+} from "../../../base/proto/generated/etcdserverpb/maintenance.ts";
+import type { SnapshotStatus } from "../../../recovery/restore/status.ts";
+import type { CommandBehaviour } from "../../../base/versions/commands.ts";
+import { humanBytes } from "../../../base/display/human-bytes.ts";
 
-/** The response of one endpoint. */
+/** A response, with the endpoint that has sent it. */
 export interface AtEndpoint<Response> {
   readonly endpoint: string;
   readonly response: Response;
 }
 
+/** The content of a table. */
 export interface Rows {
   readonly titles: readonly string[];
+  /** For each row, one text for each title. */
   readonly cells: readonly (readonly string[])[];
 }
 
-/** A column is omitted where `isShown` is false. */
+/**
+ * A column's title, and the function that computes its cell in an item's row. The column is omitted
+ * if `isShown` is false, because the emulated version does not have it.
+ */
 type Column<Item> = readonly [
   title: string,
   cell: (item: Item) => string | number | boolean,
   isShown?: boolean,
 ];
 
-function rowsOf<Item>(items: readonly Item[], all: readonly Column<Item>[]): Rows {
-  const columns = all.filter(([, , isShown = true]) => isShown);
+function rowsOf<Item>(items: readonly Item[], allColumns: readonly Column<Item>[]): Rows {
+  const columns = allColumns.filter(([, , isShown = true]) => isShown);
   return {
     titles: columns.map(([title]) => title),
     cells: items.map((item) => columns.map(([, cell]) => String(cell(item)))),
   };
 }
 
-/** `member list` */
+/** Returns the rows of `member list`. */
 export function memberRows({ members }: MemberListResponse): Rows {
   return rowsOf(members, [
     ["ID", ({ ID }) => ID.toString(16)],
@@ -50,7 +55,7 @@ export function memberRows({ members }: MemberListResponse): Rows {
   ]);
 }
 
-/** `endpoint status` */
+/** Returns the rows of `endpoint status`. */
 export function statusRows(
   list: readonly AtEndpoint<StatusResponse>[],
   behaviour: CommandBehaviour,
@@ -93,7 +98,7 @@ function percentNotInUse({ dbSize, dbSizeInUse }: StatusResponse): number {
   return dbSize === 0 ? 0 : 100 - Math.floor((dbSizeInUse * 100) / dbSize);
 }
 
-/** `endpoint hashkv` */
+/** Returns the rows of `endpoint hashkv`. */
 export function hashRows(
   list: readonly AtEndpoint<HashKVResponse>[],
   behaviour: CommandBehaviour,
@@ -105,7 +110,7 @@ export function hashRows(
   ]);
 }
 
-/** `snapshot status` */
+/** Returns the rows of `snapshot status`. */
 export function snapshotRows(status: SnapshotStatus, behaviour: CommandBehaviour): Rows {
   return rowsOf(
     [status],
@@ -119,7 +124,7 @@ export function snapshotRows(status: SnapshotStatus, behaviour: CommandBehaviour
   );
 }
 
-/** `hashkv` */
+/** Returns the rows of `hashkv`. */
 export function fileHashRows({ hash, revision, compactRevision }: HistoryHash): Rows {
   return {
     titles: ["hash", "hash revision", "compact revision"],

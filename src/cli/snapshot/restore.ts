@@ -1,0 +1,198 @@
+/**
+ * The command `snapshot restore`, which creates a data directory from a snapshot file or from a
+ * backup. `recovery/restore/` and `backup/continuous/` do the work. This file turns the flags into
+ * their options, and tells the user how to start the member.
+ *
+ * Unlike etcdutl, the command bumps the revision by default. Clients may have seen later revisions
+ * than the snapshot has, and their watches would otherwise miss that the keys went back.
+ */
+import { resolve } from "node:path";
+import { parseInitialCluster } from "../../base/addresses/initial-cluster.ts";
+import { isBackupUrl } from "../../base/addresses/url-as-path.ts";
+import {
+  maybeDatabaseFile,
+  snapshotAdvice,
+  wrongKindError,
+} from "../../tools/inspect/source-parts.ts";
+import { memberIdText } from "../../storage/membership/member.ts";
+import type { Clock } from "../../base/platform/clock.ts";
+import type { Disk } from "../../base/platform/disk.ts";
+import { nodePlatform } from "../../base/platform/node/node-platform.ts";
+import { bumpFlags } from "../../recovery/restore/bump-flags.ts";
+import { type Restored, restoreSnapshot } from "../../recovery/restore/restore.ts";
+import { withReadingBar } from "../print/reading-bar.ts";
+import { withRemovalAtExit } from "../process/temporary-directories.ts";
+import { maybeClusterDir, mustClusterDir, OWN_BACKUP } from "../cluster-dir/layout.ts";
+import type { CommandContext, Run } from "../command-line/command.ts";
+import { badArguments, CommandFailure, ExitCode, localPath } from "../command-line/failure.ts";
+import { understoodTime } from "../command-line/flag-values.ts";
+import { note } from "../print/print.ts";
+import { parseUnsigned, quoteText } from "../command-line/go-text.ts";
+import { withPlainErrors } from "../sources/file-access.ts";
+import { emulatedVersion } from "../emulated-version.ts";
+import { copyAdvice, copyCluster, flagsToRepeat, restoredCluster } from "./restore-cluster.ts";
+import type { RestoreFlags, RestoreSettings } from "./restore-flags.ts";
+import { sourceAt } from "../sources/source.ts";
+import type { CommandIo } from "../command-line/command-io.ts";
+import { withSha256 } from "../sources/with-sha256.ts";
+
+/** About how many times a restore reads the snapshot or its copy, for the progress bar. */
+const READING_PASSES = 2;
+
+export const snapshotRestore: Run<RestoreFlags> = async (context, args, flags) => {
+  const { io, globals } = context;
+  const bumpRevision = parseBump(flags);
+  const clusterDir = maybeClusterDir(globals.clusterDirFlag, io.env);
+  const source = await sourceArgument(context, args, clusterDir);
+  const isBackup = isBackupUrl(source);
+
+  if (!isBackup && (flags.to ?? flags.timeline) !== undefined) {
+    throw badArguments(
+      "--to and --timeline need the URL of a backup: for a file, use `walnut recover --to` first",
+    );
+  }
+  const timeRemark = understoodTime("--to", flags.to);
+  if (timeRemark !== undefined) note(timeRemark);
+  // As in etcdutl, each of these two flags needs the other.
+  const hasExplicitBump = bumpRevision !== "auto" && bumpRevision > 0;
+  if (!isBackup && hasExplicitBump !== (flags.markCompacted === true)) {
+    throw badArguments("--mark-compacted required if --revision-bump > 0");
+  }
+
+  const dataDir = resolve(localPath("--data-dir", flags.dataDir || `${flags.name}.etcd`));
+  const clusterSettings =
+    flags.copy === true
+      ? await copyCluster(flags, clusterDir)
+      : await restoredCluster(flags, clusterDir);
+  const settings: RestoreSettings = {
+    dataDir,
+    name: flags.name,
+    ...clusterSettings,
+    // The flag overrides the WAL directory of the cluster directory's configuration.
+    ...(flags.walDir ? { walDir: resolve(localPath("--wal-dir", flags.walDir)) } : {}),
+    skipHashCheck: flags.skipHashCheck === true,
+    acceptLoss: flags.acceptLoss,
+    bumpRevision,
+    emulate: emulatedVersion(globals.emulateFlag, io.env),
+  };
+  // This call only rejects a URL in place of a path.
+  if (flags.backupIdentityFile) localPath("--backup-identity-file", flags.backupIdentityFile);
+
+  if (isBackup) {
+    await restoreFromBackup(context, source, settings, flags);
+  } else {
+    await restoreFromFile(io, source, settings);
+  }
+};
+
+/**
+ * Parses `--bump-revision`. With the flag, the result of the restore is etcdutl's. Without it, the
+ * bump is automatic, except for a copy: no client has seen a revision of a copy.
+ */
+function parseBump({ bumpRevision, copy }: RestoreFlags): number | "auto" {
+  if (bumpRevision === undefined) return copy === true ? 0 : "auto";
+  const parsed = parseUnsigned(bumpRevision);
+  if (typeof parsed === "number") return parsed;
+  const quoted = quoteText(bumpRevision);
+  throw new CommandFailure(
+    ExitCode.error,
+    `invalid argument ${quoted} for "--bump-revision" flag: ${parsed}`,
+  );
+}
+
+/**
+ * Returns the path of the snapshot or the URL of the backup. With a cluster directory, the argument
+ * may be left out, and then means the backup in that directory's configuration.
+ */
+async function sourceArgument(
+  { io, globals }: CommandContext,
+  args: readonly string[],
+  clusterDir: string | undefined,
+): Promise<string> {
+  const defaultSource = clusterDir === undefined ? undefined : OWN_BACKUP;
+  const source = args[0] ?? defaultSource;
+  if (source === undefined || args.length > 1) {
+    throw badArguments("snapshot restore requires exactly one argument");
+  }
+  if (source !== OWN_BACKUP) return source;
+
+  const { mustBackupUrlIn } = await import("../cluster-dir/configuration.ts");
+  return mustBackupUrlIn(mustClusterDir(globals.clusterDirFlag, io.env));
+}
+
+async function restoreFromBackup(
+  { io, globals }: CommandContext,
+  url: string,
+  settings: RestoreSettings,
+  flags: RestoreFlags,
+): Promise<void> {
+  // The backup's code is loaded only here, because a restore from a file does not need it.
+  const { restoreFromUrl } = await import("./restore-backup.ts");
+  const sourceFlags = { ...flags, clusterDir: globals.clusterDirFlag };
+  const { lines, commands } = await withPlainErrors(restoreFromUrl(url, settings, sourceFlags));
+
+  const report = [
+    ...lines.map((line) => `walnut: ${line}\n`),
+    ...commands.map((command) => `  ${command}\n`),
+  ];
+  io.err(report.join(""));
+}
+
+async function restoreFromFile(
+  io: CommandIo,
+  path: string,
+  settings: RestoreSettings,
+): Promise<void> {
+  const platform = nodePlatform({ log: { level: "warn" } });
+  const snapshot = await withPlainErrors(findSnapshotFile(platform.disk, path));
+  const restoring = withRemovalAtExit((onDirectory) =>
+    withReadingBar("Restoring", READING_PASSES, (disk) =>
+      restoreSnapshot(withSha256({ ...platform, disk }), { ...settings, snapshot, onDirectory }),
+    ),
+  );
+  const { memberId, clusterId, bump, warnings } = await withPlainErrors(restoring);
+
+  const lines = [...warnings];
+  if (settings.bumpRevision === "auto") {
+    lines.push(...describeAutomaticBump(bump!, settings.initialCluster, platform.clock));
+  }
+  const isCopy = settings.copyOf !== undefined;
+  const startAdvice = isCopy
+    ? copyAdvice(settings)
+    : `start it with the same ${flagsToRepeat(settings)}`;
+  lines.push(
+    `${settings.dataDir} is member ${memberIdText(memberId)} of cluster ${memberIdText(clusterId)}; ${startAdvice}`,
+  );
+  for (const line of lines) io.err(`walnut: ${line}\n`);
+}
+
+/**
+ * Explains a revision bump that the user has not asked for, and what it means for a cluster of
+ * several members.
+ */
+function describeAutomaticBump(
+  { revision, by }: NonNullable<Restored["bump"]>,
+  initialCluster: string,
+  clock: Clock,
+): string[] {
+  const bumpLine =
+    `the revision ${revision - by} is raised to ${revision}, and marked as compacted, so that watchers read their keys again; ` +
+    "--bump-revision=0 keeps the revision and its history";
+  if (parseInitialCluster(initialCluster).size === 1) return [bumpLine];
+  return [
+    bumpLine,
+    "restore the other members with this program, too: etcdutl and earlier releases would give them another cluster ID",
+    `if this is not the first restore since the file was saved, restore all members with ${bumpFlags(revision - by, clock).join(" ")} instead`,
+  ];
+}
+
+/**
+ * Returns the path of the file to restore. The user must name the file itself. A data directory or
+ * an archive is rejected, because its database may lack the last writes of its log.
+ */
+export async function findSnapshotFile(disk: Disk, given: string): Promise<string> {
+  const source = await sourceAt(disk, given, "never");
+  const file = source.kind === "unknown" ? source.path : maybeDatabaseFile(source);
+  if (file === undefined) throw wrongKindError(source, "a snapshot file", snapshotAdvice(source));
+  return file;
+}

@@ -1,0 +1,12 @@
+/** Identifies a plan of `auth import`, so that a job can apply exactly the plan that was reviewed. */
+import { Fingerprint } from "../fingerprint.ts";
+import type { Step } from "./plan-steps.ts";
+import type { ClusterAccess } from "./read-cluster.ts";
+import { stepText } from "./step-text.ts";
+
+/** Returns a fingerprint of the cluster's ID, and of the steps as the plan prints them. */
+export function planFingerprint({ clusterId }: ClusterAccess, steps: readonly Step[]): string {
+  const fingerprint = new Fingerprint("auth import", clusterId);
+  for (const step of steps) fingerprint.add(stepText(step));
+  return fingerprint.text();
+}

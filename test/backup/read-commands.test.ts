@@ -98,7 +98,7 @@ test("the restored member serves the point with a raised revision, and begins th
   );
   assert.match(
     stderr,
-    /after entry \d+ of timeline 1 \(20.*Z\); its revision 2 is raised to \d{13,}, and marked/,
+    /after entry \d+ of timeline 1 \(20.*Z\); its revision 2 is bumped to \d{13,}, and marked/,
   );
   assert.deepEqual(
     [code, statSync(pathOf("mounted")).ino, readdirSync(pathOf("mounted"))],
@@ -118,14 +118,14 @@ test("the restored member serves the point with a raised revision, and begins th
     await server.stop();
   }
   const again = await restore("continued", KEY, "--data-dir=again");
-  assert.match(again.stderr, /of timeline 2 .* raised to \d{13,}/);
+  assert.match(again.stderr, /of timeline 2 .* bumped to \d{13,}/);
   const beyond = await restore("continued", KEY, "--data-dir=beyond", "--to=999");
   assert.match(
     beyond.stderr,
     /timeline 2 of \S+ ends with entry \d+ .*also has timeline 1, for --timeline/,
   );
   const older = await restore("continued", KEY, "--data-dir=older", "--timeline=1");
-  assert.match(older.stderr, /of timeline 1 .* revision 3 is raised to \d{13,}/);
+  assert.match(older.stderr, /of timeline 1 .* revision 3 is bumped to \d{13,}/);
 });
 
 test("members get the same cluster ID only for the same state, and a larger --bump-revision counts", async () => {
@@ -140,7 +140,7 @@ test("members get the same cluster ID only for the same state, and a larger --bu
     const { stderr } = await restore("backup", KEY, cluster, ...member, ...flags);
     assert.match(stderr, /restore all other members before you start any/);
     assert.equal(/restored before.* --bump-revision=\d{13,}/.test(stderr), flags.length === 0);
-    return /raised to (\d+)[^]* of cluster (\w+)/.exec(stderr)!.slice(1).join(" ");
+    return /bumped to (\d+)[^]* of cluster (\w+)/.exec(stderr)!.slice(1).join(" ");
   };
   const first = await clusterOf("a");
   assert.equal(

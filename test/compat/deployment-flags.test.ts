@@ -109,7 +109,7 @@ for (const [name, { scheme, sharedHost, portFlag, gaps }] of Object.entries(DEPL
         } else if (sharedHost !== undefined) {
           assert.match(
             await output("version --cluster"),
-            /^member m2: unknown \(another member answers/m,
+            /^member m2: unknown \(another member responds/m,
           );
           const { leftOut, notes } = JSON.parse(await output("top --json")) as Top;
           assert.deepEqual(leftOut, ["m2", "m3"]);

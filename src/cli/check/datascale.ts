@@ -77,7 +77,7 @@ async function writeKeys(
   interrupted: AbortSignal,
 ): Promise<LoadFigures> {
   using progress = createBar(
-    "check {bar} {percentage}% | {value} of {total} pairs | {eta_formatted}",
+    "check {bar} {percentage}% | {value} of {total} keys | {eta_formatted}",
   );
   let putCount = 0;
   const onPut = (): void => {

@@ -39,7 +39,7 @@ async function printMemberVersions({ io, globals, client }: CommandContext): Pro
     io.out(`${escapeLine(`member ${name || ID.toString(16)}: ${text}`)}\n`);
   }
   if (results.some(({ status }) => status === "rejected")) {
-    throw new CommandFailure(ExitCode.error, "not all members have told their version");
+    throw new CommandFailure(ExitCode.error, "not all members have reported their version");
   }
 }
 
@@ -56,6 +56,6 @@ async function fetchVersion(
   const [version] = metrics.labelsSet("etcd_server_version", "server_version");
   if (version === undefined) throw new Error(`${url}/metrics has no version`);
   const [id] = metrics.labelsSet("etcd_server_id", "server_id");
-  if (id !== ID.toString(16)) throw new Error(`another member answers at ${url}`);
+  if (id !== ID.toString(16)) throw new Error(`another member responds at ${url}`);
   return versionText({ version, walnutVersion: metrics.walnutVersion });
 }

@@ -80,7 +80,9 @@ async function printSizes(
       const quotaPage =
         clients === undefined ? undefined : await readQuotas(database.name, clients.options);
       if (quotaPage?.isCounting === true) {
-        note("The member still counts its keys, so the use of its quotas is too low.");
+        note(
+          "The member is still counting its keys, so the reported use of its quotas is too low.",
+        );
       }
 
       const result = { name: database.name, report, advice, quotas: quotaPage?.quotas ?? [] };

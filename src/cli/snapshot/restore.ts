@@ -176,7 +176,7 @@ function describeAutomaticBump(
   clock: Clock,
 ): string[] {
   const bumpLine =
-    `the revision ${revision - by} is raised to ${revision}, and marked as compacted, so that watchers read their keys again; ` +
+    `the revision ${revision - by} is bumped to ${revision}, and marked as compacted, so that watchers read their keys again; ` +
     "--bump-revision=0 keeps the revision and its history";
   if (parseInitialCluster(initialCluster).size === 1) return [bumpLine];
   return [

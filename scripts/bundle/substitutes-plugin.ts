@@ -20,7 +20,7 @@ const REPLACED_SOURCES: Readonly<Record<string, string>> = {
     "export const THREAD_CODE = WALNUT_BACKUP_THREAD_CODE;",
   "src/host/version.ts": `export const VERSION = ${JSON.stringify(version)};`,
   "src/base/platform/node/koffi-version.ts": `export const KOFFI_VERSION = ${JSON.stringify(koffiVersion)};`,
-  "src/tools/explorer/page-folder.ts": 'export const PAGE_FOLDER = __dirname + "/page";',
+  "src/tools/explorer/page-directory.ts": 'export const PAGE_DIRECTORY = __dirname + "/page";',
 };
 
 /**

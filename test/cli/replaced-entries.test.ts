@@ -34,7 +34,7 @@ import { LogBuilder } from "../../src/storage/wal/test-support/log-builder.ts";
 import type { ExplorerDependencies } from "../../src/tools/explorer/dependencies.ts";
 import { ChangeTable } from "../../src/tools/explorer/timeline/read/change-table.ts";
 import { LogFacts, readLogChanges } from "../../src/tools/explorer/timeline/read/log-changes.ts";
-import { Pace } from "../../src/tools/explorer/timeline/read/pace.ts";
+import { SlicedRead } from "../../src/tools/explorer/timeline/read/sliced-read.ts";
 import { MemberNames } from "../../src/tools/history/member-names.ts";
 import { sourceOf } from "../../src/tools/history/log-source.ts";
 import { readLog } from "../../src/tools/history/test-support/read-log.ts";
@@ -96,8 +96,8 @@ async function historyOfKey(
 async function timelineOf(log: WalFixture): Promise<{ indexes: number[]; gaps: LogFacts["gaps"] }> {
   const [table, facts] = [new ChangeTable(tmpdir()), new LogFacts(new MemberNames())];
   const d = machineOf(log.disk).platform as unknown as ExplorerDependencies;
-  const reading = new Pace((pace) =>
-    readLogChanges(d, sourceOf(WAL_DIRECTORY), { table, facts }, pace),
+  const reading = new SlicedRead((slices) =>
+    readLogChanges(d, sourceOf(WAL_DIRECTORY), { table, facts }, slices),
   );
   await reading.advance(Infinity, () => undefined);
   const indexes = Array.from({ length: table.length }, (_, position) => table.get(position).index);

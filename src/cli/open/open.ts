@@ -12,7 +12,7 @@ import type { ExplorerLocation } from "../../tools/explorer/dependencies.ts";
 import type { Connection } from "../../tools/doctor/cluster/command-lines.ts";
 import { Explorer } from "../../tools/explorer/explorer.ts";
 import { LiveCluster } from "../../tools/explorer/live/live-cluster.ts";
-import type { IssuedCertificate } from "../../tools/explorer/live/users.ts";
+import type { IssuedCertificate } from "../../tools/explorer/live/users/users.ts";
 import { serveExplorer } from "../../tools/explorer/server.ts";
 import { escapeLine } from "../../base/display/control-characters.ts";
 import { shellWord } from "../../base/display/shell-word.ts";

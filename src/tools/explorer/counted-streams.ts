@@ -1,18 +1,22 @@
-/** Limits what a watch receives. */
+/**
+ * Limits the bytes that a watch receives. A watch delivers every change with its value, so a busy
+ * prefix or one huge deletion could overload the member or this process.
+ */
 import type { WatchStreams } from "../../client/watches/watch-stream.ts";
 
-/** Ends a watch that would cost the member, or this process, too much. */
-export class TooManyChanges extends Error {}
+/** Ends a watch that has received more than its limit allows. */
+export class TooManyChangesError extends Error {}
 
 /**
- * Streams that fail with `TooManyChanges`. They count fragments, so a deletion of a million keys is
- * never in memory.
+ * Wraps watch streams so that they throw `TooManyChangesError` as soon as `acceptsMessage` returns
+ * false. Each fragment of a response counts when it arrives, so a deletion of a million keys is
+ * never assembled in memory.
  *
- * @param accepts is called with the size of each message
+ * @param acceptsMessage is called with the size of each received message
  */
 export function countedStreams(
   streams: WatchStreams,
-  accepts: (bytes: number) => boolean,
+  acceptsMessage: (bytes: number) => boolean,
 ): WatchStreams {
   return {
     asError: streams.asError,
@@ -24,7 +28,7 @@ export function countedStreams(
         cancel: () => call.cancel(),
         async *[Symbol.asyncIterator]() {
           for await (const message of call) {
-            if (!accepts(message.length)) throw new TooManyChanges();
+            if (!acceptsMessage(message.length)) throw new TooManyChangesError();
             yield message;
           }
         },

@@ -1,24 +1,34 @@
-/** What the explorer needs from the program that starts it. */
-import type { Client } from "../../client/client.ts";
-import type { Connection } from "../doctor/cluster/command-lines.ts";
-import type { OnDamage } from "../database-view/salvaged-file.ts";
-import type { TimeText } from "../history/time-text.ts";
+/** What the explorer needs from the command that starts it: the platform, and what to open. */
 import type { Clock } from "../../base/platform/clock.ts";
 import type { Disk } from "../../base/platform/disk.ts";
 import type { Log } from "../../base/platform/log.ts";
-import type { Verdict } from "../../recovery/verdict/verdict.ts";
+import type { Client } from "../../client/client.ts";
 import type { DirectoryFacts } from "../../recovery/verdict/read-directory.ts";
+import type { Verdict } from "../../recovery/verdict/verdict.ts";
+import type { OnDamage } from "../database-view/salvaged-file.ts";
+import type { Connection } from "../doctor/cluster/command-lines.ts";
+import type { TimeText } from "../history/time-text.ts";
 import type { VerdictView, WarningsView } from "./views.ts";
 
-/** The texts of the commands, so that the page says the same. */
+/** The formatters of the command line. With them, the page uses the same words as the commands. */
 export interface Wording {
   readonly time: TimeText;
-  /** A key as text without invisible characters. */
+  /** Formats a key as text that has no invisible characters. */
   readonly key: (key: Uint8Array) => string;
+  /** Formats the report of `walnut doctor` on a data directory. */
   readonly verdict: (
     facts: DirectoryFacts,
     verdict: Verdict,
   ) => Pick<VerdictView, "owner" | "facts" | "summary">;
+}
+
+/** The part of `Wording` that code needs if it formats nothing but keys. */
+export type KeyWording = Pick<Wording, "key">;
+
+/** Where a database came from, even if only its copy is read. For a server, `path` is its endpoint. */
+export interface OriginalFile {
+  readonly path: string;
+  readonly walDir?: string | undefined;
 }
 
 export interface ExplorerDependencies {
@@ -26,71 +36,89 @@ export interface ExplorerDependencies {
   readonly clock: Clock;
   readonly log: Log;
   readonly wording: Wording;
-  /** With it, the views show what is left of a damaged database. */
+  /** Reports a damaged database. If it is given, the views show what can be salvaged. */
   readonly onDamage?: OnDamage;
   /**
-   * Reports a lost write, which reading alone does not notice. @param view a disk that has the file
-   * under its name
+   * Checks a database for a write that the disk has lost, and reports it to the user. Reading alone
+   * does not notice such a loss.
+   *
+   * @param view a disk on which the database can be opened
    */
-  readonly checkFile?: (
-    file: { readonly path: string; readonly walDir?: string | undefined },
-    view: Disk,
-  ) => Promise<void>;
-  /** What the terminal has printed. The caller adds to it, also during a read. */
+  readonly checkFile?: (file: OriginalFile, view: Disk) => Promise<void>;
+  /** The warnings that the command has printed. It may add more at any time, also during a read. */
   readonly warnings?: { readonly view: WarningsView };
   /**
-   * Called before the source is read anew. The caller withdraws its warnings about the files, and
-   * lets them be checked again.
+   * Is called before the source is read anew. The command then withdraws its warnings about the
+   * files, and lets the files be checked again.
    */
   readonly onReload?: () => Promise<void>;
   /**
-   * How long the timeline waits for a server's newest revisions before it copies the database
-   * without them. Default: 800.
+   * How long the Timeline waits for a server's newest revisions before it copies the database
+   * without showing them first. The default is 800.
    */
   readonly previewMs?: number;
 }
 
-/** A source that is no running server. */
+/** A source on the local disk: any that `tools/inspect/source.ts` accepts. */
 export interface FilesLocation {
+  /** The absolute path of the source. */
   readonly path: string;
+  /** The directory of the log, if the log is not in the data directory. */
   readonly walDir?: string | undefined;
-  /** The URL of a backup, which is shown instead of the path of its temporary folder. */
+  /** The URL of a backup that was fetched into `path`. The page shows it instead of the path. */
   readonly name?: string;
-  /** How printed commands reach the cluster. */
+  /** The flags with which the commands on the page reach the cluster. */
   readonly connection?: Connection;
-  /** What `walnut undo` needs to read the same backup, by the names of the flags. */
+  /** The flags that `walnut undo` needs to read the same backup, by their names without dashes. */
   readonly backupFlags?: Readonly<Record<string, string>>;
 }
 
 /**
- * What to open: the absolute path of any source (`tools/inspect/source.ts`), or a running server.
- * The client stays open: it belongs to the caller.
+ * A running server. `client` and `endpoint` may be getters that follow the members that respond, so
+ * read them anew for each use.
  */
-export type ExplorerLocation =
-  | FilesLocation
-  /** `name` is shown instead of the endpoint. `connection` has the flags for printed commands. */
-  | {
-      readonly client: Client;
-      readonly endpoint: string;
-      readonly name?: string;
-      readonly connection?: Connection;
-      readonly fetchBackup?: FetchBackup | undefined;
-    };
+export interface ServerLocation {
+  /** The client belongs to the caller. The explorer never closes it. */
+  readonly client: Client;
+  readonly endpoint: string;
+  /** The page shows this name instead of the endpoint. */
+  readonly name?: string;
+  /** The flags with which the commands on the page reach the cluster. */
+  readonly connection?: Connection;
+  /** Undefined if no backup of the cluster is known. */
+  readonly fetchBackup?: FetchBackup | undefined;
+}
+
+/** What the user has opened. */
+export type ExplorerLocation = FilesLocation | ServerLocation;
+
+export function isServerLocation(location: ExplorerLocation): location is ServerLocation {
+  return "client" in location;
+}
 
 /**
- * Writes the backup of a running server into an empty folder, as an archive. @throws CodedError if
- * there is none, or it cannot be used
+ * Downloads the backup of a running server into an empty directory, in the layout of an archive.
+ *
+ * @throws CodedError if there is no backup, or if it cannot be used
  */
-export type FetchBackup = (folder: string, onProgress: OnProgress) => Promise<FetchedBackup>;
+export type FetchBackup = (directory: string, onProgress: OnProgress) => Promise<FetchedBackup>;
 
-/** What the Timeline says of a backup. */
+/** What the Timeline needs to know about a backup, besides its files. */
 export interface FetchedBackup {
   readonly url: string;
-  /** What it lacks, as the commands say it. */
+  /** What the backup lacks, in the words that the commands print. */
   readonly warnings: readonly string[];
-  /** The flags with which `walnut undo` reads the same, beside those of the connection. */
+  /** The flags with which `walnut undo` reads this backup, besides the flags of the connection. */
   readonly undoFlags: Readonly<Record<string, string>>;
 }
 
-/** Reports the progress of a read. It throws to end a read that nobody waits for any more. */
+/**
+ * Reports the progress of a read. It may throw, to end a read that nobody waits for any more.
+ *
+ * @param step a phrase that the page shows, such as `Reading the log`
+ * @param total 0 if it is not known
+ */
 export type OnProgress = (step: string, done: number, total: number) => void;
+
+/** Reads one view, and resolves with the object that the page gets as JSON. */
+export type ViewRead = (onProgress: OnProgress) => Promise<unknown>;

@@ -1,79 +1,87 @@
 /**
- * The views of one source. Reads run one after another, so that memory stays bounded however many
- * pages are open; what was read is kept until `reload`.
+ * The explorer is the back end of `walnut open`, which shows a data directory, a snapshot, a backup
+ * or a running cluster in the browser. It changes neither the files nor the keys that it shows.
  *
- * The views make up the page of `walnut open`. This file builds them from the modules that the
- * commands use, and `live/` builds those of a running cluster. `server.ts` serves the views, and
- * `page/` shows them in the browser.
+ * The page consists of views. A view is a JSON object (`views.ts`) that the page requests by its
+ * name and parameters, such as `keys?key=…`. The parts of the module are:
+ *
+ * - This file reads the views that come from files, or from a copy of a server's database. It uses
+ *   the same modules as the commands `doctor`, `history`, `log` and `sizes`.
+ * - `timeline/` reads the views that show what changed when.
+ * - `live/` keeps the views of a running cluster current, through its API.
+ * - `server.ts` serves all views over HTTP, and `page/` shows them.
+ *
+ * A source can have gigabytes. So reads run one after another, which bounds the memory however many
+ * pages are open, and their results are cached until `reload`.
  */
-import { CodedError, describeError } from "../../base/errors.ts";
 import { BufferCollector } from "../database-view/buffer-collector.ts";
 import type { DatabaseFile } from "../database-view/database-file.ts";
-import { RpcError } from "../../client/errors.ts";
 import { SourceError } from "../inspect/source-parts.ts";
-import { NoLogError } from "./timeline/no-log-error.ts";
 import { DataSource } from "./data-source.ts";
-import type { ExplorerDependencies, ExplorerLocation, OnProgress } from "./dependencies.ts";
+import {
+  type ExplorerDependencies,
+  type ExplorerLocation,
+  isServerLocation,
+  type OnProgress,
+  type ViewRead,
+} from "./dependencies.ts";
+import { type AdviceTarget, readFileView } from "./file-view.ts";
 import { KeyCatalog } from "./key-catalog.ts";
-import { type KeysMode, readFileSizes, readKeys, readNewest } from "./keys-view.ts";
-import { bytesOfId } from "./name.ts";
-import { Timeline } from "./timeline/timeline.ts";
+import { isKeysMode, readKeysView, readValueView } from "./keys-view.ts";
+import { keyParameter, numberParameter, type ViewRequest } from "./parameters.ts";
 import { searchCatalog, searchRequestOf } from "./search-view.ts";
+import { NoLogError } from "./timeline/no-log-error.ts";
+import { type DirectoryPaths, Timeline } from "./timeline/timeline.ts";
 import { NO_CONNECTION } from "./undo-commands.ts";
-import { type Examined, examine, verdictView } from "./verdict-view.ts";
-import { readVersions } from "./versions-view.ts";
+import { type Examination, examineDirectory, verdictView } from "./verdict-view.ts";
+import { readVersionsView } from "./versions-view.ts";
+import { ViewCache } from "./view-cache.ts";
 import type { AsOf, WarningsView } from "./views.ts";
 
-/** Characters of JSON that are kept. */
-const KEPT_MAX = 16 * 1024 * 1024;
-
-/** A view with its parameters, as in its address: `keys?prefix=…`. */
-export interface ViewRequest {
-  readonly view: string;
-  readonly parameters: URLSearchParams;
-}
-
-type Read = (onProgress: OnProgress) => Promise<unknown>;
-
+/** Reads the views of one source. Close it after use. */
 export class Explorer {
-  readonly #d: ExplorerDependencies;
+  readonly #dependencies: ExplorerDependencies;
   readonly #source: DataSource;
   readonly #timeline: Timeline;
-  /** The JSON of views, the latest use last. */
-  readonly #kept = new Map<string, string>();
-  #keptLength = 0;
-  #examined: Examined | undefined;
-  #catalog: KeyCatalog | undefined;
+  readonly #cache = new ViewCache();
   readonly #collector = new BufferCollector();
   readonly #closing = new AbortController();
-  /** Ends when all reads so far have ended. */
-  #turn: Promise<unknown> = Promise.resolve();
 
-  private constructor(d: ExplorerDependencies, source: DataSource) {
-    this.#d = d;
+  /** What `doctor` finds in the directory. The verdict and the Timeline share it. */
+  #examination: Examination | undefined;
+  /** The sorted keys of the database. All views of keys and sizes share them. */
+  #catalog: KeyCatalog | undefined;
+
+  /** Resolves when all work that has been passed to `#runExclusively` has ended. */
+  #queueEnd: Promise<void> = Promise.resolve();
+
+  private constructor(dependencies: ExplorerDependencies, source: DataSource) {
+    this.#dependencies = dependencies;
     this.#source = source;
-    this.#timeline = new Timeline(d, source, {
-      directory: () => this.#directory(),
+    this.#timeline = new Timeline(dependencies, source, {
+      directory: () => this.#mustBeDirectory(),
       examine: (onProgress) => this.#examine(onProgress),
     });
   }
 
   /**
-   * @param scratch an existing folder for temporary files. The caller removes it
-   * @throws SourceError if there is nothing to open
+   * @param scratchDirectory an existing directory for temporary files, which the caller removes
+   * @throws SourceError if there is nothing to open at the location
    */
   static async open(
-    d: ExplorerDependencies,
-    place: ExplorerLocation,
-    scratch: string,
+    dependencies: ExplorerDependencies,
+    location: ExplorerLocation,
+    scratchDirectory: string,
   ): Promise<Explorer> {
-    return new Explorer(d, await DataSource.open(d, place, scratch));
+    const source = await DataSource.open(dependencies, location, scratchDirectory);
+    return new Explorer(dependencies, source);
   }
 
   /**
-   * Returns the JSON of a view; undefined if there is no such view, or a parameter is invalid.
+   * Returns the JSON of a view. Returns undefined if there is no such view, or if a parameter is
+   * invalid.
    *
-   * @param signal ends the read when nobody waits for it any more
+   * @param signal is aborted when nobody waits for the view any more
    * @throws CodedError if the source cannot be read
    */
   async read(
@@ -81,145 +89,171 @@ export class Explorer {
     signal: AbortSignal,
     onProgress: OnProgress,
   ): Promise<string | undefined> {
-    // A new page must not wait for a long read.
+    // This view bypasses the queue, because a new page must not wait for a long read.
     if (request.view === "source") return JSON.stringify(this.#source.view);
-    const name = `${request.view}?${request.parameters.toString()}`;
-    const ofTimeline = this.#timeline.readOf(request.view, request.parameters);
-    const work = ofTimeline ?? this.#readOf(request);
-    if (work === undefined) return undefined;
-    if (ofTimeline !== undefined) await this.#timeline.prepare(request.parameters, onProgress);
-    return this.#inTurn(async () => {
+
+    const timelineRead = this.#timeline.maybeReadFor(request);
+    const isOfTimeline = timelineRead !== undefined;
+    const readView = timelineRead ?? this.#maybeReadFor(request);
+    if (readView === undefined) return undefined;
+    if (isOfTimeline) await this.#timeline.prepare(request.parameters, onProgress);
+
+    return this.#runExclusively(async () => {
       if (await this.#isOutdatedFor(request)) await this.#reload();
-      const known = this.#kept.get(name);
-      if (known !== undefined) {
-        this.#kept.delete(name);
-        this.#kept.set(name, known);
-        return known;
-      }
+
+      const address = `${request.view}?${request.parameters.toString()}`;
+      const cachedJson = this.#cache.get(address);
+      if (cachedJson !== undefined) return cachedJson;
+
       signal.throwIfAborted();
       this.#source.noteRead();
-      // The first read is worth finishing: every view of the log needs it.
-      const isNeeded = request.view === "verdict" || request.view === "timeline";
-      const json = JSON.stringify(
-        await work((step, done, total) => {
-          this.#closing.signal.throwIfAborted();
-          if (!isNeeded) signal.throwIfAborted();
-          onProgress(step, done, total);
-        }),
-      );
-      // The timeline keeps what it has read itself.
-      if (ofTimeline === undefined) this.#keep(name, json);
+      const view = await readView(this.#abortableProgress(request, signal, onProgress));
+      const json = JSON.stringify(view);
+      // The Timeline has its own cache of what it has read.
+      if (!isOfTimeline) this.#cache.add(address, json);
+
+      // This size exceeds every threshold, so the buffers of the read are collected now.
       this.#collector.countBytesRead(Number.MAX_SAFE_INTEGER);
       return json;
     });
   }
 
-  /** The moment that the views show. */
+  /** Returns the point in time that the views show. */
   asOf(): Promise<AsOf> {
     return this.#source.asOf();
   }
 
-  /** What every view must be read with. */
+  /** The warnings about the source, which the page shows above every view. */
   get warnings(): WarningsView {
-    return this.#d.warnings?.view ?? { version: 0, list: [] };
+    return this.#dependencies.warnings?.view ?? { version: 0, list: [] };
   }
 
-  /** The next views show the present state of the files. */
+  /** Drops all caches and copies, so that the next views show the present state of the source. */
   reload(): Promise<void> {
-    return this.#inTurn(() => this.#reload());
+    return this.#runExclusively(() => this.#reload());
   }
 
   /** Ends all reads, and closes all files. */
   async close(): Promise<void> {
     this.#closing.abort();
-    await this.#inTurn(() => this.#forget());
+    await this.#runExclusively(() => this.#forget());
     await this.#timeline.close();
   }
 
+  /** Wraps `onProgress` so that it throws, and thereby ends the read, once the read is unwanted. */
+  #abortableProgress(
+    { view }: ViewRequest,
+    signal: AbortSignal,
+    onProgress: OnProgress,
+  ): OnProgress {
+    // These reads are finished even if their page has left, because every view of the log needs
+    // their results.
+    const isWorthFinishing = view === "verdict" || view === "timeline";
+    return (step, done, total) => {
+      this.#closing.signal.throwIfAborted();
+      if (!isWorthFinishing) signal.throwIfAborted();
+      onProgress(step, done, total);
+    };
+  }
+
   /**
-   * A request for the copy of a running server can name the oldest time that it accepts, as
-   * `since`.
+   * Returns whether the caches are too old for a request. That is the case if a snapshot file has
+   * been replaced, or if the copy of a running server is older than the parameter `since`.
    */
   async #isOutdatedFor({ parameters }: ViewRequest): Promise<boolean> {
-    if (!this.#source.hasSnapshot) return this.#source.isReplaced();
+    if (!this.#source.hasServerSnapshot) return this.#source.isReplaced();
     const { time } = await this.#source.asOf();
     return time < Number(parameters.get("since"));
   }
 
   async #reload(): Promise<void> {
     await this.#forget();
-    await this.#d.onReload?.();
+    await this.#dependencies.onReload?.();
   }
 
   async #forget(): Promise<void> {
-    this.#kept.clear();
-    this.#keptLength = 0;
-    this.#examined = undefined;
+    this.#cache.clear();
+    this.#examination = undefined;
     await this.#timeline.forget();
     await this.#catalog?.close();
     this.#catalog = undefined;
     await this.#source.forget();
   }
 
-  #readOf({ view, parameters }: ViewRequest): Read | undefined {
-    const key = bytesOfId(parameters.get("key") ?? "");
-    const number = (name: string): number | undefined => {
-      const text = parameters.get(name) ?? "";
-      return /^\d{1,15}$/.test(text) ? Number(text) : undefined;
-    };
+  /**
+   * Returns the function that reads a view. Returns undefined if there is no such view, or if a
+   * parameter is invalid.
+   */
+  #maybeReadFor({ view, parameters }: ViewRequest): ViewRead | undefined {
+    const dependencies = this.#dependencies;
+    const { wording } = dependencies;
+    const key = keyParameter(parameters, "key");
+
     switch (view) {
       case "verdict":
-        return async (onProgress) => verdictView(this.#d, await this.#examine(onProgress));
+        return async (onProgress) => verdictView(wording, await this.#examine(onProgress));
+
       case "keys": {
-        const mode = MODES.find((each) => each === (parameters.get("mode") ?? "largest"));
-        if (key === undefined || mode === undefined) return undefined;
+        const mode = parameters.get("mode") ?? "largest";
+        if (key === undefined || !isKeysMode(mode)) return undefined;
         return (onProgress) =>
-          this.#withKeys(onProgress, (catalog, database) =>
-            readKeys(this.#d.wording, catalog, database, key, mode),
+          this.#withCatalogAndDatabase(onProgress, (catalog, database) =>
+            readKeysView(wording, catalog, database, key, mode),
           );
       }
+
       case "value":
         if (key === undefined || key.length === 0) return undefined;
         return (onProgress) =>
-          this.#withKeys(onProgress, (catalog, database) =>
-            readNewest(this.#d.wording, catalog, database, key),
+          this.#withCatalogAndDatabase(onProgress, (catalog, database) =>
+            readValueView(wording, catalog, database, key),
           );
+
       case "file":
-        return (onProgress) => this.#file(onProgress);
+        return (onProgress) =>
+          this.#withCatalogAndDatabase(onProgress, (catalog, database) =>
+            readFileView(database, catalog, this.#adviceTarget(), onProgress),
+          );
+
       case "search": {
         const search = searchRequestOf(parameters);
-        return (
-          search &&
-          (async (onProgress) =>
-            searchCatalog(this.#d.wording, await this.#readCatalog(onProgress), search))
-        );
+        if (search === undefined) return undefined;
+        return async (onProgress) =>
+          searchCatalog(wording, await this.#readCatalog(onProgress), search);
       }
+
       case "versions": {
         if (key === undefined || key.length === 0) return undefined;
-        const options = { skip: number("skip") ?? 0, replays: parameters.get("replay") === "1" };
-        return (onProgress) => readVersions(this.#d, this.#source, key, options, onProgress);
+        const options = {
+          skip: numberParameter(parameters, "skip") ?? 0,
+          mayReplay: parameters.get("replay") === "1",
+        };
+        return (onProgress) =>
+          readVersionsView(dependencies, this.#source, key, options, onProgress);
       }
+
       default:
         return undefined;
     }
   }
 
-  async #examine(onProgress: OnProgress): Promise<Examined> {
-    const { path, walDir } = this.#directory();
-    this.#examined ??= await examine(this.#d, path, walDir, onProgress);
-    return this.#examined;
+  async #examine(onProgress: OnProgress): Promise<Examination> {
+    const { path, walDir } = this.#mustBeDirectory();
+    this.#examination ??= await examineDirectory(this.#dependencies, path, walDir, onProgress);
+    return this.#examination;
   }
 
   async #readCatalog(onProgress: OnProgress): Promise<KeyCatalog> {
+    const { disk } = this.#dependencies;
     this.#catalog ??= await this.#source.withDatabase(onProgress, (database) =>
-      KeyCatalog.read(this.#d.disk, this.#source.folder, database, (done, total) =>
+      KeyCatalog.read(disk, this.#source.scratchDirectory, database, (done, total) =>
         onProgress("Reading the keys", done, total),
       ),
     );
     return this.#catalog;
   }
 
-  async #withKeys<View>(
+  async #withCatalogAndDatabase<View>(
     onProgress: OnProgress,
     read: (catalog: KeyCatalog, database: DatabaseFile) => Promise<View>,
   ): Promise<View> {
@@ -227,63 +261,44 @@ export class Explorer {
     return this.#source.withDatabase(onProgress, (database) => read(catalog, database));
   }
 
-  #file(onProgress: OnProgress): Promise<unknown> {
-    const { place, view } = this.#source;
-    return this.#withKeys(onProgress, (catalog, database) => {
-      const isStopped = view.kind === "directory" && !this.#source.isInUse;
-      const server =
-        "client" in place
-          ? { connection: place.connection ?? NO_CONNECTION, endpoint: place.endpoint }
-          : undefined;
-      return readFileSizes(
-        database,
-        catalog,
-        { server, stoppedPath: isStopped ? view.name : undefined },
-        onProgress,
-      );
-    });
+  #adviceTarget(): AdviceTarget {
+    const { location, view, isInUse } = this.#source;
+    if (isServerLocation(location)) {
+      const { connection = NO_CONNECTION, endpoint } = location;
+      return { server: { connection, endpoint }, stoppedPath: undefined };
+    }
+    const isStoppedMember = view.kind === "directory" && !isInUse;
+    return { server: undefined, stoppedPath: isStoppedMember ? view.name : undefined };
   }
 
-  #directory(): { readonly path: string; readonly walDir: string | undefined } {
-    const { place, view } = this.#source;
+  /**
+   * Returns the paths of the data directory.
+   *
+   * @throws SourceError for an archive, and NoLogError for a database file or a server
+   */
+  #mustBeDirectory(): DirectoryPaths {
+    const { location, view } = this.#source;
     if (view.kind === "archive") {
       throw new SourceError(
         "DIRECTORY_NOT_FOUND",
         `${view.name} is an archive: only a data directory has this view`,
       );
     }
-    if ("client" in place || view.kind !== "directory") throw new NoLogError(view.name);
-    return { path: place.path, walDir: place.walDir };
+    if (isServerLocation(location) || view.kind !== "directory") throw new NoLogError(view.name);
+    return { path: location.path, walDir: location.walDir };
   }
 
-  async #inTurn<Value>(work: () => Promise<Value>): Promise<Value> {
-    const before = this.#turn;
-    const { promise, resolve: end } = Promise.withResolvers<void>();
-    this.#turn = promise;
-    await before;
+  /** Runs `work` after all earlier work has ended, whether that has succeeded or failed. */
+  async #runExclusively<Value>(work: () => Promise<Value>): Promise<Value> {
+    const earlierWork = this.#queueEnd;
+    const ended = Promise.withResolvers<void>();
+    this.#queueEnd = ended.promise;
+
+    await earlierWork;
     try {
       return await work();
     } finally {
-      end();
+      ended.resolve();
     }
   }
-
-  #keep(name: string, json: string): void {
-    this.#kept.set(name, json);
-    this.#keptLength += json.length;
-    for (const [oldest, text] of this.#kept) {
-      if (this.#keptLength <= KEPT_MAX) return;
-      this.#kept.delete(oldest);
-      this.#keptLength -= text.length;
-    }
-  }
-}
-
-const MODES: readonly KeysMode[] = ["largest", "directly", "each"];
-
-/** The message of an error that the files, the system or a server caused; undefined for a bug. */
-export function messageOf(error: unknown): string | undefined {
-  const isExpected = [CodedError, NoLogError, RpcError].some((kind) => error instanceof kind);
-  const isOfSystem = error instanceof Error && "syscall" in error;
-  return isExpected || isOfSystem ? describeError(error) : undefined;
 }

@@ -25,10 +25,10 @@ function outcome(changes: Changes): string {
   const admission = admit(request, PORT, SECRET);
   return admission.kind === "admitted"
     ? `admitted ${admission.path}`
-    : `${admission.status} ${admission.why}`;
+    : `${admission.status} ${admission.reason}`;
 }
 
-test("only requests of the page itself are answered", () => {
+test("only requests of the page itself are admitted", () => {
   const own = `http://127.0.0.1:${PORT}`;
   const forget = `/${SECRET}/api/forget`;
   const cases: readonly (readonly [Changes, RegExp])[] = [

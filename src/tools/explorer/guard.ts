@@ -1,15 +1,16 @@
 /**
- * Decides which requests the page's server answers. It listens on loopback, but every web page in
- * the user's browser can send requests there, and so can other users of the machine. Pure.
+ * Decides which HTTP requests the page's server accepts. This file does no I/O.
  *
- * - Other users do not know the secret in the address.
- * - A page of another site can neither read nor change anything: its requests have its `Origin`,
- *   and it does not know the secret either.
- * - A name that another site lets point to 127.0.0.1 (DNS rebinding) is in `Host`.
+ * The server listens only on loopback. But other users of the machine can connect there, and so can
+ * every web page in the user's browser. Three checks keep them out:
+ *
+ * - Every path begins with a random secret, which neither other users nor other sites know.
+ * - The browser names a foreign site in the headers `Origin` and `Sec-Fetch-Site` of its requests.
+ * - A site that points its own DNS name to 127.0.0.1 (DNS rebinding) has that name in `Host`.
  */
 import { timingSafeEqual } from "node:crypto";
 
-/** The parts of a request that matter. */
+/** The parts of an HTTP request on which the decision depends. */
 export interface RequestHead {
   readonly method?: string | undefined;
   readonly url?: string | undefined;
@@ -20,45 +21,59 @@ export interface RequestHead {
   };
 }
 
+type RejectionStatus = 403 | 404 | 405 | 421;
+
+/** The decision on a request. */
 export type Admission =
-  /** `path` is what follows the secret, without a leading `/`. */
+  /** `path` is the part after the secret, without a leading `/`. */
   | { readonly kind: "admitted"; readonly path: string; readonly parameters: URLSearchParams }
-  | { readonly kind: "refused"; readonly status: 403 | 404 | 405 | 421; readonly why: string };
+  /** `reason` is the body of the response. */
+  | { readonly kind: "rejected"; readonly status: RejectionStatus; readonly reason: string };
 
-const refused = (status: 403 | 404 | 405 | 421, why: string): Admission => ({
-  kind: "refused",
-  status,
-  why,
-});
+/** The path behind the page's Reload button. No other request changes the state of the server. */
+export const RELOAD_PATH = "api/forget";
 
-/** @param port the port on which the server listens */
+/**
+ * Admits or rejects a request.
+ *
+ * @param port the port on which the server listens
+ */
 export function admit(
   { method, url = "", headers }: RequestHead,
   port: number,
   secret: string,
 ): Admission {
   const { host, origin } = headers;
-  if (host !== `127.0.0.1:${port}` && host !== `localhost:${port}`) {
-    return refused(421, "wrong Host");
+  const isOwnHost = host === `127.0.0.1:${port}` || host === `localhost:${port}`;
+  if (!isOwnHost) return rejection(421, "wrong Host");
+  if (origin !== undefined && origin !== `http://${host}`) return rejection(403, "wrong Origin");
+
+  // The URL has the form `/SECRET/PATH?QUERY`.
+  const [, givenSecret = "", pathAndQuery] = /^\/([^/?]*)(?:\/(.*))?$/s.exec(url) ?? [];
+  if (!isEqualInConstantTime(givenSecret, secret) || pathAndQuery === undefined) {
+    return rejection(404, "Not found. Open the whole address that `walnut open` has printed.");
   }
-  if (origin !== undefined && origin !== `http://${host}`) return refused(403, "wrong Origin");
-  const [, given = "", rest] = /^\/([^/?]*)(?:\/(.*))?$/s.exec(url) ?? [];
-  if (!isEqual(given, secret) || rest === undefined) {
-    return refused(404, "Not found. Open the whole address that `walnut open` has printed.");
-  }
-  const [path = "", query = ""] = rest.split(/\?(.*)/s);
-  // Links of other sites may lead to the page, but not to its parts.
+  const [path = "", query = ""] = pathAndQuery.split(/\?(.*)/s);
+
+  // A link on another site may lead to the page itself, but not to its scripts or views.
   const site = headers["sec-fetch-site"];
-  if (path !== "" && site !== undefined && site !== "same-origin" && site !== "none") {
-    return refused(403, "requested by another site");
-  }
-  const isChange = path === "api/forget";
-  if (isChange ? method !== "POST" : method !== "GET") return refused(405, "wrong method");
-  if (isChange && origin === undefined) return refused(403, "no Origin");
+  const isFromAnotherSite = site !== undefined && site !== "same-origin" && site !== "none";
+  if (isFromAnotherSite && path !== "") return rejection(403, "requested by another site");
+
+  const isReload = path === RELOAD_PATH;
+  const allowedMethod = isReload ? "POST" : "GET";
+  if (method !== allowedMethod) return rejection(405, "wrong method");
+  if (isReload && origin === undefined) return rejection(403, "no Origin");
+
   return { kind: "admitted", path, parameters: new URLSearchParams(query) };
 }
 
-function isEqual(given: string, secret: string): boolean {
-  const [a, b] = [Buffer.from(given), Buffer.from(secret)];
-  return a.length === b.length && timingSafeEqual(a, b);
+function rejection(status: RejectionStatus, reason: string): Admission {
+  return { kind: "rejected", status, reason };
+}
+
+function isEqualInConstantTime(given: string, secret: string): boolean {
+  const givenBytes = Buffer.from(given);
+  const secretBytes = Buffer.from(secret);
+  return givenBytes.length === secretBytes.length && timingSafeEqual(givenBytes, secretBytes);
 }

@@ -1,21 +1,25 @@
 /**
- * The keys of a database with their sizes, in the order of the keys. The first view of the keys
- * makes it, so that those of other prefixes need not read the database again. A long one is in a
- * temporary file.
+ * The catalog lists all keys of a database in sorted order, with their sizes but without values.
+ *
+ * A database is ordered by revision, so finding the keys below one prefix takes a pass over the
+ * whole file. The first view of keys makes that pass and builds the catalog. Later views and
+ * searches read the catalog instead. A large catalog is kept in a temporary file.
  */
+import type { Disk } from "../../base/platform/disk.ts";
 import { mebibytes } from "../../base/units.ts";
 import type { DatabaseFile } from "../database-view/database-file.ts";
+import { KeyRun } from "../database-view/key-run.ts";
 import type { KeyHistory } from "../database-view/key-sorter.ts";
 import { hasPrefix, type ReadOptions } from "../database-view/key-value-source.ts";
-import { KeyRun } from "../database-view/key-run.ts";
 import { RunFile } from "../database-view/run-file.ts";
-import type { Disk } from "../../base/platform/disk.ts";
 
-const MEMORY_MAX = mebibytes(16);
-const BATCH_KEYS = 1_000;
+const MEMORY_BYTES_MAX = mebibytes(16);
+const BATCH_KEYS_MAX = 1_000;
 
+/** Close it after use. */
 export class KeyCatalog {
   readonly #run: KeyRun;
+  /** Holds the parts of `#run` that do not fit into memory. */
   readonly #file: RunFile;
 
   private constructor(run: KeyRun, file: RunFile) {
@@ -24,18 +28,20 @@ export class KeyCatalog {
   }
 
   /**
-   * @param folder for the temporary file, which has no name
-   * @param memoryMax bytes from which the keys are moved to that file
+   * Builds the catalog in one pass over the database.
+   *
+   * @param directory where the temporary file is created. The file has no name there.
+   * @param memoryBytesMax the size above which the keys are moved to that file
    */
   static async read(
     disk: Disk,
-    folder: string,
+    directory: string,
     database: Pick<DatabaseFile, "histories">,
     onProgress: (done: number, total: number) => void,
-    memoryMax: number = MEMORY_MAX,
+    memoryBytesMax: number = MEMORY_BYTES_MAX,
   ): Promise<KeyCatalog> {
     const run = new KeyRun();
-    const file = new RunFile(disk, folder, memoryMax);
+    const file = new RunFile(disk, directory, memoryBytesMax);
     try {
       for await (const histories of database.histories({}, onProgress)) {
         for (const history of histories) run.add(history.key, history);
@@ -49,20 +55,30 @@ export class KeyCatalog {
     }
   }
 
-  /** The same as those of the database. */
+  /** Yields the keys with the prefix in sorted batches, as `DatabaseFile.histories` does. */
   async *histories({ prefix }: Pick<ReadOptions, "prefix"> = {}): AsyncGenerator<
     readonly KeyHistory[]
   > {
     const reader = this.#run.reader(0);
     let batch: KeyHistory[] = [];
-    for (let isKey = await reader.load(); isKey; isKey = reader.next() || (await reader.load())) {
-      // All keys with the prefix are before it.
+
+    let hasKey = await reader.load();
+    while (hasKey) {
       if (hasPrefix(reader.key, 0, reader.keyLength, prefix)) {
         batch.push({ key: reader.key.slice(0, reader.keyLength), ...reader.facts });
-      } else if (prefix !== undefined && reader.compareKey(prefix, prefix.length) > 0) break;
-      if (batch.length < BATCH_KEYS) continue;
-      yield batch;
-      batch = [];
+      } else if (prefix !== undefined && reader.compareKey(prefix, prefix.length) > 0) {
+        // The keys are sorted, so no later key has the prefix.
+        break;
+      }
+
+      if (batch.length >= BATCH_KEYS_MAX) {
+        yield batch;
+        batch = [];
+      }
+
+      // `next` moves within the loaded block. Only the step to the next block has to wait.
+      hasKey = reader.next();
+      if (!hasKey) hasKey = await reader.load();
     }
     if (batch.length > 0) yield batch;
   }

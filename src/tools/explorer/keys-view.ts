@@ -1,88 +1,107 @@
-/** What fills a database: the keys below a prefix, and the whole file. */
-import { type DatabaseFile, historyText } from "../database-view/database-file.ts";
+/** The views `keys` and `value`: what takes the space below a prefix, and the value of one key. */
 import { equalBytes } from "../../base/binary/bytes.ts";
 import { signedLeaseText } from "../../base/display/lease-text.ts";
 import { mebibytes } from "../../base/units.ts";
-import { FILE_PARTS } from "../database-view/file-parts.ts";
+import type { DatabaseFile } from "../database-view/database-file.ts";
 import type { KeyHistory } from "../database-view/key-sorter.ts";
-import { type Advice, adviseOnSizes } from "../database-view/size-advice.ts";
-import { measureSizes } from "../database-view/sizes.ts";
 import { type PrefixPart, PrefixSizes } from "../database-view/prefix-sizes.ts";
-import { commandLine, type Connection } from "../doctor/cluster/command-lines.ts";
-import type { OnProgress, Wording } from "./dependencies.ts";
+import type { KeyWording } from "./dependencies.ts";
 import type { KeyCatalog } from "./key-catalog.ts";
 import { nameOf, namesAbove, nextSlash } from "./name.ts";
 import { valueText } from "./shown-value.ts";
 import { previewOf, skippedPreview } from "./value-preview.ts";
-import type { FileView, KeySizeView, KeysView, ValueView } from "./views.ts";
+import type { KeySizeView, KeysView, ValueView } from "./views.ts";
 
-/** `directly` has only keys without a further `/`, `each` more prefixes than `largest`. */
-export type KeysMode = "largest" | "directly" | "each";
+/**
+ * What a view of a prefix covers:
+ *
+ * - `largest`: all keys below the prefix, divided into the largest longer prefixes;
+ * - `each`: the same keys, divided into ten times as many prefixes;
+ * - `directly`: only the keys that have no further `/` after the prefix.
+ */
+type KeysMode = "largest" | "each" | "directly";
 
+/** A view divides its keys into at most this many parts. The second limit is for the mode `each`. */
 const PARTS_MAX = 40;
-const PARTS_EACH_MAX = 400;
-const KEYS_MAX = 100;
-/** Numbers of `/` at which the keys below a prefix can be divided. */
-const LEVELS = [1, 2, 3];
-const SHARE_MAX = 0.95;
-/** The values that are read for the previews of one view have at most this size together. */
+const PARTS_OF_EACH_MAX = 400;
+/** A view lists this many of the largest keys. */
+const LISTED_KEYS_MAX = 100;
+/** The keys can be divided at the first, second or third `/` after the prefix. */
+const DIVISION_DEPTHS = [1, 2, 3];
+/** A division is uninformative if its largest part has this share of all bytes. */
+const DOMINANT_SHARE = 0.95;
+/** The values that one view reads for its previews have at most this total size. */
 const PREVIEWED_BYTES_MAX = mebibytes(8);
 
-export async function readKeys(
-  wording: Wording,
+export function isKeysMode(text: string): text is KeysMode {
+  return text === "largest" || text === "each" || text === "directly";
+}
+
+/** Adds up the keys below a prefix, divides them into parts, and lists the largest keys. */
+export async function readKeysView(
+  wording: KeyWording,
   catalog: KeyCatalog,
   database: DatabaseFile,
   prefix: Uint8Array,
   mode: KeysMode,
 ): Promise<KeysView> {
-  const levels = LEVELS.map((depth) => new PrefixSizes(prefix, depth));
-  const largest = new LargestKeys();
+  const sizesByDepth = DIVISION_DEPTHS.map((depth) => new PrefixSizes(prefix, depth));
+  const largestKeys = new LargestKeys();
   const total = { keys: 0, versions: 0, liveBytes: 0, historyBytes: 0 };
+
   for await (const histories of catalog.histories({ prefix })) {
     for (const history of histories) {
       if (mode === "directly" && nextSlash(history.key, prefix.length) >= 0) continue;
-      for (const sizes of levels) sizes.add(history);
-      largest.add(history);
-      const live = history.isDeletion ? 0 : history.newestBytes;
+      for (const sizes of sizesByDepth) sizes.add(history);
+      largestKeys.add(history);
+
+      const liveBytes = history.isDeletion ? 0 : history.newestBytes;
       if (!history.isDeletion) total.keys++;
       total.versions += history.versions;
-      total.liveBytes += live;
-      total.historyBytes += history.totalBytes - live;
+      total.liveBytes += liveBytes;
+      total.historyBytes += history.totalBytes - liveBytes;
     }
   }
+
+  const parts = chooseDivision(sizesByDepth, mode === "each" ? PARTS_OF_EACH_MAX : PARTS_MAX);
   return {
     prefix: nameOf(wording, prefix),
     above: namesAbove(wording, prefix),
     total,
-    parts: divide(levels, mode === "each" ? PARTS_EACH_MAX : PARTS_MAX).map(
-      ({ prefix: below, ...part }) => ({
-        ...part,
-        prefix: nameOf(wording, below),
-      }),
-    ),
-    keys: keySizes(wording, database, largest.keys()),
+    parts: parts.map(({ prefix: partPrefix, ...amounts }) => ({
+      ...amounts,
+      prefix: nameOf(wording, partPrefix),
+    })),
+    keys: keySizeViews(wording, database, largestKeys.sorted()),
   };
 }
 
 /**
- * The first level at which no prefix has nearly everything: of `/registry/` alone, nobody learns
- * anything.
+ * Returns the parts at the smallest depth at which no part has nearly all bytes. For example, it
+ * does not help to learn that everything in a Kubernetes cluster is below `/registry/`.
  */
-function divide(levels: readonly PrefixSizes[], partsMax: number): readonly PrefixPart[] {
-  const divisions = levels.map((sizes) => sizes.parts(partsMax));
-  const isTelling = (parts: readonly PrefixPart[]): boolean => {
-    const sizes = parts.map(({ liveBytes, historyBytes }) => liveBytes + historyBytes);
-    return sizes[0]! < sizes.reduce((sum, size) => sum + size, 0) * SHARE_MAX;
-  };
-  return divisions.find(isTelling) ?? divisions[0]!;
+function chooseDivision(
+  sizesByDepth: readonly PrefixSizes[],
+  partsMax: number,
+): readonly PrefixPart[] {
+  const divisions = sizesByDepth.map((sizes) => sizes.parts(partsMax));
+  return divisions.find(isInformative) ?? divisions[0]!;
 }
 
-function keySizes(
-  wording: Wording,
+/** @param parts the largest part is first */
+function isInformative(parts: readonly PrefixPart[]): boolean {
+  const partBytes = parts.map(({ liveBytes, historyBytes }) => liveBytes + historyBytes);
+  const totalBytes = partBytes.reduce((sum, bytes) => sum + bytes, 0);
+  return partBytes[0]! < totalBytes * DOMINANT_SHARE;
+}
+
+/** Describes each key, with a preview of its value as long as `PREVIEWED_BYTES_MAX` allows. */
+function keySizeViews(
+  wording: KeyWording,
   database: DatabaseFile,
   histories: readonly KeyHistory[],
 ): KeySizeView[] {
-  let bytesLeft = PREVIEWED_BYTES_MAX;
+  let previewBytesLeft = PREVIEWED_BYTES_MAX;
   return histories.map((history): KeySizeView => {
     const { key, versions, isDeletion, newestBytes, valueBytes, totalBytes } = history;
     const liveBytes = isDeletion ? 0 : newestBytes;
@@ -94,117 +113,65 @@ function keySizes(
       historyBytes: totalBytes - liveBytes,
     };
     if (isDeletion) return { ...sizes, preview: { bytes: null, form: "note", text: "deleted" } };
-    const pair = valueBytes > bytesLeft ? undefined : database.newest(history);
-    if (pair === undefined || !equalBytes(pair.key, key)) {
+
+    const keyValue = valueBytes > previewBytesLeft ? undefined : database.newest(history);
+    if (keyValue === undefined || !equalBytes(keyValue.key, key)) {
       return { ...sizes, preview: skippedPreview(valueBytes) };
     }
-    bytesLeft -= valueBytes;
+
+    previewBytesLeft -= valueBytes;
     return {
       ...sizes,
-      preview: previewOf(key, pair.value),
-      lease: pair.lease === 0n ? null : signedLeaseText(pair.lease),
+      preview: previewOf(key, keyValue.value),
+      lease: keyValue.lease === 0n ? null : signedLeaseText(keyValue.lease),
     };
   });
 }
 
-/** The newest value of a key. Unlike its versions, it needs no pass over the database or the log. */
-export async function readNewest(
-  wording: Wording,
+/**
+ * Reads the newest value of a key. Unlike the list of its versions, this needs no pass over the
+ * database or the log.
+ */
+export async function readValueView(
+  wording: KeyWording,
   catalog: KeyCatalog,
   database: DatabaseFile,
   key: Uint8Array,
 ): Promise<ValueView> {
-  const first = await catalog.histories({ prefix: key }).next();
-  const pair = first.done === true ? undefined : database.newest(first.value[0]!);
-  if (pair === undefined || !equalBytes(pair.key, key)) {
+  // If the key is in the catalog, it is the first of all keys that begin with it.
+  const firstBatch = await catalog.histories({ prefix: key }).next();
+  const keyValue = firstBatch.done === true ? undefined : database.newest(firstBatch.value[0]!);
+  if (keyValue === undefined || !equalBytes(keyValue.key, key)) {
     return { key: nameOf(wording, key), newest: null };
   }
-  const text = valueText(Buffer.from(key).toString(), pair.value);
+
+  const text = valueText(Buffer.from(key).toString(), keyValue.value);
   return {
     key: nameOf(wording, key),
-    newest: { ...text, revision: pair.modRevision, valueBytes: pair.value.length },
+    newest: { ...text, revision: keyValue.modRevision, valueBytes: keyValue.value.length },
   };
 }
 
+/** Collects the `LISTED_KEYS_MAX` keys whose versions take the most bytes, in bounded memory. */
 class LargestKeys {
-  #keys: KeyHistory[] = [];
-  #smallest = 0;
+  #candidates: KeyHistory[] = [];
+  /** A key must exceed this size to become a candidate. */
+  #thresholdBytes = 0;
 
   add(history: KeyHistory): void {
-    if (history.totalBytes <= this.#smallest) return;
-    this.#keys.push(history);
-    if (this.#keys.length < 2 * KEYS_MAX) return;
-    this.#keys = this.keys();
-    this.#smallest = this.#keys.at(-1)!.totalBytes;
+    if (history.totalBytes <= this.#thresholdBytes) return;
+    this.#candidates.push(history);
+
+    // Sort only when the list has doubled, so that most keys cost a single comparison.
+    if (this.#candidates.length < 2 * LISTED_KEYS_MAX) return;
+    this.#candidates = this.sorted();
+    this.#thresholdBytes = this.#candidates.at(-1)!.totalBytes;
   }
 
-  keys(): KeyHistory[] {
-    return this.#keys.toSorted((a, b) => b.totalBytes - a.totalBytes).slice(0, KEYS_MAX);
+  /** Returns the largest keys, in descending order of their sizes. */
+  sorted(): KeyHistory[] {
+    return this.#candidates
+      .toSorted((a, b) => b.totalBytes - a.totalBytes)
+      .slice(0, LISTED_KEYS_MAX);
   }
-}
-
-// ---- the file -------------------------------------------------------------------------------------------------------
-
-const ADVICE: Readonly<Record<Advice["reason"], string>> = {
-  compact: "Delete older versions while the server is running; their space becomes free pages",
-  defragment: "Return the free pages of one member to the file system",
-  quota: "Above its quota, a server rejects writes. Start it with a larger one",
-  alarm: "Writes are rejected until the alarm is cleared, after the commands above",
-};
-
-/** What the commands of the advice are for. */
-export interface FileTarget {
-  /** Undefined unless a running server was opened. */
-  readonly server: { readonly connection: Connection; readonly endpoint: string } | undefined;
-  /** The data directory, if its member is stopped. */
-  readonly stoppedPath: string | undefined;
-}
-
-/** Reads the whole file. */
-export async function readFileSizes(
-  database: DatabaseFile,
-  catalog: KeyCatalog,
-  { server, stoppedPath }: FileTarget,
-  onProgress: OnProgress,
-): Promise<FileView> {
-  const {
-    revision: newest,
-    compactRevision: compacted,
-    isCompactionKnown,
-    hasSpaceAlarm,
-  } = database;
-  const report = await measureSizes(
-    {
-      revision: newest,
-      compactRevision: compacted,
-      isCompactionKnown,
-      hasSpaceAlarm,
-      pages: (progress) => database.pages(progress),
-      histories: () => catalog.histories(),
-    },
-    {
-      partsMax: 1,
-      keysMax: 1,
-      onProgress: (done, total) => onProgress("Reading the file", done, total),
-    },
-  );
-  const { bytes, revision, file } = report;
-  return {
-    bytes,
-    history: historyText(report),
-    parts: FILE_PARTS.map(([part, name]) => ({ name, bytes: file[part] })),
-    advice: adviseOnSizes(report, { endpointFlag: "", stoppedPath }).map(({ reason, command }) => {
-      const isForServer = /^walnut (?!.* --data-dir=)/.test(command);
-      const isAimless = isForServer && server === undefined;
-      const where = isAimless
-        ? ". Add the `--endpoints` of that server: the default is the one on this machine"
-        : "";
-      const loses =
-        reason === "compact" ? `the older versions of all keys, up to revision ${revision}` : null;
-      const words = command.split(" ").slice(1);
-      const line =
-        isForServer && server ? commandLine(server.connection, words, [server.endpoint]) : command;
-      return { title: ADVICE[reason] + where, loses, commands: [line] };
-    }),
-  };
 }

@@ -1,44 +1,61 @@
-/** Names of keys in addresses: any bytes, as URL-safe base64. */
-import type { Wording } from "./dependencies.ts";
+/**
+ * Names of keys and prefixes. A key can have any bytes, so the page gets it in two forms: a text to
+ * show, and an ID to use in requests. The ID is the key in URL-safe base64.
+ */
+import type { KeyWording } from "./dependencies.ts";
 import type { Name } from "./views.ts";
 
-/** Longer keys are cut on the page. etcd limits requests to 1.5 MB, so a key can be nearly as long. */
-const TEXT_MAX = 500;
-const ABOVE_MAX = 20;
-const SLASH = 0x2f;
+/**
+ * The text of a longer key is truncated. etcd limits a request to 1.5 MB, so a key can be nearly
+ * that long.
+ */
+const SHOWN_BYTES_MAX = 500;
+const PREFIXES_ABOVE_MAX = 20;
 
-/** The empty prefix of all keys has an empty text. */
-export function nameOf({ key }: Pick<Wording, "key">, bytes: Uint8Array, isCut = false): Name {
+export const SLASH = 0x2f;
+
+/**
+ * Returns the name of a key or prefix. The empty prefix, which all keys have, has an empty text.
+ *
+ * @param isTruncated whether `bytes` is only the beginning of the key. The name then has no ID.
+ */
+export function nameOf(wording: KeyWording, bytes: Uint8Array, isTruncated = false): Name {
   if (bytes.length === 0) return { id: "", text: "" };
-  const isLong = bytes.length > TEXT_MAX;
-  const text = key(isLong ? bytes.subarray(0, TEXT_MAX) : bytes);
-  if (isCut) return { id: "", text: `${text}…` }; // only the beginning of the key is known
-  return {
-    id: Buffer.from(bytes).toString("base64url"),
-    text: isLong ? `${text}… (${bytes.length} bytes)` : text,
-  };
+
+  const isLong = bytes.length > SHOWN_BYTES_MAX;
+  const text = wording.key(isLong ? bytes.subarray(0, SHOWN_BYTES_MAX) : bytes);
+  if (isTruncated) return { id: "", text: `${text}…` };
+  return { id: idOfBytes(bytes), text: isLong ? `${text}… (${bytes.length} bytes)` : text };
 }
 
 /**
- * The end of the next part of a key, as `walnut sizes` divides keys: a leading `/` belongs to what
- * follows.
+ * Returns the offset of the `/` that ends the path segment at `offset`, or -1 if there is none. As
+ * in `walnut sizes`, a `/` at `offset` itself belongs to the segment.
  */
-export function nextSlash(key: Uint8Array, from: number): number {
-  return key.indexOf(SLASH, key[from] === SLASH ? from + 1 : from);
+export function nextSlash(key: Uint8Array, offset: number): number {
+  return key.indexOf(SLASH, key[offset] === SLASH ? offset + 1 : offset);
 }
 
-/** The prefixes in which a key or a prefix is, the shortest first. */
-export function namesAbove(wording: Pick<Wording, "key">, key: Uint8Array): Name[] {
-  const above: Name[] = [];
-  for (let end = 0; end < key.length && above.length < ABOVE_MAX;) {
-    above.push(nameOf(wording, key.subarray(0, end)));
-    const slash = nextSlash(key, end);
-    end = slash < 0 ? key.length : slash + 1;
+/**
+ * Returns the prefixes that contain a key or prefix, beginning with the empty prefix. For `/a/b/c`
+ * the others are `/a/` and `/a/b/`.
+ */
+export function namesAbove(wording: KeyWording, key: Uint8Array): Name[] {
+  const names: Name[] = [];
+  let prefixLength = 0;
+  while (prefixLength < key.length && names.length < PREFIXES_ABOVE_MAX) {
+    names.push(nameOf(wording, key.subarray(0, prefixLength)));
+    const slash = nextSlash(key, prefixLength);
+    prefixLength = slash < 0 ? key.length : slash + 1;
   }
-  return above;
+  return names;
 }
 
-/** The bytes that `id` names; undefined if it is invalid. */
+export function idOfBytes(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString("base64url");
+}
+
+/** Returns the key or prefix that an ID stands for, or undefined if the ID is invalid. */
 export function bytesOfId(id: string): Uint8Array | undefined {
   return /^[\w-]*$/.test(id) ? new Uint8Array(Buffer.from(id, "base64url")) : undefined;
 }

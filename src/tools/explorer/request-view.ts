@@ -1,126 +1,54 @@
-/** Requests of the log without their values, which can be long and secret. */
+/**
+ * Describes a request of the log in one line, such as `put a/b, 12 bytes`. The line never has a
+ * value, because values can be long and secret.
+ */
 import { equalBytes } from "../../base/binary/bytes.ts";
+import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { intervalOfPrefix } from "../history/key-interval.ts";
 import { RequestSummaries } from "../history/kubernetes/request-summaries.ts";
 import { markText, outcomeOf, type Mark } from "../history/outcomes/marks.ts";
-import { zonedBounds } from "./zoned-time.ts";
 import type { TouchingEntry } from "../history/touching-entries.ts";
 import { SECRET_MASK } from "../inspect/kubernetes-secrets.ts";
-import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
-import type { Wording } from "./dependencies.ts";
+import type { KeyWording, Wording } from "./dependencies.ts";
 import { senderOf } from "./sender.ts";
 import type { OutcomeView, RequestView } from "./views.ts";
+import { zonedBounds } from "./zoned-time.ts";
 
-/** A request as protobuf's JSON, as in the lines of `walnut log --json`. Bytes are base64. */
+/**
+ * An `InternalRaftRequest` in protobuf's JSON, as `walnut log --json` prints it. Bytes are in
+ * base64. Only the fields that the page needs are declared.
+ */
 export interface RequestJson {
-  readonly put?: KeyJson;
-  readonly delete_range?: KeyJson;
+  readonly put?: WriteJson;
+  readonly delete_range?: WriteJson;
   readonly txn?: TxnJson;
   readonly lease_revoke?: object;
-  /** Requests that etcd makes itself, up to 3.5. */
+  /** A request of the v2 API. etcd makes such requests itself, up to version 3.5. */
   readonly v2?: { readonly method?: string; readonly path?: string };
 }
-interface KeyJson {
+
+/** A put or a deletion. */
+interface WriteJson {
   readonly key?: string;
   readonly value?: string;
   readonly range_end?: string;
 }
+
 interface TxnJson {
   readonly success?: readonly OperationJson[];
   readonly failure?: readonly OperationJson[];
 }
+
 interface OperationJson {
-  readonly request_put?: KeyJson;
-  readonly request_delete_range?: KeyJson;
+  readonly request_put?: WriteJson;
+  readonly request_delete_range?: WriteJson;
   readonly request_txn?: TxnJson;
 }
 
-/** Changes of a transaction that are listed. */
-const CHANGES_MAX = 5;
+/** The line of a transaction lists at most this many of its writes. */
+const LISTED_WRITES_MAX = 5;
 
-export function requestText(wording: Pick<Wording, "key">, request: RequestJson): string {
-  const changes = changesIn(wording, request);
-  if (request.txn === undefined) return changes[0] ?? otherText(request);
-  if (changes.length === 0) return "transaction without changes";
-  const more = changes.length > CHANGES_MAX ? ` and ${changes.length - CHANGES_MAX} more` : "";
-  return `transaction: ${changes.slice(0, CHANGES_MAX).join(", ")}${more}`;
-}
-
-/** Such as `lease grant` for `lease_grant`. */
-function otherText({ v2, ...request }: RequestJson): string {
-  if (v2?.method !== undefined) return `${v2.method} ${v2.path}`;
-  const parts = Object.entries(request).filter(
-    ([name, value]) => name !== "header" && typeof value === "object",
-  );
-  const name = parts[0]?.[0] ?? "no change";
-  return name.startsWith("confChange") ? "change of the members" : name.replaceAll("_", " ");
-}
-
-function changesIn(
-  wording: Pick<Wording, "key">,
-  { put, delete_range: deletion, txn }: RequestJson,
-): string[] {
-  if (put !== undefined) {
-    const value = bytesOf(put.value);
-    // The lines of a log have masked values.
-    const size = equalBytes(value, SECRET_MASK) ? "" : `, ${value.length} bytes`;
-    return [`put ${keyText(wording, put.key)}${size}`];
-  }
-  if (deletion !== undefined) return [`delete ${rangeText(wording, deletion)}`];
-  return [...(txn?.success ?? []), ...(txn?.failure ?? [])].flatMap((operation) =>
-    changesIn(wording, requestOfOperation(operation)),
-  );
-}
-
-function rangeText(wording: Pick<Wording, "key">, { key, range_end: end }: KeyJson): string {
-  if (end === undefined) return keyText(wording, key);
-  const { high } = intervalOfPrefix(bytesOf(key));
-  if (high !== undefined && equalBytes(high, bytesOf(end))) {
-    return `all keys that begin with ${keyText(wording, key)}`;
-  }
-  const isOpen = bytesOf(end).every((byte) => byte === 0);
-  return `all keys from ${keyText(wording, key)} ${isOpen ? "on" : `to before ${keyText(wording, end)}`}`;
-}
-
-/** Not a `Buffer`, whose `slice` shares its memory. */
-const bytesOf = (text: string | undefined): Uint8Array =>
-  new Uint8Array(Buffer.from(text ?? "", "base64"));
-const keyText = (wording: Pick<Wording, "key">, key: string | undefined): string =>
-  wording.key(bytesOf(key));
-
-/** Whether the request can make a new revision. */
-export function mayChangeKeys(request: RequestJson): boolean {
-  return request.lease_revoke !== undefined || changedKey(request) !== undefined;
-}
-
-/** The first key that the request may put or delete; undefined if it names none. */
-export function changedKey({
-  put,
-  delete_range: deletion,
-  txn,
-}: RequestJson): Uint8Array | undefined {
-  const key = put?.key ?? deletion?.key;
-  if (key !== undefined) return bytesOf(key);
-  for (const operation of [...(txn?.success ?? []), ...(txn?.failure ?? [])]) {
-    const found = changedKey(requestOfOperation(operation));
-    if (found !== undefined) return found;
-  }
-  return undefined;
-}
-
-function requestOfOperation(operation: OperationJson): RequestJson {
-  const { request_put: put, request_delete_range: deletion, request_txn: txn } = operation;
-  return {
-    ...(put === undefined ? {} : { put }),
-    ...(deletion === undefined ? {} : { delete_range: deletion }),
-    ...(txn === undefined ? {} : { txn }),
-  };
-}
-
-export function outcomeView(mark: Mark, isBranchShown = false): OutcomeView {
-  return { ...outcomeOf(mark), outcomeText: markText(mark, isBranchShown) };
-}
-
+/** Describes the log entry that made a version of a key. A Kubernetes request gets its summary. */
 export function requestView(
   wording: Wording,
   { index, time, member, user, request }: TouchingEntry,
@@ -129,4 +57,97 @@ export function requestView(
   const text = summary ?? requestText(wording, InternalRaftRequest.toJSON(request) as RequestJson);
   const sender = senderOf(user, request.leaseRevoke !== undefined);
   return { index, time: zonedBounds(time, wording.time), member, user: sender, text };
+}
+
+/**
+ * Describes whether a request was applied or rejected.
+ *
+ * @param showsBothBranches whether the request's text lists both branches of a transaction
+ */
+export function outcomeView(mark: Mark, showsBothBranches = false): OutcomeView {
+  return { ...outcomeOf(mark), outcomeText: markText(mark, showsBothBranches) };
+}
+
+/** Describes a request in one line. For a transaction, it lists the writes of both branches. */
+export function requestText(wording: KeyWording, request: RequestJson): string {
+  const writes = writeTexts(wording, request);
+  if (request.txn === undefined) return writes[0] ?? requestKindText(request);
+  if (writes.length === 0) return "transaction without changes";
+
+  const unlistedCount = writes.length - LISTED_WRITES_MAX;
+  const suffix = unlistedCount > 0 ? ` and ${unlistedCount} more` : "";
+  return `transaction: ${writes.slice(0, LISTED_WRITES_MAX).join(", ")}${suffix}`;
+}
+
+/** Returns whether the request can create a revision. */
+export function mayChangeKeys(request: RequestJson): boolean {
+  return request.lease_revoke !== undefined || firstWrittenKey(request) !== undefined;
+}
+
+/** Returns the first key that the request may put or delete, or undefined if it names no such key. */
+export function firstWrittenKey(request: RequestJson): Uint8Array | undefined {
+  const key = request.put?.key ?? request.delete_range?.key;
+  if (key !== undefined) return bytesFromBase64(key);
+
+  for (const nestedRequest of nestedRequests(request.txn)) {
+    const nestedKey = firstWrittenKey(nestedRequest);
+    if (nestedKey !== undefined) return nestedKey;
+  }
+  return undefined;
+}
+
+/** Names a request that is no put, deletion or transaction, such as `lease grant`. */
+function requestKindText({ v2, ...request }: RequestJson): string {
+  if (v2?.method !== undefined) return `${v2.method} ${v2.path}`;
+
+  // Besides its header, a request has one field that is a message. That field names its kind.
+  const kindField = Object.entries(request).find(
+    ([name, value]) => name !== "header" && typeof value === "object",
+  );
+  const kind = kindField?.[0] ?? "no change";
+  return kind.startsWith("confChange") ? "change of the members" : kind.replaceAll("_", " ");
+}
+
+/** Describes each put and deletion in a request, including those of nested transactions. */
+function writeTexts(wording: KeyWording, request: RequestJson): string[] {
+  const { put, delete_range: deletion, txn } = request;
+  if (put !== undefined) {
+    // `walnut log` replaces a secret value by a mask, whose size would be misleading.
+    const value = bytesFromBase64(put.value);
+    const size = equalBytes(value, SECRET_MASK) ? "" : `, ${value.length} bytes`;
+    return [`put ${wording.key(bytesFromBase64(put.key))}${size}`];
+  }
+  if (deletion !== undefined) return [`delete ${deletedRangeText(wording, deletion)}`];
+  return nestedRequests(txn).flatMap((nestedRequest) => writeTexts(wording, nestedRequest));
+}
+
+function deletedRangeText(wording: KeyWording, deletion: WriteJson): string {
+  const key = bytesFromBase64(deletion.key);
+  const keyText = wording.key(key);
+  if (deletion.range_end === undefined) return keyText;
+
+  const rangeEnd = bytesFromBase64(deletion.range_end);
+  const prefixEnd = intervalOfPrefix(key).high;
+  const isPrefix = prefixEnd !== undefined && equalBytes(prefixEnd, rangeEnd);
+  if (isPrefix) return `all keys that begin with ${keyText}`;
+
+  const hasNoEnd = rangeEnd.every((byte) => byte === 0);
+  if (hasNoEnd) return `all keys from ${keyText} on`;
+  return `all keys from ${keyText} to before ${wording.key(rangeEnd)}`;
+}
+
+/** Returns the operations of both branches of a transaction, each in the form of a request. */
+function nestedRequests(txn: TxnJson | undefined): RequestJson[] {
+  const operations = [...(txn?.success ?? []), ...(txn?.failure ?? [])];
+  return operations.map(({ request_put, request_delete_range, request_txn }) => {
+    if (request_put !== undefined) return { put: request_put };
+    if (request_delete_range !== undefined) return { delete_range: request_delete_range };
+    if (request_txn !== undefined) return { txn: request_txn };
+    return {};
+  });
+}
+
+/** The result is not a `Buffer`, because `Buffer.slice` shares memory where callers expect a copy. */
+function bytesFromBase64(text: string | undefined): Uint8Array {
+  return new Uint8Array(Buffer.from(text ?? "", "base64"));
 }

@@ -1,85 +1,99 @@
 /**
- * Finds the keys that contain a text, in either case. Values are not searched: that would reveal
- * what is masked.
+ * The view `search`: the keys that contain a text, ignoring case. Values are never searched,
+ * because the matches would reveal what is masked in them.
+ *
+ * A search proceeds in steps. Each request returns some matches, and the key at which the next
+ * request continues. `live/keys/search.ts` searches a running server in the same way.
  */
 import { compareBytes } from "../../base/binary/bytes.ts";
-import type { Wording } from "./dependencies.ts";
+import type { KeyWording } from "./dependencies.ts";
 import type { KeyCatalog } from "./key-catalog.ts";
-import { bytesOfId, nameOf } from "./name.ts";
+import { nameOf } from "./name.ts";
+import { keyParameter } from "./parameters.ts";
 import type { SearchView } from "./views.ts";
 
-/** Keys in one answer. */
+/** One step returns at most this many keys. */
 const MATCHES_MAX = 100;
 
-/** A step of a search. */
+/** The parameters of one step of a search. */
 export interface SearchRequest {
   readonly text: string;
-  /** Only keys with it are searched. */
+  /** Only the keys with this prefix are searched. */
   readonly prefix: Uint8Array;
-  /** The first key to look at. */
+  /** The step begins at this key. */
   readonly from: Uint8Array;
 }
 
-/** Undefined if a parameter is invalid. */
+/** Reads the parameters of a search. Returns undefined if a parameter is invalid. */
 export function searchRequestOf(parameters: URLSearchParams): SearchRequest | undefined {
   const text = parameters.get("text") ?? "";
-  const [prefix, from] = ["key", "from"].map((name) => bytesOfId(parameters.get(name) ?? ""));
-  return text === "" || prefix === undefined || from === undefined
-    ? undefined
-    : { text, prefix, from };
+  const prefix = keyParameter(parameters, "key");
+  const from = keyParameter(parameters, "from");
+  if (text === "" || prefix === undefined || from === undefined) return undefined;
+  return { text, prefix, from };
 }
 
-/** Collects the keys that match. */
-export class Matches {
-  readonly #wording: Pick<Wording, "key">;
-  readonly #text: string;
-  readonly #keys: SearchView["keys"][number][] = [];
-  #searched = 0;
+/** Collects the matching keys of one step. */
+export class SearchMatches {
+  readonly #wording: KeyWording;
+  readonly #lowerCaseText: string;
+  readonly #matches: SearchView["keys"][number][] = [];
+  #searchedCount = 0;
 
-  constructor(wording: Pick<Wording, "key">, text: string) {
+  constructor(wording: KeyWording, text: string) {
     this.#wording = wording;
-    this.#text = text.toLowerCase();
+    this.#lowerCaseText = text.toLowerCase();
   }
 
-  get searched(): number {
-    return this.#searched;
+  /** The number of keys that have been tested, whether they matched or not. */
+  get searchedCount(): number {
+    return this.#searchedCount;
   }
 
-  /** Returns false if the key matches and there is no room for it. */
-  add(key: Uint8Array, isDeleted: boolean): boolean {
-    const text = Buffer.from(key.buffer, key.byteOffset, key.length).toString();
-    if (text.toLowerCase().includes(this.#text)) {
-      if (this.#keys.length === MATCHES_MAX) return false;
-      this.#keys.push({ key: nameOf(this.#wording, key), isDeleted });
+  /**
+   * Tests a key, and keeps it if it matches. Returns false if it matches but the list is full. The
+   * key then does not count as searched, and the next step must begin with it.
+   */
+  offer(key: Uint8Array, isDeleted: boolean): boolean {
+    const keyText = Buffer.from(key.buffer, key.byteOffset, key.length).toString();
+    if (keyText.toLowerCase().includes(this.#lowerCaseText)) {
+      if (this.#matches.length === MATCHES_MAX) return false;
+      this.#matches.push({ key: nameOf(this.#wording, key), isDeleted });
     }
-    this.#searched++;
+    this.#searchedCount++;
     return true;
   }
 
   /**
-   * @param next the first key that was not searched @param total the keys from the start of this
-   *   step on
+   * Returns the result of the step.
+   *
+   * @param nextKey the first key that was not searched; undefined if the search is complete
+   * @param keyCount the number of keys from the beginning of this step to the end of the search;
+   *   null if it is not known
+   * @param time when a running server was read; null for a file
    */
-  view(next: Uint8Array | undefined, total: number | null, time: number | null): SearchView {
-    const remaining = total === null ? null : total - this.#searched;
-    const unsearched = next === undefined ? 0 : remaining;
-    const id = next === undefined ? null : nameOf(this.#wording, next).id;
-    return { keys: this.#keys, searched: this.#searched, unsearched, next: id, time };
+  view(nextKey: Uint8Array | undefined, keyCount: number | null, time: number | null): SearchView {
+    const keys = this.#matches;
+    const searched = this.#searchedCount;
+    if (nextKey === undefined) return { keys, searched, unsearched: 0, next: null, time };
+
+    const unsearched = keyCount === null ? null : keyCount - searched;
+    return { keys, searched, unsearched, next: nameOf(this.#wording, nextKey).id, time };
   }
 }
 
-/** Searches the keys of a file, also the deleted ones. */
+/** Runs one step of a search in a database file. It also finds keys that have been deleted. */
 export async function searchCatalog(
-  wording: Pick<Wording, "key">,
+  wording: KeyWording,
   catalog: KeyCatalog,
   { text, prefix, from }: SearchRequest,
 ): Promise<SearchView> {
-  const matches = new Matches(wording, text);
+  const matches = new SearchMatches(wording, text);
   for await (const histories of catalog.histories({ prefix })) {
     for (const { key, isDeletion } of histories) {
-      if (compareBytes(key, from) >= 0 && !matches.add(key, isDeletion)) {
-        return matches.view(key, null, null);
-      }
+      if (compareBytes(key, from) < 0) continue;
+      const isSearched = matches.offer(key, isDeletion);
+      if (!isSearched) return matches.view(key, null, null);
     }
   }
   return matches.view(undefined, null, null);

@@ -1,9 +1,13 @@
-/** Decides whom the page names for a request. */
+/** Decides which user the page names as the sender of a request. */
 
 /**
- * The user of a request; empty if the log does not tell. A leader revokes an expired lease in the
- * name of root, and that entry is the same as the one of a revocation by root.
+ * Returns the user who sent a request, or an empty string if the log does not prove who did.
+ *
+ * A leader revokes an expired lease in the name of root. That entry looks exactly like a revocation
+ * that root has sent, so root is never named for a revocation.
+ *
+ * @param user the user in the header of the log entry
  */
-export function senderOf(user: string, isLeaseEnd: boolean): string {
-  return isLeaseEnd && user === "root" ? "" : user;
+export function senderOf(user: string, isLeaseRevocation: boolean): string {
+  return isLeaseRevocation && user === "root" ? "" : user;
 }

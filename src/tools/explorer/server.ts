@@ -1,36 +1,42 @@
 /**
- * Serves the page and its views to the browser of this user. An answer to `api/VIEW` has a line of
- * JSON for each step of the progress, and one for the result, so that a long read needs neither
- * polling nor a state.
+ * The HTTP server of `walnut open`. It serves the page and its views to the browser of this user:
+ *
+ * - `/SECRET/` is the page, beside its script and its style sheets.
+ * - `/SECRET/api/VIEW` is a view (`view-response.ts`).
+ * - `/SECRET/api/forget` makes the explorer read the source anew.
+ * - `/once-…` redirects one request to the page (`ticket.ts`).
+ *
+ * `guard.ts` decides which requests are accepted.
  */
 import { randomBytes } from "node:crypto";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { readOwnFile } from "../../base/platform/node/own-files.ts";
-import { monotonicNow, wallNow } from "../../base/platform/node/real-time.ts";
-import type { OnProgress } from "./dependencies.ts";
-import { type Explorer, messageOf, type ViewRequest } from "./explorer.ts";
-import { admit } from "./guard.ts";
+import type { Explorer } from "./explorer.ts";
+import { admit, RELOAD_PATH } from "./guard.ts";
 import type { LiveCluster } from "./live/live-cluster.ts";
-import { PAGE_FOLDER } from "./page-folder.ts";
+import { PAGE_DIRECTORY } from "./page-directory.ts";
 import { Ticket } from "./ticket.ts";
-import type { AnswerLine } from "./views.ts";
+import { sendText, sendView, type ViewReaders } from "./view-response.ts";
 
 const SECRET_BYTES = 24;
-const PROGRESS_INTERVAL_MS = 100;
-const TICKET_REFUSED =
+const TICKET_REJECTED_TEXT =
   "This address works only once, for its own user. Open the address that `walnut open` has printed.";
 
-const FILES: Readonly<Record<string, { readonly file: string; readonly type: string }>> = {
-  "": { file: "index.html", type: "text/html; charset=utf-8" },
-  "style.css": { file: "style.css", type: "text/css; charset=utf-8" },
-  "timeline.css": { file: "timeline.css", type: "text/css; charset=utf-8" },
-  "live.css": { file: "live.css", type: "text/css; charset=utf-8" },
-  "page.js": { file: "page.js", type: "text/javascript; charset=utf-8" },
-};
+/** The files of the page, by their paths after the secret. No other file is ever served. */
+const PAGE_FILES: ReadonlyMap<string, { readonly name: string; readonly type: string }> = new Map([
+  ["", { name: "index.html", type: "text/html; charset=utf-8" }],
+  ["style.css", { name: "style.css", type: "text/css; charset=utf-8" }],
+  ["timeline.css", { name: "timeline.css", type: "text/css; charset=utf-8" }],
+  ["live.css", { name: "live.css", type: "text/css; charset=utf-8" }],
+  ["page.js", { name: "page.js", type: "text/javascript; charset=utf-8" }],
+]);
 
-/** Nothing from elsewhere, no scripts in the page's text, and no way to make text into HTML. */
+/**
+ * The page shows keys and values that any client can have written. So it may load nothing from
+ * another origin, may run no inline script, and has no way to turn a text into HTML.
+ */
 const CONTENT_SECURITY_POLICY = [
   "default-src 'none'",
   "script-src 'self'",
@@ -44,7 +50,8 @@ const CONTENT_SECURITY_POLICY = [
   "trusted-types 'none'",
 ].join("; ");
 
-const HEADERS = {
+/** Every response has these headers. */
+const SECURITY_HEADERS = {
   "content-security-policy": CONTENT_SECURITY_POLICY,
   "cache-control": "no-store",
   "cross-origin-opener-policy": "same-origin",
@@ -54,24 +61,25 @@ const HEADERS = {
   "x-frame-options": "DENY",
 };
 
+/** A server that is listening. */
 export interface ExplorerServer {
-  /** The address with the secret. */
+  /** The address of the page. It contains the secret. */
   readonly url: string;
   /**
-   * An address that leads this user there once, for the arguments of a browser, which all users of
-   * the machine can read.
+   * An address that redirects this user to `url`, once. Use it as the argument of a browser, since
+   * all users of the machine can read a process's arguments.
    */
   readonly ticketUrl: string;
-  /** Ends all connections. */
+  /** Stops listening, and ends all connections. */
   close(): Promise<void>;
 }
 
 /**
- * Listens on 127.0.0.1 only.
+ * Starts the server. It listens on 127.0.0.1 only.
  *
- * @param port 0 for any free port
- * @param onBug receives errors that no source causes
- * @param live the live views, for a running server
+ * @param port 0 chooses any free port
+ * @param onBug receives the errors that neither the source nor the system has caused
+ * @param live reads the live views, if a running server was opened
  */
 export async function serveExplorer(
   explorer: Explorer,
@@ -81,27 +89,28 @@ export async function serveExplorer(
 ): Promise<ExplorerServer> {
   const secret = randomBytes(SECRET_BYTES).toString("base64url");
   const ticket = new Ticket();
+
   const server = createServer((request, response) => {
-    for (const [name, value] of Object.entries(HEADERS)) response.setHeader(name, value);
+    for (const [name, value] of Object.entries(SECURITY_HEADERS)) response.setHeader(name, value);
     if (request.url === ticket.path) {
-      if (!ticket.use(request.socket)) return end(response, 403, TICKET_REFUSED);
-      response.setHeader("location", `/${secret}/`);
-      return end(response, 303, "");
+      redeemTicket(ticket, secret, request, response);
+      return;
     }
-    answer({ explorer, live }, addressOf(server).port, secret, request, response).catch(
-      (error: unknown) => {
-        onBug(error);
-        response.destroy();
-      },
-    );
+    route({ explorer, live }, portOf(server), secret, request, response).catch((error: unknown) => {
+      onBug(error);
+      response.destroy();
+    });
   });
+
   await new Promise<void>((resolve, reject) => {
     server.once("error", reject);
     server.listen({ port, host: "127.0.0.1", exclusive: true }, resolve);
   });
+
+  const origin = `http://127.0.0.1:${portOf(server)}`;
   return {
-    url: `http://127.0.0.1:${addressOf(server).port}/${secret}/`,
-    ticketUrl: `http://127.0.0.1:${addressOf(server).port}${ticket.path}`,
+    url: `${origin}/${secret}/`,
+    ticketUrl: `${origin}${ticket.path}`,
     close: () =>
       new Promise((resolve) => {
         server.close(() => resolve());
@@ -110,100 +119,52 @@ export async function serveExplorer(
   };
 }
 
-const addressOf = (server: Server): AddressInfo => server.address() as AddressInfo;
-
-/** What has the views. */
-interface Views {
-  readonly explorer: Explorer;
-  readonly live: LiveCluster | undefined;
+function portOf(server: Server): number {
+  return (server.address() as AddressInfo).port;
 }
 
-async function answer(
-  views: Views,
+/** Redirects a request for the ticket's path to the page, if the ticket admits it. */
+function redeemTicket(
+  ticket: Ticket,
+  secret: string,
+  request: IncomingMessage,
+  response: ServerResponse,
+): void {
+  const isAdmitted = ticket.use(request.socket);
+  if (isAdmitted) {
+    response.setHeader("location", `/${secret}/`);
+    sendText(response, 303, "");
+  } else {
+    sendText(response, 403, TICKET_REJECTED_TEXT);
+  }
+}
+
+/** Responds to any request but that for the ticket. The promise rejects only because of a bug. */
+async function route(
+  readers: ViewReaders,
   port: number,
   secret: string,
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
   const admission = admit(request, port, secret);
-  if (admission.kind === "refused") return end(response, admission.status, admission.why);
-  const { path, parameters } = admission;
-  const page = Object.hasOwn(FILES, path) ? FILES[path] : undefined;
-  if (page !== undefined) {
-    response.setHeader("content-type", page.type);
-    response.end(readOwnFile(join(PAGE_FOLDER, page.file)));
+  if (admission.kind === "rejected") {
+    sendText(response, admission.status, admission.reason);
     return;
   }
-  if (path === "api/forget") {
-    await views.explorer.reload();
-    return end(response, 204, "");
-  }
+
+  const { path, parameters } = admission;
+  const file = PAGE_FILES.get(path);
   const view = /^api\/([a-z]+)$/.exec(path)?.[1];
-  if (view === undefined) return end(response, 404, "Not found");
-  await answerView(views, { view, parameters }, response);
-}
-
-function end(response: ServerResponse, status: number, text: string): void {
-  response.writeHead(status, { "content-type": "text/plain; charset=utf-8" });
-  response.end(text);
-}
-
-/**
- * The fields of the result's line, as JSON; undefined if there is no such view, or a parameter is
- * invalid.
- */
-async function readFields(
-  { explorer, live }: Views,
-  request: ViewRequest,
-  signal: AbortSignal,
-  onProgress: OnProgress,
-): Promise<string | undefined> {
-  const current = await live?.read(request, signal);
-  if (current !== undefined) return `"result":${JSON.stringify(current)}`;
-  const json = await explorer.read(request, signal, onProgress);
-  return json && `"result":${json},"asOf":${JSON.stringify(await explorer.asOf())}`;
-}
-
-async function answerView(
-  views: Views,
-  request: ViewRequest,
-  response: ServerResponse,
-): Promise<void> {
-  const controller = new AbortController();
-  response.once("close", () => controller.abort());
-  let reported = -Infinity;
-  const begin = (): void => {
-    if (!response.headersSent) {
-      response.writeHead(200, { "content-type": "application/x-ndjson; charset=utf-8" });
-    }
-  };
-  const write = (line: AnswerLine<never>): void => {
-    begin();
-    response.write(`${JSON.stringify(line)}\n`);
-  };
-  const writeWarnings = (): void => {
-    const { warnings } = views.explorer;
-    if (warnings.version > 0) write({ kind: "warnings", warnings });
-  };
-  try {
-    const fields = await readFields(views, request, controller.signal, (step, done, total) => {
-      const now = monotonicNow();
-      if (now - reported < PROGRESS_INTERVAL_MS) return;
-      reported = now;
-      write({ kind: "progress", step, done, total });
-    });
-    if (fields === undefined) return end(response, 400, "No such view, or an invalid parameter");
-    writeWarnings();
-    begin();
-    response.end(`{"kind":"result",${fields},"now":${wallNow()}}\n`);
-  } catch (error) {
-    // Nobody waits for the answer. At the end of the command, reads fail before their connections
-    // report that they are closed.
-    if (controller.signal.aborted || response.socket?.destroyed !== false) return;
-    const message = messageOf(error);
-    if (message === undefined) throw error;
-    writeWarnings();
-    write({ kind: "error", message });
-    response.end();
+  if (file !== undefined) {
+    response.setHeader("content-type", file.type);
+    response.end(readOwnFile(join(PAGE_DIRECTORY, file.name)));
+  } else if (path === RELOAD_PATH) {
+    await readers.explorer.reload();
+    sendText(response, 204, "");
+  } else if (view !== undefined) {
+    await sendView(readers, { view, parameters }, response);
+  } else {
+    sendText(response, 404, "Not found");
   }
 }

@@ -1,4 +1,9 @@
-/** What the page shows of a value: Kubernetes objects as YAML, never a credential. */
+/**
+ * Formats a value for the page, and compares two versions of a value. A Kubernetes object is shown
+ * as YAML, and its credentials are always masked.
+ *
+ * Each function takes the key as text, because the key says which values are Secrets.
+ */
 import { equalBytes } from "../../base/binary/bytes.ts";
 import { textFromUtf8 } from "../../base/binary/text.ts";
 import { describeChanges } from "../history/value-changes.ts";
@@ -11,46 +16,57 @@ import { formatJson, isJsonObject, type JsonObject } from "../kubernetes/json.ts
 import { readShownValue } from "../kubernetes/shown-value.ts";
 import type { VersionView } from "./views.ts";
 
-/** Characters of a value on the page; the rest can be had from `walnut export`. */
-const TEXT_MAX = 64 * 1024;
+/** The page shows this many characters of a value. `walnut export` prints the whole value. */
+const SHOWN_LENGTH_MAX = 64 * 1024;
 /** Comparing larger values takes too long. */
 const COMPARED_BYTES_MAX = 256 * 1024;
-const MANAGERS_MAX = 5;
-const FIELDS_MAX = 5;
-const YAML_LINES = 20;
+const LISTED_MANAGERS_MAX = 5;
+const LISTED_FIELDS_MAX = 5;
+/** This many lines at the beginning of a text decide whether it is highlighted as YAML. */
+const YAML_SAMPLE_LINES = 20;
+/** Matches a line that is a document marker, a list item, a comment or a field. */
+const YAML_LINE = /^\s*(?:-(?:--|\s)|#|[\w./-]+:(?:\s|$))/;
 
+/** The fields of a view that show a value. */
 type ValueText = Pick<VersionView, "value" | "stored" | "syntax" | "isCut" | "isMasked">;
 
-/** @param key as text: it says which values are Secrets */
+/** Decodes, masks, formats and truncates a value. */
 export function valueText(key: string, value: Uint8Array): ValueText {
-  const text = describeValue(key, value, { hideManagedFields: true });
+  const formattedText = describeValue(key, value, { hideManagedFields: true });
+  const shownText = formattedText.slice(0, SHOWN_LENGTH_MAX);
   const { kind, masked } = readShownValue(key, value, {});
-  const shown = text.slice(0, TEXT_MAX);
-  const isYaml = kind === "object" || (kind === "text" && looksLikeYaml(shown));
-  let syntax: "json" | "yaml" | "text" = "text";
-  if (kind === "json") syntax = "json";
-  else if (isYaml) syntax = "yaml";
+  const isMasked = masked !== undefined;
+
+  let syntax: VersionView["syntax"] = "text";
+  if (kind === "json") {
+    syntax = "json";
+  } else if (kind === "object" || (kind === "text" && looksLikeYaml(shownText))) {
+    syntax = "yaml";
+  }
+
+  // JSON is also offered exactly as it was stored, unless that would reveal a masked part.
   const isBinary = isProtobufObject(value) || isCbor(value) || isCompressionFrame(value);
-  const isJson = kind === "json" || (kind === "object" && !isBinary);
-  const stored =
-    isJson && masked === undefined && value.length <= TEXT_MAX ? textFromUtf8(value) : text;
+  const isStoredAsJson = kind === "json" || (kind === "object" && !isBinary);
+  const offersStoredText = isStoredAsJson && !isMasked && value.length <= SHOWN_LENGTH_MAX;
+  const storedText = offersStoredText ? textFromUtf8(value) : null;
+
   return {
-    value: shown,
-    stored: stored === text ? null : stored,
+    value: shownText,
+    stored: storedText === formattedText ? null : storedText,
     syntax,
-    isCut: text.length > TEXT_MAX,
-    isMasked: masked !== undefined,
+    isCut: formattedText.length > SHOWN_LENGTH_MAX,
+    isMasked,
   };
 }
 
-/** Whether most of its first lines are fields, items or comments. */
+/** Returns whether a text has several lines, and most of its first lines have the form of YAML. */
 function looksLikeYaml(text: string): boolean {
-  const lines = text.split("\n", YAML_LINES).filter((line) => line.trim() !== "");
-  const matching = lines.filter((line) => /^\s*(?:-(?:--|\s)|#|[\w./-]+:(?:\s|$))/.test(line));
-  return lines.length > 1 && matching.length * 2 > lines.length;
+  const lines = text.split("\n", YAML_SAMPLE_LINES).filter((line) => line.trim() !== "");
+  const yamlLines = lines.filter((line) => YAML_LINE.test(line));
+  return lines.length > 1 && yamlLines.length * 2 > lines.length;
 }
 
-/** What changed between two values, in the form in which they are shown. */
+/** Describes the differences between two values. It compares only what the page shows of them. */
 export function valueChanges(
   key: string,
   before: Uint8Array,
@@ -60,32 +76,42 @@ export function valueChanges(
   if (Math.max(before.length, after.length) > COMPARED_BYTES_MAX) {
     return [`${before.length} bytes became ${after.length}`];
   }
-  const [old, now] = [comparable(key, before), comparable(key, after)];
-  return equalBytes(old, now) ? ["only parts that are not shown here"] : describeChanges(old, now);
+
+  const shownBefore = comparableBytes(key, before);
+  const shownAfter = comparableBytes(key, after);
+  if (equalBytes(shownBefore, shownAfter)) return ["only parts that are not shown here"];
+  return describeChanges(shownBefore, shownAfter);
 }
 
-function comparable(key: string, value: Uint8Array): Uint8Array {
+/** Returns a value without its masked and hidden parts. A Kubernetes object becomes JSON. */
+function comparableBytes(key: string, value: Uint8Array): Uint8Array {
   const shown = readShownValue(key, value, {});
   if (shown.kind === "object") return Buffer.from(formatJson(withoutManagedFields(shown.object)));
-  return shown.kind === "text" ? Buffer.from(shown.text) : value;
+  if (shown.kind === "text") return Buffer.from(shown.text);
+  return value;
 }
 
 function withoutManagedFields(object: JsonObject): JsonObject {
   const { metadata } = object;
   if (!isJsonObject(metadata)) return object;
-  const others = Object.entries(metadata).filter(([name]) => name !== "managedFields");
-  return { ...object, metadata: Object.fromEntries(others) };
+  const otherFields = Object.entries(metadata).filter(([name]) => name !== "managedFields");
+  return { ...object, metadata: Object.fromEntries(otherFields) };
 }
 
-/** Who set the fields of a Kubernetes object, and when, as lines; empty for other values. */
+/**
+ * Returns a line for each client that has set fields of a Kubernetes object, with the time and the
+ * fields. The lines come from `metadata.managedFields`, so other values have no lines.
+ */
 export function managerLines(key: string, value: Uint8Array): readonly string[] {
   const shown = readShownValue(key, value, {});
   if (shown.kind !== "object") return [];
-  return fieldManagers(shown.object)
-    .slice(0, MANAGERS_MAX)
-    .map(({ manager, operation, time, subresource, fields }) => {
-      const more = fields.length > FIELDS_MAX ? ` and ${fields.length - FIELDS_MAX} more` : "";
-      const part = subresource === "" ? "" : ` of ${subresource}`;
-      return `${time} ${manager} (${operation}${part}): ${fields.slice(0, FIELDS_MAX).join(", ")}${more}`.trim();
-    });
+
+  const managers = fieldManagers(shown.object).slice(0, LISTED_MANAGERS_MAX);
+  return managers.map(({ manager, operation, time, subresource, fields }) => {
+    const action = subresource === "" ? operation : `${operation} of ${subresource}`;
+    const listedFields = fields.slice(0, LISTED_FIELDS_MAX).join(", ");
+    const unlistedCount = fields.length - LISTED_FIELDS_MAX;
+    const suffix = unlistedCount > 0 ? ` and ${unlistedCount} more` : "";
+    return `${time} ${manager} (${action}): ${listedFields}${suffix}`.trim();
+  });
 }

@@ -1,43 +1,59 @@
-/** The versions of a key in a database, for sources without a log. */
+/** Reads the versions of a key from a database alone. It serves the sources that have no log. */
+import { StoredKeyValue } from "../../base/proto/fast/stored-key-value.ts";
 import type { DatabaseFile } from "../database-view/database-file.ts";
 import type { KeyVersion } from "../history/key-version.ts";
-import { StoredKeyValue } from "../../base/proto/fast/stored-key-value.ts";
 import type { OnProgress } from "./dependencies.ts";
 
-/** Total size of the values that are kept. */
+/** The oldest versions are dropped while the values of all versions exceed this size. */
 const VALUE_BYTES_MAX = 48 * 1024 * 1024;
 
-/** Oldest first. `isCut`: older ones were left out, to save memory. */
+export interface StoredVersions {
+  /** The oldest version is first. */
+  readonly versions: readonly KeyVersion[];
+  /** Whether older versions were dropped to save memory. */
+  readonly isTruncated: boolean;
+}
+
+/** Scans all revisions of the database for the key. */
 export async function readStoredVersions(
   database: DatabaseFile,
   key: Uint8Array,
   onProgress: OnProgress,
-): Promise<{ readonly versions: readonly KeyVersion[]; readonly isCut: boolean }> {
+): Promise<StoredVersions> {
   const versions: KeyVersion[] = [];
-  const pair = new StoredKeyValue();
-  let bytes = 0;
-  let isCut = false;
+  let valueBytes = 0;
+  let isTruncated = false;
+
+  // This object finds the key of each row without decoding the row.
+  const storedKeyValue = new StoredKeyValue();
   for await (const rows of database.rows()) {
     onProgress("Reading the keys", rows.at(-1)!.modRevision, database.revision);
     for (const row of rows) {
-      pair.read(row.stored);
-      if (!isKey(pair, key)) continue;
+      storedKeyValue.read(row.stored);
+      if (!hasKey(storedKeyValue, key)) continue;
+
       const { value, version, lease } = database.decode(row);
-      const { modRevision: revision, isDeletion: deleted } = row;
-      const stored = deleted
-        ? { value: undefined, lease: undefined }
-        : { value: value.slice(), lease };
-      versions.push({ revision, version, deleted, ...stored, entry: undefined, isCertain: true });
-      bytes += value.length;
-      while (bytes > VALUE_BYTES_MAX && versions.length > 1) {
-        bytes -= versions.shift()!.value?.length ?? 0;
-        isCut = true;
+      versions.push({
+        revision: row.modRevision,
+        version,
+        deleted: row.isDeletion,
+        value: row.isDeletion ? undefined : value.slice(),
+        lease: row.isDeletion ? undefined : lease,
+        entry: undefined,
+        isCertain: true,
+      });
+
+      valueBytes += value.length;
+      while (valueBytes > VALUE_BYTES_MAX && versions.length > 1) {
+        const oldest = versions.shift()!;
+        valueBytes -= oldest.value?.length ?? 0;
+        isTruncated = true;
       }
     }
   }
-  return { versions, isCut };
+  return { versions, isTruncated };
 }
 
-function isKey({ bytes, keyStart, keyEnd }: StoredKeyValue, key: Uint8Array): boolean {
+function hasKey({ bytes, keyStart, keyEnd }: StoredKeyValue, key: Uint8Array): boolean {
   return keyEnd - keyStart === key.length && key.every((byte, i) => byte === bytes[keyStart + i]);
 }

@@ -9,21 +9,21 @@ import { compare, op, txnRequest } from "../../storage/mvcc/test-support/request
 import { numberAxis, timeAxis } from "./timeline/axis.ts";
 import { ChangeTable } from "./timeline/read/change-table.ts";
 import { Change } from "./timeline/read/change.ts";
-import { estimate } from "./timeline/read/estimate.ts";
+import { estimateChange } from "./timeline/read/estimate.ts";
 import { LiveKeys } from "./timeline/read/live-keys.ts";
-import { MassDeletions } from "./timeline/read/deletions/mass-deletions.ts";
-import { Pace } from "./timeline/read/pace.ts";
+import { MassDeletionFinder } from "./timeline/read/deletions/mass-deletion-finder.ts";
+import { SlicedRead } from "./timeline/read/sliced-read.ts";
 import { prefixArgument } from "./timeline/undo-view.ts";
 
 const changeOf = (index: number, fields: Partial<Change>): Change =>
   Object.assign(new Change(index), fields);
 
 test("a table of changes is like an array, also where its pages are in the file", (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "timeline-"));
-  const table = new ChangeTable(folder, 4);
+  const directory = mkdtempSync(join(tmpdir(), "timeline-"));
+  const table = new ChangeTable(directory, 4);
   t.after(() => {
     table.close();
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
   const random = new SeededRandom(7);
   const below = (count: number): number => random.next() % count;
@@ -65,7 +65,7 @@ test("a table of changes is like an array, also where its pages are in the file"
       model.filter(({ index }) => index < value).length,
     );
   }
-  assert.deepEqual(readdirSync(folder), [], "the file has no name");
+  assert.deepEqual(readdirSync(directory), [], "the file has no name");
 });
 
 test("the labels of an axis differ and are where their values are, from milliseconds to years", () => {
@@ -111,13 +111,13 @@ type Step = readonly [
 ];
 
 function found(steps: readonly Step[]): string[] {
-  const finder = new MassDeletions(true);
+  const finder = new MassDeletionFinder(true);
   for (const [i, [second, kind, key, rest]] of steps.entries()) {
     finder.add(
       i,
       changeOf(i, {
         revision: i + 1,
-        at: second * 1000,
+        axisTime: second * 1000,
         [kind]: 1,
         key: utf8FromText(key),
         ...rest,
@@ -125,7 +125,7 @@ function found(steps: readonly Step[]): string[] {
     );
   }
   return finder
-    .end()
+    .finish()
     .map(
       ({ from, to, keys, namespace, prefix }) =>
         `${from}-${to}: ${keys} ${namespace ?? textFromUtf8(prefix)}`,
@@ -164,12 +164,12 @@ test("the deletions of two users below one prefix are told apart", () => {
 
 test("the end of a lease is not attributed to root, in whose name a leader revokes it", () => {
   const userOf = (name: string): string | undefined => {
-    const finder = new MassDeletions(true);
+    const finder = new MassDeletionFinder(true);
     finder.add(
       0,
       changeOf(0, { revision: 2, kind: "revoke", deletes: 30, user: utf8FromText(name) }),
     );
-    return finder.end()[0]?.user;
+    return finder.finish()[0]?.user;
   };
   assert.deepEqual([userOf("root"), userOf("ann")], ["", "ann"]);
 });
@@ -207,26 +207,26 @@ test("keys beyond the limit of memory are forgotten, and that is known", () => {
   const keys = new LiveKeys(1_000_000);
   for (let i = 0; i < 20_000; i++) keys.put(utf8FromText(`key/${i}`), BigInt(i % 2));
   let deleted = 0;
-  keys.deleteSpan({ low: utf8FromText("key/"), high: undefined }, () => deleted++);
+  keys.deleteRange({ low: utf8FromText("key/"), high: undefined }, () => deleted++);
   assert.ok(deleted > 1000 && deleted < 20_000, String(deleted));
   assert.equal(keys.isComplete, false);
 });
 
-test("a paced read runs only while it is asked to, and cleans up when it is stopped", async () => {
+test("a sliced read runs only while it is asked to, and cleans up when it is stopped", async () => {
   const events: string[] = [];
-  const pace = new Pace(async (own) => {
+  const slices = new SlicedRead(async (own) => {
     try {
       for (let step = 1; ; step++) await own.pause("Counting", events.push(`step ${step}`), 0);
     } finally {
       events.push("closed");
     }
   });
-  for (let i = 0; i < 2; i++) await pace.advance(0, () => undefined);
-  assert.deepEqual(pace.progress, { step: "Counting", done: 2, total: 0 });
-  await pace.stop();
+  for (let i = 0; i < 2; i++) await slices.advance(0, () => undefined);
+  assert.deepEqual(slices.progress, { step: "Counting", done: 2, total: 0 });
+  await slices.stop();
   assert.deepEqual(events, ["step 1", "step 2", "closed"]);
   await assert.rejects(
-    new Pace(() => Promise.reject(new Error("lost"))).advance(0, () => undefined),
+    new SlicedRead(() => Promise.reject(new Error("lost"))).advance(0, () => undefined),
     /lost/,
   );
 });
@@ -240,7 +240,7 @@ test("a prefix is cut where an argument cannot hold it", () => {
 test("a put on the condition that its key exists is estimated to change only an existing key", () => {
   const exists = compare(0, 1, { $case: "version", value: 0 }, "a");
   const [keys, txn] = [new LiveKeys(), txnRequest({ compare: [exists], success: [op.put("a")] })];
-  assert.equal(estimate(keys, 1, { txn })!.creates, 0);
+  assert.equal(estimateChange(keys, 1, { txn })!.creates, 0);
   keys.put(exists.key, 0n);
-  assert.equal(estimate(keys, 2, { txn })!.updates, 1);
+  assert.equal(estimateChange(keys, 2, { txn })!.updates, 1);
 });

@@ -8,9 +8,9 @@ import type { Mark } from "../history/outcomes/marks.ts";
 import { conditional, prefixDeletionOf, putOf } from "./test-support/timeline-history.ts";
 import { ChangeTable } from "./timeline/read/change-table.ts";
 import { totalOf } from "./timeline/read/change.ts";
-import { estimate } from "./timeline/read/estimate.ts";
+import { estimateChange } from "./timeline/read/estimate.ts";
 import { LiveKeys } from "./timeline/read/live-keys.ts";
-import { MATCHED_MAX, Results } from "./timeline/read/results.ts";
+import { MATCH_BATCH_MAX, ResultMatcher } from "./timeline/read/result-matcher.ts";
 import type { StoredRevision } from "./timeline/read/stored-revisions.ts";
 
 /**
@@ -31,7 +31,7 @@ function resultsOf(log: readonly Logged[]): (number | string)[] {
   const revisions: StoredRevision[] = [];
   for (const [index, [request, key, value]] of log.entries()) {
     const mark: Mark = request.txn === undefined ? "applied" : "accepted";
-    table.push(estimate(keys, index, request, mark)!);
+    table.push(estimateChange(keys, index, request, mark)!);
     if (key === undefined) continue;
     const [first, bytes] = [utf8FromText(key), utf8FromText(value ?? "")];
     const counts = {
@@ -42,20 +42,22 @@ function resultsOf(log: readonly Logged[]): (number | string)[] {
     const revision = FIRST_REVISION + revisions.length;
     revisions.push({
       revision,
-      first,
-      common: first,
+      firstKey: first,
+      changedPrefix: first,
       valueHash: hashOf(bytes, 0, bytes.length),
       ...counts,
     });
   }
-  const results = new Results(table, 0, log.length, revisions.at(-1)!.revision);
+  const matcher = new ResultMatcher(table, 0, log.length, revisions.at(-1)!.revision);
   for (let hasMore = true; hasMore;) {
-    hasMore = results.matchOlder(
-      revisions.filter(({ revision }) => revision <= results.revision).slice(-MATCHED_MAX),
+    hasMore = matcher.matchOlderBatch(
+      revisions
+        .filter(({ revision }) => revision <= matcher.revisionBeforeStart)
+        .slice(-MATCH_BATCH_MAX),
     );
   }
   return log.map((_, at) => {
-    if (!results.has(at, at + 1)) return "estimate";
+    if (!matcher.hasResults(at, at + 1)) return "estimate";
     return totalOf(table.get(at)) === 0 ? "nothing" : table.get(at).revision;
   });
 }
@@ -95,7 +97,7 @@ test("a long log of transactions is matched across batches, also where a script 
   const txnOf = (i: number): KeyRequest => ({
     txn: conditional(putOf(`key/${i}`, `value ${i}`), 0),
   });
-  const created = Array.from({ length: 2 * MATCHED_MAX + 50 }, (_, i): Logged => [
+  const created = Array.from({ length: 2 * MATCH_BATCH_MAX + 50 }, (_, i): Logged => [
     txnOf(i),
     `key/${i}`,
     `value ${i}`,

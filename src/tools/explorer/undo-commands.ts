@@ -1,4 +1,4 @@
-/** The commands that undo a request, and the one for a single version of a key. No I/O. */
+/** Builds the `walnut undo` commands that the page offers for copying. This file does no I/O. */
 import { isUtf8 } from "node:buffer";
 import { hasControls } from "../../base/display/control-characters.ts";
 import { commandLine, type Connection, LONG_COMMAND } from "../doctor/cluster/command-lines.ts";
@@ -6,55 +6,68 @@ import type { KeyVersion } from "../history/key-version.ts";
 import type { FilesLocation } from "./dependencies.ts";
 import type { CommandsView } from "./views.ts";
 
-/** The connection of a source that was opened without flags or variables for one. */
+/** The connection of a source that was opened without any flag or variable of a client. */
 export const NO_CONNECTION: Connection = { flags: {}, variables: [] };
 
-/** Where `walnut undo` reads the old values, and whether it writes them. */
+/** Builds the commands for one source, from which `walnut undo` reads the old values. */
 export interface UndoSource {
-  /** @param flags name the request and the key, by their names without dashes */
-  commands(flags: Readonly<Record<string, string>>, name: string): string[];
-  readonly writes: boolean;
+  /**
+   * Returns the command lines, in the order in which they must run.
+   *
+   * @param flags select the requests and the keys. Their names have no dashes in front.
+   * @param snapshotName the name, without `.db`, of a snapshot that has to be saved first
+   */
+  commands(flags: Readonly<Record<string, string>>, snapshotName: string): string[];
+  /** Whether the commands write the old values to a server. Otherwise they only list them. */
+  readonly writesToServer: boolean;
 }
 
-/** Without `--endpoints` the command only lists, and prints the one that writes. */
-export function undoOfFiles({
-  path,
-  name,
-  walDir,
-  connection,
-  backupFlags,
-}: FilesLocation): UndoSource {
-  const sourceFlags = { ...(walDir === undefined ? {} : { "wal-dir": walDir }), ...backupFlags };
+/**
+ * For files there is one command. It has no `--endpoints`, so it only lists the old values, and
+ * prints the command that writes them.
+ */
+export function undoSourceOfFiles(location: FilesLocation): UndoSource {
+  const { path, name = path, walDir, connection = NO_CONNECTION, backupFlags } = location;
+  const walFlags = walDir === undefined ? {} : { "wal-dir": walDir };
   return {
-    writes: false,
+    writesToServer: false,
     commands: (flags) => [
-      commandLine(connection ?? NO_CONNECTION, ["undo", name ?? path], [], {
-        flags: { ...sourceFlags, ...flags },
+      commandLine(connection, ["undo", name], [], {
+        flags: { ...walFlags, ...backupFlags, ...flags },
       }),
     ],
   };
 }
 
-/** `undo` reads files, so a snapshot comes first. */
-export function undoOfServer(connection: Connection, endpoint: string): UndoSource {
+/** For a server there are two commands. `undo` reads files, so the first saves a snapshot. */
+export function undoSourceOfServer(connection: Connection, endpoint: string): UndoSource {
   return {
-    writes: true,
-    commands: (flags, name) => [
-      commandLine(connection, ["snapshot", "save", `${name}.db`], [endpoint], LONG_COMMAND),
-      commandLine(connection, ["undo", `${name}.db`], [endpoint], { flags }),
-    ],
+    writesToServer: true,
+    commands: (flags, snapshotName) => {
+      const snapshotFile = `${snapshotName}.db`;
+      return [
+        commandLine(connection, ["snapshot", "save", snapshotFile], [endpoint], LONG_COMMAND),
+        commandLine(connection, ["undo", snapshotFile], [endpoint], { flags }),
+      ];
+    },
   };
 }
 
-/** Null if neither the revision nor the request of the version is known. */
-export function undoCommands(
+/**
+ * Returns the commands that undo one version of one key. Returns null if neither the revision nor
+ * the log entry of the version is known.
+ *
+ * @param isNewest whether the key has not been changed since this version
+ */
+export function undoVersionCommands(
   source: UndoSource,
   key: Uint8Array,
   { revision, entry, version }: KeyVersion,
   isNewest: boolean,
 ): CommandsView | null {
-  const number = revision ?? entry?.index;
-  if (number === undefined) return null;
+  const revisionOrIndex = revision ?? entry?.index;
+  if (revisionOrIndex === undefined) return null;
+
   if (version === 1) {
     return {
       title:
@@ -63,22 +76,21 @@ export function undoCommands(
       commands: [],
     };
   }
-  const flags = {
-    [revision === undefined ? "index" : "revision"]: String(number),
-    ...keyFlagOf(key),
-  };
-  const action = source.writes
+
+  let title = source.writesToServer
     ? "Puts back this key's value from before this version, and changes no other key"
     : "Lists this key's value from before this version. With `--endpoints` it puts that back, and changes no other key";
-  const title = `${action}${isNewest ? "" : ". The key was changed again later: only `--force` overwrites that"}`;
-  return { title, loses: null, commands: source.commands(flags, `undo-${number}`) };
+  if (!isNewest) title += ". The key was changed again later: only `--force` overwrites that";
+
+  const requestFlag = revision === undefined ? "index" : "revision";
+  const flags = { [requestFlag]: String(revisionOrIndex), ...onlyKeyFlag(key) };
+  return { title, loses: null, commands: source.commands(flags, `undo-${revisionOrIndex}`) };
 }
 
-/** A key that not every shell can pass as text is given in hexadecimal. */
-function keyFlagOf(key: Uint8Array): Record<string, string> {
+/** Returns the flag that selects a key. It is in hexadecimal unless every shell can pass the text. */
+function onlyKeyFlag(key: Uint8Array): Record<string, string> {
   const bytes = Buffer.from(key);
   const text = bytes.toString();
-  return isUtf8(key) && !hasControls(text)
-    ? { "only-key": text }
-    : { "only-key-hex": bytes.toString("hex") };
+  const isPlainText = isUtf8(key) && !hasControls(text);
+  return isPlainText ? { "only-key": text } : { "only-key-hex": bytes.toString("hex") };
 }

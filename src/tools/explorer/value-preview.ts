@@ -1,6 +1,8 @@
 /**
- * A value in one line, for a list of keys. The whole value is masked before it is cut, because its
- * beginning does not show whether it is a Secret.
+ * Summarises a value in one short line, for a list of keys.
+ *
+ * The whole value is decoded and masked before it is truncated, because its beginning alone does
+ * not show whether it is a Secret.
  */
 import { hexOfBytes, latin1FromBytes } from "../../base/binary/text.ts";
 import { escapeLine } from "../../base/display/control-characters.ts";
@@ -11,46 +13,51 @@ import { readShownValue } from "../kubernetes/shown-value.ts";
 import type { PreviewView } from "./views.ts";
 
 const CHARACTERS_MAX = 120;
-/** More than a server accepts by default. */
+/** A larger value gets no preview. A server does not accept such values by default. */
 const DECODED_BYTES_MAX = mebibytes(2);
 
-/** The preview of a value that is not read. */
+/** Returns the preview for a value that is not read, or not decoded. */
 export function skippedPreview(bytes: number): PreviewView {
   return { bytes, form: "note", text: "Open the key to see its value." };
 }
 
-/** The result keeps no reference to the value. */
+/** Returns the preview of a value. It has no reference to the value, so it is cheap to keep. */
 export function previewOf(key: Uint8Array, value: Uint8Array): PreviewView {
   const bytes = value.length;
-  if (bytes > DECODED_BYTES_MAX) return skippedPreview(bytes);
-  const made = (form: PreviewView["form"], text: string): PreviewView => ({
+  const preview = (form: PreviewView["form"], text: string): PreviewView => ({
     bytes,
     form,
-    text: lineOf(text),
+    text: shortLine(text),
   });
-  if (bytes === 0) return made("note", "empty");
+  if (bytes > DECODED_BYTES_MAX) return skippedPreview(bytes);
+  if (bytes === 0) return preview("note", "empty");
+
   const shown = readShownValue(latin1FromBytes(key), value, {});
   switch (shown.kind) {
     case "object":
       return {
-        ...made("state", objectState(shown.object)),
-        kind: lineOf(shown.object["kind"] as string),
+        ...preview("state", objectState(shown.object)),
+        kind: shortLine(shown.object["kind"] as string),
       };
     case "encrypted":
     case "damaged":
-      return made("note", shown.why);
+      return preview("note", shown.why);
     case "json":
-      return made("beginning", formatJson(shown.json));
+      return preview("beginning", formatJson(shown.json));
     case "text":
-      return shown.masked === undefined ? made("beginning", shown.text) : made("note", "masked");
+      if (shown.masked !== undefined) return preview("note", "masked");
+      return preview("beginning", shown.text);
     case "bytes":
-      return made("beginning", `0x${hexOfBytes(value.subarray(0, CHARACTERS_MAX))}`);
+      return preview("beginning", `0x${hexOfBytes(value.subarray(0, CHARACTERS_MAX))}`);
   }
 }
 
-function lineOf(text: string): string {
-  // Joining the characters makes a copy. A slice would keep the whole text in memory.
+/** Returns the first `CHARACTERS_MAX` characters of a text, without line breaks or controls. */
+function shortLine(text: string): string {
+  // A character takes up to two code units. Joining the characters makes a new string, whereas a
+  // slice would keep the whole text in memory.
   const characters = Array.from(text.slice(0, 2 * CHARACTERS_MAX + 1));
   const line = characters.slice(0, CHARACTERS_MAX).join("").replace(/\s+/g, " ");
-  return escapeLine(line) + (characters.length > CHARACTERS_MAX ? "…" : "");
+  const ellipsis = characters.length > CHARACTERS_MAX ? "…" : "";
+  return escapeLine(line) + ellipsis;
 }

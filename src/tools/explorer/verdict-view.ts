@@ -1,46 +1,50 @@
-/** The verdict on a data directory, from the same functions as `walnut doctor`. */
+/**
+ * The view `verdict`: whether a data directory starts, and how to repair it. It calls the same
+ * functions as `walnut doctor`, so the two always agree.
+ */
 import { judge } from "../../recovery/verdict/judge.ts";
-import type { Verdict } from "../../recovery/verdict/verdict.ts";
-import { readWithNearbyDirectories } from "../doctor/directory/elsewhere/find.ts";
 import type { DirectoryFacts } from "../../recovery/verdict/read-directory.ts";
 import { withSalvageFacts } from "../../recovery/verdict/salvage/read-salvage.ts";
+import type { Verdict } from "../../recovery/verdict/verdict.ts";
+import { readWithNearbyDirectories } from "../doctor/directory/elsewhere/find.ts";
 import { waysOut } from "../doctor/directory/ways-out.ts";
-import type { ExplorerDependencies, OnProgress } from "./dependencies.ts";
+import type { ExplorerDependencies, OnProgress, Wording } from "./dependencies.ts";
 import type { VerdictView } from "./views.ts";
 
-/** What `walnut doctor` knows of a directory. */
-export interface Examined {
+/** What `walnut doctor` finds in a data directory, and what it concludes. */
+export interface Examination {
   readonly facts: DirectoryFacts;
   readonly verdict: Verdict;
 }
 
-/** Reads the whole directory. @throws DirectoryError */
-export async function examine(
-  d: ExplorerDependencies,
+/**
+ * Reads the whole data directory, and judges it.
+ *
+ * @throws DirectoryError
+ */
+export async function examineDirectory(
+  dependencies: ExplorerDependencies,
   path: string,
   walDir: string | undefined,
   onProgress: OnProgress,
-): Promise<Examined> {
-  const found = await readWithNearbyDirectories(d, path, {
+): Promise<Examination> {
+  const basicFacts = await readWithNearbyDirectories(dependencies, path, {
     walDir,
-    onProgress: (what, done, total) =>
-      onProgress(what === "db" ? "Reading the keys" : "Reading the log", done, total),
+    onProgress: (part, done, total) =>
+      onProgress(part === "db" ? "Reading the keys" : "Reading the log", done, total),
   });
-  const facts = await withSalvageFacts(d, found, {
+  const facts = await withSalvageFacts(dependencies, basicFacts, {
     onProgress: (_, done, total) => onProgress("Reading the damaged database", done, total),
   });
   return { facts, verdict: judge(facts) };
 }
 
-export function verdictView(
-  { wording }: ExplorerDependencies,
-  { facts, verdict }: Examined,
-): VerdictView {
-  const parts = wording.verdict(facts, verdict);
+export function verdictView(wording: Wording, { facts, verdict }: Examination): VerdictView {
+  const report = wording.verdict(facts, verdict);
   return {
     kind: verdict.kind,
-    title: titleOf(facts, verdict, parts.summary),
-    ...parts,
+    title: verdictTitle(facts, verdict, report.summary[0] ?? ""),
+    ...report,
     waysOut: waysOut(facts, verdict).map(({ title, loses, commands, template }) => ({
       title,
       loses,
@@ -49,20 +53,23 @@ export function verdictView(
   };
 }
 
-function titleOf(
-  facts: DirectoryFacts,
-  verdict: Verdict,
-  [headline = ""]: readonly string[],
-): string {
+/**
+ * States the verdict in a few words.
+ *
+ * @param headline the first line of the summary that `doctor` prints
+ */
+function verdictTitle(facts: DirectoryFacts, verdict: Verdict, headline: string): string {
   const { kind, refusal, starts, lost } = verdict;
   if (refusal?.code === "DATA_DIR_LOCKED") return "In use by a server";
   if (facts.signs.length > 0 && lost === null) return "Possibly damaged";
-  // The page calls a directory healthy only where doctor does.
+
+  // The page calls a directory healthy only where `doctor` does so itself.
   if (kind === "healthy") return /^(Healthy|The files are sound):/.exec(headline)?.[1] ?? "Starts";
   if (kind === "repairable") return "Starts, and repairs itself";
   if (kind === "blocked") return "Cannot serve, but nothing is lost";
-  let loss = "and data is lost";
-  if (lost === null) loss = "but nothing is lost";
-  else if (lost.entries === null) loss = "and data may be lost";
-  return `${starts ? "Starts" : "Does not start"}, ${loss}`;
+
+  const startText = starts ? "Starts" : "Does not start";
+  if (lost === null) return `${startText}, but nothing is lost`;
+  if (lost.entries === null) return `${startText}, and data may be lost`;
+  return `${startText}, and data is lost`;
 }

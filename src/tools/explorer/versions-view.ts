@@ -1,120 +1,38 @@
-/** The versions of a key with their differences: who made them, and when. */
+/**
+ * The view `versions`: the versions of one key, what changed between them, and the command that
+ * undoes each. If the source has a log, the view also says who made each version, and when.
+ */
+import { fileTimes } from "../../base/platform/node/file-times.ts";
+import { listSegments } from "../../storage/wal/segment-files.ts";
 import { whatHappened } from "../history/history-lines.ts";
 import { readKeyHistory } from "../history/key-history.ts";
 import type { KeyVersion } from "../history/key-version.ts";
-import { fileTimes } from "../../base/platform/node/file-times.ts";
-import { listSegments } from "../../storage/wal/segment-files.ts";
 import type { DataSource } from "./data-source.ts";
-import type { ExplorerDependencies, OnProgress } from "./dependencies.ts";
+import { type ExplorerDependencies, isServerLocation, type OnProgress } from "./dependencies.ts";
 import { nameOf, namesAbove } from "./name.ts";
 import { requestView } from "./request-view.ts";
 import { managerLines, valueChanges, valueText } from "./shown-value.ts";
 import { readStoredVersions } from "./stored-versions.ts";
 import {
   NO_CONNECTION,
-  undoCommands,
-  undoOfFiles,
-  undoOfServer,
   type UndoSource,
+  undoSourceOfFiles,
+  undoSourceOfServer,
+  undoVersionCommands,
 } from "./undo-commands.ts";
 import type { VersionsView, VersionView } from "./views.ts";
 
-/** Versions on a page. */
-const VERSIONS_MAX = 25;
+/** One view has at most this many versions. */
+const SHOWN_VERSIONS_MAX = 25;
 
-export interface VersionsOptions {
-  /** Newer versions to leave out. */
-  readonly skip: number;
-  /** Replays the log where the versions do not follow from the requests alone. */
-  readonly replays: boolean;
-}
-
-export async function readVersions(
-  d: ExplorerDependencies,
-  source: DataSource,
-  key: Uint8Array,
-  { skip, replays }: VersionsOptions,
-  onProgress: OnProgress,
-): Promise<VersionsView> {
-  const { versions, notes, canReplay } = await readAll(d, source, key, replays, onProgress);
-  const end = Math.max(0, versions.length - skip);
-  const start = Math.max(0, end - VERSIONS_MAX);
-  const shown: VersionView[] = [];
-  const { place } = source;
-  const undo =
-    "client" in place
-      ? undoOfServer(place.connection ?? NO_CONNECTION, place.endpoint)
-      : undoOfFiles(place);
-  for (let i = end - 1; i >= start; i--) {
-    const { entry } = versions[i]!;
-    const view = versionView(
-      { key, undo },
-      versions[i]!,
-      versions[i - 1],
-      i === versions.length - 1,
-    );
-    shown.push(entry === undefined ? view : { ...view, request: requestView(d.wording, entry) });
-  }
-  return {
-    key: nameOf(d.wording, key),
-    above: namesAbove(d.wording, key),
-    versions: shown,
-    skipped: versions.length - end,
-    total: versions.length,
-    notes,
-    canReplay: canReplay && versions.some(isUnclear),
-  };
-}
-
-const isUnclear = ({ revision, entry, isCertain }: KeyVersion): boolean =>
-  revision === undefined || entry === undefined || !isCertain;
-
-async function readAll(
-  d: ExplorerDependencies,
-  source: DataSource,
-  key: Uint8Array,
-  replays: boolean,
-  onProgress: OnProgress,
-): Promise<{ versions: readonly KeyVersion[]; notes: readonly string[]; canReplay: boolean }> {
-  const { log, db } = await source.files(onProgress);
-  if (log === undefined) {
-    const { versions, isCut } = await source.withDatabase(onProgress, (database) =>
-      readStoredVersions(database, key, onProgress),
-    );
-    const cut = isCut ? ["Older versions were left out."] : [];
-    return {
-      versions,
-      notes: [
-        "Who made a version is only in the log: open a data directory or a backup to see it.",
-        ...cut,
-      ],
-      canReplay: false,
-    };
-  }
-  const { scratchFile } = source;
-  // An archive has no `.snap` file with the names of the members.
-  const files =
-    source.view.kind === "archive" && db !== undefined ? { ...log, membersDb: db } : log;
-  try {
-    const { versions, notes } = await readKeyHistory({ ...d, timesOf: fileTimes }, files, key, {
-      scratch: scratchFile,
-      skipsReplay: !replays,
-      onProgress: (step, done, total) => onProgress(STEPS[step], done, total),
-    });
-    const [first] = await listSegments(d.disk, log.walDir);
-    return { versions, notes, canReplay: !replays && (first?.index ?? 0) <= 1 };
-  } finally {
-    // It exists only if the log was replayed.
-    if (replays) await d.disk.removeFile(scratchFile).catch(() => undefined);
-  }
-}
-
-const STEPS = {
+/** What the page shows during each step of `readKeyHistory`. */
+const STEP_TEXTS = {
   database: "Reading the keys",
   log: "Reading the log",
   replay: "Replaying the log",
 } as const;
 
+/** The fields of a version that is a deletion, or whose value is not known. */
 const NO_VALUE = {
   value: null,
   stored: null,
@@ -123,25 +41,142 @@ const NO_VALUE = {
   isMasked: false,
 } as const;
 
-/** A version without its request. @param before the version before it, if that is known */
+export interface VersionsOptions {
+  /** The number of newest versions to leave out. The page uses it to show older versions. */
+  readonly skip: number;
+  /** Whether to replay the log if the requests alone do not determine the versions. */
+  readonly mayReplay: boolean;
+}
+
+/** All versions of a key that a source has. */
+interface AllVersions {
+  /** The oldest version is first. */
+  readonly versions: readonly KeyVersion[];
+  readonly notes: readonly string[];
+  /** Whether a replay was not allowed, but is possible, because the log has its first entry. */
+  readonly canReplay: boolean;
+}
+
+export async function readVersionsView(
+  dependencies: ExplorerDependencies,
+  source: DataSource,
+  key: Uint8Array,
+  { skip, mayReplay }: VersionsOptions,
+  onProgress: OnProgress,
+): Promise<VersionsView> {
+  const { wording } = dependencies;
+  const all = await readAllVersions(dependencies, source, key, mayReplay, onProgress);
+  const { versions } = all;
+
+  const { location } = source;
+  const undoSource = isServerLocation(location)
+    ? undoSourceOfServer(location.connection ?? NO_CONNECTION, location.endpoint)
+    : undoSourceOfFiles(location);
+
+  // Show the versions at the positions `[start, end)`, the newest first.
+  const end = Math.max(0, versions.length - skip);
+  const start = Math.max(0, end - SHOWN_VERSIONS_MAX);
+  const shownVersions: VersionView[] = [];
+  for (let position = end - 1; position >= start; position--) {
+    const version = versions[position]!;
+    const isNewest = position === versions.length - 1;
+    const view = versionView(key, undoSource, version, versions[position - 1], isNewest);
+    const request = version.entry === undefined ? null : requestView(wording, version.entry);
+    shownVersions.push({ ...view, request });
+  }
+
+  return {
+    key: nameOf(wording, key),
+    above: namesAbove(wording, key),
+    versions: shownVersions,
+    skipped: versions.length - end,
+    total: versions.length,
+    notes: all.notes,
+    canReplay: all.canReplay && versions.some(isIncomplete),
+  };
+}
+
+/**
+ * Describes one version, but not the request that made it.
+ *
+ * @param previous the version before it, if that is known
+ * @param isNewest whether the key has not been changed since
+ */
 export function versionView(
-  { key, undo }: { readonly key: Uint8Array; readonly undo: UndoSource },
+  key: Uint8Array,
+  undoSource: UndoSource,
   version: KeyVersion,
-  before: KeyVersion | undefined,
+  previous: KeyVersion | undefined,
   isNewest: boolean,
 ): VersionView {
   const { revision, value, isCertain } = version;
-  const name = Buffer.from(key).toString();
-  const old = before?.deleted === true ? undefined : before?.value;
+  const keyText = Buffer.from(key).toString();
+  const previousValue = previous?.deleted === true ? undefined : previous?.value;
+  const hasBothValues = value !== undefined && previousValue !== undefined;
   return {
     revision: revision ?? null,
     what: whatHappened(version),
     isCertain,
     request: null,
-    changes: value === undefined || old === undefined ? [] : valueChanges(name, old, value),
-    ...(value === undefined ? NO_VALUE : valueText(name, value)),
+    changes: hasBothValues ? valueChanges(keyText, previousValue, value) : [],
+    ...(value === undefined ? NO_VALUE : valueText(keyText, value)),
     valueBytes: value?.length ?? 0,
-    managers: value === undefined ? [] : managerLines(name, value),
-    undo: undoCommands(undo, key, version, isNewest),
+    managers: value === undefined ? [] : managerLines(keyText, value),
+    undo: undoVersionCommands(undoSource, key, version, isNewest),
   };
+}
+
+/** Returns whether a replay of the log could tell more about a version. */
+function isIncomplete({ revision, entry, isCertain }: KeyVersion): boolean {
+  return revision === undefined || entry === undefined || !isCertain;
+}
+
+/** Reads the versions as `walnut history` does, or from the database alone if there is no log. */
+async function readAllVersions(
+  dependencies: ExplorerDependencies,
+  source: DataSource,
+  key: Uint8Array,
+  mayReplay: boolean,
+  onProgress: OnProgress,
+): Promise<AllVersions> {
+  const { log, db } = await source.files(onProgress);
+  if (log === undefined) return readVersionsWithoutLog(source, key, onProgress);
+
+  // An archive has no `.snap` file, so the names of the members come from its database.
+  const isArchiveWithDatabase = source.view.kind === "archive" && db !== undefined;
+  const files = isArchiveWithDatabase ? { ...log, membersDb: db } : log;
+  const { disk } = dependencies;
+  const { replayPath } = source;
+  try {
+    const history = await readKeyHistory({ ...dependencies, timesOf: fileTimes }, files, key, {
+      scratch: replayPath,
+      skipsReplay: !mayReplay,
+      onProgress: (step, done, total) => onProgress(STEP_TEXTS[step], done, total),
+    });
+    const [firstSegment] = await listSegments(disk, log.walDir);
+    const hasFirstEntry = (firstSegment?.index ?? 0) <= 1;
+    return {
+      versions: history.versions,
+      notes: history.notes,
+      canReplay: !mayReplay && hasFirstEntry,
+    };
+  } finally {
+    // The removal may fail, because the file exists only if a replay was needed.
+    if (mayReplay) await disk.removeFile(replayPath).catch(() => undefined);
+  }
+}
+
+async function readVersionsWithoutLog(
+  source: DataSource,
+  key: Uint8Array,
+  onProgress: OnProgress,
+): Promise<AllVersions> {
+  const { versions, isTruncated } = await source.withDatabase(onProgress, (database) =>
+    readStoredVersions(database, key, onProgress),
+  );
+  const notes = [
+    "Who made a version is only in the log: open a data directory or a backup to see it.",
+  ];
+  if (isTruncated) notes.push("Older versions were left out.");
+  return { versions, notes, canReplay: false };
 }

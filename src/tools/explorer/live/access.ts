@@ -1,119 +1,146 @@
 /**
- * How the live views reach a cluster: the endpoints that the user has named, and the client URLs
- * that the members advertise.
+ * Holds the connections and the login through which the live views reach a cluster.
  *
- * Invariants:
+ * The user may name only one endpoint. The other members are then found at the client URLs that
+ * they advertise. Such a URL need not lead to its member: members often advertise
+ * `http://localhost:2379`, where another program may listen on this machine. So two rules hold:
  *
  * - A password or a token goes only to a named endpoint, or to an advertised URL whose certificate
- *   is verified. Members often advertise `http://localhost:2379`, where another program listens on
- *   this machine.
- * - Keys are read at an advertised URL only after the expected member has answered there.
+ *   is verified. Such URLs are called trusted.
+ * - Keys are read at an advertised URL only after the expected member has responded there.
  */
 import { monotonicNow } from "../../../base/platform/node/real-time.ts";
-import { usesTls } from "../../../client/http-page.ts";
 import { Client, type ClientOptions } from "../../../client/client.ts";
 import { parseEndpoint } from "../../../client/endpoint.ts";
 import { LoginError } from "../../../client/errors.ts";
+import { usesTls } from "../../../client/http-page.ts";
 import { asUrl } from "../../doctor/cluster/gather/gather.ts";
 import { logIn, withoutUser } from "../../doctor/cluster/gather/log-in.ts";
 
-/** A login costs the cluster a bcrypt and an entry in its log. */
+/** The least time between two logins. Each costs the cluster a bcrypt hash and a log entry. */
 const LOGIN_PAUSE_MS = 3_000;
-/** Clients that were replaced may still have calls. */
-const CLIENTS_MAX = 4;
+/** This many clients stay open, because a client that was replaced may still have calls. */
+const OPEN_CLIENTS_MAX = 4;
 
-/** Whether two URLs lead to the same port in the same way. */
+/** Returns whether two URLs have the same host and port, and agree on the use of TLS. */
 export function isSameUrl(a: string, b: string): boolean {
-  const [first, second] = [parseEndpoint(a), parseEndpoint(b)];
+  const first = parseEndpoint(a);
+  const second = parseEndpoint(b);
   return first.target === second.target && first.secure === second.secure;
 }
 
-/** The connections and the login. Close it after use. */
+/** Close it after use. */
 export class ClusterAccess {
-  /** The user's endpoints, as URLs. */
-  readonly named: readonly string[];
-  readonly #given: ClientOptions;
-  readonly #anonymous: ClientOptions;
-  /** With the token, which all questions to single members share. */
-  #withToken: ClientOptions;
+  /** The endpoints that the user has named, as URLs. */
+  readonly namedUrls: readonly string[];
+
+  /** The user's options, with the password. */
+  readonly #givenOptions: ClientOptions;
+  /** The same options without any password or token. */
+  readonly #anonymousOptions: ClientOptions;
+  /** The same options with the current token. All polls of single members share that token. */
+  #tokenOptions: ClientOptions;
+
+  #loginInFlight: Promise<void> | undefined;
+  /** The monotonic time at which the last login succeeded or failed; undefined before the first. */
+  #loginEndedAt: number | undefined;
   #loginProblem: string | null = null;
-  #login: Promise<void> | undefined;
-  #loginEndedAt = Number.NEGATIVE_INFINITY;
-  /** Those of the newest client. */
-  #endpoints: readonly string[];
-  /** The newest last. */
+
+  /** The open clients. The last is the current client, which has the endpoints `#clientUrls`. */
   readonly #clients: Client[];
+  #clientUrls: readonly string[];
 
   constructor(options: ClientOptions) {
-    this.named = [...new Set(options.endpoints.map((endpoint) => asUrl(endpoint, options)))];
-    this.#given = options;
-    this.#anonymous = withoutUser(options);
-    this.#withToken =
-      options.token === undefined ? this.#anonymous : { ...this.#anonymous, token: options.token };
-    this.#endpoints = this.named;
-    this.#clients = [new Client({ ...options, endpoints: this.named })];
+    const { endpoints, token } = options;
+    this.namedUrls = [...new Set(endpoints.map((endpoint) => asUrl(endpoint, options)))];
+
+    this.#givenOptions = options;
+    this.#anonymousOptions = withoutUser(options);
+    this.#tokenOptions =
+      token === undefined ? this.#anonymousOptions : { ...this.#anonymousOptions, token };
+
+    this.#clientUrls = this.namedUrls;
+    this.#clients = [new Client({ ...options, endpoints: this.namedUrls })];
   }
 
-  /** For calls to any member. It is replaced when another member is found, so do not keep it. */
+  /** The client for calls to any member. It is replaced when a member is found, so do not keep it. */
   get client(): Client {
     return this.#clients.at(-1)!;
   }
 
-  /** Why the last login has failed. */
+  /** Why the last login failed; null if it succeeded, or if there was none. */
   get loginProblem(): string | null {
     return this.#loginProblem;
   }
 
-  /** With the token and the named endpoints. Send it only where `isTrusted` allows that. */
-  get options(): ClientOptions {
-    return this.#withToken;
+  /**
+   * The options with the token and the named endpoints. Use them only for trusted URLs. Each new
+   * token comes in a new object.
+   */
+  get tokenOptions(): ClientOptions {
+    return this.#tokenOptions;
   }
 
-  /** Whether a URL may get the user's credentials; true if there are none. */
+  /** Returns whether a URL may get the user's credentials. Without credentials, every URL may. */
   isTrusted(url: string): boolean {
-    const { user, token, tls } = this.#given;
+    const { user, token, tls } = this.#givenOptions;
     if (user === undefined && token === undefined) return true;
-    return (
-      this.named.some((named) => isSameUrl(named, url)) ||
-      (usesTls(url, this.#given) && tls?.anyServer !== true)
-    );
+    if (this.namedUrls.some((namedUrl) => isSameUrl(namedUrl, url))) return true;
+
+    const verifiesCertificates = tls?.anyServer !== true;
+    return usesTls(url, this.#givenOptions) && verifiesCertificates;
   }
 
-  /** For the questions to one URL. The result is the same object until there is a new token. */
+  /** Returns the options for polling one URL. It is the same object until there is a new token. */
   optionsFor(url: string): ClientOptions {
-    return this.isTrusted(url) ? this.#withToken : this.#anonymous;
+    return this.isTrusted(url) ? this.#tokenOptions : this.#anonymousOptions;
   }
 
   /**
-   * Lets `client` use the voters at these URLs, too. It forgets none that is in `known`, so that a
-   * restart of a member changes nothing.
+   * Replaces `client` by one that uses more members, if any of `voterUrls` is trusted and new.
+   *
+   * @param voterUrls the URLs at which voters have responded
+   * @param polledUrls all URLs that are being polled. The new client keeps those that the old
+   *   client had, even if they do not respond now, so that the restart of a member changes
+   *   nothing.
    */
-  use(answering: readonly string[], known: readonly string[]): void {
-    const added = answering.filter((url) => this.isTrusted(url) && !this.#endpoints.includes(url));
-    if (added.length === 0) return;
-    this.#endpoints = [
-      ...this.#endpoints.filter((url) => this.named.includes(url) || known.includes(url)),
-      ...added,
-    ];
-    this.#clients.push(new Client({ ...this.#given, endpoints: this.#endpoints }));
-    if (this.#clients.length > CLIENTS_MAX) this.#clients.shift()!.close();
-  }
+  addEndpoints(voterUrls: readonly string[], polledUrls: readonly string[]): void {
+    const newUrls = voterUrls.filter(
+      (url) => this.isTrusted(url) && !this.#clientUrls.includes(url),
+    );
+    if (newUrls.length === 0) return;
 
-  /** Gets a token unless that was tried before. */
-  firstLogin(): Promise<void> {
-    return this.#loginEndedAt === Number.NEGATIVE_INFINITY ? this.renewToken() : Promise.resolve();
-  }
+    const keptUrls = this.#clientUrls.filter(
+      (url) => this.namedUrls.includes(url) || polledUrls.includes(url),
+    );
+    this.#clientUrls = [...keptUrls, ...newUrls];
+    this.#clients.push(new Client({ ...this.#givenOptions, endpoints: this.#clientUrls }));
 
-  /** Gets a new token, unless that was just tried. A failure is in `loginProblem`. */
-  renewToken(): Promise<void> {
-    if (this.#given.user === undefined || monotonicNow() - this.#loginEndedAt < LOGIN_PAUSE_MS) {
-      return Promise.resolve();
+    if (this.#clients.length > OPEN_CLIENTS_MAX) {
+      const oldestClient = this.#clients.shift()!;
+      oldestClient.close();
     }
-    this.#login ??= this.#logIn().finally(() => {
-      this.#login = undefined;
+  }
+
+  /** Resolves when a login has been tried at least once. */
+  ensureFirstLogin(): Promise<void> {
+    return this.#loginEndedAt === undefined ? this.renewToken() : Promise.resolve();
+  }
+
+  /**
+   * Logs in for a new token, unless there is no password or a login has just ended. Concurrent
+   * callers share one login. A failure is not thrown, but stored in `loginProblem`.
+   */
+  renewToken(): Promise<void> {
+    const hasJustEnded =
+      this.#loginEndedAt !== undefined && monotonicNow() - this.#loginEndedAt < LOGIN_PAUSE_MS;
+    if (this.#givenOptions.user === undefined || hasJustEnded) return Promise.resolve();
+
+    this.#loginInFlight ??= this.#logIn().finally(() => {
+      this.#loginInFlight = undefined;
       this.#loginEndedAt = monotonicNow();
     });
-    return this.#login;
+    return this.#loginInFlight;
   }
 
   close(): void {
@@ -122,9 +149,12 @@ export class ClusterAccess {
 
   async #logIn(): Promise<void> {
     try {
-      const { options, problem } = await logIn({ ...this.#given, endpoints: this.#endpoints });
+      const { options, problem } = await logIn({
+        ...this.#givenOptions,
+        endpoints: this.#clientUrls,
+      });
       this.#loginProblem = problem;
-      if (problem === null) this.#withToken = { ...options, endpoints: this.named };
+      if (problem === null) this.#tokenOptions = { ...options, endpoints: this.namedUrls };
     } catch (error) {
       if (!(error instanceof LoginError)) throw error;
       this.#loginProblem = error.text;

@@ -1,38 +1,42 @@
 /**
- * The live views of a running cluster. Each is answered at once from memory, and kept current in
- * the background while a page asks for it: so the work for the cluster does not grow with the
- * number of pages, and no view waits for a member.
+ * The live views of a running cluster: its members, its keys and its leases as they are now.
+ *
+ * A page that watches a cluster must not burden it, and must keep working when members hang. So a
+ * request for one of these views never calls the cluster. It returns what is in memory, and keeps a
+ * background task running that refreshes it (`on-demand-task.ts`). The page repeats its request at
+ * least once a second. As a result:
+ *
+ * - the work for the cluster does not grow with the number of pages that show a view;
+ * - no view waits for a member;
+ * - the work ends a few seconds after the last page has stopped asking.
+ *
+ * The views `search`, `viewer` and `users` are the exceptions. They call the cluster once for each
+ * request, and the page does not repeat them.
  */
 import type { ClientOptions } from "../../../client/client.ts";
 import type { Connection } from "../../doctor/cluster/command-lines.ts";
-import type { ExplorerLocation, Wording } from "../dependencies.ts";
-import type { ViewRequest } from "../explorer.ts";
-import { bytesOfId, nameOf, namesAbove } from "../name.ts";
+import type { KeyWording, ServerLocation } from "../dependencies.ts";
+import { idOfBytes } from "../name.ts";
+import { keyParameter, numberParameter, type ViewRequest } from "../parameters.ts";
 import { searchRequestOf } from "../search-view.ts";
-import { undoOfServer } from "../undo-commands.ts";
-import { versionView } from "../versions-view.ts";
+import { undoSourceOfServer } from "../undo-commands.ts";
 import type { SearchView } from "../views.ts";
 import { ClusterAccess } from "./access.ts";
-import type { OnBug } from "./activity.ts";
+import { isPermissionDenied } from "./call-errors.ts";
 import { Checkup } from "./cluster/checkup.ts";
 import { HeaviestClients } from "./cluster/heaviest-clients.ts";
 import { MemberMonitor } from "./cluster/member-monitor.ts";
 import { OwnConnections } from "./cluster/own-connections.ts";
-import { type Followed, Follower } from "./keys/follower.ts";
-import { KeyVersions, type VersionsEnd, type VersionsStart } from "./keys/key-versions.ts";
+import { FollowerCache } from "./keys/follower-cache.ts";
+import { KeyVersions, type VersionsStart } from "./keys/key-versions.ts";
+import { DENIED_KEY_VIEW, liveKeyView } from "./keys/key-view.ts";
 import { Leases } from "./keys/leases.ts";
 import { Listing } from "./keys/listing.ts";
 import { Previews } from "./keys/previews.ts";
 import { searchServer } from "./keys/search.ts";
-import {
-  isDenied,
-  type IssuedCertificate,
-  mayRead,
-  maybeUserName,
-  readableSpans,
-  readUsers,
-  readViewer,
-} from "./users.ts";
+import type { OnBug } from "./on-demand-task.ts";
+import { type IssuedCertificate, readUsersView } from "./users/users.ts";
+import { mayRead, maybeUserName, readableRanges, readViewer } from "./users/viewer.ts";
 import type {
   BrowseView,
   ClusterView,
@@ -42,23 +46,7 @@ import type {
   ViewerView,
 } from "./views.ts";
 
-/** Prefixes, and keys, that are watched at the same time. */
-const FOLLOWERS_MAX = 8;
-
-const END_NOTES: Readonly<Record<VersionsEnd, readonly string[]>> = {
-  creation: [],
-  compaction: ["Older versions were compacted."],
-  limit: [],
-};
-
-const DENIED_KEY: LiveKeyView = {
-  following: { state: "lost", problem: "permission denied", asOf: null },
-  stamp: "",
-  key: null,
-  olderThan: null,
-  lease: null,
-};
-
+/** Null is the view `viewer` of a user who may do everything. */
 type LiveView =
   | ClusterView
   | BrowseView
@@ -69,77 +57,96 @@ type LiveView =
   | ViewerView
   | null;
 
-/** What the live views need. */
 export interface LiveOptions {
-  /** With the endpoints that the user has named. */
+  /** The options of the client, with the endpoints that the user has named. */
   readonly client: ClientOptions;
-  /** For the commands on the page. */
+  /** The flags with which the commands on the page reach the cluster. */
   readonly connection: Connection;
-  readonly wording: Pick<Wording, "key">;
-  /** Reads the record of the cluster directory; undefined without one. */
+  readonly wording: KeyWording;
+  /** Reads the certificates that the cluster directory has issued; undefined without a directory. */
   readonly issued?: (() => readonly IssuedCertificate[]) | undefined;
   readonly onBug: OnBug;
+}
+
+/** The parameters that live views can have. */
+interface LiveParameters {
+  /** The key or the prefix to show. */
+  readonly key: Uint8Array;
+  /** The first row of a page of `browse`. */
+  readonly from: Uint8Array;
+  /** The number of leases before a page of `leases`. */
+  readonly skip: number;
+  readonly versionsStart: VersionsStart;
 }
 
 /** Close it after use. */
 export class LiveCluster {
   readonly #options: LiveOptions;
+  readonly #ownConnections = new OwnConnections();
   readonly #access: ClusterAccess;
+
+  // The parts of the view `cluster`.
   readonly #monitor: MemberMonitor;
   readonly #checkup: Checkup;
-  readonly #clients: HeaviestClients;
-  readonly #leases: Leases;
+  readonly #heaviestClients: HeaviestClients;
+
+  // The parts of the views `browse`, `key` and `leases`.
+  readonly #listings: FollowerCache<Listing>;
+  readonly #keyVersions: FollowerCache<KeyVersions>;
   readonly #previews: Previews;
-  readonly #own = new OwnConnections();
-  /** By their parameters, the latest use last. */
-  readonly #listings = new Map<string, Follower<Listing>>();
-  readonly #keys = new Map<string, Follower<KeyVersions>>();
-  /** Ends when all searches so far have ended. */
-  #searches: Promise<unknown> = Promise.resolve();
-  #firstEndpoint: string;
-  /** As of the last time that a page was loaded. */
+  readonly #leases: Leases;
+
+  /** The named endpoint that responded first. It is used while no voter is known to respond. */
+  #fallbackEndpoint: string;
+  /** The user's permissions, as read when a page was last loaded. Null means no restriction. */
   #viewer: ViewerView | null = null;
+  /** Resolves when all searches so far have ended. Searches run one after another. */
+  #searchQueueEnd: Promise<unknown> = Promise.resolve();
 
   private constructor(options: LiveOptions) {
     const { client, connection, wording, onBug } = options;
+    const access = new ClusterAccess(client);
     this.#options = options;
-    this.#access = new ClusterAccess(client);
-    this.#monitor = new MemberMonitor(this.#access, onBug);
-    this.#checkup = new Checkup(this.#access, this.#monitor, connection, onBug);
-    this.#clients = new HeaviestClients(this.#access, this.#monitor, this.#own, onBug);
-    this.#previews = new Previews(this.#access, onBug);
-    this.#leases = new Leases(wording, this.#access, onBug);
-    this.#firstEndpoint = this.#access.named[0]!;
+    this.#access = access;
+    this.#fallbackEndpoint = access.namedUrls[0]!;
+
+    this.#monitor = new MemberMonitor(access, onBug);
+    this.#checkup = new Checkup(access, this.#monitor, connection, onBug);
+    this.#heaviestClients = new HeaviestClients(access, this.#monitor, this.#ownConnections, onBug);
+
+    this.#listings = new FollowerCache(access, onBug);
+    this.#keyVersions = new FollowerCache(access, onBug);
+    this.#previews = new Previews(access, onBug);
+    this.#leases = new Leases(wording, access, onBug);
   }
 
-  /** @throws RpcError, UnreachableError if no endpoint answers: that of the first */
+  /**
+   * Resolves as soon as one of the named endpoints has responded.
+   *
+   * @throws the RpcError or UnreachableError of the first endpoint, if no endpoint responds
+   */
   static async open(options: LiveOptions): Promise<LiveCluster> {
     const live = new LiveCluster(options);
-    const { client, named } = live.#access;
-    // Some versions tell the status only to root. An application can do without it.
-    const unlessDenied = (error: unknown): void => {
-      if (!isDenied(error) || maybeUserName(options.client) === undefined) throw error;
-    };
     try {
-      live.#firstEndpoint = await Promise.any(
-        named.map((endpoint) =>
-          client
-            .status(endpoint)
-            .catch(unlessDenied)
-            .then(() => endpoint),
-        ),
-      );
+      const probes = live.#access.namedUrls.map((endpoint) => live.#probe(endpoint));
+      live.#fallbackEndpoint = await Promise.any(probes);
     } catch (error) {
       live.close();
       throw (error as AggregateError).errors[0];
     }
-    live.#monitor.activity.want(); // finds the other members while this one answers
+
+    // Find the other members now, while this endpoint responds.
+    live.#monitor.task.demand();
     return live;
   }
 
-  /** For the views that need a copy of the database: a member that answers when they read it. */
-  get place(): ExplorerLocation {
-    const [access, endpoint] = [this.#access, (): string => this.#endpoints()[0]!];
+  /**
+   * The server for the views that need a copy of the database. Its `client` and `endpoint` are
+   * getters, so each copy is made from a member that responds at that time.
+   */
+  get place(): ServerLocation {
+    const access = this.#access;
+    const bestEndpoint = (): string => this.#bestEndpoint();
     return {
       name: this.#options.client.endpoints.join(","),
       connection: this.#options.connection,
@@ -147,174 +154,159 @@ export class LiveCluster {
         return access.client;
       },
       get endpoint() {
-        return endpoint();
+        return bestEndpoint();
       },
     };
   }
 
   /**
-   * Returns a view; undefined if there is no such live view, or a parameter is invalid.
+   * Returns a view. Returns undefined if there is no such live view, or if a parameter is invalid.
    *
-   * @throws RpcError if a search fails, or the users cannot be read
+   * @param signal ends a search
+   * @throws RpcError if a search fails, or if the users cannot be read
    */
   read(
     { view, parameters }: ViewRequest,
     signal: AbortSignal,
   ): LiveView | Promise<LiveView> | undefined {
-    this.#monitor.activity.want();
+    // Every view needs to know which members respond.
+    this.#monitor.task.demand();
     if (view === "search") return this.#search(parameters, signal);
-    const [key, from] = ["key", "from"].map((name) => bytesOfId(parameters.get(name) ?? ""));
-    const [skip, before, deleted] = ["skip", "before", "deleted"].map((name) => {
-      const text = parameters.get(name);
-      if (text === null) return undefined;
-      return /^\d{1,15}$/.test(text) ? Number(text) : Number.NaN;
-    });
-    const isRevision = (number: number | undefined): boolean => number === undefined || number > 1;
-    if (
-      key === undefined ||
-      from === undefined ||
-      Number.isNaN(skip) ||
-      ![before, deleted].every(isRevision)
-    ) {
-      return undefined;
-    }
-    const { wording, client, issued } = this.#options;
+
+    const liveParameters = liveParametersOf(parameters);
+    if (liveParameters === undefined) return undefined;
+    const { key, from, skip, versionsStart } = liveParameters;
+
     switch (view) {
       case "cluster":
-        return this.#cluster();
+        return this.#clusterView();
       case "browse":
-        return this.#browse(key, from);
-      case "key":
-        // A text from the search field is tried as a key first. `doctor` would report that as a
-        // denial.
-        if (parameters.has("find") && this.#viewer !== null && !mayRead(this.#viewer, key)) {
-          return DENIED_KEY;
-        }
-        return key.length === 0
-          ? undefined
-          : this.#key(key, { before, deleted }, parameters.get("stamp"));
+        return this.#browseView(key, from);
+      case "key": {
+        // With `find`, the page only tries whether a text from its search field is a key. A key
+        // that the user may not read is not requested, because `doctor` would report the denial.
+        const isDenied =
+          parameters.has("find") && this.#viewer !== null && !mayRead(this.#viewer, key);
+        if (isDenied) return DENIED_KEY_VIEW;
+        if (key.length === 0) return undefined;
+        return this.#keyView(key, versionsStart, parameters.get("stamp"));
+      }
       case "leases":
-        return this.#leases.view(skip ?? 0);
+        return this.#leases.view(skip);
       case "viewer":
-        return readViewer(wording, this.#access.client, maybeUserName(client)).then((viewer) => {
-          this.#viewer = viewer;
-          return viewer;
-        });
+        return this.#readViewer();
       case "users":
-        return readUsers(wording, this.#access.client, issued?.());
+        return readUsersView(this.#options.wording, this.#access.client, this.#options.issued?.());
       default:
         return undefined;
     }
   }
 
-  /** Ends all work, and closes the connections. */
+  /** Ends all background tasks, and closes the connections. */
   close(): void {
-    const parts = [
-      this.#monitor,
-      this.#checkup,
-      this.#clients,
-      ...this.#listings.values(),
-      ...this.#keys.values(),
-    ];
-    for (const { activity } of parts) activity.close();
-    this.#previews.activity.close();
+    this.#monitor.task.close();
+    this.#checkup.task.close();
+    this.#heaviestClients.task.close();
+    this.#listings.close();
+    this.#keyVersions.close();
+    this.#previews.task.close();
     this.#leases.close();
-    this.#own.close();
+    this.#ownConnections.close();
     this.#access.close();
   }
 
-  /** The voters that answer and may get the token, the named ones first. */
-  #endpoints(): string[] {
-    const { named } = this.#access;
-    const voters = this.#monitor.answering.filter(
-      ({ isAnonymous, sample }) => !isAnonymous && !sample.isLearner,
-    );
-    const urls = voters
-      .map(({ url }) => url)
-      .sort((a, b) => Number(named.includes(b)) - Number(named.includes(a)));
-    return urls.length > 0 ? urls : [this.#firstEndpoint];
+  /** Resolves with the endpoint if a member responds there. */
+  async #probe(endpoint: string): Promise<string> {
+    try {
+      await this.#access.client.status(endpoint);
+    } catch (error) {
+      // Some versions tell their status only to root. Another user's page can do without it.
+      const isDeniedToUser =
+        isPermissionDenied(error) && maybeUserName(this.#options.client) !== undefined;
+      if (!isDeniedToUser) throw error;
+    }
+    return endpoint;
   }
 
-  #cluster(): ClusterView {
-    this.#checkup.activity.want();
-    this.#clients.activity.want();
-    const { members, revision, writes } = this.#monitor;
-    return { members, revision, writes, checkup: this.#checkup.view, clients: this.#clients.view };
+  /** Returns the URL of a voter that responds and may get the token. A named URL is preferred. */
+  #bestEndpoint(): string {
+    const { namedUrls } = this.#access;
+    const urls = this.#monitor.respondingEndpoints
+      .filter(({ isAnonymous, sample }) => !isAnonymous && !sample.isLearner)
+      .map(({ url }) => url);
+    return urls.find((url) => namedUrls.includes(url)) ?? urls[0] ?? this.#fallbackEndpoint;
   }
 
-  #browse(prefix: Uint8Array, from: Uint8Array): BrowseView {
-    const name = [prefix, from].map(textOf).join(" ");
-    const { model, view } = this.#follow(
-      this.#listings,
-      name,
+  #clusterView(): ClusterView {
+    this.#checkup.task.demand();
+    this.#heaviestClients.task.demand();
+    return {
+      members: this.#monitor.members,
+      revision: this.#monitor.revision,
+      writes: this.#monitor.writeRates,
+      checkup: this.#checkup.view,
+      clients: this.#heaviestClients.view,
+    };
+  }
+
+  #browseView(prefix: Uint8Array, from: Uint8Array): BrowseView {
+    const { model: listing, view: following } = this.#listings.follow(
+      `${idOfBytes(prefix)} ${idOfBytes(from)}`,
       () => new Listing(this.#options.wording, prefix, from),
     );
-    const listed = model.view(
+    const listingView = listing.view(
       (id) => this.#leases.lease(id),
       (key, revision) => this.#previews.preview(key, revision),
     );
-    return { following: view, ...listed };
+    return { following, ...listingView };
   }
 
-  #key(key: Uint8Array, start: VersionsStart, knownStamp: string | null): LiveKeyView {
-    const name = [textOf(key), start.before, start.deleted].join(" ");
-    const { model, view: following } = this.#follow(
-      this.#keys,
-      name,
+  #keyView(key: Uint8Array, start: VersionsStart, knownStamp: string | null): LiveKeyView {
+    const { wording, connection } = this.#options;
+    const follower = this.#keyVersions.follow(
+      `${idOfBytes(key)} ${start.before} ${start.deleted}`,
       () => new KeyVersions(key, start),
     );
-    if (model.found === undefined) {
-      return { following, stamp: "", key: null, olderThan: null, lease: null };
-    }
-    const { versions, end } = model.found;
-    const shown = end === "limit" ? versions.slice(0, -1) : versions;
-    const leaseId = (start.before === undefined ? versions[0]?.lease : undefined) ?? 0n;
-    const state = {
-      following,
-      stamp: [versions[0]?.revision, versions.length, end].join("-"),
-      olderThan: end === "limit" ? shown.at(-1)!.revision! : null,
-      lease: leaseId === 0n ? null : this.#leases.lease(leaseId),
-    };
-    if (state.stamp === knownStamp) return { ...state, key: null };
-    const { wording, connection } = this.#options;
-    const undo = undoOfServer(connection, this.#endpoints()[0]!);
-    const views = shown.map((version, i) =>
-      versionView({ key, undo }, version, versions[i + 1], i === 0 && start.before === undefined),
-    );
-    const place = { key: nameOf(wording, key), above: namesAbove(wording, key) };
-    const rest = { skipped: 0, total: views.length, notes: END_NOTES[end], canReplay: false };
-    return { ...state, key: { ...place, ...rest, versions: views } };
+    const undoSource = undoSourceOfServer(connection, this.#bestEndpoint());
+    return liveKeyView({ wording, leases: this.#leases, undoSource }, follower, knownStamp);
+  }
+
+  async #readViewer(): Promise<ViewerView | null> {
+    const { wording, client } = this.#options;
+    this.#viewer = await readViewer(wording, this.#access.client, maybeUserName(client));
+    return this.#viewer;
   }
 
   #search(parameters: URLSearchParams, signal: AbortSignal): Promise<SearchView> | undefined {
     const request = searchRequestOf(parameters);
     if (request === undefined) return undefined;
-    const readable = this.#viewer === null ? undefined : readableSpans(this.#viewer);
-    const found = this.#searches.then(() =>
-      searchServer(this.#options.wording, this.#access.client, request, signal, readable),
-    );
-    this.#searches = found.catch(() => undefined); // the caller gets the error
-    return found;
-  }
 
-  /** A follower that has stopped is replaced, because what it has is old. */
-  #follow<Model extends Followed>(
-    all: Map<string, Follower<Model>>,
-    name: string,
-    make: () => Model,
-  ): Follower<Model> {
-    for (const [each, { activity }] of all) if (!activity.isRunning) all.delete(each);
-    const follower = all.get(name) ?? new Follower(make(), this.#access, this.#options.onBug);
-    all.delete(name);
-    all.set(name, follower);
-    for (const [oldest, { activity }] of all) {
-      if (all.size <= FOLLOWERS_MAX) break;
-      activity.close();
-      all.delete(oldest);
-    }
-    follower.activity.want();
-    return follower;
+    const ranges = this.#viewer === null ? undefined : readableRanges(this.#viewer);
+    const search = this.#searchQueueEnd.then(() =>
+      searchServer(this.#options.wording, this.#access.client, request, signal, ranges),
+    );
+    // The caller gets the error of its search. The next search runs regardless.
+    this.#searchQueueEnd = search.catch(() => undefined);
+    return search;
   }
 }
 
-const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64url");
+/** Returns undefined if a parameter is invalid, even if the view does not use it. */
+function liveParametersOf(parameters: URLSearchParams): LiveParameters | undefined {
+  const key = keyParameter(parameters, "key");
+  const from = keyParameter(parameters, "from");
+  const skip = numberParameter(parameters, "skip", 0);
+  if (key === undefined || from === undefined || skip === undefined) return undefined;
+
+  // These parameters are optional. Each is the revision of a change, which is at least 2.
+  const before = numberParameter(parameters, "before");
+  const deleted = numberParameter(parameters, "deleted");
+  if (parameters.has("before") && !isRevisionOfChange(before)) return undefined;
+  if (parameters.has("deleted") && !isRevisionOfChange(deleted)) return undefined;
+
+  return { key, from, skip, versionsStart: { before, deleted } };
+}
+
+function isRevisionOfChange(revision: number | undefined): boolean {
+  return revision !== undefined && revision > 1;
+}

@@ -24,7 +24,7 @@ export class Fixture {
 
   /** With the live views, too. Close `live` after the fixture. */
   static async open(
-    place: ExplorerLocation,
+    location: ExplorerLocation,
     scratch: string,
     live?: LiveCluster,
   ): Promise<Fixture> {
@@ -44,7 +44,7 @@ export class Fixture {
     const platform = nodePlatform({ log: { level: "error" } });
     const explorer = await Explorer.open(
       { ...platform, wording, previewMs: HANG_MS },
-      place,
+      location,
       scratch,
     );
     const server = await serveExplorer(

@@ -1,103 +1,110 @@
 /**
- * Divides a span of times or numbers into bars, and labels it. Bars and labels begin at round
- * values.
+ * Divides a range of times or numbers into bars of equal width, and labels it. Bars and labels
+ * begin at round values.
  */
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../base/units.ts";
 import type { TimeText } from "../../history/time-text.ts";
+import { zoneOffset } from "../zoned-time.ts";
 import type { TickView } from "./views.ts";
 
+/** An axis has up to about this many bars and labels. Rounding its start can add a bar. */
 const BARS_MAX = 100;
 const TICKS_MAX = 7;
 
-const times = (unit: number, counts: readonly number[]): number[] =>
-  counts.map((count) => count * unit);
-const TIME_STEPS = [
-  ...times(1, [1, 2, 5, 10, 20, 50, 100, 200, 500]),
-  ...times(SECOND_MS, [1, 2, 3, 5, 10, 15, 20, 30]),
-  ...times(MINUTE_MS, [1, 2, 3, 5, 10, 15, 20, 30]),
-  ...times(HOUR_MS, [1, 2, 3, 6, 12]),
+const ROUND_MILLISECONDS = [1, 2, 5, 10, 20, 50, 100, 200, 500];
+
+/** The durations below a day that count as round, in ascending order. */
+const ROUND_DURATIONS_MS = [
+  ...ROUND_MILLISECONDS,
+  ...[1, 2, 3, 5, 10, 15, 20, 30].map((seconds) => seconds * SECOND_MS),
+  ...[1, 2, 3, 5, 10, 15, 20, 30].map((minutes) => minutes * MINUTE_MS),
+  ...[1, 2, 3, 6, 12].map((hours) => hours * HOUR_MS),
 ];
 
-/** Bar `i` has the values from `start + i * step` to before the next. */
+/** Bar `i` covers the values `[start + i * step, start + (i + 1) * step)`. */
 export interface Axis {
   readonly start: number;
   readonly step: number;
+  /** The number of bars. */
   readonly bars: number;
   readonly ticks: readonly TickView[];
 }
 
-/** The axis for the integers from `first` to `last`. */
+/** Returns the axis for the integers from `first` to `last`, both included. */
 export function numberAxis(first: number, last: number): Axis {
-  const step = roundUp((last - first + 1) / BARS_MAX);
+  const step = roundUpNumber((last - first + 1) / BARS_MAX);
   const start = Math.floor(first / step) * step;
   const bars = Math.floor((last - start) / step) + 1;
-  const ticks = multiples(start, step * bars, roundUp((step * bars) / TICKS_MAX), 0).map(
-    (value) => ({
-      at: (value - start + 0.5) / (step * bars),
-      text: value.toLocaleString("en"),
-      date: "",
-    }),
-  );
+
+  const length = step * bars;
+  const tickStep = roundUpNumber(length / TICKS_MAX);
+  const ticks = tickValues(start, length, tickStep, 0).map((value) => ({
+    // Each integer is one unit wide, and its label stands in the middle of that unit.
+    at: (value - start + 0.5) / length,
+    text: value.toLocaleString("en"),
+    date: "",
+  }));
   return { start, step, bars, ticks };
 }
 
 /**
- * The axis for the milliseconds from `first` to `last`. @param stepMin narrower bars would pretend
- * to know more than the times say
+ * Returns the axis for the times from `first` to `last`, in milliseconds since 1970. Its values are
+ * round in the local zone.
+ *
+ * @param stepMin the least width of a bar. Narrower bars would suggest more accuracy than the times
+ *   have.
  */
-export function timeAxis(first: number, last: number, stepMin: number, text: TimeText): Axis {
-  const offset = zoneOffset(first, text);
-  const step = timeStep(Math.max(stepMin, (last - first + 1) / BARS_MAX));
+export function timeAxis(first: number, last: number, stepMin: number, timeText: TimeText): Axis {
+  const offset = zoneOffset(first, timeText);
+  const step = roundUpDuration(Math.max(stepMin, (last - first + 1) / BARS_MAX));
   const start = Math.floor((first + offset) / step) * step - offset;
   const bars = Math.floor((last - start) / step) + 1;
-  const tickStep = timeStep((step * bars) / TICKS_MAX);
-  let shownDate = "";
-  const ticks = multiples(start, step * bars, tickStep, offset).map((ms) => {
-    const [date = "", time = ""] = timeLabel(ms, tickStep, text).split(" ");
-    const isNewDay = date !== shownDate && time !== "";
-    shownDate = date;
-    return {
-      at: (ms - start) / (step * bars),
-      text: time === "" ? date : time,
-      date: isNewDay ? date : "",
-    };
-  });
+
+  const length = step * bars;
+  const tickStep = roundUpDuration(length / TICKS_MAX);
+  const ticks: TickView[] = [];
+  let previousDate = "";
+  for (const ms of tickValues(start, length, tickStep, offset)) {
+    const at = (ms - start) / length;
+    const [date = "", time = ""] = timeLabel(ms, tickStep, timeText).split(" ");
+    if (time === "") {
+      ticks.push({ at, text: date, date: "" });
+    } else {
+      ticks.push({ at, text: time, date: date === previousDate ? "" : date });
+    }
+    previousDate = date;
+  }
   return { start, step, bars, ticks };
 }
 
-/** A time with as many digits as tell it from one that is `step` later. */
-export function timeLabel(ms: number, step: number, { local }: TimeText): string {
+/** Formats a local time with just enough digits to tell it from the time `stepMs` later. */
+export function timeLabel(ms: number, stepMs: number, { local }: TimeText): string {
   const text = local(ms);
-  if (step < SECOND_MS) return `${text}.${String(ms % SECOND_MS).padStart(3, "0")}`;
-  if (step < MINUTE_MS) return text.slice(0, 19);
-  return text.slice(0, step < DAY_MS ? 16 : 10);
+  if (stepMs < SECOND_MS) return `${text}.${String(ms % SECOND_MS).padStart(3, "0")}`;
+  if (stepMs < MINUTE_MS) return text.slice(0, "YYYY-MM-DD hh:mm:ss".length);
+  if (stepMs < DAY_MS) return text.slice(0, "YYYY-MM-DD hh:mm".length);
+  return text.slice(0, "YYYY-MM-DD".length);
 }
 
-/** Milliseconds by which the zone of the texts is ahead of UTC at this time. */
-export function zoneOffset(ms: number, { local }: TimeText): number {
-  return Date.parse(`${local(ms).replace(" ", "T")}Z`) - Math.floor(ms / SECOND_MS) * SECOND_MS;
+/** Returns the shortest round duration of at least `ms`. */
+function roundUpDuration(ms: number): number {
+  const belowDay = ROUND_DURATIONS_MS.find((duration) => duration >= ms);
+  return belowDay ?? roundUpNumber(ms / DAY_MS) * DAY_MS;
 }
 
-function timeStep(least: number): number {
-  return TIME_STEPS.find((step) => step >= least) ?? roundUp(least / DAY_MS) * DAY_MS;
-}
-
-/** The next of 1, 2, 5, 10, 20 and so on. */
-function roundUp(least: number): number {
+/** Returns the first of 1, 2, 5, 10, 20, 50 and so on that is at least `value`. */
+function roundUpNumber(value: number): number {
   for (let power = 1; ; power *= 10) {
-    for (const digit of [1, 2, 5]) if (digit * power >= least) return digit * power;
+    for (const digit of [1, 2, 5]) {
+      if (digit * power >= value) return digit * power;
+    }
   }
 }
 
-/** The values in `[start, start + length)` that are multiples of `step` once `offset` is added. */
-function multiples(start: number, length: number, step: number, offset: number): number[] {
+/** Returns the values in `[start, start + length)` for which `step` divides `value + offset`. */
+function tickValues(start: number, length: number, step: number, offset: number): number[] {
+  const firstValue = Math.ceil((start + offset) / step) * step - offset;
   const values: number[] = [];
-  for (
-    let value = Math.ceil((start + offset) / step) * step - offset;
-    value < start + length;
-    value += step
-  ) {
-    values.push(value);
-  }
+  for (let value = firstValue; value < start + length; value += step) values.push(value);
   return values;
 }

@@ -1,6 +1,6 @@
-/** The source has no log. */
+/** A view needs the log, but the source has none. */
 export class NoLogError extends Error {
-  constructor(place: string) {
-    super(`${place} has no log: open a data directory to see what happened`);
+  constructor(sourceName: string) {
+    super(`${sourceName} has no log: open a data directory to see what happened`);
   }
 }

@@ -1,59 +1,64 @@
-/** The parameters of the Timeline's requests. Each function returns undefined if one is invalid. */
+/**
+ * Reads the parameters of the Timeline's views. The functions that return options return undefined
+ * if a parameter is invalid.
+ */
+import { numberParameter } from "../parameters.ts";
 import type { ActivityOptions } from "./activity-view.ts";
+import type { PointInTime } from "./point-in-time-view.ts";
 import type { RangeOptions } from "./range-view.ts";
 import { isNamespaceName } from "./read/deletions/kubernetes-keys.ts";
+import type { ChangeOrigin } from "./read/reading.ts";
 
-/** Later than any entry or revision. */
-const END = 1e15;
+/** This number is above every index and every revision. */
+const NO_END = 1e15;
 
-/** NaN for a text that is no number, and without a text or a default. */
-function numberOf(parameters: URLSearchParams, name: string, otherwise = NaN): number {
-  const text = parameters.get(name);
-  if (text === null) return otherwise;
-  return /^\d{1,15}$/.test(text) ? Number(text) : NaN;
+/** `of=db` asks for the revisions in the database instead of the requests in the log. */
+export function changeOriginOf(parameters: URLSearchParams): ChangeOrigin {
+  return parameters.get("of") === "db" ? "database" : "log";
 }
 
-/** `of=db` asks for the history in the database instead of the log. */
-export function usesLogOf(parameters: URLSearchParams): boolean {
-  return parameters.get("of") !== "db";
-}
-
-/** `first` and `last` limit the chart; `axis=revision` asks for an axis without times. */
+/** `first` and `last` limit the chart. `axis=revision` asks for an axis without times. */
 export function activityOptionsOf(parameters: URLSearchParams): ActivityOptions | undefined {
-  const [first, last] = [numberOf(parameters, "first", 0), numberOf(parameters, "last", END)];
-  return first <= last
-    ? { first, last, usesTime: parameters.get("axis") !== "revision" }
-    : undefined;
+  const first = numberParameter(parameters, "first", 0);
+  const last = numberParameter(parameters, "last", NO_END);
+  if (first === undefined || last === undefined || first > last) return undefined;
+  return { first, last, prefersTimeAxis: parameters.get("axis") !== "revision" };
 }
 
 /**
- * `from`, `to`, and `namespace` or `deletion`, choose the requests; `after`, `latest=1` and
- * `only=deletes` choose the listed requests.
+ * `from`, `to`, `namespace` and `deletion` select the requests. `after`, `latest=1` and
+ * `only=deletes` choose which of the selected requests are listed.
  */
 export function rangeOptionsOf(parameters: URLSearchParams): RangeOptions | undefined {
-  const [from, to] = [numberOf(parameters, "from", 0), numberOf(parameters, "to", END)];
-  const after = numberOf(parameters, "after", 0);
+  const from = numberParameter(parameters, "from", 0);
+  const to = numberParameter(parameters, "to", NO_END);
+  if (from === undefined || to === undefined || from > to) return undefined;
+
+  const after = numberParameter(parameters, "after", 0);
+  const deletion = numberParameter(parameters, "deletion", 0);
+  if (after === undefined || deletion === undefined) return undefined;
+
   const namespace = parameters.get("namespace");
-  const deletion = numberOf(parameters, "deletion", 0);
-  const isValid =
-    from <= to && after >= 0 && deletion >= 0 && (namespace === null || isNamespaceName(namespace));
-  if (!isValid) return undefined;
+  if (namespace !== null && !isNamespaceName(namespace)) return undefined;
+
   const filter = {
     ...(namespace === null ? {} : { namespace }),
     ...(deletion === 0 ? {} : { deletion }),
   };
-  const [isLatest, onlyDeletes] = [
-    parameters.get("latest") === "1",
-    parameters.get("only") === "deletes",
-  ];
-  return { from, to, filter, after, isLatest, onlyDeletes };
+  return {
+    from,
+    to,
+    filter,
+    after,
+    listsLatest: parameters.get("latest") === "1",
+    listsOnlyDeletions: parameters.get("only") === "deletes",
+  };
 }
 
-/** An entry (`index`), or milliseconds since 1970 (`time`). */
-export function momentOf(
-  parameters: URLSearchParams,
-): { readonly index: number } | { readonly time: number } | undefined {
-  const [index, time] = [numberOf(parameters, "index"), numberOf(parameters, "time")];
-  if (index >= 0) return { index };
-  return time >= 0 ? { time } : undefined;
+/** Reads `index`, or else `time`. Returns undefined if neither is a number. */
+export function pointInTimeOf(parameters: URLSearchParams): PointInTime | undefined {
+  const index = numberParameter(parameters, "index");
+  if (index !== undefined) return { index };
+  const time = numberParameter(parameters, "time");
+  return time === undefined ? undefined : { time };
 }

@@ -1,92 +1,115 @@
-/** A range of a timeline: what its requests did, and the commands that undo them. */
+/**
+ * The view `range`: what the requests in a chosen range of the Timeline did, and the commands that
+ * undo them.
+ */
 import { escapeLine } from "../../../base/display/control-characters.ts";
 import { isOpen } from "../../history/outcomes/marks.ts";
-import { zonedBounds, zonedTime } from "../zoned-time.ts";
 import type { ExplorerDependencies, OnProgress, Wording } from "../dependencies.ts";
 import { nameOf } from "../name.ts";
 import { outcomeView } from "../request-view.ts";
+import { zonedBounds, zonedTime } from "../zoned-time.ts";
 import type { ChangeTable } from "./read/change-table.ts";
-import { type Change, isOfSeveral, TEXT_BYTES_MAX, totalOf } from "./read/change.ts";
+import { type Change, isKeyPrefix, TEXT_BYTES_MAX, totalOf } from "./read/change.ts";
 import { userOf } from "./read/deletions/deletion.ts";
 import type { Reading } from "./read/reading.ts";
-import { BATCH, type Rest, select, type Selection } from "./selection.ts";
+import { SCAN_BATCH_CHANGES, select, type Selection, type YieldScan } from "./selection.ts";
 import { type UndoOrigin, undoView } from "./undo-view.ts";
 import type { ChangeView, Filter, Range, RangeView } from "./views.ts";
 
-const LISTED_MAX = 100;
+const LISTED_CHANGES_MAX = 100;
 
+/**
+ * The range and the filter select the requests that are counted and undone. The other fields only
+ * affect the list.
+ */
 export interface RangeOptions extends Range {
   readonly filter: Filter;
-  /** The list has only requests after this one. */
+  /** The list has only the requests whose `Change.index` is above this number. */
   readonly after: number;
-  /** It has the last requests, not the first. */
-  readonly isLatest: boolean;
-  readonly onlyDeletes: boolean;
+  /** Whether the list begins with the newest request, and not with the oldest. */
+  readonly listsLatest: boolean;
+  /** Whether the list has only the requests that deleted keys, or may have done so. */
+  readonly listsOnlyDeletions: boolean;
 }
 
-export async function rangeView(
-  d: ExplorerDependencies,
+/** @throws SourceError if the filter names a mass deletion that the source does not have */
+export async function readRangeView(
+  { clock, wording }: ExplorerDependencies,
   reading: Reading,
-  source: UndoOrigin,
+  origin: UndoOrigin,
   options: RangeOptions,
   onProgress: OnProgress,
 ): Promise<RangeView> {
   const { table, log } = reading;
-  const rest: Rest = (done, total) => {
+  const yieldScan: YieldScan = (done, total) => {
     onProgress("Reading the requests", done, total);
-    return d.clock.yield();
+    return clock.yield();
   };
-  const selection = await select(reading, options, options.filter, rest);
+
+  const selection = await select(reading, options, options.filter, yieldScan);
+  const changes = await listChanges(table, selection, options, yieldScan);
+  const { total, requests } = await countChanges(table, selection, yieldScan);
+
   const { start, end, target } = selection;
-  const listed = await listRequests(table, selection, options, rest);
-  const { total, requests } = await countRequests(table, selection, rest);
-  const isExact = start === end || reading.isExact(start, end);
+  const isEstimate = start !== end && !reading.isExact(start, end);
   const hasTimes = start < end && log !== undefined;
-  const canChange = target !== undefined && (!isExact || totalOf(total) > 0);
+  // If the counts are estimates, keys may have changed although the counts are 0.
+  const mayHaveChangedKeys = isEstimate || totalOf(total) > 0;
+  const listedChanges = changes.slice(0, LISTED_CHANGES_MAX);
   return {
     requests,
     total,
-    isEstimate: !isExact,
-    when: hasTimes ? whenText(d.wording, table.get(start), table.get(end - 1)) : "",
-    changes: listed.slice(0, LISTED_MAX).map((change) => changeView(d.wording, reading, change)),
-    hasMore: listed.length > LISTED_MAX,
+    isEstimate,
+    when: hasTimes ? periodText(wording, table.get(start), table.get(end - 1)) : "",
+    changes: listedChanges.map((change) => changeView(wording, reading, change)),
+    hasMore: changes.length > LISTED_CHANGES_MAX,
     scope: scopeText(selection),
-    next: selection.deletion?.next ?? null,
-    undo: canChange ? undoView(source, target) : null,
+    next: selection.deletion?.nextPartIndex ?? null,
+    undo: target !== undefined && mayHaveChangedKeys ? undoView(origin, target) : null,
   };
 }
 
+/** Says which requests the command covers. The text is empty if it covers the whole range. */
 function scopeText({ deletion, target }: Selection): string {
   if (target?.namespace !== undefined) {
     return "The command covers all changes of this namespace in the range, whoever made them, and its PersistentVolumes and the other objects that it owned.";
   }
   if (deletion === undefined) return "";
-  const only = "The command covers only the listed requests";
-  if (deletion.user !== "") return `${only}, which ${escapeLine(deletion.user)} has sent.`;
-  if (deletion.isLeaseEnd) return `${only}.`;
-  return `${only}. This source does not say who has sent them, so some may be another client's.`;
+
+  const scope = "The command covers only the listed requests";
+  if (deletion.user !== "") return `${scope}, which ${escapeLine(deletion.user)} has sent.`;
+  if (deletion.isLeaseEnd) return `${scope}.`;
+  return `${scope}. This source does not say who has sent them, so some may be another client's.`;
 }
 
-function whenText({ time }: Wording, first: Change, last: Change): string {
-  if (first.after !== first.before || last.after !== last.before) {
-    return zonedBounds({ after: first.after, before: last.before }, time);
-  }
-  const [from, to] = [zonedTime(first.after, time), zonedTime(last.after, time)];
-  return from === to ? from : `${from} to ${to.startsWith(from.slice(0, 10)) ? to.slice(11) : to}`;
+/** Describes the time from one change to another. A date that both share is named once. */
+function periodText({ time }: Wording, first: Change, last: Change): string {
+  const areExact = first.after === first.before && last.after === last.before;
+  if (!areExact) return zonedBounds({ after: first.after, before: last.before }, time);
+
+  const from = zonedTime(first.after, time);
+  const to = zonedTime(last.after, time);
+  if (from === to) return from;
+
+  const date = from.slice(0, "YYYY-MM-DD".length);
+  return `${from} to ${to.startsWith(date) ? to.slice(date.length + 1) : to}`;
 }
 
-async function countRequests(
+/** Counts the selected requests, and adds up the keys that they changed. */
+async function countChanges(
   table: ChangeTable,
   { start, end, includes }: Selection,
-  rest: Rest,
+  yieldScan: YieldScan,
 ): Promise<Pick<RangeView, "total" | "requests">> {
   if (includes === undefined) return { total: table.sum(start, end), requests: end - start };
+
   const total = { creates: 0, updates: 0, deletes: 0 };
   let requests = 0;
   for (let position = start; position < end; position++) {
-    if ((position + 1) % BATCH === 0) await rest(position - start, end - start);
+    if ((position + 1) % SCAN_BATCH_CHANGES === 0) await yieldScan(position - start, end - start);
     const change = table.get(position);
     if (!includes(change)) continue;
+
     requests++;
     total.creates += change.creates;
     total.updates += change.updates;
@@ -95,50 +118,54 @@ async function countRequests(
   return { total, requests };
 }
 
-/** One more than are shown, if there are so many. */
-async function listRequests(
+/** Returns the changes for the list. One change beyond the limit shows that there are more. */
+async function listChanges(
   table: ChangeTable,
   selection: Selection,
-  { after, isLatest, onlyDeletes }: RangeOptions,
-  rest: Rest,
+  { after, listsLatest, listsOnlyDeletions }: RangeOptions,
+  yieldScan: YieldScan,
 ): Promise<Change[]> {
   const { end, includes } = selection;
   const start = Math.max(selection.start, table.countBelow("index", after + 1));
-  const listed: Change[] = [];
-  for (let done = 0; done < end - start && listed.length <= LISTED_MAX; done++) {
-    if ((done + 1) % BATCH === 0) await rest(done, end - start);
-    const change = table.get(isLatest ? end - 1 - done : start + done);
-    if (includes?.(change) === false) continue;
-    if (!onlyDeletes || change.deletes > 0 || change.isLowerBound) listed.push(change);
+
+  const changes: Change[] = [];
+  for (let done = 0; done < end - start && changes.length <= LISTED_CHANGES_MAX; done++) {
+    if ((done + 1) % SCAN_BATCH_CHANGES === 0) await yieldScan(done, end - start);
+    const change = table.get(listsLatest ? end - 1 - done : start + done);
+    if (includes !== undefined && !includes(change)) continue;
+
+    const mayHaveDeleted = change.deletes > 0 || change.isLowerBound;
+    if (!listsOnlyDeletions || mayHaveDeleted) changes.push(change);
   }
-  return listed;
+  return changes;
 }
 
 function changeView(wording: Wording, { log }: Reading, change: Change): ChangeView {
   const { index, revision, creates, updates, deletes, key } = change;
-  const user = escapeLine(userOf(change));
+
+  // A request whose revision is in `db` was applied, even if the log alone does not prove that.
   const mark = log?.admission.marks.of(index) ?? "applied";
-  const isStored = revision > 0 && totalOf(change) > 0;
+  const hasOwnRevision = revision > 0 && totalOf(change) > 0;
   return {
-    ...outcomeView(isStored && isOpen(mark) ? "applied" : mark),
+    ...outcomeView(hasOwnRevision && isOpen(mark) ? "applied" : mark),
     index,
-    revision: isStored ? revision : null,
+    revision: hasOwnRevision ? revision : null,
     creates,
     updates,
     deletes,
     isLowerBound: change.isLowerBound,
     isLeaseEnd: change.kind === "revoke",
     key: nameOf(wording, key, key.length === TEXT_BYTES_MAX),
-    isPrefix: isOfSeveral(change),
+    isPrefix: isKeyPrefix(change),
     time: log === undefined ? "" : zonedBounds(change, wording.time),
-    by: log === undefined ? "" : byText(user, escapeLine(log.names.textOf(change.member))),
+    by: log === undefined ? "" : senderText(userOf(change), log.memberNames.textOf(change.member)),
   };
 }
 
-/** Such as `by ann on member default`, without the parts that are not known. */
-function byText(user: string, member: string): string {
-  return [
-    ...(user === "" ? [] : [`by ${user}`]),
-    ...(member === "-" ? [] : [`on member ${member}`]),
-  ].join(" ");
+/** Returns a text such as `by ann on member default`, without the parts that are not known. */
+function senderText(user: string, memberName: string): string {
+  const parts: string[] = [];
+  if (user !== "") parts.push(`by ${escapeLine(user)}`);
+  if (memberName !== "-") parts.push(`on member ${escapeLine(memberName)}`);
+  return parts.join(" ");
 }

@@ -1,45 +1,64 @@
 /**
- * The requests that a choice on the Timeline stands for, and the way in which `walnut undo` names
- * them. The list, the counts and the command all come from one selection, so they cannot differ.
+ * Turns a choice on the Timeline into a set of requests, and into the arguments by which `walnut
+ * undo` names that set. The list, the counts and the command all come from one selection, so they
+ * cannot disagree.
+ *
+ * A choice is one of three things:
+ *
+ * - A range has all requests in it.
+ * - A range with a namespace has the requests that changed objects of that namespace.
+ * - A mass deletion has only its own requests. Other clients may have written between them, so the
+ *   command is limited to the deletion's prefix, and has exceptions for other writes below it.
  */
 import { utf8FromText } from "../../../base/binary/text.ts";
 import { hasPrefix } from "../../database-view/key-value-source.ts";
 import { SourceError } from "../../inspect/source-parts.ts";
-import { type Change, isOfSeveral, totalOf } from "./read/change.ts";
+import { type Change, isKeyPrefix, totalOf } from "./read/change.ts";
 import type { MassDeletion } from "./read/deletions/deletion.ts";
-import { mayReachNamespace, objectOf } from "./read/deletions/kubernetes-keys.ts";
+import { kubernetesObjectOf, mayReachNamespace } from "./read/deletions/kubernetes-keys.ts";
 import type { Reading } from "./read/reading.ts";
 import { prefixArgument, type UndoTarget } from "./undo-view.ts";
 import type { Filter, Range } from "./views.ts";
 
-/** With more exceptions a command would be too long for a shell, so a deletion is undone in parts. */
-const GAPS_MAX = 1_000;
-/** Changes between two calls of `rest`. */
-export const BATCH = 50_000;
+/**
+ * With more exceptions, a command would be too long for a shell. A mass deletion that is
+ * interrupted more often is therefore undone in parts.
+ */
+const INTERRUPTIONS_MAX = 1_000;
+
+/** A scan of the table calls `YieldScan` once for this many changes. */
+export const SCAN_BATCH_CHANGES = 50_000;
+
+/** Reports the progress of a long scan, and lets other work run. */
+export type YieldScan = (done: number, total: number) => Promise<void>;
 
 export interface Selection {
-  /** Its requests are among the positions `[start, end)` of the table. */
+  /** The selected requests are among the positions `[start, end)` of the table. */
   readonly start: number;
   readonly end: number;
-  /** Undefined if it has all of those. */
+  /** Tests a change at one of these positions. It is undefined if all of them are selected. */
   readonly includes: ((change: Change) => boolean) | undefined;
-  /** Undefined if there is no request at those positions. */
+  /** The arguments of `walnut undo`; undefined if the range of positions is empty. */
   readonly target: UndoTarget | undefined;
-  /** For a mass deletion. `next` is the first request of its next part, if it has one. */
+  /** Is present if a mass deletion was chosen. */
   readonly deletion?: {
     readonly user: string;
     readonly isLeaseEnd: boolean;
-    readonly next: number | null;
+    /** The first request that did not fit into this command; null if all requests did. */
+    readonly nextPartIndex: number | null;
   };
 }
 
-/** Lets other work run during a long scan. */
-export type Rest = (done: number, total: number) => Promise<void>;
+/** The two numbers by which `walnut undo` can name a request. */
+type RequestNumbers = Pick<Change, "index" | "revision">;
 
-/** Two requests of a deletion, between which another request may have changed keys with its prefix. */
-interface Gap {
-  readonly previous: Pick<Change, "index" | "revision">;
-  readonly next: Pick<Change, "index" | "revision">;
+/**
+ * Two consecutive requests of a mass deletion, between which another request may have changed keys
+ * below the deletion's prefix.
+ */
+interface Interruption {
+  readonly previous: RequestNumbers;
+  readonly next: RequestNumbers;
 }
 
 /** @throws SourceError if the filter names a mass deletion that the source does not have */
@@ -47,119 +66,135 @@ export async function select(
   reading: Reading,
   range: Range,
   filter: Filter,
-  rest: Rest,
+  yieldScan: YieldScan,
 ): Promise<Selection> {
   const { table } = reading;
   const start = table.countBelow("index", range.from);
   const end = table.countBelow("index", range.to + 1);
+
   if (filter.deletion !== undefined) {
     const deletion = reading.deletions.find(({ from }) => from === filter.deletion);
     if (deletion === undefined) {
       const detail = "this mass deletion is not on the Timeline any more: choose one from its list";
       throw new SourceError("INSPECT_NOT_FOUND", detail);
     }
-    return selectDeletion(reading, deletion, start, end, rest);
+    return selectDeletion(reading, deletion, start, end, yieldScan);
   }
+
   const { namespace } = filter;
   const includes =
-    namespace === undefined ? undefined : (change: Change) => isOfNamespace(change, namespace);
+    namespace === undefined ? undefined : (change: Change) => isInNamespace(change, namespace);
   if (start >= end) return { start, end, includes, target: undefined };
-  return {
-    start,
-    end,
-    includes,
-    target: { ...pointsOf(table.get(start), table.get(end - 1), []), namespace },
-  };
+
+  const target = { ...undoRangeOf(table.get(start), table.get(end - 1), []), namespace };
+  return { start, end, includes, target };
 }
 
+/** Selects the requests of a mass deletion at the positions `[start, end)`, or their first part. */
 async function selectDeletion(
-  reading: Reading,
-  { requests, prefix: wholePrefix, user, isLeaseEnd }: MassDeletion,
+  { table, log }: Reading,
+  deletion: MassDeletion,
   start: number,
   end: number,
-  rest: Rest,
+  yieldScan: YieldScan,
 ): Promise<Selection> {
-  const { table, log } = reading;
-  const members = new Set(requests);
-  const prefix = prefixArgument(wholePrefix);
+  const ownIndexes = new Set(deletion.requests);
+  const prefix = prefixArgument(deletion.prefix);
   const prefixBytes = utf8FromText(prefix);
-  const gaps: Gap[] = [];
-  let own: { readonly first: number; last: number } | undefined;
-  let isInterrupted = false;
-  let next: number | null = null;
 
-  for (let position = start; position < end && next === null; position++) {
-    if ((position + 1) % BATCH === 0) await rest(position - start, end - start);
+  // `selected` has the positions of the first and the last request that are selected so far.
+  // `isInterrupted` says whether another request may have written below the prefix since the last.
+  let selected: { readonly first: number; last: number } | undefined;
+  let isInterrupted = false;
+  const interruptions: Interruption[] = [];
+  let nextPartIndex: number | null = null;
+
+  for (let position = start; position < end; position++) {
+    if ((position + 1) % SCAN_BATCH_CHANGES === 0) await yieldScan(position - start, end - start);
     const change = table.get(position);
-    if (!members.has(change.index)) {
-      isInterrupted ||= own !== undefined && mayChangeBelow(change, prefixBytes);
+    if (!ownIndexes.has(change.index)) {
+      if (selected !== undefined && !isInterrupted) {
+        isInterrupted = mayWriteBelow(change, prefixBytes);
+      }
       continue;
     }
-    own ??= { first: position, last: position };
-    const previous = table.get(own.last);
-    // Entries that this log lacks can be anybody's.
-    isInterrupted ||=
-      log?.gaps.some(({ first }) => first > previous.index && first < change.index) === true;
-    if (isInterrupted && gaps.length === GAPS_MAX) {
-      next = change.index;
-      continue;
+
+    selected ??= { first: position, last: position };
+    const previous = table.get(selected.last);
+
+    // Entries that this log lacks could be writes of any client.
+    const lacksEntries =
+      log !== undefined &&
+      log.gaps.some((gap) => previous.index < gap.first && gap.first < change.index);
+    if (isInterrupted || lacksEntries) {
+      if (interruptions.length === INTERRUPTIONS_MAX) {
+        nextPartIndex = change.index;
+        break;
+      }
+      interruptions.push({ previous: numbersOf(previous), next: numbersOf(change) });
     }
-    if (isInterrupted) gaps.push({ previous: placeOf(previous), next: placeOf(change) });
     isInterrupted = false;
-    own.last = position;
+    selected.last = position;
   }
 
-  const common = {
-    includes: (change: Change) => members.has(change.index),
-    deletion: { user, isLeaseEnd, next },
+  const sharedFields = {
+    includes: (change: Change) => ownIndexes.has(change.index),
+    deletion: { user: deletion.user, isLeaseEnd: deletion.isLeaseEnd, nextPartIndex },
   };
-  if (own === undefined) return { ...common, start, end: start, target: undefined };
-  const target = { ...pointsOf(table.get(own.first), table.get(own.last), gaps), prefix };
-  return { ...common, start: own.first, end: own.last + 1, target };
+  if (selected === undefined) return { ...sharedFields, start, end: start, target: undefined };
+
+  const { first, last } = selected;
+  const target = { ...undoRangeOf(table.get(first), table.get(last), interruptions), prefix };
+  return { ...sharedFields, start: first, end: last + 1, target };
 }
 
-/** A whole change would keep its page of the table in memory. */
-function placeOf({ index, revision }: Change): Gap["next"] {
+/** Copies the numbers, because a whole `Change` would keep its page of the table in memory. */
+function numbersOf({ index, revision }: Change): RequestNumbers {
   return { index, revision };
 }
 
 /**
- * Revisions are preferred: they name exactly the changes that were counted, and `undo` needs no
- * replay for them.
+ * Names the requests from `first` to `last`, except for those within the interruptions.
+ *
+ * It uses revisions if all the bounds have them, and indexes otherwise. Revisions name exactly the
+ * changes that were counted, and `undo` needs no replay for them.
  */
-function pointsOf(
+function undoRangeOf(
   first: Change,
   last: Change,
-  gaps: readonly Gap[],
+  interruptions: readonly Interruption[],
 ): Pick<UndoTarget, "points" | "exceptions"> {
-  const places = [first, last, ...gaps.flatMap(({ previous, next }) => [previous, next])];
-  const field = places.every(({ revision }) => revision > 0) ? "revision" : "index";
-  const exceptions = gaps
+  const bounds = [first, last, ...interruptions.flatMap(({ previous, next }) => [previous, next])];
+  const field = bounds.every(({ revision }) => revision > 0) ? "revision" : "index";
+  const exceptions = interruptions
     .map(({ previous, next }) => ({ from: previous[field] + 1, to: next[field] - 1 }))
     .filter(({ from, to }) => from <= to);
+
   if (field === "index") {
     return { points: { unit: "entry", from: first.index, to: last.index }, exceptions };
   }
-  // A request without an effect has the revision of the request before it.
+
+  // A request that changed nothing has the revision of an earlier request, which is not selected.
   const from = totalOf(first) === 0 ? first.revision + 1 : first.revision;
   return { points: { unit: "revision", from, to: last.revision }, exceptions };
 }
 
-/**
- * Several keys of one request have only their common prefix here, and an estimate may have the
- * wrong keys.
- */
-function mayChangeBelow(change: Change, prefix: Uint8Array): boolean {
+/** Returns whether a change may have written a key with the prefix. In doubt, it returns true. */
+function mayWriteBelow(change: Change, prefix: Uint8Array): boolean {
   const { key, kind, revision } = change;
   const isEstimate = revision === 0;
   if (!isEstimate && totalOf(change) === 0) return false;
+
+  // An estimate may have the wrong keys, unless the request names a single key.
   if (isEstimate && kind !== "put" && kind !== "delete") return true;
-  if (isOfSeveral(change) && hasPrefix(prefix, 0, prefix.length, key)) return true;
+
+  // Of several keys, only the common prefix is known. If that contains `prefix`, any may be below.
+  if (isKeyPrefix(change) && hasPrefix(prefix, 0, prefix.length, key)) return true;
   return hasPrefix(key, 0, key.length, prefix);
 }
 
-/** A request with several keys is included if some of them may be in the namespace. */
-function isOfNamespace(change: Change, namespace: string): boolean {
+/** A request that changed several keys counts if any of them may be in the namespace. */
+function isInNamespace(change: Change, namespace: string): boolean {
   if (totalOf(change) > 1) return mayReachNamespace(change.key, namespace);
-  return objectOf(change.key)?.namespace === namespace;
+  return kubernetesObjectOf(change.key)?.namespace === namespace;
 }

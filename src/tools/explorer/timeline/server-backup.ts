@@ -1,99 +1,116 @@
 /**
- * The backup of a running server. It has the log, with the times and users that the server's
- * database lacks.
+ * Fetches the backup of a running server for the Timeline. A server's API offers only its database,
+ * which has neither times nor users. The backup has the log, and therefore both.
  */
 import { mkdir, rm } from "node:fs/promises";
 import { CodedError } from "../../../base/errors.ts";
 import { joinPath } from "../../../base/platform/paths.ts";
 import { DataSource } from "../data-source.ts";
-import type {
-  ExplorerDependencies,
-  FetchBackup,
-  FetchedBackup,
-  OnProgress,
+import {
+  type ExplorerDependencies,
+  type FetchBackup,
+  type FetchedBackup,
+  isServerLocation,
+  type OnProgress,
 } from "../dependencies.ts";
 
-/** `none`: the source is no server, or no backup of it is known. */
-export type BackupState =
+type BackupState =
+  /** No fetch has ended yet. That stays so if the source is no server, or has no known backup. */
   | { readonly kind: "none" }
+  /** The fetch is not tried again until `forget`. */
   | { readonly kind: "failed"; readonly problem: string }
   | ({ readonly kind: "fetched"; readonly source: DataSource } & FetchedBackup);
 
 /**
  * Fetches the backup at its first use, and keeps it until `forget`. All callers share one fetch,
- * which goes on when they leave.
+ * which continues even if their pages are closed.
  */
 export class ServerBackup {
-  state: BackupState = { kind: "none" };
-  readonly #d: ExplorerDependencies;
+  readonly #dependencies: ExplorerDependencies;
   readonly #server: DataSource;
-  readonly #folder: string;
-  #fetching: Promise<void> | undefined;
-  /** Those who wait for the fetch. */
-  readonly #listeners = new Set<OnProgress>();
+  /** Has the fetched files, and the temporary files of the views that read them. */
+  readonly #directory: string;
   readonly #closing = new AbortController();
 
-  constructor(d: ExplorerDependencies, server: DataSource) {
-    this.#d = d;
+  #state: BackupState = { kind: "none" };
+  #fetchInFlight: Promise<void> | undefined;
+  /** The callers that wait for the fetch. Each of them gets its progress. */
+  readonly #progressListeners = new Set<OnProgress>();
+
+  constructor(dependencies: ExplorerDependencies, server: DataSource) {
+    this.#dependencies = dependencies;
     this.#server = server;
-    this.#folder = joinPath(server.folder, "backup");
+    this.#directory = joinPath(server.scratchDirectory, "backup");
+  }
+
+  get state(): BackupState {
+    return this.#state;
   }
 
   /**
-   * The backup as a source; undefined if there is none, or it cannot be read.
+   * Returns the backup as a source, after fetching it if necessary. Returns undefined if there is
+   * no backup, or if it cannot be read.
    *
    * @param onProgress must not throw, since that would end the fetch for all callers
    */
   async maybeSource(onProgress: OnProgress = () => undefined): Promise<DataSource | undefined> {
-    const { place } = this.#server;
-    if (this.state.kind === "none" && "client" in place && place.fetchBackup !== undefined) {
+    const { location } = this.#server;
+    const fetchBackup = isServerLocation(location) ? location.fetchBackup : undefined;
+
+    if (this.#state.kind === "none" && fetchBackup !== undefined) {
       onProgress("Fetching the backup", 0, 0);
-      this.#listeners.add(onProgress);
-      this.#fetching ??= this.#fetch(place.fetchBackup).finally(() => {
-        this.#fetching = undefined;
+      this.#progressListeners.add(onProgress);
+      this.#fetchInFlight ??= this.#fetch(fetchBackup).finally(() => {
+        this.#fetchInFlight = undefined;
       });
-      await this.#fetching.finally(() => this.#listeners.delete(onProgress));
+      try {
+        await this.#fetchInFlight;
+      } finally {
+        this.#progressListeners.delete(onProgress);
+      }
     }
-    return this.state.kind === "fetched" ? this.state.source : undefined;
+    return this.#state.kind === "fetched" ? this.#state.source : undefined;
   }
 
-  /** Makes the next use fetch the backup again. A fetch that is under way is new enough. */
+  /** Makes the next use fetch the backup again. A fetch that is in flight counts as new enough. */
   forget(): void {
-    this.state = { kind: "none" };
+    this.#state = { kind: "none" };
   }
 
   /** Ends the fetch, and removes the files. */
   async close(): Promise<void> {
     this.#closing.abort();
-    // Those who wait for the fetch get its error.
-    await this.#fetching?.catch(() => undefined);
+    // The error of the fetch is ignored here, because the callers that wait for the fetch get it.
+    await this.#fetchInFlight?.catch(() => undefined);
     await this.#removeFiles();
   }
 
+  /** A `CodedError` becomes the state `failed`. Any other error is thrown. */
   async #fetch(fetchBackup: FetchBackup): Promise<void> {
     this.#closing.signal.throwIfAborted();
     await this.#removeFiles();
-    const path = joinPath(this.#folder, "fetched");
+    const path = joinPath(this.#directory, "fetched");
     await mkdir(path, { recursive: true });
+
     try {
-      const fetched = await fetchBackup(path, (step, done, total) =>
-        this.#report(step, done, total),
-      );
-      const source = await DataSource.open(this.#d, { path, name: fetched.url }, this.#folder);
-      this.state = { kind: "fetched", source, ...fetched };
+      const fetched = await fetchBackup(path, this.#reportProgress);
+      const location = { path, name: fetched.url };
+      const source = await DataSource.open(this.#dependencies, location, this.#directory);
+      this.#state = { kind: "fetched", source, ...fetched };
     } catch (error) {
       await this.#removeFiles();
       if (!(error instanceof CodedError)) throw error;
-      this.state = { kind: "failed", problem: error.message };
+      this.#state = { kind: "failed", problem: error.message };
     }
   }
 
-  #report(step: string, done: number, total: number): void {
+  /** After `close` this throws, which ends the fetch. */
+  readonly #reportProgress: OnProgress = (step, done, total) => {
     this.#closing.signal.throwIfAborted();
-    for (const listener of this.#listeners) listener(step, done, total);
-  }
+    for (const listener of this.#progressListeners) listener(step, done, total);
+  };
 
   #removeFiles(): Promise<void> {
-    return rm(this.#folder, { recursive: true, force: true });
+    return rm(this.#directory, { recursive: true, force: true });
   }
 }

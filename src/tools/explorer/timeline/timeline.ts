@@ -1,82 +1,113 @@
-/** Answers the requests of the Timeline, and keeps what it has read until `forget`. */
+/**
+ * The Timeline shows what changed when, marks mass deletions, and gives the `walnut undo` command
+ * for any range of changes.
+ *
+ * No single file says what each request did. The log has the requests with their times and users,
+ * but not their results: it does not say how many keys a deletion found. The database has the
+ * results since the last compaction, but neither times nor users. `read/reading.ts` joins the two
+ * into one table with a row for each request. All views of changes are computed from that table:
+ *
+ * - `activity` is the chart (`activity-view.ts`).
+ * - `range` lists the requests in a range, with the command that undoes them (`range-view.ts`).
+ * - `moment` gives the command that recovers a point in time (`point-in-time-view.ts`).
+ * - `timeline` shows the files of the log (`log-files-view.ts`).
+ *
+ * A log can have millions of entries, so it is read in slices. Each request for `activity` reads
+ * one more slice and returns the chart so far, and the page repeats the request until all is read.
+ * The table is then kept until `forget`.
+ */
 import type { DataSource } from "../data-source.ts";
-import type { ExplorerDependencies, OnProgress, Wording } from "../dependencies.ts";
-import type { Examined } from "../verdict-view.ts";
+import {
+  type ExplorerDependencies,
+  isServerLocation,
+  type OnProgress,
+  type ViewRead,
+  type Wording,
+} from "../dependencies.ts";
+import type { ViewRequest } from "../parameters.ts";
+import type { Examination } from "../verdict-view.ts";
 import type { AsOf } from "../views.ts";
 import { zonedTime } from "../zoned-time.ts";
-import { type ActivityOptions, activityView } from "./activity-view.ts";
-import { readMoment } from "./moment-view.ts";
+import { type ActivityOptions, activityView, type ReadingAge } from "./activity-view.ts";
+import { readLogFilesView } from "./log-files-view.ts";
 import { NoLogError } from "./no-log-error.ts";
-import { activityOptionsOf, momentOf, rangeOptionsOf, usesLogOf } from "./parameters.ts";
-import { type RangeOptions, rangeView } from "./range-view.ts";
-import { Reading } from "./read/reading.ts";
+import { activityOptionsOf, changeOriginOf, pointInTimeOf, rangeOptionsOf } from "./parameters.ts";
+import { type PointInTime, readPointInTimeView } from "./point-in-time-view.ts";
+import { type RangeOptions, readRangeView } from "./range-view.ts";
+import { type ChangeOrigin, Reading } from "./read/reading.ts";
 import { ServerBackup } from "./server-backup.ts";
-import { readTimeline } from "./timeline-view.ts";
 import type { ActivityView, MomentView, RangeView, TimelineView } from "./views.ts";
 
-/** How long an answer reads before it shows what there is. */
+/** A request for the chart reads for about this long before it returns what there is. */
 const SLICE_MS = 400;
 
-/** What the Timeline shares with the other views. */
-export interface SharedReads {
-  /** @throws if the source is not a data directory */
-  directory(): { readonly path: string; readonly walDir: string | undefined };
-  examine(onProgress: OnProgress): Promise<Examined>;
+/** The paths of a data directory. `walDir` is set if the log is outside of it. */
+export interface DirectoryPaths {
+  readonly path: string;
+  readonly walDir: string | undefined;
 }
 
-export class Timeline {
-  readonly #d: ExplorerDependencies;
-  readonly #source: DataSource;
-  readonly #shared: SharedReads;
-  readonly #backup: ServerBackup;
-  /** By whether they use the log. */
-  readonly #readings = new Map<boolean, Reading>();
+/** The methods of the `Explorer` that the Timeline calls. Both throw for any other kind of source. */
+export interface TimelineOwner {
+  /** Returns the paths of the data directory. */
+  directory(): DirectoryPaths;
+  /** Returns what `doctor` finds in the data directory. The result is cached. */
+  examine(onProgress: OnProgress): Promise<Examination>;
+}
 
-  constructor(d: ExplorerDependencies, source: DataSource, shared: SharedReads) {
-    this.#d = d;
+/** Reads the Timeline's views. The caller must not run two reads at the same time. */
+export class Timeline {
+  readonly #dependencies: ExplorerDependencies;
+  readonly #source: DataSource;
+  readonly #owner: TimelineOwner;
+  readonly #backup: ServerBackup;
+  readonly #readings = new Map<ChangeOrigin, Reading>();
+
+  constructor(dependencies: ExplorerDependencies, source: DataSource, owner: TimelineOwner) {
+    this.#dependencies = dependencies;
     this.#source = source;
-    this.#shared = shared;
-    this.#backup = new ServerBackup(d, source);
+    this.#owner = owner;
+    this.#backup = new ServerBackup(dependencies, source);
   }
 
   /**
-   * The read that answers a request; undefined if the view is not the Timeline's, or a parameter is
-   * invalid.
+   * Returns the function that reads a view. Returns undefined if the view is not the Timeline's, or
+   * if a parameter is invalid.
    */
-  readOf(
-    view: string,
-    parameters: URLSearchParams,
-  ): ((onProgress: OnProgress) => Promise<unknown>) | undefined {
-    const usesLog = usesLogOf(parameters);
+  maybeReadFor({ view, parameters }: ViewRequest): ViewRead | undefined {
+    const origin = changeOriginOf(parameters);
     switch (view) {
       case "activity": {
         const options = activityOptionsOf(parameters);
-        return options && ((onProgress) => this.#activity(usesLog, options, onProgress));
+        if (options === undefined) return undefined;
+        return (onProgress) => this.#readActivity(origin, options, onProgress);
       }
       case "range": {
         const options = rangeOptionsOf(parameters);
-        return options && ((onProgress) => this.#range(usesLog, options, onProgress));
+        if (options === undefined) return undefined;
+        return (onProgress) => this.#readRange(origin, options, onProgress);
       }
       case "moment": {
-        const at = momentOf(parameters);
-        return at && ((onProgress) => this.#moment(at, onProgress));
+        const point = pointInTimeOf(parameters);
+        if (point === undefined) return undefined;
+        return (onProgress) => this.#readPointInTime(point, onProgress);
       }
       case "timeline":
-        return (onProgress) => this.#files(onProgress);
+        return (onProgress) => this.#readLogFiles(onProgress);
       default:
         return undefined;
     }
   }
 
   /**
-   * Fetches what a request needs from a backup's store. Call it before the read takes its turn, so
-   * that a store that hangs holds up no other view.
+   * Fetches the server's backup, if the request needs it. Call this before the read enters the
+   * explorer's queue, so that a bucket that hangs does not hold up the other views.
    */
   async prepare(parameters: URLSearchParams, onProgress: OnProgress): Promise<void> {
-    if (usesLogOf(parameters)) await this.#backup.maybeSource(onProgress);
+    if (changeOriginOf(parameters) === "log") await this.#backup.maybeSource(onProgress);
   }
 
-  /** The next reads show the present state of the files. */
+  /** Drops all that has been read, so that the next views show the present state of the source. */
   async forget(): Promise<void> {
     const readings = [...this.#readings.values()];
     this.#readings.clear();
@@ -84,129 +115,136 @@ export class Timeline {
     this.#backup.forget();
   }
 
-  /** Call it after `forget`. */
+  /** Removes the files of the backup. Call `forget` first, which ends the reads of these files. */
   close(): Promise<void> {
     return this.#backup.close();
   }
 
-  async #activity(
-    usesLog: boolean,
+  async #readActivity(
+    origin: ChangeOrigin,
     options: ActivityOptions,
     onProgress: OnProgress,
   ): Promise<ActivityView> {
-    const reading = await this.#advance(usesLog, onProgress);
-    const { state } = this.#backup;
-    const view = activityView(this.#d.wording, reading, options, await this.#ageOf(reading));
-    if (!usesLog || state.kind === "none") return view;
-    if (state.kind === "fetched") {
-      return { ...view, warnings: state.warnings.map(sentenceOf), hasServer: true };
+    const reading = await this.#readSlice(origin, onProgress);
+    const backup = this.#backup.state;
+    const age = await this.#ageOf(reading);
+    const view = activityView(this.#dependencies.wording, reading, options, age);
+    if (origin === "database") return view;
+
+    switch (backup.kind) {
+      case "none":
+        return view;
+      case "fetched":
+        return { ...view, warnings: backup.warnings.map(asSentence), hasServer: true };
+      case "failed": {
+        const warning = asSentence(`times and users need the cluster's backup. ${backup.problem}`);
+        return { ...view, warnings: [warning] };
+      }
     }
-    return {
-      ...view,
-      warnings: [sentenceOf(`times and users need the cluster's backup. ${state.problem}`)],
-    };
   }
 
-  async #range(
-    usesLog: boolean,
+  /** If the chart is still being read, the range covers only what has been read so far. */
+  async #readRange(
+    origin: ChangeOrigin,
     options: RangeOptions,
     onProgress: OnProgress,
   ): Promise<RangeView> {
-    const reading = this.#readings.get(usesLog) ?? (await this.#readAll(usesLog, onProgress));
-    const { state } = this.#backup;
-    const backupFlags = usesLog && state.kind === "fetched" ? state.undoFlags : undefined;
-    return rangeView(
-      this.#d,
-      reading,
-      { place: this.#source.place, backupFlags },
-      options,
-      onProgress,
-    );
+    const reading = this.#readings.get(origin) ?? (await this.#readToEnd(origin, onProgress));
+    const backup = this.#backup.state;
+    const isFromBackup = origin === "log" && backup.kind === "fetched";
+    const undoOrigin = {
+      location: this.#source.location,
+      backupFlags: isFromBackup ? backup.undoFlags : undefined,
+    };
+    return readRangeView(this.#dependencies, reading, undoOrigin, options, onProgress);
   }
 
-  async #files(onProgress: OnProgress): Promise<TimelineView> {
-    const { facts } = await this.#shared.examine(onProgress);
-    const log =
-      facts.log.state === "missing" ? undefined : (await this.#readAll(true, onProgress)).log;
+  async #readLogFiles(onProgress: OnProgress): Promise<TimelineView> {
+    const { facts } = await this.#owner.examine(onProgress);
+    if (facts.log.state === "missing") throw new NoLogError(facts.layout.walDir);
+
+    const { log } = await this.#readToEnd("log", onProgress);
     if (log === undefined) throw new NoLogError(facts.layout.walDir);
-    return readTimeline(this.#d, log, facts);
+    return readLogFilesView(this.#dependencies, log, facts);
   }
 
-  async #moment(
-    at: NonNullable<ReturnType<typeof momentOf>>,
-    onProgress: OnProgress,
-  ): Promise<MomentView> {
-    const { facts } = await this.#shared.examine(onProgress);
+  async #readPointInTime(point: PointInTime, onProgress: OnProgress): Promise<MomentView> {
+    const { facts } = await this.#owner.examine(onProgress);
     const { log, db } = await this.#source.files(onProgress);
     if (log === undefined) throw new NoLogError(facts.layout.walDir);
-    const { marks } = (await this.#readAll(true, onProgress)).log!.admission;
-    return readMoment(
-      this.#d,
-      { ...this.#shared.directory(), log, db, facts, marks },
-      at,
-      onProgress,
-    );
+
+    const reading = await this.#readToEnd("log", onProgress);
+    const { marks } = reading.log!.admission;
+    const source = { ...this.#owner.directory(), log, db, facts, marks };
+    return readPointInTimeView(this.#dependencies, source, point, onProgress);
   }
 
-  /** Reads one more slice. After a failure, the next request begins again. */
-  async #advance(usesLog: boolean, onProgress: OnProgress): Promise<Reading> {
-    const source = (usesLog ? await this.#backup.maybeSource() : undefined) ?? this.#source;
+  /** Reads one more slice. A failed reading is dropped, so the next request starts over. */
+  async #readSlice(origin: ChangeOrigin, onProgress: OnProgress): Promise<Reading> {
+    const backupSource = origin === "log" ? await this.#backup.maybeSource() : undefined;
     const reading = this.#readings.getOrInsertComputed(
-      usesLog,
-      () => new Reading(this.#d, source, usesLog),
+      origin,
+      () => new Reading(this.#dependencies, backupSource ?? this.#source, origin),
     );
     try {
-      await reading.pace.advance(SLICE_MS, onProgress);
+      await reading.slices.advance(SLICE_MS, onProgress);
       return reading;
     } catch (error) {
-      this.#readings.delete(usesLog);
+      this.#readings.delete(origin);
       await reading.close();
       throw error;
     }
   }
 
-  async #readAll(usesLog: boolean, onProgress: OnProgress): Promise<Reading> {
+  async #readToEnd(origin: ChangeOrigin, onProgress: OnProgress): Promise<Reading> {
     for (;;) {
-      const reading = await this.#advance(usesLog, onProgress);
-      const { progress } = reading.pace;
+      const reading = await this.#readSlice(origin, onProgress);
+      const { progress } = reading.slices;
       if (progress === undefined) return reading;
       onProgress(progress.step, progress.done, progress.total);
     }
   }
 
-  async #ageOf(reading: Reading): Promise<Pick<ActivityView, "copy" | "asOf">> {
-    // Another view may have made the copy of the database earlier.
+  /** Returns what a reading is based on, and how old that is. */
+  async #ageOf(reading: Reading): Promise<ReadingAge> {
+    // A database is as old as its copy, which another view may have made earlier. A log on disk is
+    // not copied, so it is as old as the reading.
     const { how, time } = await reading.source.asOf();
-    const isOfLog = reading.log !== undefined && how !== "fetched";
-    const asOf = { how, time: isOfLog ? reading.readAt : time, revision: null };
-    // Unlike a backup that was opened, that of a server is fetched again by Reload.
+    const isOfLocalLog = reading.log !== undefined && how !== "fetched";
+    const asOf = { how, time: isOfLocalLog ? reading.startedAt : time, revision: null };
+
+    // Reload fetches a server's backup again, unlike a backup that the user has opened. So the page
+    // must treat a server's backup like a copy.
     return {
-      copy: describeCopy(reading, asOf, this.#d.wording),
-      asOf: "client" in this.#source.place ? { ...asOf, how: "copy" } : asOf,
+      copy: describeReading(reading, asOf, this.#dependencies.wording),
+      asOf: isServerLocation(this.#source.location) ? { ...asOf, how: "copy" } : asOf,
     };
   }
 }
 
-/** Says how current the timeline is. */
-function describeCopy(
-  { log, stored, pace, source }: Reading,
+/** Returns a text such as `The log as of 2026-12-21 14:02:11 UTC, up to entry 812`. */
+function describeReading(
+  { log, stored, slices, source }: Reading,
   { how, time }: AsOf,
   wording: Wording,
 ): string {
-  const { place, isInUse } = source;
-  const local = (ms: number): string => zonedTime(ms, wording.time);
   const end = log === undefined ? `revision ${stored?.last ?? 0}` : `entry ${log.last}`;
-  const isEndKnown =
-    pace.progress === undefined && (log !== undefined || stored?.isCompactionKnown === true);
-  const upTo = isEndKnown ? `, up to ${end}` : "";
-  if ("client" in place) {
-    return `A copy of the running server's history as of ${local(time)}${upTo}`;
+  const isComplete = slices.progress === undefined;
+  const isEndKnown = isComplete && (log !== undefined || stored?.isCompactionKnown === true);
+  const timeAndEnd = zonedTime(time, wording.time) + (isEndKnown ? `, up to ${end}` : "");
+
+  if (isServerLocation(source.location)) {
+    return `A copy of the running server's history as of ${timeAndEnd}`;
   }
-  if (how === "fetched") return `The backup as fetched at ${local(time)}${upTo}`;
-  if (how === "written") return `A database file as of ${local(time)}${upTo}`;
-  const what = log === undefined ? "history in db" : "log";
-  return `${isInUse ? `A copy of the running member's ${what}` : `The ${what}`} as of ${local(time)}${upTo}`;
+  if (how === "fetched") return `The backup as fetched at ${timeAndEnd}`;
+  if (how === "written") return `A database file as of ${timeAndEnd}`;
+
+  const subject = log === undefined ? "history in db" : "log";
+  if (source.isInUse) return `A copy of the running member's ${subject} as of ${timeAndEnd}`;
+  return `The ${subject} as of ${timeAndEnd}`;
 }
 
-const sentenceOf = (text: string): string =>
-  `${text[0]!.toUpperCase()}${text.slice(1).replace(/\.$/, "")}.`;
+/** Gives a message of the command line a capital letter and a full stop. */
+function asSentence(text: string): string {
+  return `${text[0]!.toUpperCase()}${text.slice(1).replace(/\.$/, "")}.`;
+}

@@ -1,66 +1,84 @@
-/** The commands that undo a range of a timeline. */
+/** Builds the `walnut undo` commands for a selection on the Timeline. This file does no I/O. */
 import { commandLine } from "../../doctor/cluster/command-lines.ts";
-import type { ExplorerLocation, FilesLocation } from "../dependencies.ts";
-import { NO_CONNECTION, undoOfFiles, undoOfServer } from "../undo-commands.ts";
+import { type ExplorerLocation, type FilesLocation, isServerLocation } from "../dependencies.ts";
+import { NO_CONNECTION, undoSourceOfFiles, undoSourceOfServer } from "../undo-commands.ts";
 import type { Range, UndoView } from "./views.ts";
 
-/**
- * What was opened. `backupFlags` is set if it is a server whose timeline comes from the backup of
- * its cluster directory.
- */
+/** Where `walnut undo` finds the old values. */
 export interface UndoOrigin {
-  readonly place: ExplorerLocation;
+  /** What the user has opened. */
+  readonly location: ExplorerLocation;
+  /** Is set if the location is a server whose Timeline was read from the cluster's backup. */
   readonly backupFlags?: Readonly<Record<string, string>> | undefined;
 }
 
-/** The requests and the keys to undo, as in the flags of `walnut undo`. */
+/** The requests and the keys to undo. Each field corresponds to flags of `walnut undo`. */
 export interface UndoTarget {
+  /** The first and the last request: `--from` and `--to`. */
   readonly points: UndoView["points"];
-  /** Requests between the points that stay, in the unit of the points. */
+  /** The requests between the points that are not undone, in the unit of the points: `--except`. */
   readonly exceptions: readonly Range[];
   readonly namespace?: string | undefined;
   readonly prefix?: string;
 }
 
-/**
- * A backup is named by its URL, not by the folder into which it was fetched. A running server
- * without one first has to give a snapshot.
- */
-export function undoView(
-  { place: source, backupFlags }: UndoOrigin,
-  { points, exceptions, namespace, prefix = "" }: UndoTarget,
-): UndoView {
-  const point = (value: number | string): string =>
-    points.unit === "entry" ? String(value) : `rev:${value}`;
-  const spans = exceptions.map(({ from, to }) => (from === to ? String(from) : `${from}-${to}`));
-  const flags = {
-    from: point(points.from),
-    to: point(points.to),
-    ...(namespace === undefined ? {} : { namespace }),
-    ...(prefix === "" ? {} : { prefix }),
-    ...(spans.length === 0 ? {} : { except: point(spans.join(",")) }),
-  };
-  const name = `undo-${points.to}`;
-  const listing = (files: FilesLocation): string => undoOfFiles(files).commands(flags, name)[0]!;
-  if (!("client" in source)) return { points, listing: listing(source), writing: null };
-  const { connection = NO_CONNECTION, endpoint } = source;
+/** Returns the command that lists the old values and, for a server, the command that writes them. */
+export function undoView({ location, backupFlags }: UndoOrigin, target: UndoTarget): UndoView {
+  const { points } = target;
+  const flags = flagsOf(target);
+  const snapshotName = `undo-${points.to}`;
+  const listingOf = (files: FilesLocation): string =>
+    undoSourceOfFiles(files).commands(flags, snapshotName)[0]!;
+
+  // For files, the page does not know the cluster. The user appends its endpoints to the command.
+  if (!isServerLocation(location)) return { points, listing: listingOf(location), writing: null };
+
+  // For a server with a backup, `undo` reads that backup itself.
+  const { connection = NO_CONNECTION, endpoint } = location;
   if (backupFlags !== undefined) {
-    const command = (endpoints: readonly string[]): string =>
-      commandLine(connection, ["undo"], endpoints, { flags: { ...flags, ...backupFlags } });
-    return { points, listing: command([]), writing: command([endpoint]) };
+    const options = { flags: { ...flags, ...backupFlags } };
+    return {
+      points,
+      listing: commandLine(connection, ["undo"], [], options),
+      writing: commandLine(connection, ["undo"], [endpoint], options),
+    };
   }
-  const [save, write] = undoOfServer(connection, endpoint).commands(flags, name);
+
+  // A server without a backup first has to send a snapshot.
+  const [save, write] = undoSourceOfServer(connection, endpoint).commands(flags, snapshotName);
   return {
     points,
-    listing: `${save} && ${listing({ path: `${name}.db` })}`,
+    listing: `${save} && ${listingOf({ path: `${snapshotName}.db` })}`,
     writing: `${save} && ${write}`,
   };
 }
 
-/** As much of a prefix as an argument can hold: UTF-8 without a zero byte. */
+function flagsOf({
+  points,
+  exceptions,
+  namespace,
+  prefix = "",
+}: UndoTarget): Record<string, string> {
+  const unit = points.unit === "revision" ? "rev:" : "";
+  const flags: Record<string, string> = {
+    from: `${unit}${points.from}`,
+    to: `${unit}${points.to}`,
+  };
+  if (namespace !== undefined) flags["namespace"] = namespace;
+  if (prefix !== "") flags["prefix"] = prefix;
+  if (exceptions.length > 0) {
+    const ranges = exceptions.map(({ from, to }) => (from === to ? `${from}` : `${from}-${to}`));
+    flags["except"] = `${unit}${ranges.join(",")}`;
+  }
+  return flags;
+}
+
+/**
+ * Returns as much of a prefix as a command's argument can hold. The result ends before the first
+ * zero byte, and before the first byte that is not valid UTF-8.
+ */
 export function prefixArgument(prefix: Uint8Array): string {
-  return new TextDecoder("utf-8", { ignoreBOM: true })
-    .decode(prefix)
-    .split("\0")[0]!
-    .split("\uFFFD")[0]!;
+  // The decoder replaces invalid bytes by U+FFFD.
+  const text = new TextDecoder("utf-8", { ignoreBOM: true }).decode(prefix);
+  return text.split("\0")[0]!.split("\uFFFD")[0]!;
 }

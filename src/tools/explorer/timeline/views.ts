@@ -1,174 +1,202 @@
-/** The JSON of the Timeline. The page and the server share these types. */
+/**
+ * The JSON of the Timeline's views. The page and the server both import these types.
+ *
+ * A request is identified by the index of its log entry. If the changes come from a database alone,
+ * each revision counts as a request, and is identified by its number.
+ */
 import type { AsOf, CommandsView, Name, OutcomeView, RequestView } from "../views.ts";
 
-/**
- * From one request to another, both included: indexes of entries, or revisions where there is no
- * log.
- */
+/** The requests from `from` to `to`, both included. */
 export interface Range {
   readonly from: number;
   readonly to: number;
 }
 
-/** The requests that count in a range. Without a field, all do. */
+/** Selects some of the requests in a range. An empty filter selects all of them. */
 export interface Filter {
-  /** Those that changed objects of this namespace of Kubernetes. */
+  /** Selects the requests that changed objects of this Kubernetes namespace. */
   readonly namespace?: string;
-  /** Those of the mass deletion that begins with this request. */
+  /** Selects the requests of the mass deletion that begins with this request. */
   readonly deletion?: number;
 }
 
-/** Numbers of keys. */
+/** The numbers of keys that were created, updated and deleted. */
 export interface CountsView {
   readonly creates: number;
   readonly updates: number;
   readonly deletes: number;
 }
 
+/** How far the reading of the source has come. */
 export interface ProgressView {
+  /** The current step, such as `Reading the log`. */
   readonly step: string;
   readonly done: number;
-  /** 0 if it is not known. */
+  /** 0 if the total is not known. */
   readonly total: number;
 }
 
-/** A place in the log that cannot be read, after the entry `index`. */
+/** A part of the log that cannot be read. */
 export interface DamageView {
+  /** The entry after which the damage is shown. */
   readonly index: number;
+  /** The segment and the offset, in words. */
   readonly place: string;
   readonly reason: string;
 }
 
+/** One bar of the chart. */
 export interface BarView extends CountsView {
-  /** Where on the axis it is. */
+  /** The time at which the bar begins, or the revisions or entries that it covers. */
   readonly label: string;
-  /** Null without requests. */
+  /** The requests in the bar; null if it has none. */
   readonly range: Range | null;
+  /** Whether the counts of any of these requests are estimated. */
   readonly isEstimate: boolean;
 }
 
+/** A label on the axis. */
 export interface TickView {
-  /** From 0 at the left to 1 at the right. */
+  /** Its position, from 0 at the left end to 1 at the right end. */
   readonly at: number;
   readonly text: string;
-  /** Empty unless it is the first time of a day. */
+  /** The date, if `text` is the first time of a day on the axis. Otherwise it is empty. */
   readonly date: string;
 }
 
-/** Many keys that vanished at once. */
+/** A mass deletion: many keys that one request or one job has deleted. */
 export interface DeletionView {
+  /** Together, `range` and `filter` select its requests in the view `range`. */
   readonly range: Range;
   readonly filter: Filter;
+  /** The number of deleted keys. `accuracy` says how exact it is. */
   readonly keys: number;
   readonly accuracy: "exact" | "about" | "at least";
-  /** Their prefix or namespace. */
+  /** The prefix or the namespace of the keys, in words. */
   readonly what: string;
-  /** Empty unless one known user sent all its requests. */
+  /** The user who sent all its requests; empty if there were several users, or none is known. */
   readonly user: string;
+  /** Whether the keys were deleted because their leases expired or were revoked. */
   readonly isLeaseEnd: boolean;
+  /** The time of its first request, or its first revision if there is no log. */
   readonly when: string;
 }
 
-/** The chart. */
+/** The view `activity`: the chart. */
 export interface ActivityView {
-  /** Null when all is read. Until then, each request reads more. */
+  /** Null once the whole source is read. Until then, each request for this view reads more. */
   readonly progress: ProgressView | null;
-  /** What ranges consist of, and the first and the last one of the source. */
+  /** What identifies a request in this source: the index of its entry, or its revision. */
   readonly unit: "entry" | "revision";
+  /** The first and the last entry or revision of the whole source, even if the chart shows less. */
   readonly first: number;
   readonly last: number;
-  /** What was read, and when. */
+  /** A sentence on what was read, and when. */
   readonly copy: string;
-  /** For the age of that. */
+  /** The same time as a number, from which the page computes the age. */
   readonly asOf: AsOf;
+  /** What the axis shows. */
   readonly axis: "time" | "revision" | "entry";
-  /** Whether the axis can show times. */
+  /** Whether the axis could show times. It may show revisions nevertheless, if the page asks so. */
   readonly hasTimes: boolean;
-  /** Milliseconds by which the zone of all times is ahead of UTC. */
+  /** The milliseconds by which the zone of the shown times is ahead of UTC. */
   readonly zoneOffset: number;
-  /** What one bar stands for. */
+  /** What one bar stands for, such as `Keys per 10 revisions`. */
   readonly caption: string;
+  /** The sums of all bars. */
   readonly total: CountsView;
-  /** Of equal width. */
+  /** All bars have the same width. */
   readonly bars: readonly BarView[];
   readonly ticks: readonly TickView[];
+  /** The mass deletions that overlap the chart, the oldest first. */
   readonly deletions: readonly DeletionView[];
-  /** How exact times and counts are, in sentences. */
+  /** Sentences on how exact the times and the counts are. */
   readonly notes: readonly string[];
   readonly damage: readonly DamageView[];
-  /** For a running server: what its backup lacks, or why it cannot be read, in sentences. */
+  /** For a running server: sentences on what its backup lacks, or why that cannot be read. */
   readonly warnings: readonly string[];
-  /** Whether this is the backup of a running server, which can show its own changes, too. */
+  /** Whether the chart shows the backup of a running server. `of=db` shows the server's own data. */
   readonly hasServer: boolean;
-  /** Whether `db` has changes from before the log. */
+  /** Whether `db` has changes from before the beginning of the log. `of=db` shows them. */
   readonly hasOlderRevisions: boolean;
 }
 
 /** A request and what it did, without values. */
 export interface ChangeView extends CountsView, OutcomeView {
   readonly index: number;
-  /** The revision that it made; null if there is none, or it is not known. */
+  /** The revision that the request made; null if it made none, or if that is not known. */
   readonly revision: number | null;
-  /** Whether it may have deleted more keys. */
+  /** Whether the request may have deleted more keys than `deletes` says. */
   readonly isLowerBound: boolean;
+  /** Whether the request revokes a lease. An expiry is such a request, too. */
   readonly isLeaseEnd: boolean;
-  /** A key that is cut has no ID. */
+  /** The changed key, or the common prefix of several keys. A truncated key has an empty ID. */
   readonly key: Name;
+  /** Whether `key` is a prefix. */
   readonly isPrefix: boolean;
-  /** Both empty without a log. */
+  /** The time of the request; empty without a log. */
   readonly time: string;
+  /** The sender, such as `by ann on member default`; empty without a log. */
   readonly by: string;
 }
 
+/** The commands that undo the selected requests. */
 export interface UndoView {
-  /** The range as the command names it. */
+  /** The range as the commands name it. */
   readonly points: Range & { readonly unit: "entry" | "revision" };
-  /** Lists what would be put back. */
+  /** The command that lists what would be put back. */
   readonly listing: string;
   /**
-   * Puts it back into the server that was opened. Null for files: `listing` does that with
-   * `--endpoints` at its end.
+   * The command that writes the old values to the server that was opened. It is null for files:
+   * there, `listing` writes if the user appends `--endpoints`.
    */
   readonly writing: string | null;
 }
 
-/** A chosen range. */
+/** The view `range`: the requests that a range and a filter select. */
 export interface RangeView {
+  /** The number of selected requests. */
   readonly requests: number;
   readonly total: CountsView;
+  /** Whether the counts of any request in the range are estimated. */
   readonly isEstimate: boolean;
+  /** The time from the first request to the last; empty without a log or without requests. */
   readonly when: string;
+  /** Some of the selected requests. `hasMore` says whether the list continues. */
   readonly changes: readonly ChangeView[];
   readonly hasMore: boolean;
-  /** Which requests the command covers, in sentences; empty if it covers all of the range. */
+  /** Sentences on which requests the command covers; empty if it covers the whole range. */
   readonly scope: string;
   /** The first request of the next part, if a mass deletion is too large for one command. */
   readonly next: number | null;
-  /** Null if nothing changed in it. */
+  /** Null if the selected requests changed nothing. */
   readonly undo: UndoView | null;
 }
 
-/** The files of the log. Positions are indexes of entries. */
+/** The view `timeline`: the files of a data directory, placed by the indexes of their entries. */
 export interface TimelineView {
+  /** The first and the last entry of the log. */
   readonly first: number;
   readonly last: number;
   readonly segments: readonly {
     readonly name: string;
+    /** The index in the segment's name, but at least 1. */
     readonly first: number;
     readonly bytes: number;
   }[];
   readonly snapshots: readonly { readonly index: number; readonly state: string }[];
-  /** The last entry whose effects `db` has; null if it cannot be read. */
+  /** The consistent index of `db`; null if it cannot be read. */
   readonly db: number | null;
   readonly damage: readonly DamageView[];
 }
 
-/** A chosen moment: after the entry `index`. */
+/** The view `moment`: the point in time after the entry `index`. */
 export interface MomentView {
   readonly index: number;
-  /** The requests around it. */
+  /** The request of that entry, and the requests around it. */
   readonly requests: readonly (RequestView & OutcomeView)[];
+  /** The commands that recover this state and, if the request may have changed keys, undo it. */
   readonly ways: readonly CommandsView[];
-  /** What is uncertain or impossible, in sentences. */
+  /** Sentences on what is uncertain or impossible. */
   readonly notes: readonly string[];
 }

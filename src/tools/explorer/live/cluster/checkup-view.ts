@@ -1,8 +1,10 @@
 /**
- * What the page shows of the doctor's facts: findings, the backup and autopilot. Texts of servers
- * have no control characters. No I/O.
+ * Turns the facts that `walnut doctor --endpoints` gathers into what the page shows: the findings,
+ * the state of the backup, and the work of autopilot. It escapes the control characters in all
+ * texts that come from servers. This file does no I/O.
  */
 import { escapeLine } from "../../../../base/display/control-characters.ts";
+import { SECOND_MS } from "../../../../base/units.ts";
 import { uploaders } from "../../../doctor/cluster/checks/backup.ts";
 import { quotasOf } from "../../../doctor/cluster/checks/quotas.ts";
 import { ClusterView, namesOf, autopilotName } from "../../../doctor/cluster/cluster-view.ts";
@@ -19,16 +21,23 @@ import {
 import type { CheckupView, FindingView, PilotRowView } from "../views.ts";
 
 const PILOT_ROWS_MAX = 20;
+/** The name of the action with which autopilot bootstraps a new cluster. */
+const BOOTSTRAP_ACTION = "found";
 
-const escaped = (text: string | null): string | null => text && escapeLine(text);
+/** What the autopilot of one member reports. */
+type PilotFacts = ClusterFacts["autopilot"][number];
 
-/** Judges the facts. */
+/** Judges the facts as `doctor` does, and returns the result. */
 export function checkupView(facts: ClusterFacts, connection: Connection): CheckupView {
   const { verdict, findings, checks, incidents } = judgeCluster(facts, connection);
-  const time = Date.parse(facts.time);
-  const login = facts.loginProblem === null ? [] : [`login: ${facts.loginProblem}`];
+  const checkedAt = Date.parse(facts.time);
+
+  // The checks that the page skips on purpose are not reported as gaps.
+  const loginGaps = facts.loginProblem === null ? [] : [`login: ${facts.loginProblem}`];
+  const checkGaps = uncheckedIn(checks.filter(({ result }) => result !== "skipped"));
+
   return {
-    time,
+    time: checkedAt,
     verdict,
     findings: foldFindings(facts, findings).map(findingView),
     checks: checks.map(({ check, result, seen }) => ({
@@ -36,12 +45,10 @@ export function checkupView(facts: ClusterFacts, connection: Connection): Checku
       result,
       seen: escapeLine(seen),
     })),
-    scope: escaped(scopeOf(facts)),
-    gaps: [...login, ...uncheckedIn(checks.filter(({ result }) => result !== "skipped"))].map(
-      escapeLine,
-    ),
+    scope: escapeUnlessNull(scopeSentence(facts)),
+    gaps: [...loginGaps, ...checkGaps].map(escapeLine),
     command: commandLine(connection, ["doctor"], facts.endpoints),
-    backup: backupView(new ClusterView(facts, connection), time),
+    backup: backupView(new ClusterView(facts, connection), checkedAt),
     autopilot: facts.autopilot.length === 0 ? null : pilotRows(facts),
     incidents: foldIncidents(incidents)
       .map(({ time, kind, sentence }) => ({ time, kind, sentence: escapeLine(sentence) }))
@@ -50,11 +57,12 @@ export function checkupView(facts: ClusterFacts, connection: Connection): Checku
   };
 }
 
-function scopeOf({ members }: ClusterFacts): string | null {
-  const answering = members.filter(({ state }) => isKnown(state));
-  const silent = members.filter(({ state }) => !isKnown(state));
-  if (answering.length === 0 || silent.length === 0) return null;
-  return `These results are for ${namesOf(answering)}, because ${namesOf(silent)} could not be checked.`;
+/** Says which members were checked. Returns null if all of them were, or none. */
+function scopeSentence({ members }: ClusterFacts): string | null {
+  const checked = members.filter(({ state }) => isKnown(state));
+  const unchecked = members.filter(({ state }) => !isKnown(state));
+  if (checked.length === 0 || unchecked.length === 0) return null;
+  return `These results are for ${namesOf(checked)}, because ${namesOf(unchecked)} could not be checked.`;
 }
 
 function findingView({ severity, summary, steps }: Finding): FindingView {
@@ -63,53 +71,78 @@ function findingView({ severity, summary, steps }: Finding): FindingView {
     summary: escapeLine(summary),
     steps: steps.map(({ title, loses, commands, template = [] }) => ({
       title: escapeLine(title),
-      loses: escaped(loses),
+      loses: escapeUnlessNull(loses),
       commands: [...template, ...commands].map(escapeLine),
     })),
   };
 }
 
-function backupView(cluster: ClusterView, time: number): CheckupView["backup"] {
-  const { members } = cluster.facts;
-  const page = uploaders(cluster)[0]?.page;
-  if (page === undefined) {
-    if (members.some(backupOf)) {
-      return cluster.leader === undefined && cluster.serving.length > 0 ? "unknown" : "idle";
-    }
-    return members.some(({ state }) => isKnown(state) && state.backup === null)
-      ? "none"
-      : "unknown";
-  }
-  const at = (ageSeconds: number | null): number | null =>
-    ageSeconds === null ? null : time - ageSeconds * 1000;
+/** @param checkedAt the time to which the ages in the members' reports refer */
+function backupView(cluster: ClusterView, checkedAt: number): CheckupView["backup"] {
+  const report = uploaders(cluster)[0]?.page;
+  if (report === undefined) return backupStateWithoutUploader(cluster);
+
+  const timeOfAge = (ageSeconds: number | null): number | null =>
+    ageSeconds === null ? null : checkedAt - ageSeconds * SECOND_MS;
   return {
-    url: escaped(page.url),
-    lagSeconds: page.lagSeconds,
-    uploadedAt: at(page.uploadAgeSeconds),
-    snapshotAt: at(page.snapshotAgeSeconds),
-    isFromLeader: page.duty === "leader",
-    rehearsedAt: at(page.rehearsalAgeSeconds),
-    rehearsalOutcome: escaped(page.rehearsalOutcome),
+    url: escapeUnlessNull(report.url),
+    lagSeconds: report.lagSeconds,
+    uploadedAt: timeOfAge(report.uploadAgeSeconds),
+    snapshotAt: timeOfAge(report.snapshotAgeSeconds),
+    isFromLeader: report.duty === "leader",
+    rehearsedAt: timeOfAge(report.rehearsalAgeSeconds),
+    rehearsalOutcome: escapeUnlessNull(report.rehearsalOutcome),
   };
 }
 
-/** Waits for a person are findings instead. A bootstrap is one row, although each member reports it. */
+/** Says why none of the checked members uploads a backup. */
+function backupStateWithoutUploader(cluster: ClusterView): "none" | "idle" | "unknown" {
+  const { members } = cluster.facts;
+  if (members.some(backupOf)) {
+    // Members that serve have a leader. If that leader was not checked, it may well be uploading.
+    const isLeaderUnchecked = cluster.leader === undefined && cluster.serving.length > 0;
+    return isLeaderUnchecked ? "unknown" : "idle";
+  }
+
+  const reportsNoBackup = members.some(({ state }) => isKnown(state) && state.backup === null);
+  return reportsNoBackup ? "none" : "unknown";
+}
+
+/** Lists the waits of all members and then their actions, each the newest first. */
 function pilotRows(facts: ClusterFacts): PilotRowView[] {
   const rows = facts.autopilot
-    .flatMap((pilot) =>
-      [...pilot.actions, ...plainWaits(facts, pilot)].map((row, i) => {
-        const [member, name, reason] = [
-          escapeLine(autopilotName(pilot)),
-          escapeLine(row.name),
-          escaped(row.reason),
-        ];
-        const isWait = i >= pilot.actions.length;
-        const { lead, rest } = (isWait ? waitSentence : actionSentence)(autopilotName(pilot), row);
-        const sentence = { lead: escapeLine(lead), rest: escapeLine(rest) };
-        return { time: Date.parse(row.at) || 0, member, name, reason, isWait, ...sentence };
-      }),
-    )
+    .flatMap((pilot) => rowsOfPilot(facts, pilot))
     .sort((a, b) => Number(b.isWait) - Number(a.isWait) || b.time - a.time);
-  const bootstrap = rows.find(({ name }) => name === "found");
-  return rows.filter((row) => row.name !== "found" || row === bootstrap).slice(0, PILOT_ROWS_MAX);
+
+  // Each member reports the bootstrap of the cluster, but one row is enough.
+  const bootstrapRow = rows.find(({ name }) => name === BOOTSTRAP_ACTION);
+  return rows
+    .filter((row) => row.name !== BOOTSTRAP_ACTION || row === bootstrapRow)
+    .slice(0, PILOT_ROWS_MAX);
+}
+
+/** Lists the actions and the waits of one member. A wait for a person is a finding, not a row. */
+function rowsOfPilot(facts: ClusterFacts, pilot: PilotFacts): PilotRowView[] {
+  const member = autopilotName(pilot);
+  const rowOf = (event: PilotFacts["actions"][number], isWait: boolean): PilotRowView => {
+    const { lead, rest } = isWait ? waitSentence(member, event) : actionSentence(member, event);
+    const time = Date.parse(event.at);
+    return {
+      time: Number.isNaN(time) ? 0 : time,
+      member: escapeLine(member),
+      name: escapeLine(event.name),
+      reason: escapeUnlessNull(event.reason),
+      isWait,
+      lead: escapeLine(lead),
+      rest: escapeLine(rest),
+    };
+  };
+  return [
+    ...pilot.actions.map((action) => rowOf(action, false)),
+    ...plainWaits(facts, pilot).map((wait) => rowOf(wait, true)),
+  ];
+}
+
+function escapeUnlessNull(text: string | null): string | null {
+  return text === null ? null : escapeLine(text);
 }

@@ -1,95 +1,122 @@
-/** Asks the members every second who loads them. */
+/**
+ * Asks the members once a second which client connections cause the most load. The figures are
+ * those of `walnut top`. The connections of the page itself are left out.
+ */
 import { escapeLine } from "../../../../base/display/control-characters.ts";
 import { pause } from "../../../../client/timers.ts";
 import { readReport, type ReportResponse } from "../../../top/member-report.ts";
 import { loadOfReport, type RateRow, sumOfLoads } from "../../../top/rates.ts";
 import type { ClusterAccess } from "../access.ts";
-import { Activity, type OnBug } from "../activity.ts";
+import { type OnBug, OnDemandTask } from "../on-demand-task.ts";
 import type { ClientsView } from "../views.ts";
 import type { MemberMonitor } from "./member-monitor.ts";
 import type { OwnConnections } from "./own-connections.ts";
 
-const INTERVAL_MS = 1_000;
+const POLL_INTERVAL_MS = 1_000;
+/** Each report covers this many seconds. */
 const PERIOD_SECONDS = 5;
 const ROWS_MAX = 5;
+
+/** A connection that only checks health mostly makes these calls, and at most at this rate. */
 const HEALTH_CALLS = new Set(["Status", "MemberList", "Alarm", "AuthStatus", "Range health"]);
 const HEALTH_CALLS_PER_SECOND_MAX = 3;
 
-/** Works while `activity` is wanted. */
+/** Polls the members while `task` is demanded. */
 export class HeaviestClients {
-  readonly activity: Activity;
+  readonly task: OnDemandTask;
   readonly #access: ClusterAccess;
   readonly #monitor: MemberMonitor;
-  readonly #own: OwnConnections;
-  /** Null until a member has answered. */
-  view: ClientsView | null = null;
+  readonly #ownConnections: OwnConnections;
+  #view: ClientsView | null = null;
 
-  constructor(access: ClusterAccess, monitor: MemberMonitor, own: OwnConnections, onBug: OnBug) {
+  constructor(
+    access: ClusterAccess,
+    monitor: MemberMonitor,
+    ownConnections: OwnConnections,
+    onBug: OnBug,
+  ) {
     this.#access = access;
     this.#monitor = monitor;
-    this.#own = own;
-    this.activity = new Activity((signal) => this.#run(signal), onBug);
+    this.#ownConnections = ownConnections;
+    this.task = new OnDemandTask((signal) => this.#run(signal), onBug);
+  }
+
+  /** The result of the last poll. It is null before the first, and while no member responds. */
+  get view(): ClientsView | null {
+    return this.#view;
   }
 
   async #run(signal: AbortSignal): Promise<void> {
+    // After an idle period, an old result must not be taken for a current one.
     signal.addEventListener("abort", () => {
-      this.view = null;
+      this.#view = null;
     });
-    await this.#access.firstLogin();
+    await this.#access.ensureFirstLogin();
+
     while (!signal.aborted) {
-      const answers = await Promise.all(
-        this.#monitor.answering.map(({ url }) =>
+      const responses = await Promise.all(
+        this.#monitor.respondingEndpoints.map(({ url }) =>
           readReport(url, this.#access.optionsFor(url), PERIOD_SECONDS),
         ),
       );
       if (signal.aborted) return;
-      this.view = answers.length === 0 ? null : clientsView(answers, this.#own);
-      await pause(INTERVAL_MS, signal);
+      this.#view = responses.length === 0 ? null : clientsView(responses, this.#ownConnections);
+      await pause(POLL_INTERVAL_MS, signal);
     }
   }
 }
 
-/**
- * Behind a forwarded port, members see the page under another address. There its polling is
- * recognised by its calls.
- */
-function isHealthCheck({ mostly, callsPerSecond, watchers }: RateRow): boolean {
-  if (mostly === undefined || callsPerSecond > HEALTH_CALLS_PER_SECOND_MAX || (watchers ?? 0) > 0) {
-    return false;
+/** Adds up the reports of all members, and notes the members that have sent none. */
+function clientsView(
+  responses: readonly ReportResponse[],
+  ownConnections: OwnConnections,
+): ClientsView {
+  const loads: ReturnType<typeof loadOfReport>[] = [];
+  const gaps = new Set<string>();
+  for (const response of responses) {
+    if (response.kind === "report") {
+      loads.push(loadOfReport(response.page));
+    } else if (response.kind === "failed") {
+      gaps.add(`A member is left out: ${escapeLine(response.problem)}`);
+    } else {
+      gaps.add(
+        "etcd keeps no figures by client. `walnut top` shows what its metrics and a watch tell.",
+      );
+    }
   }
-  return HEALTH_CALLS.has(`${mostly.method} ${mostly.prefix}`.trim());
+
+  const rows = sumOfLoads(loads)
+    .connections.filter((row) => !ownConnections.has(row.name) && !isHealthCheck(row))
+    .slice(0, ROWS_MAX)
+    .map(clientRow);
+  return { seconds: PERIOD_SECONDS, rows, gaps: [...gaps] };
 }
 
-function clientsView(answers: readonly ReportResponse[], own: OwnConnections): ClientsView {
-  const loads = answers.flatMap((answer) =>
-    answer.kind === "report" ? [loadOfReport(answer.page)] : [],
-  );
-  const gaps = answers.flatMap((answer) => {
-    if (answer.kind === "report") return [];
-    if (answer.kind === "failed") return [`A member is left out: ${escapeLine(answer.problem)}`];
-    return [
-      "etcd keeps no figures by client. `walnut top` shows what its metrics and a watch tell.",
-    ];
-  });
-  const rows = sumOfLoads(loads)
-    .connections.filter((row) => !own.has(row.name) && !isHealthCheck(row))
-    .slice(0, ROWS_MAX)
-    .map(({ name, user = "", load, callsPerSecond, sentBytesPerSecond, mostly, watchers }) => ({
-      address: escapeLine(name),
-      user: escapeLine(user),
-      load: load ?? 0,
-      callsPerSecond,
-      sentBytesPerSecond: sentBytesPerSecond ?? 0,
-      mostly: describeMainUse(mostly, watchers),
-    }));
-  return { seconds: PERIOD_SECONDS, rows, gaps: [...new Set(gaps)] };
+/**
+ * Returns whether a connection does nothing but check the member's health. That recognises the
+ * page's own polls behind a forwarded port, where the members see them under another address.
+ */
+function isHealthCheck({ mostly: mainCall, callsPerSecond, watchers }: RateRow): boolean {
+  const hasWatchers = (watchers ?? 0) > 0;
+  const isBusy = callsPerSecond > HEALTH_CALLS_PER_SECOND_MAX;
+  if (mainCall === undefined || hasWatchers || isBusy) return false;
+  return HEALTH_CALLS.has(`${mainCall.method} ${mainCall.prefix}`.trim());
+}
+
+function clientRow(row: RateRow): ClientsView["rows"][number] {
+  return {
+    address: escapeLine(row.name),
+    user: escapeLine(row.user ?? ""),
+    load: row.load ?? 0,
+    callsPerSecond: row.callsPerSecond,
+    sentBytesPerSecond: row.sentBytesPerSecond ?? 0,
+    mostly: describeMainUse(row),
+  };
 }
 
 /** Describes what a connection mostly does: its main call, or else that it watches. */
-function describeMainUse(
-  mostly: { readonly method: string; readonly prefix: string } | undefined,
-  watchers: number | null,
-): string {
-  if (mostly === undefined) return (watchers ?? 0) > 0 ? "Watch" : "";
-  return escapeLine(`${mostly.method} ${mostly.prefix.replace(/^\0$/, "(all keys)")}`);
+function describeMainUse({ mostly: mainCall, watchers }: RateRow): string {
+  if (mainCall === undefined) return (watchers ?? 0) > 0 ? "Watch" : "";
+  const keys = mainCall.prefix === "\0" ? "(all keys)" : mainCall.prefix;
+  return escapeLine(`${mainCall.method} ${keys}`);
 }

@@ -1,120 +1,142 @@
 /**
- * Asks every member for its status once a second, and finds the members that the user has not
- * named.
+ * Polls every member for its status once a second. It begins with the endpoints that the user has
+ * named, finds the other members in their member lists, and tells `ClusterAccess` about them.
  */
 import { monotonicNow } from "../../../../base/platform/node/real-time.ts";
+import { SECOND_MS } from "../../../../base/units.ts";
 import { pause } from "../../../../client/timers.ts";
 import type { ClusterAccess } from "../access.ts";
-import { Activity, type OnBug } from "../activity.ts";
+import { type OnBug, OnDemandTask } from "../on-demand-task.ts";
 import type { MemberView } from "../views.ts";
-import { EndpointWatch } from "./endpoint-watch.ts";
+import { EndpointPoller } from "./endpoint-poller.ts";
 import {
-  type Answering,
-  answeringMembers,
+  endpointsOfMembers,
+  type EndpointState,
   type MemberList,
-  memberRows,
-  newestList,
-  type Seen,
-  urlsToAsk,
-} from "./member-rows.ts";
+  newestMemberList,
+  type RespondingEndpoint,
+  urlsToPoll,
+} from "./endpoint-state.ts";
+import { memberRows } from "./member-rows.ts";
 
-const INTERVAL_MS = 1_000;
-const URLS_MAX = 32;
-const WRITES_KEPT = 60;
+const POLL_INTERVAL_MS = 1_000;
+const POLLED_URLS_MAX = 32;
+/** The rates of writes are kept for about a minute. */
+const WRITE_RATES_MAX = 60;
 
-/** Works while `activity` is wanted. */
+/** Polls the members while `task` is demanded. */
 export class MemberMonitor {
-  readonly activity: Activity;
+  readonly task: OnDemandTask;
   readonly #access: ClusterAccess;
   readonly #onBug: OnBug;
-  readonly #watches = new Map<string, EndpointWatch>();
-  /** It outlasts a pause of the work, during which the named endpoints may have gone. */
-  #list: MemberList | undefined;
-  #writes: number[] = [];
-  #lastRevision: { readonly revision: number; readonly at: number } | undefined;
+
+  readonly #pollersByUrl = new Map<string, EndpointPoller>();
+  /**
+   * The newest member list. It is kept while the task is idle, so that the members are found again
+   * even if the named endpoints have gone in the meantime.
+   */
+  #memberList: MemberList | undefined;
+
+  #writeRates: number[] = [];
+  /** The cluster's revision at the previous poll, and the monotonic time of that poll. */
+  #previousRevision: { readonly revision: number; readonly time: number } | undefined;
 
   constructor(access: ClusterAccess, onBug: OnBug) {
     this.#access = access;
     this.#onBug = onBug;
-    this.activity = new Activity((signal) => this.#run(signal), onBug);
+    this.task = new OnDemandTask((signal) => this.#run(signal), onBug);
   }
 
+  /** A row for each member, whether it responds or not. */
   get members(): MemberView[] {
-    return memberRows(this.#seen(), this.#list);
+    return memberRows(this.#endpointStates(), this.#memberList);
   }
 
-  /** One URL for each member that answers. */
-  get answering(): Answering[] {
-    return answeringMembers(this.#seen(), this.#list);
+  /** One endpoint for each member that responds. */
+  get respondingEndpoints(): RespondingEndpoint[] {
+    return endpointsOfMembers(this.#endpointStates(), this.#memberList);
   }
 
-  /** The highest revision of the members that answer. */
+  /** The highest revision of the members that respond; null if none responds. */
   get revision(): number | null {
-    const revisions = this.answering.map(({ sample }) => sample.revision);
+    const revisions = this.respondingEndpoints.map(({ sample }) => sample.revision);
     return revisions.length === 0 ? null : Math.max(...revisions);
   }
 
-  /** New revisions per second, the newest last. */
-  get writes(): readonly number[] {
-    return this.#writes;
+  /** The new revisions per second between consecutive polls. The newest rate is last. */
+  get writeRates(): readonly number[] {
+    return this.#writeRates;
   }
 
   async #run(signal: AbortSignal): Promise<void> {
-    signal.addEventListener("abort", () => this.#forget());
-    // Not awaited: a login needs a quorum, and the rows must not wait for one.
-    this.#access.firstLogin().catch(this.#onBug);
+    signal.addEventListener("abort", () => this.#forgetPolls());
+    // The login is not awaited. It needs a quorum, and the members must be shown without one, too.
+    this.#access.ensureFirstLogin().catch(this.#onBug);
+
     while (!signal.aborted) {
-      this.#countWrites();
-      for (const watch of this.#watches.values()) this.#ask(watch, signal);
-      this.#discover(signal);
-      await pause(INTERVAL_MS, signal);
+      this.#recordWriteRate();
+      for (const poller of this.#pollersByUrl.values()) this.#startPoll(poller, signal);
+      this.#updatePollers(signal);
+      await pause(POLL_INTERVAL_MS, signal);
     }
   }
 
-  #ask(watch: EndpointWatch, signal: AbortSignal): void {
-    const committed = Math.max(0, ...this.answering.map(({ sample }) => sample.commitIndex));
-    watch.ask(committed).then(() => this.#discover(signal), this.#onBug);
+  /** Starts a poll. Its response may have a new member list, so the pollers are updated after it. */
+  #startPoll(poller: EndpointPoller, signal: AbortSignal): void {
+    const commitIndexes = this.respondingEndpoints.map(({ sample }) => sample.commitIndex);
+    poller.poll(Math.max(0, ...commitIndexes)).then(() => this.#updatePollers(signal), this.#onBug);
   }
 
-  /** Follows the member list, and asks new URLs at once. */
-  #discover(signal: AbortSignal): void {
+  /** Makes the set of polled URLs follow the newest member list. */
+  #updatePollers(signal: AbortSignal): void {
     if (signal.aborted) return;
-    const { named } = this.#access;
-    const seen = this.#seen();
-    this.#list = newestList(named, seen, this.#list);
-    const urls = urlsToAsk(named, seen, this.#list).slice(0, URLS_MAX);
-    for (const [url, watch] of this.#watches) {
+    const { namedUrls } = this.#access;
+    const endpoints = this.#endpointStates();
+    this.#memberList = newestMemberList(namedUrls, endpoints, this.#memberList);
+    const urls = urlsToPoll(namedUrls, endpoints, this.#memberList).slice(0, POLLED_URLS_MAX);
+
+    // 1. Stop polling the URLs that are no longer needed.
+    for (const [url, poller] of this.#pollersByUrl) {
       if (urls.includes(url)) continue;
-      watch.close();
-      this.#watches.delete(url);
+      poller.close();
+      this.#pollersByUrl.delete(url);
     }
-    for (const url of urls.filter((each) => !this.#watches.has(each))) {
-      const watch = new EndpointWatch(url, this.#access);
-      this.#watches.set(url, watch);
-      this.#ask(watch, signal);
+
+    // 2. Poll each new URL at once.
+    for (const url of urls) {
+      if (this.#pollersByUrl.has(url)) continue;
+      const poller = new EndpointPoller(url, this.#access);
+      this.#pollersByUrl.set(url, poller);
+      this.#startPoll(poller, signal);
     }
-    const voters = this.answering.filter(({ sample }) => !sample.isLearner).map(({ url }) => url);
-    this.#access.use(voters, urls);
+
+    // 3. Let the other views use the voters that have responded.
+    const voters = this.respondingEndpoints.filter(({ sample }) => !sample.isLearner);
+    const voterUrls = voters.map(({ url }) => url);
+    this.#access.addEndpoints(voterUrls, urls);
   }
 
-  #countWrites(): void {
-    const [revision, last] = [this.revision, this.#lastRevision];
-    const at = monotonicNow();
-    this.#lastRevision = revision === null ? undefined : { revision, at };
-    if (revision === null || last === undefined) return;
-    const rate = (Math.max(0, revision - last.revision) * 1000) / (at - last.at);
-    this.#writes = [...this.#writes, Math.round(rate)].slice(-WRITES_KEPT);
+  #recordWriteRate(): void {
+    const { revision } = this;
+    const previous = this.#previousRevision;
+    const time = monotonicNow();
+    this.#previousRevision = revision === null ? undefined : { revision, time };
+    if (revision === null || previous === undefined) return;
+
+    const newRevisions = Math.max(0, revision - previous.revision);
+    const rate = Math.round((newRevisions * SECOND_MS) / (time - previous.time));
+    this.#writeRates = [...this.#writeRates, rate].slice(-WRITE_RATES_MAX);
   }
 
-  #seen(): Seen[] {
-    return [...this.#watches.values()].map(({ seen }) => seen);
+  #endpointStates(): EndpointState[] {
+    return [...this.#pollersByUrl.values()].map(({ state }) => state);
   }
 
-  /** Old answers must not be taken for current ones after a pause. */
-  #forget(): void {
-    for (const watch of this.#watches.values()) watch.close();
-    this.#watches.clear();
-    this.#writes = [];
-    this.#lastRevision = undefined;
+  /** Drops all responses, so that they are not taken for current ones after an idle period. */
+  #forgetPolls(): void {
+    for (const poller of this.#pollersByUrl.values()) poller.close();
+    this.#pollersByUrl.clear();
+    this.#writeRates = [];
+    this.#previousRevision = undefined;
   }
 }

@@ -1,154 +1,113 @@
 /**
- * Makes the rows of the members from what their URLs have answered. A URL belongs to the member
- * whose ID it answers with. No I/O.
+ * Makes the page's row for each member from the states of the polled URLs. This file does no I/O.
+ *
+ * An advertised URL need not lead to its member from this machine. A member that cannot be reached
+ * for that reason may well be up, so it is shown as `not asked`, and not as `down`.
  */
-import { type Histogram, versionText } from "../../../doctor/cluster/facts.ts";
 import { escapeLine } from "../../../../base/display/control-characters.ts";
-import type { Member } from "../../../../base/proto/generated/etcdserverpb/cluster.ts";
+import { percentile99Ms } from "../../../doctor/cluster/checks/disks.ts";
+import { type Histogram, versionText } from "../../../doctor/cluster/facts.ts";
 import {
+  type Advertised,
   advertisedOf,
-  type Contact,
   locate,
-  urlsOfMissing,
+  type Whereabouts,
 } from "../../../doctor/cluster/gather/discovery.ts";
 import type { Sample } from "../../../doctor/cluster/gather/sample.ts";
-import { percentile99Ms } from "../../../doctor/cluster/checks/disks.ts";
 import { isSameUrl } from "../access.ts";
 import type { MemberStateView, MemberView } from "../views.ts";
+import {
+  contactOf,
+  endpointsOfMembers,
+  type EndpointState,
+  isResponding,
+  type MemberList,
+  type RespondingEndpoint,
+} from "./endpoint-state.ts";
 
-/** The members of a cluster, as one of them lists them. */
-export interface MemberList {
-  readonly clusterId: string;
-  readonly members: readonly Member[];
-}
-
-/** What is known of one URL. */
-export interface Seen {
-  readonly url: string;
-  readonly isAnonymous: boolean;
-  /** The outcome of the last question; `asked` before the first has one. */
-  readonly state: "asked" | "answers" | { readonly problem: string };
-  /** The last answer, however old. */
-  readonly sample: Sample | undefined;
-  readonly answeredAt: number | null;
-  /**
-   * The highest commit index of any member before `sample` was asked for, so that writes in between
-   * do not look like lag.
-   */
-  readonly committedBefore: number;
-  readonly list: MemberList | undefined;
-  readonly quotaBytes: number | undefined;
-  readonly walnutVersion?: string | null | undefined;
-  /** The syncs of the log since its start, the newest last. */
-  readonly syncs: readonly Histogram[];
-}
-
-/** A URL that answers now. */
-export type Answering = Seen & { readonly sample: Sample };
-
-/** Whether the last question had an answer. */
-const answers = (seen: Seen): seen is Answering => seen.state === "answers";
-
-const isAnswerOf = (member: Member, seen: Seen): boolean =>
-  answers(seen) && seen.sample.id === member.ID.toString(16);
-
-const contactOf = (seen: Seen): Seen & Contact => ({
-  ...seen,
-  memberId: answers(seen) ? seen.sample.id : undefined,
-});
-
-/**
- * The list of the member that has applied the most. Only a named endpoint decides which cluster is
- * meant.
- */
-export function newestList(
-  named: readonly string[],
-  all: readonly Seen[],
-  before: MemberList | undefined,
-): MemberList | undefined {
-  const listing = all.filter(answers).filter(({ list }) => list !== undefined);
-  const clusterId = (listing.find(({ url }) => named.includes(url))?.list ?? before)?.clusterId;
-  const own = listing.filter(({ list }) => list!.clusterId === clusterId);
-  return own.toSorted((a, b) => b.sample.appliedIndex - a.sample.appliedIndex)[0]?.list ?? before;
-}
-
-/** The named endpoints, and the client URLs of the members that do not answer at one of them. */
-export function urlsToAsk(
-  named: readonly string[],
-  all: readonly Seen[],
-  list: MemberList | undefined,
-): string[] {
-  const atNamed = all.filter(({ url }) => named.includes(url));
-  const urls = [
-    ...named,
-    ...urlsOfMissing((list?.members ?? []).map(advertisedOf), atNamed.map(contactOf)),
-  ];
-  return urls.filter((url, i) => urls.findIndex((each) => isSameUrl(each, url)) === i);
-}
-
-/**
- * For each member that answers, a URL at which it does; one that gets the token if there is such a
- * one.
- */
-export function answeringMembers(all: readonly Seen[], list: MemberList | undefined): Answering[] {
-  const answering = all
-    .filter(answers)
-    .toSorted((a, b) => Number(a.isAnonymous) - Number(b.isAnonymous));
-  if (list === undefined) return answering;
-  return list.members.flatMap((member) => answering.find((seen) => isAnswerOf(member, seen)) ?? []);
-}
-
-/** By name. Without a list, there is a row for each URL. */
-export function memberRows(all: readonly Seen[], list: MemberList | undefined): MemberView[] {
-  if (list === undefined) {
-    return all.map((seen) => rowOf(seen.sample?.id ?? seen.url, seen.url, seen));
+/** Returns the rows, sorted by the members' names. Without a member list, each URL gets a row. */
+export function memberRows(
+  endpoints: readonly EndpointState[],
+  memberList: MemberList | undefined,
+): MemberView[] {
+  if (memberList === undefined) {
+    return endpoints.map((endpoint) =>
+      rowOfEndpoint(endpoint.sample?.id ?? endpoint.url, endpoint.url, endpoint),
+    );
   }
-  const listed = list.members.map(advertisedOf);
-  // Those come first through which the members are read.
-  const contacts = [...new Set([...answeringMembers(all, list), ...all])].map(contactOf);
-  const rows = listed.map((member, at) => {
-    const { id, clientUrls } = member;
-    const rowAt = (seen?: Seen): MemberView => rowOf(id, list.members[at]!.name || id, seen);
-    const place = locate(member, listed, contacts);
-    if (place.kind === "answers") return rowAt(place.contact);
-    const former = all.find(({ sample }) => sample?.id === id);
-    if (former !== undefined) return rowAt(former);
-    if (clientUrls.length === 0) return down(rowAt(), "added, but not started yet");
-    if (place.kind === "shared") {
-      return unasked(rowAt(), `several members advertise ${clientUrls.join(", ")}`);
-    }
-    const seen = place.tried.find(({ url }) => clientUrls.some((own) => isSameUrl(own, url)));
-    if (seen === undefined || !answers(seen)) return rowAt(seen);
-    const problem = `${seen.url}: another member answers, ${seen.sample.id}`;
-    const row =
-      place.kind === "displaced" ? unasked(rowAt(seen), problem) : down(rowAt(seen), problem);
-    return { ...row, answeredAt: null };
+
+  // A member may respond at several URLs. `locate` takes the first, so the URLs through which the
+  // members are read come first.
+  const orderedEndpoints = new Set([...endpointsOfMembers(endpoints, memberList), ...endpoints]);
+  const contacts = [...orderedEndpoints].map(contactOf);
+
+  const members = memberList.members.map(advertisedOf);
+  const rows = members.map((member, i) => {
+    // A member has no name until it has started.
+    const { name } = memberList.members[i]!;
+    const whereabouts = locate(member, members, contacts);
+    return rowOfMember(member, name === "" ? member.id : name, whereabouts, endpoints);
   });
   return rows.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
 }
 
-function down(row: MemberView, problem: string): MemberView {
-  return { ...row, role: "down", problem: escapeLine(problem), state: null };
+/** Returns the row of a listed member. The first case that applies decides. */
+function rowOfMember(
+  { id, clientUrls }: Advertised,
+  name: string,
+  whereabouts: Whereabouts<EndpointState>,
+  endpoints: readonly EndpointState[],
+): MemberView {
+  const rowAt = (endpoint?: EndpointState): MemberView => rowOfEndpoint(id, name, endpoint);
+
+  // 1. The member responds.
+  if (whereabouts.kind === "answers") return rowAt(whereabouts.contact);
+
+  // 2. It has responded at some URL before. That URL's problem is then the member's problem.
+  const formerEndpoint = endpoints.find(({ sample }) => sample?.id === id);
+  if (formerEndpoint !== undefined) return rowAt(formerEndpoint);
+
+  // 3. It has no URL of its own.
+  if (clientUrls.length === 0) return withProblem(rowAt(), "down", "added, but not started yet");
+  if (whereabouts.kind === "shared") {
+    return withProblem(rowAt(), "not asked", `several members advertise ${clientUrls.join(", ")}`);
+  }
+
+  // 4. Nothing responds at its URL, or the first poll has not ended.
+  const ownEndpoint = whereabouts.tried.find(({ url }) =>
+    clientUrls.some((clientUrl) => isSameUrl(clientUrl, url)),
+  );
+  if (ownEndpoint === undefined || !isResponding(ownEndpoint)) return rowAt(ownEndpoint);
+
+  // 5. Another member responds at its URL. If members of this cluster respond at all its URLs, that
+  //    says nothing about this member.
+  const role = whereabouts.kind === "displaced" ? "not asked" : "down";
+  const problem = `${ownEndpoint.url}: another member answers, ${ownEndpoint.sample.id}`;
+  return { ...withProblem(rowAt(ownEndpoint), role, problem), answeredAt: null };
 }
 
-function unasked(row: MemberView, problem: string): MemberView {
-  return { ...down(row, problem), role: "not asked" };
-}
-
-function rowOf(id: string, name: string, seen: Seen | undefined): MemberView {
+/** Returns a member's row with the result of the last poll of a URL, if there is such a URL. */
+function rowOfEndpoint(id: string, name: string, endpoint: EndpointState | undefined): MemberView {
   const row: MemberView = {
     id,
     name: escapeLine(name),
-    url: escapeLine(seen?.url ?? ""),
+    url: escapeLine(endpoint?.url ?? ""),
     role: "unknown",
     problem: null,
-    answeredAt: seen?.answeredAt ?? null,
-    isAnonymous: seen?.isAnonymous ?? false,
+    answeredAt: endpoint?.respondedAt ?? null,
+    isAnonymous: endpoint?.isAnonymous ?? false,
     state: null,
   };
-  if (seen === undefined) return row;
-  if (answers(seen)) return { ...row, role: roleOf(seen.sample), state: stateOf(seen) };
-  return typeof seen.state === "string" ? row : down(row, seen.state.problem);
+  if (endpoint === undefined) return row;
+  if (isResponding(endpoint)) {
+    return { ...row, role: roleOf(endpoint.sample), state: memberStateView(endpoint) };
+  }
+  const { lastPoll } = endpoint;
+  return lastPoll.kind === "failed" ? withProblem(row, "down", lastPoll.problem) : row;
+}
+
+function withProblem(row: MemberView, role: "down" | "not asked", problem: string): MemberView {
+  return { ...row, role, problem: escapeLine(problem), state: null };
 }
 
 function roleOf({ hasLeader, isLeader, isLearner }: Sample): MemberView["role"] {
@@ -157,37 +116,53 @@ function roleOf({ hasLeader, isLeader, isLearner }: Sample): MemberView["role"] 
   return isLearner ? "learner" : "follower";
 }
 
-function stateOf({
-  sample,
-  committedBefore,
-  quotaBytes,
-  walnutVersion = null,
-  syncs,
-}: Answering): MemberStateView {
-  const quota = sample.quotaBytes ?? quotaBytes;
-  const own = sample.alarms
-    ?.filter(({ member }) => member === null || member === sample.id)
-    .map(({ type }) => type);
+function memberStateView(endpoint: RespondingEndpoint): MemberStateView {
+  const { sample, clusterCommitIndex, walnutVersion = null, syncHistograms } = endpoint;
+  // The quota comes from the metrics if the status lacks it. A negative value disables the quota.
+  const quotaBytes = sample.quotaBytes ?? endpoint.quotaBytes;
   return {
     version: escapeLine(versionText({ ...sample, walnutVersion })),
-    lagEntries: Math.max(0, committedBefore - sample.appliedIndex),
+    lagEntries: Math.max(0, clusterCommitIndex - sample.appliedIndex),
     dbBytes: sample.dbBytes,
     dbBytesInUse: sample.dbBytesInUse,
-    quotaBytes: quota === undefined ? null : Math.max(0, quota),
-    sync: syncOf(syncs),
-    alarms: own === undefined ? null : [...own, ...(sample.isStalled ? ["disk stalled"] : [])],
+    quotaBytes: quotaBytes === undefined ? null : Math.max(0, quotaBytes),
+    sync: syncPercentile(syncHistograms),
+    alarms: ownAlarms(sample),
   };
 }
 
-function syncOf(syncs: readonly Histogram[]): MemberStateView["sync"] {
-  const [oldest, newest] = [syncs[0], syncs.at(-1)];
+/** Returns the alarms that name this member or no member. A stalled disk counts as an alarm. */
+function ownAlarms({ id, alarms, isStalled }: Sample): string[] | null {
+  if (alarms === undefined) return null;
+  const names: string[] = alarms
+    .filter(({ member }) => member === null || member === id)
+    .map(({ type }) => type);
+  if (isStalled) names.push("disk stalled");
+  return names;
+}
+
+/**
+ * Returns the 99th percentile of the syncs between the oldest and the newest reading. If there was
+ * no sync between them, it returns that of all syncs since the member's start.
+ */
+function syncPercentile(histograms: readonly Histogram[]): MemberStateView["sync"] {
+  const oldest = histograms[0];
+  const newest = histograms.at(-1);
   if (oldest === undefined || newest === undefined || newest.count === 0) return null;
+
   const isRecent = newest.count > oldest.count;
-  const buckets = newest.buckets.map(({ upToMs, count }, i) => ({
-    upToMs,
-    count: count - (oldest.buckets[i]?.count ?? 0),
-  }));
-  const ms = percentile99Ms(isRecent ? { count: newest.count - oldest.count, buckets } : newest);
-  const isAbove = ms === Infinity;
-  return { ms: isAbove ? buckets.at(-1)!.upToMs : ms, isAbove, isRecent };
+  const ms = percentile99Ms(isRecent ? subtractHistogram(newest, oldest) : newest);
+  // Beyond the last bucket, only the limit of that bucket is known.
+  if (ms === Infinity) return { ms: newest.buckets.at(-1)!.upToMs, isAbove: true, isRecent };
+  return { ms, isAbove: false, isRecent };
+}
+
+function subtractHistogram(newer: Histogram, older: Histogram): Histogram {
+  return {
+    count: newer.count - older.count,
+    buckets: newer.buckets.map(({ upToMs, count }, i) => ({
+      upToMs,
+      count: count - (older.buckets[i]?.count ?? 0),
+    })),
+  };
 }

@@ -1,13 +1,19 @@
 /**
- * Reads the keys of a range in pages, without values, all at one revision. It needs no quorum.
+ * Reads the keys of a range in pages, without their values. All pages are read at one revision, and
+ * with serializable reads, which need no quorum.
  *
- * A server counts all keys of a range whatever the limit is, so pages that each reach to the end of
- * a million keys would cost a million steps each. Only the first page does that. The range of each
- * further one has the keys that begin like the last ones that were seen.
+ * A server counts all keys in the range of a request, however small its limit is. If each page
+ * reached to the end of a million keys, each would cost the server up to a million steps. So only
+ * the first page does that. Each later request covers a window: the remaining keys that begin like
+ * the next key, in their first `#windowPrefixLength` bytes.
+ *
+ * - After a full page, the window's prefix is one byte shorter than the prefix that the keys of
+ *   this page share.
+ * - After a window is exhausted, the next window is wider: its prefix is 1, 2, 4, … bytes shorter.
  */
 import { compareBytes, concatBytes, equalBytes } from "../../../../base/binary/bytes.ts";
-import { monotonicNow } from "../../../../base/platform/node/real-time.ts";
 import { EVERYTHING_FROM, prefixEnd, prefixRange } from "../../../../base/key-ranges.ts";
+import { monotonicNow } from "../../../../base/platform/node/real-time.ts";
 import {
   RangeRequest,
   type RangeResponse,
@@ -16,26 +22,35 @@ import type { KeyValue } from "../../../../base/proto/generated/mvccpb/kv.ts";
 import type { Client } from "../../../../client/client.ts";
 import { pause } from "../../../../client/timers.ts";
 
-/** After a longer request the scan pauses as long, which leaves the server half of the time. */
-const QUICK_MS = 20;
+/**
+ * After a request that took longer than this, the scan pauses for as long as the request took. That
+ * leaves the server half of its time for other clients.
+ */
+const QUICK_REQUEST_MS_MAX = 20;
 
-/** One pass over the keys. */
+/** One pass over the keys. Its methods throw an `RpcError`, or the reason of the signal. */
 export class KeyScan {
   readonly #client: Pick<Client, "range">;
   readonly #prefix: Uint8Array;
+  /** The `rangeEnd` of the whole scan. It may be `EVERYTHING_FROM`. */
   readonly #end: Uint8Array;
   readonly #signal: AbortSignal;
-  #from: Uint8Array | undefined;
-  /** The next range has the keys that begin with this many bytes of `#from`. */
-  #depth = 0;
-  #widening = 1;
+
+  #nextKey: Uint8Array | undefined;
+  /** The next window has the keys that begin with this many bytes of `#nextKey`. */
+  #windowPrefixLength = 0;
+  /** The number of bytes by which that prefix is shortened if the window is exhausted. */
+  #wideningBytes = 1;
+
   #revision = 0;
-  #total = 0;
-  #restMs = 0;
+  #keyCount = 0;
+  #lastRequestMs = 0;
 
   /**
-   * @param from the first key to read; one that lacks the prefix is ignored
-   * @param end the first key that is not read, if that is before the end of the prefix
+   * Prepares a scan of the keys with a prefix.
+   *
+   * @param from the first key to read. It is ignored if it lacks the prefix.
+   * @param end the first key not to read. It is ignored if it is beyond the prefix.
    */
   constructor(
     client: Pick<Client, "range">,
@@ -44,103 +59,117 @@ export class KeyScan {
     signal: AbortSignal,
     end?: Uint8Array,
   ) {
-    const { key, rangeEnd } = prefixRange(prefix);
+    const { key: firstKey, rangeEnd } = prefixRange(prefix);
+    const isFromWithinPrefix = from.length > 0 && commonLength(from, prefix) === prefix.length;
     this.#client = client;
     this.#prefix = prefix;
     this.#end = end === undefined ? rangeEnd : earlierEnd(end, rangeEnd);
     this.#signal = signal;
-    this.#from = from.length > 0 && sharedBytes(from, prefix) === prefix.length ? from : key;
+    this.#nextKey = isFromWithinPrefix ? from : firstKey;
   }
 
-  /** Where the next page begins; undefined at the end. */
-  get from(): Uint8Array | undefined {
-    return this.#from;
+  /** The key at which the next page begins; undefined when the scan has ended. */
+  get nextKey(): Uint8Array | undefined {
+    return this.#nextKey;
   }
 
-  /** That of the first answer. */
+  /** The revision of the first response, at which all later requests read. It is 0 before that. */
   get revision(): number {
     return this.#revision;
   }
 
-  /** The keys from the start of the scan on; known after the first page. */
-  get total(): number {
-    return this.#total;
+  /** The number of keys from the beginning of the scan to its end. The first page sets it. */
+  get keyCount(): number {
+    return this.#keyCount;
   }
 
-  /**
-   * The next keys. There may be none although the scan has not ended. @throws RpcError; the
-   * signal's reason
-   */
-  async next(limit: number): Promise<readonly KeyValue[]> {
-    const key = this.#from;
+  /** Returns up to `limit` further keys. A page may be empty although the scan has not ended. */
+  async readPage(limit: number): Promise<readonly KeyValue[]> {
+    const key = this.#nextKey;
     if (key === undefined) return [];
-    const isWhole = this.#depth <= this.#prefix.length;
-    const rangeEnd = isWhole
-      ? this.#end
-      : earlierEnd(this.#end, prefixEnd(key.subarray(0, this.#depth)));
-    const isFirst = this.#revision === 0;
+
+    const isFirstRequest = this.#revision === 0;
+    const rangeEnd = this.#windowEnd(key);
     const { kvs, more, count } = await this.#range({ key, rangeEnd, limit, keysOnly: true });
-    if (isFirst) this.#total = count;
-    const last = kvs.at(-1)?.key;
-    if (more && last !== undefined) {
-      this.#moveTo(concatBytes([last, Uint8Array.of(0)]), sharedBytes(kvs[0]!.key, last) - 1);
-      this.#widening = 1;
+    if (isFirstRequest) this.#keyCount = count;
+
+    const lastKey = kvs.at(-1)?.key;
+    if (more && lastKey !== undefined) {
+      // The page is full. Continue with the smallest key after it, in a window that fits its keys.
+      const followingKey = concatBytes([lastKey, Uint8Array.of(0)]);
+      this.#moveTo(followingKey, commonLength(kvs[0]!.key, lastKey) - 1);
+      this.#wideningBytes = 1;
     } else {
-      this.#moveTo(
-        equalBytes(rangeEnd, this.#end) ? undefined : rangeEnd,
-        this.#depth - this.#widening,
-      );
-      this.#widening *= 2;
+      // The window is exhausted. Continue at its end, in a wider window.
+      this.#moveTo(rangeEnd, this.#windowPrefixLength - this.#wideningBytes);
+      this.#wideningBytes *= 2;
     }
     return kvs;
   }
 
-  /** Counts the unread keys with a longer prefix that ends with `/`, and continues after them. */
-  async skip(prefix: Uint8Array): Promise<number> {
-    const [key, rangeEnd] = [this.#from, prefixEnd(prefix)];
+  /**
+   * Skips the unread keys below a prefix, and returns their number.
+   *
+   * @param prefix a prefix of the last key that was read. It must end with `/`.
+   */
+  async skipPrefix(prefix: Uint8Array): Promise<number> {
+    const key = this.#nextKey;
+    const rangeEnd = prefixEnd(prefix);
     if (key === undefined || compareBytes(key, rangeEnd) >= 0) return 0;
+
     const { count } = await this.#range({ key, rangeEnd, countOnly: true });
+    // The next window covers the prefixes that differ from this one in the byte before the `/`.
     this.#moveTo(rangeEnd, prefix.length - 2);
-    this.#widening = 1;
+    this.#wideningBytes = 1;
     return count;
   }
 
-  /** Counts all keys with the prefix, also those before the start. */
-  async countAll(): Promise<number> {
-    return (await this.#range({ ...prefixRange(this.#prefix), countOnly: true })).count;
+  /** Counts all keys with the scan's prefix, including those before the beginning of the scan. */
+  async countWholePrefix(): Promise<number> {
+    const { count } = await this.#range({ ...prefixRange(this.#prefix), countOnly: true });
+    return count;
   }
 
-  #moveTo(from: Uint8Array | undefined, depth: number): void {
-    const isEnd =
-      from === undefined || equalBytes(from, this.#end) || equalBytes(from, EVERYTHING_FROM);
-    this.#from = isEnd ? undefined : from;
-    this.#depth = Math.min(depth, from?.length ?? 0);
+  /** Returns the `rangeEnd` of the window that begins at a key. */
+  #windowEnd(key: Uint8Array): Uint8Array {
+    if (this.#windowPrefixLength <= this.#prefix.length) return this.#end;
+    return earlierEnd(this.#end, prefixEnd(key.subarray(0, this.#windowPrefixLength)));
   }
 
+  /** Sets the next window, or ends the scan if `key` is the end of the scan or of all keys. */
+  #moveTo(key: Uint8Array, windowPrefixLength: number): void {
+    const isEnd = equalBytes(key, this.#end) || equalBytes(key, EVERYTHING_FROM);
+    this.#nextKey = isEnd ? undefined : key;
+    this.#windowPrefixLength = Math.min(windowPrefixLength, key.length);
+  }
+
+  /** Sends a request at the revision of the scan, after a pause if the last request was slow. */
   async #range(fields: Partial<RangeRequest>): Promise<RangeResponse> {
-    if (this.#restMs > QUICK_MS) await pause(this.#restMs, this.#signal);
-    const began = monotonicNow();
+    if (this.#lastRequestMs > QUICK_REQUEST_MS_MAX) await pause(this.#lastRequestMs, this.#signal);
+
+    const startedAt = monotonicNow();
     const request = RangeRequest.create({
       ...fields,
       revision: this.#revision,
       serializable: true,
     });
     const response = await this.#client.range(request, { signal: this.#signal });
-    this.#restMs = monotonicNow() - began;
-    this.#revision ||= response.header?.revision ?? 0;
+    this.#lastRequestMs = monotonicNow() - startedAt;
+
+    if (this.#revision === 0) this.#revision = response.header?.revision ?? 0;
     return response;
   }
 }
 
-/** Of the ends of two ranges, either of which may be `EVERYTHING_FROM`. */
+/** Returns the earlier of two values of `rangeEnd`. `EVERYTHING_FROM` is later than every key. */
 function earlierEnd(a: Uint8Array, b: Uint8Array): Uint8Array {
-  return equalBytes(b, EVERYTHING_FROM) ||
-    (!equalBytes(a, EVERYTHING_FROM) && compareBytes(a, b) < 0)
-    ? a
-    : b;
+  if (equalBytes(b, EVERYTHING_FROM)) return a;
+  if (equalBytes(a, EVERYTHING_FROM)) return b;
+  return compareBytes(a, b) < 0 ? a : b;
 }
 
-function sharedBytes(a: Uint8Array, b: Uint8Array): number {
+/** Returns the length of the common prefix of two keys. */
+function commonLength(a: Uint8Array, b: Uint8Array): number {
   let length = 0;
   while (length < a.length && a[length] === b[length]) length++;
   return length;

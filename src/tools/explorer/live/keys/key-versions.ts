@@ -1,121 +1,194 @@
 /**
- * The newest versions of one key of a running server. Each older one is a read at the revision
- * before the next, which ends at the creation of the key: the API cannot find an earlier deletion
- * without reading all history.
+ * Reads the newest versions of one key from a running server.
+ *
+ * etcd's API has no call for the history of a key. But reading the key at the revision before one
+ * version returns the previous version. This walk ends at the version that created the key. Whether
+ * the key existed and was deleted before that, the API cannot tell without reading all history. So
+ * the walk crosses a deletion only if a watch has seen it.
  */
 import { EMPTY_BYTES } from "../../../../base/binary/bytes.ts";
-import { mebibytes } from "../../../../base/units.ts";
 import { RangeRequest } from "../../../../base/proto/generated/etcdserverpb/kv.ts";
 import {
   type Event,
   Event_EventType,
   type KeyValue,
 } from "../../../../base/proto/generated/mvccpb/kv.ts";
+import { mebibytes } from "../../../../base/units.ts";
 import type { Client } from "../../../../client/client.ts";
 import { RpcError } from "../../../../client/errors.ts";
 import type { KeyVersion } from "../../../history/key-version.ts";
-import type { Followed } from "./follower.ts";
+import type { FollowedKeys } from "./key-follower.ts";
 
-/** The oldest is not shown: it tells what the next one has changed. */
+/** A list is full at either of these limits. The page shows all but the oldest of its versions. */
 const VERSIONS_MAX = 26;
 const VALUE_BYTES_MAX = mebibytes(8);
 
-/** Which versions are wanted. */
+/** A read at this revision returns the current state. */
+const CURRENT_REVISION = 0;
+
+/** Says which versions to read. */
 export interface VersionsStart {
-  /** Only those before this revision; they do not change. */
+  /** If it is given, only the versions before this revision are read. These never change. */
   readonly before: number | undefined;
-  /** The revision of a deletion that was watched. */
+  /** The revision at which the page has seen the key being deleted. */
   readonly deleted: number | undefined;
 }
 
-/** Why there are no older versions. `limit`: there are, and the oldest of the list is one of them. */
-export type VersionsEnd = "creation" | "compaction" | "limit";
+/**
+ * Why a list has no older versions:
+ *
+ * - `creation`: its oldest version created the key, or the key does not exist.
+ * - `compaction`: the older versions were compacted.
+ * - `limit`: the list is full. Its oldest version belongs to the next page.
+ */
+type VersionsEnd = "creation" | "compaction" | "limit";
 
-interface Found {
-  /** The newest first. */
+interface VersionList {
+  /** The newest version is first. */
   readonly versions: KeyVersion[];
   end: VersionsEnd;
 }
 
-const CERTAIN = { entry: undefined, isCertain: true } as const;
+/** Returns the key as it was at a revision, or undefined if it did not exist then. */
+type ReadKeyAt = (revision: number) => Promise<KeyValue | undefined>;
 
-function versionOf({ modRevision: revision, version, value, lease }: KeyValue): KeyVersion {
-  return { ...CERTAIN, revision, version, deleted: false, value: Uint8Array.from(value), lease };
-}
-
-function deletionAt(revision: number): KeyVersion {
-  return { ...CERTAIN, revision, version: 0, deleted: true, value: undefined, lease: undefined };
-}
-
-function isFull(versions: readonly KeyVersion[]): boolean {
-  const bytes = versions.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
-  return versions.length >= VERSIONS_MAX || (versions.length > 1 && bytes > VALUE_BYTES_MAX);
-}
-
-/** The versions of a key, with those that are watched. */
-export class KeyVersions implements Followed {
-  readonly range: Followed["range"];
+/** The newest versions of a key. Watch events add further versions. */
+export class KeyVersions implements FollowedKeys {
+  readonly range: FollowedKeys["range"];
   readonly #start: VersionsStart;
-  #found: Found | undefined;
+  #list: VersionList | undefined;
 
   constructor(key: Uint8Array, start: VersionsStart) {
     this.range = { key, rangeEnd: EMPTY_BYTES };
     this.#start = start;
   }
 
-  /** The newest first; undefined before the first read. */
-  get found(): { readonly versions: readonly KeyVersion[]; readonly end: VersionsEnd } | undefined {
-    return this.#found;
+  /** Undefined before the first read. */
+  get list(): Readonly<VersionList> | undefined {
+    return this.#list;
+  }
+
+  /** Whether the list begins with the key's current state, and not at an older revision. */
+  get includesCurrentVersion(): boolean {
+    return this.#start.before === undefined;
   }
 
   async read(client: Pick<Client, "range">, signal: AbortSignal): Promise<number> {
-    const at = (revision: number): ReturnType<Client["range"]> =>
-      client.range(RangeRequest.create({ key: this.range.key, revision, serializable: true }), {
-        signal,
-      });
-    const { header, kvs } = await at(0);
-    const now = header?.revision ?? 0;
-    const { before } = this.#start;
-    const deleted =
-      this.#found?.versions.find((version) => version.deleted)?.revision ?? this.#start.deleted;
-    const found: Found = { versions: [], end: "creation" };
-    const walkBack = async (newest: KeyValue | undefined): Promise<void> => {
-      for (let pair = newest; pair !== undefined; pair = (await at(pair.modRevision - 1)).kvs[0]) {
-        found.versions.push(versionOf(pair));
-        if (isFull(found.versions)) found.end = "limit";
-        if (found.end === "limit" || pair.version === 1) return;
-      }
+    const rangeAt = (revision: number): ReturnType<Client["range"]> => {
+      const request = RangeRequest.create({ key: this.range.key, revision, serializable: true });
+      return client.range(request, { signal });
     };
+    const readKeyAt: ReadKeyAt = async (revision) => (await rangeAt(revision)).kvs[0];
+
+    const { header, kvs } = await rangeAt(CURRENT_REVISION);
+    const currentRevision = header?.revision ?? 0;
+    const { before } = this.#start;
+    const watchedDeletion = this.#list?.versions.find(({ deleted }) => deleted);
+    const deletionRevision = watchedDeletion?.revision ?? this.#start.deleted;
+
+    const list: VersionList = { versions: [], end: "creation" };
     try {
-      await walkBack(before === undefined || before > now ? kvs[0] : (await at(before - 1)).kvs[0]);
-      const oldest = found.versions.at(-1)?.revision ?? before ?? now + 1;
-      if (found.end === "creation" && deleted !== undefined && deleted < oldest && deleted <= now) {
-        const [[last], [after]] = [(await at(deleted - 1)).kvs, (await at(deleted)).kvs];
-        if (last !== undefined && after === undefined) {
-          found.versions.push(deletionAt(deleted));
-          await walkBack(last);
-        }
+      // 1. Walk back from the newest wanted version to the creation of the key.
+      const beginsAtCurrent = before === undefined || before > currentRevision;
+      await appendVersions(list, beginsAtCurrent ? kvs[0] : await readKeyAt(before - 1), readKeyAt);
+
+      // 2. If a deletion before that is known, continue with the versions that preceded it.
+      const oldestRevision = list.versions.at(-1)?.revision ?? before ?? currentRevision + 1;
+      const hasOlderDeletion =
+        deletionRevision !== undefined &&
+        deletionRevision < oldestRevision &&
+        deletionRevision <= currentRevision;
+      if (list.end === "creation" && hasOlderDeletion) {
+        await appendDeletedVersions(list, deletionRevision, readKeyAt);
       }
     } catch (error) {
-      if (!(error instanceof RpcError) || !error.text.endsWith("has been compacted")) throw error;
-      found.end = "compaction";
+      const isCompacted = error instanceof RpcError && error.text.endsWith("has been compacted");
+      if (!isCompacted) throw error;
+      list.end = "compaction";
     }
-    this.#found = found;
-    return now;
+
+    this.#list = list;
+    return currentRevision;
   }
 
   apply(events: readonly Event[]): void {
-    const found = this.#found;
-    if (found === undefined || this.#start.before !== undefined) return;
+    const list = this.#list;
+    if (list === undefined || !this.includesCurrentVersion) return;
+
     for (const { type, kv } of events) {
       if (kv === undefined) continue;
-      found.versions.unshift(
-        type === Event_EventType.DELETE ? deletionAt(kv.modRevision) : versionOf(kv),
-      );
-      while (isFull(found.versions.slice(0, -1))) {
-        found.versions.pop();
-        found.end = "limit";
+      const isDeletion = type === Event_EventType.DELETE;
+      list.versions.unshift(isDeletion ? deletionAt(kv.modRevision) : versionOf(kv));
+
+      // Drop the oldest versions as long as the list is full without them.
+      while (isFull(list.versions.slice(0, -1))) {
+        list.versions.pop();
+        list.end = "limit";
       }
     }
   }
+}
+
+/** Appends `newest` and the versions before it, until the key's creation or until the list is full. */
+async function appendVersions(
+  list: VersionList,
+  newest: KeyValue | undefined,
+  readKeyAt: ReadKeyAt,
+): Promise<void> {
+  let keyValue = newest;
+  while (keyValue !== undefined) {
+    list.versions.push(versionOf(keyValue));
+    if (isFull(list.versions)) {
+      list.end = "limit";
+      return;
+    }
+    if (keyValue.version === 1) return;
+    keyValue = await readKeyAt(keyValue.modRevision - 1);
+  }
+}
+
+/** Appends a deletion and the versions before it, if the key was really deleted at that revision. */
+async function appendDeletedVersions(
+  list: VersionList,
+  deletionRevision: number,
+  readKeyAt: ReadKeyAt,
+): Promise<void> {
+  const keyBefore = await readKeyAt(deletionRevision - 1);
+  const keyAfter = await readKeyAt(deletionRevision);
+  if (keyBefore === undefined || keyAfter !== undefined) return;
+
+  list.versions.push(deletionAt(deletionRevision));
+  await appendVersions(list, keyBefore, readKeyAt);
+}
+
+/** A single version never fills a list, however large it is. */
+function isFull(versions: readonly KeyVersion[]): boolean {
+  if (versions.length >= VERSIONS_MAX) return true;
+  const valueBytes = versions.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
+  return versions.length > 1 && valueBytes > VALUE_BYTES_MAX;
+}
+
+/** A version from a server is certain, but its log entry is not known. */
+const FROM_SERVER = { entry: undefined, isCertain: true } as const;
+
+function versionOf({ modRevision: revision, version, value, lease }: KeyValue): KeyVersion {
+  return {
+    ...FROM_SERVER,
+    revision,
+    version,
+    deleted: false,
+    value: Uint8Array.from(value),
+    lease,
+  };
+}
+
+function deletionAt(revision: number): KeyVersion {
+  return {
+    ...FROM_SERVER,
+    revision,
+    version: 0,
+    deleted: true,
+    value: undefined,
+    lease: undefined,
+  };
 }

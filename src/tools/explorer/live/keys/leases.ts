@@ -1,165 +1,197 @@
 /**
- * The leases of a running server and their time left. Each lease takes a call, so only those on a
- * page are asked for, at a bounded rate.
+ * Reads the leases of a running server, and the time that each has left.
+ *
+ * One call lists the IDs of all leases. But the time left and the keys take a call for each lease.
+ * So these are read only for the leases that a page shows, and at a limited rate.
  */
 import { signedLeaseText } from "../../../../base/display/lease-text.ts";
 import { monotonicNow, wallNow } from "../../../../base/platform/node/real-time.ts";
-import type { Name } from "../../views.ts";
+import { SECOND_MS } from "../../../../base/units.ts";
 import { pause } from "../../../../client/timers.ts";
-import type { Wording } from "../../dependencies.ts";
+import type { KeyWording } from "../../dependencies.ts";
 import { nameOf } from "../../name.ts";
+import type { Name } from "../../views.ts";
 import type { ClusterAccess } from "../access.ts";
-import { Activity, type OnBug } from "../activity.ts";
+import { problemText } from "../call-errors.ts";
+import { type OnBug, OnDemandTask } from "../on-demand-task.ts";
 import type { FollowingView, LeasesView, LeaseView } from "../views.ts";
-import { problemOf } from "./follower.ts";
 
-/** Leases on a page. */
-const LEASES_MAX = 50;
-const KEYS_SHOWN = 3;
-/** At most 100 calls a second. */
-const ROUND = { calls: 10, pauseMs: 100 } as const;
+const LEASES_PER_PAGE = 50;
+const SHOWN_KEYS_MAX = 3;
+
+/** Leases are read in rounds of concurrent calls. That makes at most 100 calls a second. */
+const CALLS_PER_ROUND_MAX = 10;
+const ROUND_PAUSE_MS = 100;
+
+/** The limits of the time after which a lease, or its keys, are read again. */
+const REFRESH_MS_MIN = 1_000;
+const REFRESH_MS_MAX = 10_000;
 /**
- * A lease is asked for again after a third of its time left, as often as clients renew it, within
- * these limits.
- */
-const REFRESH_MS = { min: 1_000, max: 10_000 } as const;
-/**
- * Keys are attached after the grant, so a few are asked for again soon. But a lease may have
- * thousands.
+ * The keys of a lease are read again after this time for each key. Keys are attached after the
+ * grant, so a short list soon changes. But a lease can have thousands, which are expensive to
+ * read.
  */
 const REFRESH_MS_PER_KEY = 1_000;
-const UNWANTED_MS = 3_000;
-/** Between two lists of all leases: at least, and as a multiple of the time of the last. */
-const LIST_PAUSE = { ms: 1_000, perList: 20 } as const;
+/** A lease is dropped from the cache if no page has asked for it in this time. */
+const UNUSED_MS_MAX = 3_000;
 
-interface Known {
+/** The pause between two lists of all leases has this minimum, and grows with the time of a list. */
+const LIST_PAUSE_MS_MIN = 1_000;
+const LIST_PAUSE_PER_LIST_TIME = 20;
+
+/** All times are monotonic milliseconds. */
+interface CachedLease {
   view: LeaseView;
+  /** The first keys of the lease and the number of all; undefined until they have been read. */
   keys: { readonly first: readonly Name[]; readonly count: number } | undefined;
-  /** In monotonic milliseconds. */
-  wantedAt: number;
+  /** When a page last asked for the lease. */
+  requestedAt: number;
+  /** When the time left is to be read next. */
   dueAt: number;
-  /** Infinity while nobody wants the keys. */
-  keysDueAt: number;
+  /** When the keys are to be read next; undefined if no page has shown the keys. */
+  keysDueAt: number | undefined;
 }
 
-/** Answers from memory, and asks the server meanwhile. Close it after use. */
+/** Returns leases from memory, and refreshes them in the background. Close it after use. */
 export class Leases {
-  readonly #wording: Pick<Wording, "key">;
+  readonly #wording: KeyWording;
   readonly #access: Pick<ClusterAccess, "client">;
-  readonly #known = new Map<bigint, Known>();
-  readonly #asking: Activity;
-  readonly #listing: Activity;
-  #all = new BigInt64Array(0);
-  #following: FollowingView = { state: "reading", problem: null, asOf: null };
-  /** Why the last time left could not be read. */
-  #problem: string | null = null;
 
-  constructor(wording: Pick<Wording, "key">, access: Pick<ClusterAccess, "client">, onBug: OnBug) {
+  /** Lists the IDs of all leases, while a page shows the view `leases`. */
+  readonly #listTask: OnDemandTask;
+  #sortedIds = new BigInt64Array(0);
+  #listStatus: FollowingView = { state: "reading", problem: null, asOf: null };
+
+  /** Refreshes the leases in the cache, while any view shows one. */
+  readonly #refreshTask: OnDemandTask;
+  readonly #cache = new Map<bigint, CachedLease>();
+  /** Why the last refresh of a lease failed; null if it succeeded. */
+  #refreshProblem: string | null = null;
+
+  constructor(wording: KeyWording, access: Pick<ClusterAccess, "client">, onBug: OnBug) {
     this.#wording = wording;
     this.#access = access;
-    this.#asking = new Activity((signal) => this.#askAll(signal), onBug);
-    this.#listing = new Activity((signal) => this.#list(signal), onBug);
+    this.#listTask = new OnDemandTask((signal) => this.#listPeriodically(signal), onBug);
+    this.#refreshTask = new OnDemandTask((signal) => this.#refreshPeriodically(signal), onBug);
   }
 
-  /** What is known of a lease so far. */
+  /** Returns what is known of a lease so far, and keeps that current for the next few seconds. */
   lease(id: bigint): LeaseView {
-    return this.#want(id).view;
+    return this.#request(id).view;
   }
 
-  /** A page of all leases. */
+  /** Returns the page of all leases that follows the first `skip` leases. */
   view(skip: number): LeasesView {
-    if (!this.#listing.isRunning) this.#following = { ...this.#following, state: "reading" };
-    this.#listing.want();
-    const leases = [...this.#all.subarray(skip, skip + LEASES_MAX)].map((id) => {
-      const known = this.#want(id);
-      if (known.keysDueAt === Infinity) known.keysDueAt = 0;
-      return { ...known.view, keys: known.keys?.first ?? [], keyCount: known.keys?.count ?? null };
+    // After an idle period, the list is outdated until it has been read again.
+    if (!this.#listTask.isRunning) this.#listStatus = { ...this.#listStatus, state: "reading" };
+    this.#listTask.demand();
+
+    const ids = [...this.#sortedIds.subarray(skip, skip + LEASES_PER_PAGE)];
+    const leases = ids.map((id) => {
+      const cached = this.#request(id);
+      // Only this view shows the keys of a lease. They are due at once when it first does.
+      cached.keysDueAt ??= 0;
+      const { view, keys } = cached;
+      return { ...view, keys: keys?.first ?? [], keyCount: keys?.count ?? null };
     });
-    const problem = this.#following.problem ?? (leases.length > 0 ? this.#problem : null);
-    const following =
-      problem === null ? this.#following : { ...this.#following, state: "lost" as const, problem };
-    return { following, total: this.#all.length, skipped: skip, leases };
+
+    const refreshProblem = leases.length > 0 ? this.#refreshProblem : null;
+    const problem = this.#listStatus.problem ?? refreshProblem;
+    const following: FollowingView =
+      problem === null ? this.#listStatus : { ...this.#listStatus, state: "lost", problem };
+    return { following, total: this.#sortedIds.length, skipped: skip, leases };
   }
 
   close(): void {
-    this.#asking.close();
-    this.#listing.close();
+    this.#refreshTask.close();
+    this.#listTask.close();
   }
 
-  #want(id: bigint): Known {
-    const view = { id: signedLeaseText(id), endsAt: null, grantedSeconds: null };
-    const known = this.#known.get(id) ?? {
-      view,
+  /** Records that a page shows a lease, and returns the lease's entry in the cache. */
+  #request(id: bigint): CachedLease {
+    const cached = this.#cache.getOrInsertComputed(id, () => ({
+      view: { id: signedLeaseText(id), endsAt: null, grantedSeconds: null },
       keys: undefined,
-      wantedAt: 0,
+      requestedAt: 0,
       dueAt: 0,
-      keysDueAt: Infinity,
-    };
-    known.wantedAt = monotonicNow();
-    this.#known.set(id, known);
-    this.#asking.want();
-    return known;
+      keysDueAt: undefined,
+    }));
+    cached.requestedAt = monotonicNow();
+    this.#refreshTask.demand();
+    return cached;
   }
 
-  async #list(signal: AbortSignal): Promise<void> {
+  async #listPeriodically(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      const began = monotonicNow();
+      const startedAt = monotonicNow();
       let listMs = 0;
       try {
         const { leases } = await this.#access.client.leaseLeases();
-        this.#all = BigInt64Array.from(leases, ({ ID }) => ID).sort();
-        this.#following = { state: "live", problem: null, asOf: wallNow() };
-        // A slow election does not make the list expensive.
-        listMs = Math.min(monotonicNow() - began, leases.length);
+        this.#sortedIds = BigInt64Array.from(leases, ({ ID }) => ID).sort();
+        this.#listStatus = { state: "live", problem: null, asOf: wallNow() };
+        // Count at most a millisecond for each lease. A call that has waited for an election was
+        // slow, but not expensive.
+        listMs = Math.min(monotonicNow() - startedAt, leases.length);
       } catch (error) {
-        this.#following = { ...this.#following, state: "lost", problem: problemOf(error) };
+        this.#listStatus = { ...this.#listStatus, state: "lost", problem: problemText(error) };
       }
-      await pause(Math.max(LIST_PAUSE.ms, listMs * LIST_PAUSE.perList), signal);
+      await pause(Math.max(LIST_PAUSE_MS_MIN, listMs * LIST_PAUSE_PER_LIST_TIME), signal);
     }
   }
 
-  async #askAll(signal: AbortSignal): Promise<void> {
+  async #refreshPeriodically(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await pause(ROUND.pauseMs, signal);
+      await pause(ROUND_PAUSE_MS, signal);
       const now = monotonicNow();
-      for (const [id, { wantedAt }] of this.#known) {
-        if (now - wantedAt > UNWANTED_MS) this.#known.delete(id);
+      for (const [id, { requestedAt }] of this.#cache) {
+        if (now - requestedAt > UNUSED_MS_MAX) this.#cache.delete(id);
       }
-      const due = [...this.#known]
-        .filter(([, known]) => dueOf(known) <= now)
-        .sort(([, a], [, b]) => dueOf(a) - dueOf(b));
-      await Promise.all(due.slice(0, ROUND.calls).map(([id, known]) => this.#ask(id, known)));
+
+      // Read the leases that have been due the longest.
+      const round = [...this.#cache]
+        .filter(([, cached]) => nextRefreshAt(cached) <= now)
+        .sort(([, a], [, b]) => nextRefreshAt(a) - nextRefreshAt(b))
+        .slice(0, CALLS_PER_ROUND_MAX);
+      await Promise.all(round.map(([id, cached]) => this.#refresh(id, cached)));
     }
   }
 
-  async #ask(ID: bigint, known: Known): Promise<void> {
-    const wantsKeys = known.keysDueAt <= monotonicNow();
+  /** Reads the time that a lease has left, and also its keys if they are due. */
+  async #refresh(id: bigint, cached: CachedLease): Promise<void> {
+    const areKeysDue = cached.keysDueAt !== undefined && cached.keysDueAt <= monotonicNow();
     try {
-      const { TTL, grantedTTL, keys } = await this.#access.client.leaseTimeToLive({
-        ID,
-        keys: wantsKeys,
-      });
-      const leftMs = TTL * 1000 + 500; // the server rounds down to seconds
-      known.view = {
-        ...known.view,
-        endsAt: TTL < 0 ? 0 : wallNow() + leftMs,
-        grantedSeconds: grantedTTL,
-      };
-      known.dueAt = dueAfter(leftMs / 3);
-      this.#problem = null;
-      if (!wantsKeys) return;
-      const first = keys.toSorted((a, b) => Buffer.compare(a, b)).slice(0, KEYS_SHOWN);
-      known.keys = { first: first.map((key) => nameOf(this.#wording, key)), count: keys.length };
-      known.keysDueAt = dueAfter((keys.length + 1) * REFRESH_MS_PER_KEY);
+      const response = await this.#access.client.leaseTimeToLive({ ID: id, keys: areKeysDue });
+      const { TTL: secondsLeft, grantedTTL: grantedSeconds, keys } = response;
+      this.#refreshProblem = null;
+
+      // The server rounds down to seconds, so half a second is added. An ended lease has the TTL
+      // -1.
+      const msLeft = (secondsLeft + 0.5) * SECOND_MS;
+      const endsAt = secondsLeft < 0 ? 0 : wallNow() + msLeft;
+      cached.view = { ...cached.view, endsAt, grantedSeconds };
+      // Clients renew a lease after a third of its time, so it is read about as often.
+      cached.dueAt = refreshTimeAfter(msLeft / 3);
+
+      if (areKeysDue) {
+        const firstKeys = keys.toSorted((a, b) => Buffer.compare(a, b)).slice(0, SHOWN_KEYS_MAX);
+        const first = firstKeys.map((key) => nameOf(this.#wording, key));
+        cached.keys = { first, count: keys.length };
+        cached.keysDueAt = refreshTimeAfter((keys.length + 1) * REFRESH_MS_PER_KEY);
+      }
     } catch (error) {
-      this.#problem = problemOf(error);
-      known.view = { ...known.view, endsAt: null };
-      known.dueAt = dueAfter(0);
-      if (wantsKeys) known.keysDueAt = known.dueAt;
+      this.#refreshProblem = problemText(error);
+      cached.view = { ...cached.view, endsAt: null };
+      cached.dueAt = refreshTimeAfter(REFRESH_MS_MIN);
+      if (areKeysDue) cached.keysDueAt = cached.dueAt;
     }
   }
 }
 
-const dueOf = ({ dueAt, keysDueAt }: Known): number => Math.min(dueAt, keysDueAt);
-const dueAfter = (ms: number): number =>
-  monotonicNow() + Math.min(REFRESH_MS.max, Math.max(REFRESH_MS.min, ms));
+function nextRefreshAt({ dueAt, keysDueAt = Infinity }: CachedLease): number {
+  return Math.min(dueAt, keysDueAt);
+}
+
+/** Returns the monotonic time after a delay, which is clamped to the limits for a refresh. */
+function refreshTimeAfter(delayMs: number): number {
+  return monotonicNow() + Math.min(REFRESH_MS_MAX, Math.max(REFRESH_MS_MIN, delayMs));
+}

@@ -18,7 +18,7 @@ const WORDING = { key: (key: Uint8Array): string => latin1FromBytes(key) };
 const NEVER = new AbortController().signal;
 const NO_LEASE = (): never => assert.fail("no key has a lease");
 
-function pairOf(key: string, version = 1): KeyValue {
+function keyValueOf(key: string, version = 1): KeyValue {
   return {
     key: bytesFromLatin1(key),
     value: new Uint8Array(0),
@@ -42,7 +42,7 @@ class Store {
     const [from, end] = [latin1FromBytes(key), latin1FromBytes(rangeEnd)];
     const found = this.keys.filter((each) => each >= from && (end === "\0" || each < end));
     this.visited += found.length;
-    const kvs = countOnly ? [] : found.slice(0, limit).map((each) => pairOf(each));
+    const kvs = countOnly ? [] : found.slice(0, limit).map((each) => keyValueOf(each));
     const header = { clusterId: 1n, memberId: 1n, revision: 2, raftTerm: 1 };
     return Promise.resolve({
       header,
@@ -102,7 +102,7 @@ for (const seed of [1, 2, 3, 4]) {
           ? store.keys.filter((each) => each !== key)
           : new Store([...store.keys, key]).keys;
       listing.apply(
-        [{ type, kv: pairOf(key, exists ? 2 : 1), prevKv: undefined } satisfies Event],
+        [{ type, kv: keyValueOf(key, exists ? 2 : 1), prevKv: undefined } satisfies Event],
         0,
       );
     }

@@ -17,7 +17,7 @@ test("values are read five at a time, and again only when they have changed", as
     await nextTurn();
     open--;
     const modRevision = revisions[Number(Buffer.from(key).toString())]!;
-    const pair = {
+    const keyValue = {
       key,
       value: Buffer.from(`v${modRevision}`),
       modRevision,
@@ -25,10 +25,10 @@ test("values are read five at a time, and again only when they have changed", as
       version: 1,
       lease: 0n,
     };
-    return { header: undefined, kvs: [pair], count: 1, more: false };
+    return { header: undefined, kvs: [keyValue], count: 1, more: false };
   };
   const previews = new Previews({ client: { range } }, assert.ifError);
-  t.after(() => previews.activity.close());
+  t.after(() => previews.task.close());
   const isCurrent = (): boolean =>
     revisions.filter(
       (revision, i) => previews.preview(String(i), revision)?.text !== `v${revision}`,

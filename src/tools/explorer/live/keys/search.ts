@@ -1,69 +1,83 @@
 /**
- * Finds the keys of a running server that contain a text. The API has no search, so each step reads
- * a bounded number of keys.
+ * Finds the keys of a running server that contain a text. etcd's API has no search, so this reads
+ * the keys and tests them here. Each step of a search reads only a limited number of keys.
  */
-import { compareBytes } from "../../../../base/binary/bytes.ts";
+import { compareBytes, EMPTY_BYTES } from "../../../../base/binary/bytes.ts";
 import { monotonicNow, wallNow } from "../../../../base/platform/node/real-time.ts";
 import type { Client } from "../../../../client/client.ts";
 import { overlaps, type KeyInterval, intervalOfPrefix } from "../../../history/key-interval.ts";
-import type { Wording } from "../../dependencies.ts";
-import { Matches, type SearchRequest } from "../../search-view.ts";
+import type { KeyWording } from "../../dependencies.ts";
+import { SearchMatches, type SearchRequest } from "../../search-view.ts";
 import type { SearchView } from "../../views.ts";
 import { KeyScan } from "./key-scan.ts";
 
-/** A step ends after this many keys, or this time. */
-const KEYS_MAX = 200_000;
-const TIME_MS_MAX = 1_000;
-const PAGE_KEYS = 1_000;
+/** A step ends at either of these limits. */
+const STEP_KEYS_MAX = 200_000;
+const STEP_MS_MAX = 1_000;
 
-const ALL_KEYS: KeyInterval = { low: new Uint8Array(0), high: undefined };
+const PAGE_KEYS_MAX = 1_000;
+
+const ALL_KEYS: KeyInterval = { low: EMPTY_BYTES, high: undefined };
 
 /**
- * @param readable the keys that the user may read, in the order of their beginnings; they may
- *   overlap
- * @throws RpcError; the signal's reason
+ * Runs one step of a search.
+ *
+ * @param readableRanges the ranges that the user may read, sorted by their first keys. They may
+ *   overlap.
+ * @throws RpcError, or the reason of the signal
  */
 export async function searchServer(
-  wording: Pick<Wording, "key">,
+  wording: KeyWording,
   client: Pick<Client, "range">,
   { text, prefix, from }: SearchRequest,
   signal: AbortSignal,
-  readable: readonly KeyInterval[] = [ALL_KEYS],
+  readableRanges: readonly KeyInterval[] = [ALL_KEYS],
 ): Promise<SearchView> {
-  const [time, deadline] = [wallNow(), monotonicNow() + TIME_MS_MAX];
-  const matches = new Matches(wording, text);
-  const spans = partsFrom(from, readable).filter((span) =>
-    overlaps(span, intervalOfPrefix(prefix)),
+  const time = wallNow();
+  const deadline = monotonicNow() + STEP_MS_MAX;
+  const matches = new SearchMatches(wording, text);
+  const ranges = disjointRangesFrom(from, readableRanges).filter((range) =>
+    overlaps(range, intervalOfPrefix(prefix)),
   );
-  for (const span of spans) {
-    const scan = new KeyScan(client, prefix, span.low, signal, span.high);
-    const before = matches.searched;
-    const endAt = (next: Uint8Array): SearchView =>
-      matches.view(next, span === spans.at(-1) ? before + scan.total : null, time);
-    while (scan.from !== undefined) {
-      for (const { key } of await scan.next(PAGE_KEYS)) {
-        if (!matches.add(key, false)) return endAt(key);
+
+  for (const range of ranges) {
+    const isLastRange = range === ranges.at(-1);
+    const scan = new KeyScan(client, prefix, range.low, signal, range.high);
+    const searchedBefore = matches.searchedCount;
+
+    // The number of remaining keys is known only in the last range, because a scan counts only the
+    // keys of its own range.
+    const endStepAt = (nextKey: Uint8Array): SearchView =>
+      matches.view(nextKey, isLastRange ? searchedBefore + scan.keyCount : null, time);
+
+    while (scan.nextKey !== undefined) {
+      for (const { key } of await scan.readPage(PAGE_KEYS_MAX)) {
+        const isSearched = matches.offer(key, false);
+        if (!isSearched) return endStepAt(key);
       }
-      const next: Uint8Array | undefined =
-        scan.from ?? (span === spans.at(-1) ? undefined : span.high);
-      if (next !== undefined && (matches.searched >= KEYS_MAX || monotonicNow() >= deadline)) {
-        return endAt(next);
-      }
+
+      // At the end of a range, the search continues after that range, unless it was the last.
+      const nextKey: Uint8Array | undefined =
+        scan.nextKey ?? (isLastRange ? undefined : range.high);
+      const isStepOver = matches.searchedCount >= STEP_KEYS_MAX || monotonicNow() >= deadline;
+      if (nextKey !== undefined && isStepOver) return endStepAt(nextKey);
     }
   }
   return matches.view(undefined, null, time);
 }
 
-/** The parts of the spans from a key on, each without the keys of those before it. */
-function partsFrom(from: Uint8Array, spans: readonly KeyInterval[]): KeyInterval[] {
-  const parts: KeyInterval[] = [];
-  let reached = from;
-  for (const { low, high } of spans) {
-    const start = compareBytes(low, reached) > 0 ? low : reached;
-    if (high === undefined) return [...parts, { low: start, high }];
+/** Trims sorted ranges so that they do not overlap, and have no key before `from`. */
+function disjointRangesFrom(from: Uint8Array, ranges: readonly KeyInterval[]): KeyInterval[] {
+  const trimmedRanges: KeyInterval[] = [];
+  let coveredUntil = from;
+  for (const { low, high } of ranges) {
+    const start = compareBytes(low, coveredUntil) > 0 ? low : coveredUntil;
+    // A range without an end contains all later ranges.
+    if (high === undefined) return [...trimmedRanges, { low: start, high }];
     if (compareBytes(start, high) >= 0) continue;
-    parts.push({ low: start, high });
-    reached = high;
+
+    trimmedRanges.push({ low: start, high });
+    coveredUntil = high;
   }
-  return parts;
+  return trimmedRanges;
 }

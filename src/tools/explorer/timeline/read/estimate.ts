@@ -1,11 +1,22 @@
 /**
- * Estimates what a request did from the requests before it. A log has no results, so a request is
- * presumed to be accepted, and a condition to be met unless it is ruled out by whether its key
- * exists, where its outcome is not known.
+ * Estimates what a request did to the keys, from the requests before it.
+ *
+ * A log has no results. Where the outcome of a request is not known, the estimate presumes that the
+ * request was applied. It also presumes that each condition of a transaction was met, unless the
+ * existence or absence of the key rules that out.
+ *
+ * Besides the estimate, a change records what is certain about the request: which keys it can have
+ * written at all, and whether it changed any. `result-matcher.ts` uses that to find the request's
+ * revision in `db`, and then replaces the estimate.
  */
 import { compareBytes, EMPTY_BYTES } from "../../../../base/binary/bytes.ts";
 import { hashOf } from "../../../../base/collections/row-table.ts";
-import type { Compare, TxnRequest } from "../../../../base/proto/generated/etcdserverpb/kv.ts";
+import type {
+  Compare,
+  DeleteRangeRequest,
+  PutRequest,
+  TxnRequest,
+} from "../../../../base/proto/generated/etcdserverpb/kv.ts";
 import { isPut, type KeyRequest, pathOf, type Write } from "../../../../base/proto/txn-walk.ts";
 import {
   evaluate,
@@ -15,153 +26,243 @@ import {
 } from "../../../../recovery/inference/compares.ts";
 import { intervalOfWrite } from "../../../history/key-interval.ts";
 import { isRejected, outcomeOf, type Mark } from "../../../history/outcomes/marks.ts";
-import { Change, commonPrefix, keyOf } from "./change.ts";
+import { ANY_VALUE, Change, commonPrefix, type Effect, shownKeyOf } from "./change.ts";
 import type { LiveKeys } from "./live-keys.ts";
 
-const POSITIVE = [1, Infinity] as const;
-const LIVE_KEY: KeyFacts = {
+const ANY_POSITIVE_NUMBER = [1, Infinity] as const;
+
+/** All that is known of a key in `LiveKeys`. */
+const EXISTING_KEY: KeyFacts = {
   exists: true,
-  version: POSITIVE,
-  createRevision: POSITIVE,
-  modRevision: POSITIVE,
+  version: ANY_POSITIVE_NUMBER,
+  createRevision: ANY_POSITIVE_NUMBER,
+  modRevision: ANY_POSITIVE_NUMBER,
 };
 
-/** Applies the request to `keys`. Undefined for one that cannot change any. */
-export function estimate(
+/**
+ * Applies a request to `keys`, and returns its estimated change. Returns undefined for a request
+ * that has no way to change a key, such as a transaction that only reads.
+ *
+ * @param index the index of the request's entry
+ * @param mark what is known of the request's outcome
+ */
+export function estimateChange(
   keys: LiveKeys,
   index: number,
   request: KeyRequest,
   mark: Mark = "unknown",
 ): Change | undefined {
   const { put, deleteRange, txn, leaseRevoke } = request;
-  const effects = new Effects(keys, index);
+  const builder = new ChangeBuilder(keys, index);
   const isApplied = !isRejected(mark);
-  const single = put ?? deleteRange;
-  if (single !== undefined) {
-    effects.limitTo([single]);
-    if (isApplied) effects.write(single);
+
+  const singleWrite = put ?? deleteRange;
+  if (singleWrite !== undefined) {
+    builder.setPossibleWrites([singleWrite]);
+    if (isApplied) builder.applyWrite(singleWrite);
   } else if (txn !== undefined) {
-    const possible = pathOf(request).writes;
-    if (possible.length === 0) return undefined;
-    effects.limitTo(possible);
-    const { succeeded } = outcomeOf(mark);
-    const decide = (each: TxnRequest): boolean =>
-      (each === txn ? succeeded : undefined) ??
-      each.compare.every((compare) => mayHold(keys, compare));
-    const { writes } = pathOf(request, decide);
-    for (const write of isApplied ? writes : []) effects.write(write);
-  } else if (leaseRevoke !== undefined) effects.revoke(isApplied ? leaseRevoke.ID : 0n);
-  else return undefined;
-  const change = effects.end();
-  change.effect = effectOf(keys, request, mark, change);
-  if (change.effect !== "unknown") return change;
-  keys.isGuessed = true;
-  const [write] = change.kind === "put" ? pathOf(request).writes : [];
-  if (write !== undefined && isPut(write) && !write.ignoreValue) {
-    change.valueHash = hashOf(write.value, 0, write.value.length);
+    const possibleWrites = pathOf(request).writes;
+    if (possibleWrites.length === 0) return undefined;
+    builder.setPossibleWrites(possibleWrites);
+
+    const writes = presumedWrites(keys, request, mark);
+    if (isApplied) {
+      for (const write of writes) builder.applyWrite(write);
+    }
+  } else if (leaseRevoke !== undefined) {
+    // No key is attached to lease 0, so a rejected revocation deletes nothing.
+    builder.applyRevocation(isApplied ? leaseRevoke.ID : 0n);
+  } else {
+    return undefined;
+  }
+
+  const change = builder.finish();
+  change.effect = provenEffect(keys, request, mark, change);
+  if (change.effect === "unknown") {
+    keys.isGuessed = true;
+    if (change.kind === "put") change.valueHash = valueHashOfPut(request);
   }
   return change;
 }
 
-/** What is certain of a request, which has been applied to `keys` and whose change is estimated. */
-function effectOf(
-  keys: LiveKeys,
-  request: KeyRequest,
-  mark: Mark,
-  change: Change,
-): Change["effect"] {
-  const { outcome, succeeded } = outcomeOf(mark);
-  if (outcome !== "applied") return outcome === "rejected" ? "none" : "unknown";
-  let isGuessed = false;
-  const { writes } = pathOf(request, (txn) => {
-    let truth: boolean | undefined;
-    if (txn.compare.length === 0) truth = true;
-    else if (txn === request.txn) truth = succeeded;
-    isGuessed ||= truth === undefined;
-    return truth;
-  });
-  if (isGuessed) return "unknown";
-  if (writes.some(isPut)) return "some";
-  if (keys.isComplete && !keys.isGuessed) return change.deletes > 0 ? "some" : "none";
-  if (change.kind === "revoke" || (change.kind === "mixed" && writes.length > 0)) return "unknown";
-  return writes.length === 0 ? "none" : "if found";
+/** Returns the writes in the branches that a transaction has presumably taken. */
+function presumedWrites(keys: LiveKeys, request: KeyRequest, mark: Mark): readonly Write[] {
+  const { succeeded } = outcomeOf(mark);
+  const presumeSuccess = (txn: TxnRequest): boolean => {
+    // The mark can name only the branch of the outermost transaction.
+    if (txn === request.txn && succeeded !== undefined) return succeeded;
+    return txn.compare.every((compare) => presumeCompare(keys, compare));
+  };
+  return pathOf(request, presumeSuccess).writes;
 }
 
-function mayHold(keys: LiveKeys, compare: Compare): boolean {
-  const isLive = keys.has(compare.key);
-  if (isLive || keys.isComplete) {
-    return evaluate(compare, () => (isLive ? LIVE_KEY : MISSING_KEY)) ?? true;
+/**
+ * Returns true unless the existence or absence of its key rules a condition out. If the condition
+ * reveals a key that is older than the log, this adds the key to `keys`.
+ */
+function presumeCompare(keys: LiveKeys, compare: Compare): boolean {
+  const exists = keys.has(compare.key);
+  if (exists || keys.isComplete) {
+    return evaluate(compare, () => (exists ? EXISTING_KEY : MISSING_KEY)) ?? true;
   }
-  // The client has read the key, so it is older than the log.
-  if ((requiredBy(compare)?.value ?? 0) !== 0) keys.put(compare.key, undefined);
+
+  // A client that requires a particular version or revision has read the key, so the key exists.
+  const requiredNumber = requiredBy(compare)?.value ?? 0;
+  if (requiredNumber !== 0) keys.put(compare.key, undefined);
   return true;
 }
 
-class Effects {
+/**
+ * Returns what the log proves about whether a request changed keys.
+ *
+ * @param keys the request must already be applied to them
+ * @param change the estimate for the request
+ */
+function provenEffect(keys: LiveKeys, request: KeyRequest, mark: Mark, change: Change): Effect {
+  const { outcome, succeeded } = outcomeOf(mark);
+  if (outcome === "rejected") return "none";
+  if (outcome === "unknown") return "unknown";
+
+  // Follow the request again, this time only through the branches that are certain.
+  let hasUnknownBranch = false;
+  const { writes } = pathOf(request, (txn) => {
+    if (txn.compare.length === 0) return true;
+    if (txn === request.txn && succeeded !== undefined) return succeeded;
+    hasUnknownBranch = true;
+    return undefined;
+  });
+  if (hasUnknownBranch) return "unknown";
+
+  // A put always changes its key. A deletion changes something only if it finds a key.
+  if (writes.some(isPut)) return "some";
+  const areKeysCertain = keys.isComplete && !keys.isGuessed;
+  if (areKeysCertain) return change.deletes > 0 ? "some" : "none";
+  if (change.kind === "revoke") return "unknown";
+  if (writes.length === 0) return "none";
+
+  // `if found` needs `[low, high)` to be exactly what is deleted. Several writes only have a hull.
+  return change.kind === "mixed" ? "unknown" : "if found";
+}
+
+/** Returns the hash of the value of a request whose only write is a put. */
+function valueHashOfPut(request: KeyRequest): number {
+  const [write] = pathOf(request).writes;
+  if (write === undefined || !isPut(write) || write.ignoreValue) return ANY_VALUE;
+  return hashOf(write.value, 0, write.value.length);
+}
+
+/** Applies the writes of one request to the live keys, and counts their effects in a `Change`. */
+class ChangeBuilder {
   readonly #keys: LiveKeys;
   readonly #change: Change;
-  /** What the changed keys begin with. */
-  #common: Uint8Array | undefined;
+  /** The common prefix of the keys that were changed so far; undefined if there are none. */
+  #changedPrefix: Uint8Array | undefined;
 
   constructor(keys: LiveKeys, index: number) {
     this.#keys = keys;
     this.#change = new Change(index);
   }
 
-  /** @param writes all that the request can make */
-  limitTo(writes: readonly Write[]): void {
+  /**
+   * Sets the `kind`, `low` and `high` of the change.
+   *
+   * @param writes the writes in all branches of the request. There must be at least one.
+   */
+  setPossibleWrites(writes: readonly Write[]): void {
     const change = this.#change;
     const first = writes[0]!;
     change.low = first.key;
-    if (writes.length === 1) {
-      if ("rangeEnd" in first) change.kind = first.rangeEnd.length === 0 ? "delete" : "range";
-      else change.kind = "put";
-      if (change.kind === "range") change.high = intervalOfWrite(first).high ?? EMPTY_BYTES;
-      return;
-    }
-    let end: Uint8Array | undefined = EMPTY_BYTES;
-    for (const { low, high } of writes.map(intervalOfWrite)) {
-      if (compareBytes(low, change.low) < 0) change.low = low;
-      if (high === undefined || (end !== undefined && compareBytes(high, end) > 0)) end = high;
-    }
-    change.high = end ?? EMPTY_BYTES;
-  }
 
-  write(write: Write): void {
-    const [keys, change] = [this.#keys, this.#change];
-    if (!("rangeEnd" in write)) {
-      if (keys.put(write.key, write.ignoreLease ? undefined : write.lease)) change.updates++;
-      else change.creates++;
-      this.#note(write.key);
-    } else if (write.rangeEnd.length > 0) {
-      keys.deleteSpan(intervalOfWrite(write), (key) => this.#onDeleted(key));
-      change.isBlind = change.deletes === 0;
-      change.isLowerBound = !keys.isComplete;
+    if (writes.length > 1) {
+      change.kind = "mixed";
+      this.#coverWrites(writes);
+    } else if (!("rangeEnd" in first)) {
+      change.kind = "put";
+    } else if (first.rangeEnd.length === 0) {
+      change.kind = "delete";
     } else {
-      change.isBlind = !keys.delete(write.key);
-      if (!change.isBlind || !keys.isComplete) this.#onDeleted(write.key);
+      change.kind = "range";
+      change.high = intervalOfWrite(first).high ?? EMPTY_BYTES;
     }
   }
 
-  revoke(lease: bigint): void {
-    this.#change.kind = "revoke";
-    this.#keys.revoke(lease, (key) => this.#onDeleted(key));
-    this.#change.isBlind = this.#change.deletes === 0;
+  applyWrite(write: Write): void {
+    if (!("rangeEnd" in write)) {
+      this.#applyPut(write);
+    } else if (write.rangeEnd.length > 0) {
+      this.#applyRangeDeletion(write);
+    } else {
+      this.#applyKeyDeletion(write.key);
+    }
   }
 
-  end(): Change {
+  applyRevocation(lease: bigint): void {
+    this.#change.kind = "revoke";
+    this.#keys.revoke(lease, (key) => this.#countDeletion(key));
+    this.#change.foundNoKey = this.#change.deletes === 0;
+  }
+
+  /** Sets the `key` of the change, and returns the change. */
+  finish(): Change {
     const change = this.#change;
-    const { low, high } = change;
-    change.key = keyOf(change, this.#common ?? (high.length === 0 ? low : commonPrefix(low, high)));
+    let prefix = this.#changedPrefix;
+    if (prefix === undefined) {
+      // The request changed nothing, so show the keys that it was aimed at.
+      const { low, high } = change;
+      prefix = high.length === 0 ? low : commonPrefix(low, high);
+    }
+    change.key = shownKeyOf(change, prefix);
     return change;
   }
 
-  #onDeleted(key: Uint8Array): void {
-    this.#change.deletes++;
-    this.#note(key);
+  /** Makes `[low, high)` the smallest range that contains all the writes. */
+  #coverWrites(writes: readonly Write[]): void {
+    const change = this.#change;
+    let highestEnd = EMPTY_BYTES;
+    let isUnbounded = false;
+    for (const write of writes) {
+      const { low, high } = intervalOfWrite(write);
+      if (compareBytes(low, change.low) < 0) change.low = low;
+      if (high === undefined) {
+        isUnbounded = true;
+      } else if (compareBytes(high, highestEnd) > 0) {
+        highestEnd = high;
+      }
+    }
+    change.high = isUnbounded ? EMPTY_BYTES : highestEnd;
   }
 
-  #note(key: Uint8Array): void {
-    this.#common = this.#common === undefined ? key : commonPrefix(this.#common, key);
+  #applyPut({ key, lease, ignoreLease }: PutRequest): void {
+    const hasExisted = this.#keys.put(key, ignoreLease ? undefined : lease);
+    if (hasExisted) {
+      this.#change.updates++;
+    } else {
+      this.#change.creates++;
+    }
+    this.#includeKey(key);
+  }
+
+  #applyRangeDeletion(deletion: DeleteRangeRequest): void {
+    const change = this.#change;
+    this.#keys.deleteRange(intervalOfWrite(deletion), (key) => this.#countDeletion(key));
+    change.foundNoKey = change.deletes === 0;
+    change.isLowerBound = !this.#keys.isComplete;
+  }
+
+  #applyKeyDeletion(key: Uint8Array): void {
+    const isFound = this.#keys.delete(key);
+    this.#change.foundNoKey = !isFound;
+    // If some keys are not known, presume that the client deleted a key that existed.
+    if (isFound || !this.#keys.isComplete) this.#countDeletion(key);
+  }
+
+  #countDeletion(key: Uint8Array): void {
+    this.#change.deletes++;
+    this.#includeKey(key);
+  }
+
+  #includeKey(key: Uint8Array): void {
+    const prefix = this.#changedPrefix;
+    this.#changedPrefix = prefix === undefined ? key : commonPrefix(prefix, key);
   }
 }

@@ -1,6 +1,8 @@
 /**
- * The keys that the requests of a log have written and not deleted, with their leases. Keys beyond
- * a limit of memory are not remembered.
+ * Tracks which keys exist while a log is read, and to which leases they are attached. From this,
+ * `estimate.ts` tells a creation from an update, and counts the keys that a deletion finds.
+ *
+ * It has no values. Its memory is limited: beyond the limit, new keys are not remembered.
  */
 import { RowOrder } from "../../../../base/collections/row-order.ts";
 import { hashOf, NO_ROW, RowTable } from "../../../../base/collections/row-table.ts";
@@ -10,129 +12,199 @@ import { mebibytes } from "../../../../base/units.ts";
 import { KeyRows } from "../../../../storage/mvcc/key-index/key-rows.ts";
 import type { KeyInterval } from "../../../history/key-interval.ts";
 
-const MEMORY_MAX = mebibytes(100);
-/** What a key takes besides its bytes, what its attachment to a lease takes, and what a lease does. */
-const [KEY_BYTES, ATTACHMENT_BYTES, LEASE_BYTES] = [72, 100, 250];
-/** So many scans of all keys cost about as much as sorting them. */
-const SCANS_MAX = 10;
+const MEMORY_BYTES_MAX = mebibytes(100);
 
-/** Called with each key that is deleted. */
-export type OnKey = (key: Uint8Array) => void;
+/** Estimates of the memory for a key besides its bytes, for its attachment, and for a lease. */
+const KEY_OVERHEAD_BYTES = 72;
+const ATTACHMENT_BYTES = 100;
+const LEASE_BYTES = 250;
+
+/**
+ * This many deletions of ranges scan all keys. That costs about as much as sorting the keys once,
+ * which is done for the next deletion.
+ */
+const FULL_SCANS_MAX = 10;
+
+const NO_LEASE = 0n;
+
+/** Is called with each key that is deleted. */
+type OnDeletedKey = (key: Uint8Array) => void;
 
 export class LiveKeys {
-  /** Whether a key that is not here does not exist. */
+  /**
+   * Whether every existing key is here. It becomes false if entries of the log are missing, and if
+   * the memory limit is reached.
+   */
   isComplete = true;
-  /** Whether it rests on a request whose outcome is not known. */
+  /** Whether the set depends on a guess, because the effect of some request is not known. */
   isGuessed = false;
-  readonly #memoryMax: number;
+
+  readonly #memoryBytesMax: number;
+
+  /** Stores the keys outside the garbage-collected heap. The fields below name keys by their rows. */
   readonly #rows = new KeyRows();
-  readonly #table = new RowTable((row, bytes, start, end) =>
+  readonly #rowsByHash = new RowTable((row, bytes, start, end) =>
     this.#rows.hasKey(row, bytes, start, end),
   );
+  /** The memory that the keys take, including their overhead. */
   #keyBytes = 0;
-  #scans = 0;
-  /** Made only where ranges are deleted often: keeping it doubles the cost of a new key. */
-  #order: RowOrder | undefined;
-  readonly #leaseOf = new Map<number, bigint>();
-  readonly #rowsOf = new Map<bigint, Set<number>>();
 
-  constructor(memoryMax: number = MEMORY_MAX) {
-    this.#memoryMax = memoryMax;
+  #rangeDeletionCount = 0;
+  /**
+   * The rows in the order of their keys. It is built only if ranges are deleted often, because
+   * maintaining it doubles the cost of a new key.
+   */
+  #order: RowOrder | undefined;
+
+  readonly #leaseByRow = new Map<number, bigint>();
+  readonly #rowsByLease = new Map<bigint, Set<number>>();
+
+  constructor(memoryBytesMax: number = MEMORY_BYTES_MAX) {
+    this.#memoryBytesMax = memoryBytesMax;
   }
 
   has(key: Uint8Array): boolean {
-    return this.#find(key) !== NO_ROW;
+    return this.#findRow(key) !== NO_ROW;
   }
 
-  /** Returns whether the key was here. @param lease undefined keeps the key's lease */
+  /**
+   * Adds a key, and returns whether it was here before.
+   *
+   * @param lease 0 detaches the key from its lease, and undefined keeps its lease
+   */
   put(key: Uint8Array, lease: bigint | undefined): boolean {
     const hash = hashOf(key, 0, key.length);
-    const known = this.#table.find(hash, key, 0, key.length);
-    const row = known === NO_ROW ? this.#add(key, hash) : known;
-    if (row !== NO_ROW && lease !== undefined) this.#attach(row, lease);
-    return known !== NO_ROW;
+    const existingRow = this.#rowsByHash.find(hash, key, 0, key.length);
+    const row = existingRow === NO_ROW ? this.#addRow(key, hash) : existingRow;
+    if (row !== NO_ROW && lease !== undefined) this.#setLease(row, lease);
+    return existingRow !== NO_ROW;
   }
 
-  /** Returns whether the key was here. */
+  /** Deletes a key, and returns whether it was here. */
   delete(key: Uint8Array): boolean {
-    const row = this.#find(key);
-    if (row !== NO_ROW) this.#remove(row, key);
-    return row !== NO_ROW;
+    const row = this.#findRow(key);
+    if (row === NO_ROW) return false;
+    this.#removeRow(row, key);
+    return true;
   }
 
-  deleteSpan({ low, high }: KeyInterval, onKey: OnKey): void {
+  /** Deletes the keys in `[low, high)`. */
+  deleteRange(range: KeyInterval, onDeleted: OnDeletedKey): void {
+    this.#rangeDeletionCount++;
+    const rows =
+      this.#rangeDeletionCount > FULL_SCANS_MAX ? this.#lookUpRows(range) : this.#scanRows(range);
+    this.#removeRows(rows, onDeleted);
+  }
+
+  /** Deletes the keys that are attached to a lease. */
+  revoke(lease: bigint, onDeleted: OnDeletedKey): void {
+    // The set is copied, because each removal changes it.
+    const rows = [...(this.#rowsByLease.get(lease) ?? [])];
+    this.#removeRows(rows, onDeleted);
+  }
+
+  #findRow(key: Uint8Array): number {
+    return this.#rowsByHash.find(hashOf(key, 0, key.length), key, 0, key.length);
+  }
+
+  /** Finds the rows in a range by testing every key. */
+  #scanRows({ low, high }: KeyInterval): number[] {
     const rows: number[] = [];
-    if (++this.#scans > SCANS_MAX) this.#ordered().visit(low, high, (row) => rows.push(row) > 0);
-    else {
-      const isBelow = (row: number, key: Uint8Array): boolean =>
-        this.#rows.compare(row, key, 0, key.length) < 0;
-      for (const row of this.#rows.all()) {
-        if (!isBelow(row, low) && (high === undefined || isBelow(row, high))) rows.push(row);
-      }
+    for (const row of this.#rows.all()) {
+      if (this.#isBelow(row, low)) continue;
+      if (high === undefined || this.#isBelow(row, high)) rows.push(row);
     }
-    this.#removeAll(rows, onKey);
+    return rows;
   }
 
-  revoke(lease: bigint, onKey: OnKey): void {
-    this.#removeAll([...(this.#rowsOf.get(lease) ?? [])], onKey);
+  #isBelow(row: number, key: Uint8Array): boolean {
+    return this.#rows.compare(row, key, 0, key.length) < 0;
   }
 
-  #find(key: Uint8Array): number {
-    return this.#table.find(hashOf(key, 0, key.length), key, 0, key.length);
+  /** Finds the rows in a range through `#order`. */
+  #lookUpRows({ low, high }: KeyInterval): number[] {
+    this.#order ??= this.#buildOrder();
+    const rows: number[] = [];
+    this.#order.visit(low, high, (row) => {
+      rows.push(row);
+      return true;
+    });
+    return rows;
   }
 
-  /** Returns false if the memory is used up; something is then forgotten. */
-  #hasRoom(): boolean {
-    const leases = this.#leaseOf.size * ATTACHMENT_BYTES + this.#rowsOf.size * LEASE_BYTES;
-    const hasRoom = this.#keyBytes + leases < this.#memoryMax;
-    this.isComplete &&= hasRoom;
-    return hasRoom;
+  #buildOrder(): RowOrder {
+    const rows = Int32Array.from(this.#rows.all());
+    runToCompletion(sortRows(rows, (row, offset) => this.#rows.wordOf(row, offset)));
+
+    const order = new RowOrder(this.#rows);
+    for (const row of rows) order.append(row);
+    return order;
   }
 
-  #add(key: Uint8Array, hash: number): number {
-    if (!this.#hasRoom()) return NO_ROW;
+  #isMemoryFull(): boolean {
+    const leaseBytes =
+      this.#leaseByRow.size * ATTACHMENT_BYTES + this.#rowsByLease.size * LEASE_BYTES;
+    return this.#keyBytes + leaseBytes >= this.#memoryBytesMax;
+  }
+
+  /** Returns the new row, or `NO_ROW` if the memory is full. */
+  #addRow(key: Uint8Array, hash: number): number {
+    if (this.#isMemoryFull()) {
+      this.isComplete = false;
+      return NO_ROW;
+    }
+
+    // The zeros fill the numbers that the server's key index stores with a key. They are unused
+    // here.
     const row = this.#rows.add(key, 0, key.length, 0, 0, 0, 0);
-    this.#keyBytes += KEY_BYTES + key.length;
-    this.#table.add(hash, row);
+    this.#keyBytes += KEY_OVERHEAD_BYTES + key.length;
+    this.#rowsByHash.add(hash, row);
     this.#order?.add(row, key, 0, key.length);
     return row;
   }
 
-  #attach(row: number, lease: bigint): void {
-    const old = this.#leaseOf.size === 0 ? undefined : this.#leaseOf.get(row);
-    if (old !== undefined) {
-      const rows = this.#rowsOf.get(old)!;
-      rows.delete(row);
-      if (rows.size === 0) this.#rowsOf.delete(old);
-      this.#leaseOf.delete(row);
+  #setLease(row: number, lease: bigint): void {
+    this.#detachLease(row);
+    if (lease === NO_LEASE) return;
+    if (this.#isMemoryFull()) {
+      this.isComplete = false;
+      return;
     }
-    if (lease === 0n || !this.#hasRoom()) return;
-    this.#leaseOf.set(row, lease);
-    this.#rowsOf.set(lease, (this.#rowsOf.get(lease) ?? new Set<number>()).add(row));
+
+    this.#leaseByRow.set(row, lease);
+    const rows = this.#rowsByLease.get(lease);
+    if (rows === undefined) {
+      this.#rowsByLease.set(lease, new Set<number>().add(row));
+    } else {
+      rows.add(row);
+    }
   }
 
-  #removeAll(rows: readonly number[], onKey: OnKey): void {
+  #detachLease(row: number): void {
+    // This check saves a lookup for each put of a log without leases.
+    if (this.#leaseByRow.size === 0) return;
+    const lease = this.#leaseByRow.get(row);
+    if (lease === undefined) return;
+
+    const rows = this.#rowsByLease.get(lease)!;
+    rows.delete(row);
+    if (rows.size === 0) this.#rowsByLease.delete(lease);
+    this.#leaseByRow.delete(row);
+  }
+
+  #removeRows(rows: readonly number[], onDeleted: OnDeletedKey): void {
     for (const row of rows) {
       const key = this.#rows.keyOf(row);
-      this.#remove(row, key);
-      onKey(key);
+      this.#removeRow(row, key);
+      onDeleted(key);
     }
   }
 
-  #remove(row: number, key: Uint8Array): void {
-    this.#attach(row, 0n);
-    this.#table.delete(hashOf(key, 0, key.length), row);
+  #removeRow(row: number, key: Uint8Array): void {
+    this.#detachLease(row);
+    this.#rowsByHash.delete(hashOf(key, 0, key.length), row);
     this.#order?.delete(row, key, 0, key.length);
     this.#rows.remove(row);
-    this.#keyBytes -= KEY_BYTES + key.length;
-  }
-
-  #ordered(): RowOrder {
-    if (this.#order !== undefined) return this.#order;
-    const rows = Int32Array.from(this.#rows.all());
-    runToCompletion(sortRows(rows, (row, at) => this.#rows.wordOf(row, at)));
-    this.#order = new RowOrder(this.#rows);
-    for (const row of rows) this.#order.append(row);
-    return this.#order;
+    this.#keyBytes -= KEY_OVERHEAD_BYTES + key.length;
   }
 }

@@ -1,4 +1,8 @@
-/** Reads the requests of a log into a table of changes, with their times and estimated results. */
+/**
+ * Reads a log into the table of changes. Each request that can change keys gets a row with its
+ * time, its sender and an estimate of what it did. Damage does not end the reading: it is recorded,
+ * and the reading continues after it.
+ */
 import { EMPTY_BYTES } from "../../../../base/binary/bytes.ts";
 import { WireError } from "../../../../base/binary/wire.ts";
 import { fileTimes } from "../../../../base/platform/node/file-times.ts";
@@ -14,10 +18,10 @@ import {
   type ReadPosition,
   type ScannedDamage,
 } from "../../../../storage/wal/follow/log-reader.ts";
-import type { IndexRange } from "../../../../storage/wal/index-ranges.ts";
 import type { EntryFields } from "../../../../storage/wal/format/entry-fields.ts";
-import type { SegmentName } from "../../../../storage/wal/segment-names.ts";
 import { ReplacedEntries } from "../../../../storage/wal/history/replaced-entries.ts";
+import type { IndexRange } from "../../../../storage/wal/index-ranges.ts";
+import type { SegmentName } from "../../../../storage/wal/segment-names.ts";
 import { EntryTimes } from "../../../history/entry-times.ts";
 import { FileDates } from "../../../history/file-dates.ts";
 import type { LogSource } from "../../../history/log-source.ts";
@@ -26,69 +30,84 @@ import { Admission } from "../../../history/outcomes/admission.ts";
 import type { ExplorerDependencies } from "../../dependencies.ts";
 import type { DamageView } from "../views.ts";
 import type { ChangeTable } from "./change-table.ts";
-import { estimate } from "./estimate.ts";
+import type { Change } from "./change.ts";
+import { estimateChange } from "./estimate.ts";
 import { LiveKeys } from "./live-keys.ts";
-import type { Pace } from "./pace.ts";
+import type { SlicedRead } from "./sliced-read.ts";
 import { TimeAccuracy } from "./time-accuracy.ts";
 
 /**
- * A change with wide bounds is placed at most this long after the lower one: the upper one can be
- * the time at which the files were copied.
+ * A change is placed on the axis in the middle of its bounds, but at most this long after the lower
+ * bound. The upper bound can be far too late, such as the time at which the files were copied.
  */
-const PLACED_WITHIN_MS = 5_000;
+const AXIS_DELAY_MS_MAX = 5_000;
 
-/** What is known of a log besides its changes. It grows while the log is read. */
+/** What is known of a log besides its changes. The fields are updated while the log is read. */
 export class LogFacts {
+  /** The indexes of the first and the last entry. They are 0 before any entry has been read. */
   first = 0;
   last = 0;
-  /** The newest entry that the log shows to be committed. */
+  /** The highest commit index in the log. */
   commit = 0;
+
   readonly segments: SegmentName[] = [];
   readonly damage: DamageView[] = [];
-  /** Entries that are missing between others. */
+  /** The ranges of entries that are missing in the middle of the log, both ends included. */
   readonly gaps: { readonly first: number; readonly last: number }[] = [];
-  readonly accuracy = new TimeAccuracy();
-  readonly names: MemberNames;
-  /** Has the outcomes of the requests, once they are read. */
+
+  readonly timeAccuracy = new TimeAccuracy();
+  readonly memberNames: MemberNames;
+  /** Knows which requests were applied or rejected. It is empty until `Reading` has replaced it. */
   admission: Admission = new Admission([]);
 
-  constructor(names: MemberNames) {
-    this.names = names;
+  constructor(memberNames: MemberNames) {
+    this.memberNames = memberNames;
   }
 }
 
-/** Where damage is, in words. */
-export const placeOf = (segment: string, offset: number): string => `${segment}, byte ${offset}`;
-
-/** @throws WalError `WAL_NOT_FOUND` */
-export async function readLogChanges(
-  d: ExplorerDependencies,
-  log: LogSource,
-  into: { readonly table: ChangeTable; readonly facts: LogFacts },
-  pace: Pace,
-): Promise<void> {
-  const times = await EntryTimes.read(d, log, await FileDates.read(d.disk, log, fileTimes), 0);
-  await new LogReader(d, log.walDir, new Receiver(into.table, into.facts, times, pace)).read();
+export function damageLocationText(segment: string, offset: number): string {
+  return `${segment}, byte ${offset}`;
 }
 
-class Receiver extends IgnoringReceiver {
+/**
+ * Reads the whole log into the table and the facts of `output`.
+ *
+ * @throws WalError `WAL_NOT_FOUND`
+ */
+export async function readLogChanges(
+  dependencies: ExplorerDependencies,
+  log: LogSource,
+  output: { readonly table: ChangeTable; readonly facts: LogFacts },
+  slices: SlicedRead,
+): Promise<void> {
+  const fileDates = await FileDates.read(dependencies.disk, log, fileTimes);
+  const times = await EntryTimes.read(dependencies, log, fileDates, 0);
+  const receiver = new ChangeReceiver(output.table, output.facts, times, slices);
+  await new LogReader(dependencies, log.walDir, receiver).read();
+}
+
+/** Receives the records of the log in the order of the files, and turns them into changes. */
+class ChangeReceiver extends IgnoringReceiver {
   readonly #table: ChangeTable;
   readonly #facts: LogFacts;
   readonly #times: EntryTimes;
-  readonly #pace: Pace;
-  readonly #parts = new EntryParts();
-  readonly #keys = new LiveKeys();
-  readonly #replaced = new ReplacedEntries((range, lastIndex) =>
-    this.#onReplaced(range, lastIndex),
-  );
-  #at = 0;
+  readonly #slices: SlicedRead;
 
-  constructor(table: ChangeTable, facts: LogFacts, times: EntryTimes, pace: Pace) {
+  /** The offsets of the fields in the current entry. The object is reused for each entry. */
+  readonly #entryParts = new EntryParts();
+  readonly #liveKeys = new LiveKeys();
+  readonly #replacedEntries = new ReplacedEntries((range, lastIndex) =>
+    this.#dropReplacedEntries(range, lastIndex),
+  );
+  /** The `axisTime` of the last change. */
+  #lastAxisTime = 0;
+
+  constructor(table: ChangeTable, facts: LogFacts, times: EntryTimes, slices: SlicedRead) {
     super();
     this.#table = table;
     this.#facts = facts;
     this.#times = times;
-    this.#pace = pace;
+    this.#slices = slices;
   }
 
   beforeSegment(segment: SegmentName): Promise<void> {
@@ -102,107 +121,135 @@ class Receiver extends IgnoringReceiver {
   }
 
   override onSnapshot(index: number, term: number): void {
-    this.#replaced.onSnapshot(index, term);
+    this.#replacedEntries.onSnapshot(index, term);
     this.#times.onSnapshot(index);
-    // Restored from a backup, or joined later.
-    if (index > 0 && this.#table.length === 0) this.#keys.isComplete = false;
+
+    // The member was restored from a backup, or joined later. It has keys that the log never wrote.
+    const beginsWithSnapshot = index > 0 && this.#table.length === 0;
+    if (beginsWithSnapshot) this.#liveKeys.isComplete = false;
   }
 
   override onCommit(index: number): void {
-    this.#replaced.onCommit(index);
-    this.#facts.admission.onCommit(Math.min(index, this.#facts.last));
-    this.#facts.commit = Math.max(this.#facts.commit, index);
+    const facts = this.#facts;
+    this.#replacedEntries.onCommit(index);
+    facts.admission.onCommit(Math.min(index, facts.last));
+    facts.commit = Math.max(facts.commit, index);
   }
 
   override onDamage({ segment, offset, why }: ScannedDamage): void {
-    this.#replaced.onDamage();
+    this.#replacedEntries.onDamage();
     this.#facts.damage.push({
       index: this.#facts.last,
-      place: placeOf(segment, offset),
+      place: damageLocationText(segment, offset),
       reason: why,
     });
   }
 
   override onEntry(entry: EntryFields, bytes: Uint8Array): void {
     const { type, index, dataStart, dataEnd } = entry;
-    this.#replaced.onEntry(index, entry.term);
-    if (!this.#moveTo(index)) return;
-    this.#facts.admission.onEntry(entry, bytes); // a running member may have appended it since
-    const [parts, facts] = [this.#parts, this.#facts];
-    const isRequest = type === EntryType.normal && parts.read(bytes, dataStart, dataEnd);
-    if (isRequest) this.#times.onEntry(parts, bytes, index);
-    if (type !== EntryType.normal) facts.names.onConfChange(bytes.subarray(dataStart, dataEnd));
+    const facts = this.#facts;
+    const parts = this.#entryParts;
+
+    this.#replacedEntries.onEntry(index, entry.term);
+    // etcd writes some entries a second time. A committed entry never changes, so skip the copy.
+    if (index <= facts.last && index <= facts.commit) return;
+    this.#moveToIndex(index);
+
+    // The outcomes were read in an earlier pass. A running member may have appended this entry
+    // since.
+    facts.admission.onEntry(entry, bytes);
+
+    if (type !== EntryType.normal) {
+      facts.memberNames.onConfChange(bytes.subarray(dataStart, dataEnd));
+      return;
+    }
+    const isRequest = parts.read(bytes, dataStart, dataEnd);
     if (!isRequest) return;
-    facts.names.onRequest(parts, bytes, dataStart, dataEnd);
-    const request = keyRequestOf(parts, bytes, dataStart, dataEnd);
-    const change =
-      request === undefined
-        ? undefined
-        : estimate(this.#keys, index, request, facts.admission.marks.of(index));
-    if (change === undefined) return;
-    const { after, before } = this.#times.bounds();
-    this.#at = Math.max(
-      this.#at,
-      after + Math.min(Math.floor((before - after) / 2), PLACED_WITHIN_MS),
-    );
-    change.after = after;
-    change.before = before;
-    change.at = this.#at;
-    change.member = this.#times.member;
-    change.user =
-      parts.userStart === parts.userEnd
-        ? EMPTY_BYTES
-        : bytes.subarray(parts.userStart, parts.userEnd);
-    facts.accuracy.add(before - after);
-    this.#table.push(change);
+    this.#times.onEntry(parts, bytes, index);
+    facts.memberNames.onRequest(parts, bytes, dataStart, dataEnd);
+
+    const request = decodeKeyRequest(parts, bytes, dataStart, dataEnd);
+    if (request === undefined) return;
+    const change = estimateChange(this.#liveKeys, index, request, facts.admission.marks.of(index));
+    if (change !== undefined) this.#addChange(change, bytes);
   }
 
   override async onPause({ bytesRead, bytesTotal }: ReadPosition): Promise<boolean> {
-    await this.#pace.pause("Reading the log", bytesRead, bytesTotal);
+    await this.#slices.pause("Reading the log", bytesRead, bytesTotal);
     return true;
   }
 
-  /**
-   * The entries after the range stay, if etcd has saved them before the record of the snapshot that
-   * they continue.
-   */
-  #onReplaced({ low, high }: IndexRange, lastIndex: number): void {
-    const [table, facts] = [this.#table, this.#facts];
-    const start = lastIndex > high ? table.countBelow("index", high + 1) : table.length;
-    const kept = Array.from({ length: table.length - start }, (_, at) => table.get(start + at));
-    table.truncate(table.countBelow("index", low));
-    for (const change of kept) table.push(change);
-    if (lastIndex > high) facts.gaps.push({ first: low, last: high });
-    else facts.last = Math.min(facts.last, low - 1); // the next entry then follows a gap
+  /** Gives the change of the current entry its time and its sender, and appends it to the table. */
+  #addChange(change: Change, bytes: Uint8Array): void {
+    const { after, before } = this.#times.bounds();
+    const delayMs = Math.min(Math.floor((before - after) / 2), AXIS_DELAY_MS_MAX);
+    this.#lastAxisTime = Math.max(this.#lastAxisTime, after + delayMs);
+    change.after = after;
+    change.before = before;
+    change.axisTime = this.#lastAxisTime;
+    this.#facts.timeAccuracy.add(before - after);
+
+    const { userStart, userEnd } = this.#entryParts;
+    change.member = this.#times.member;
+    change.user = userStart === userEnd ? EMPTY_BYTES : bytes.subarray(userStart, userEnd);
+
+    this.#table.push(change);
   }
 
-  /**
-   * Returns false for an entry that was read before: etcd writes some again, and committed ones
-   * never change.
-   */
-  #moveTo(index: number): boolean {
+  /** Makes `index` the last entry of the log, whether or not it follows the previous entry. */
+  #moveToIndex(index: number): void {
     const facts = this.#facts;
     if (index <= facts.last) {
-      if (index <= facts.commit) return false;
-      // A new leader has replaced them.
+      // A new leader has overwritten the uncommitted entries from this index on.
       this.#table.truncate(this.#table.countBelow("index", index));
     } else if (index > facts.last + 1) {
-      this.#keys.isComplete = false;
+      // Entries are missing, and with them the keys that they wrote.
+      this.#liveKeys.isComplete = false;
       if (facts.last > 0) facts.gaps.push({ first: facts.last + 1, last: index - 1 });
     }
+
     if (facts.first === 0 || index < facts.first) facts.first = index;
     facts.last = index;
-    return true;
+  }
+
+  /**
+   * Removes the changes of entries that a leader's snapshot has replaced.
+   *
+   * etcd can save the entries that follow a snapshot before the snapshot's own record. So the table
+   * may already have changes after the range, and these stay.
+   *
+   * @param lastIndex the last entry that has been read
+   */
+  #dropReplacedEntries({ low, high }: IndexRange, lastIndex: number): void {
+    const table = this.#table;
+    const facts = this.#facts;
+    const hasLaterEntries = lastIndex > high;
+
+    const laterStart = hasLaterEntries ? table.countBelow("index", high + 1) : table.length;
+    const laterChanges = table.slice(laterStart, table.length);
+    table.truncate(table.countBelow("index", low));
+    for (const change of laterChanges) table.push(change);
+
+    if (hasLaterEntries) {
+      facts.gaps.push({ first: low, last: high });
+    } else {
+      // `#moveToIndex` records the gap when the next entry arrives.
+      facts.last = Math.min(facts.last, low - 1);
+    }
   }
 }
 
-/** Undefined for a request of another kind, and for bytes that no server can have applied. */
-function keyRequestOf(
+/**
+ * Decodes a put, a transaction, a deletion or the revocation of a lease. Returns undefined for a
+ * request of another kind, and for malformed bytes, which no server can have applied.
+ */
+function decodeKeyRequest(
   { kind, start, end }: EntryParts,
   bytes: Uint8Array,
   dataStart: number,
   dataEnd: number,
 ): KeyRequest | undefined {
+  // Puts and transactions have fast decoders. What these do not accept goes to the general decoder.
   if (kind === RequestField.put) {
     const put = decodePut(bytes, start, end);
     if (put !== undefined) return { put };
@@ -212,6 +259,7 @@ function keyRequestOf(
   } else if (kind !== RequestField.deleteRange && kind !== RequestField.leaseRevoke) {
     return undefined;
   }
+
   try {
     const decoded = decodeRaftRequest(bytes.subarray(dataStart, dataEnd));
     return decoded.kind === "v3" ? decoded.request : undefined;

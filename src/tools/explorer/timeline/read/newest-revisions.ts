@@ -1,96 +1,135 @@
 /**
- * The newest revisions of a running server, from a watch: something to show while a large database
- * is copied.
+ * Reads the newest revisions of a running server through a watch. Copying a large database takes
+ * long, and the Timeline shows these revisions in the meantime.
  */
-import { mebibytes } from "../../../../base/units.ts";
 import { WatchCreateRequest } from "../../../../base/proto/generated/etcdserverpb/watch.ts";
 import type { Event } from "../../../../base/proto/generated/mvccpb/kv.ts";
+import { mebibytes } from "../../../../base/units.ts";
 import type { Client } from "../../../../client/client.ts";
 import { pause } from "../../../../client/timers.ts";
 import { Watch } from "../../../../client/watches/watch.ts";
-import { countedStreams, TooManyChanges } from "../../counted-streams.ts";
+import { countedStreams, TooManyChangesError } from "../../counted-streams.ts";
 import { commonPrefix, TEXT_BYTES_MAX } from "./change.ts";
 import type { RevisionCounts } from "./stored-revisions.ts";
 
-/** A smaller database is copied soon enough. */
-const LARGE_BYTES = mebibytes(16);
-/** As many as etcd sends to a watcher at once. */
+/** A smaller database needs no preview, because it is copied soon enough. */
+const DATABASE_BYTES_MIN = mebibytes(16);
+/** The first watch reads this many revisions, to learn how large a revision is. */
+const SAMPLE_REVISIONS = 10;
+/** The second watch reads at most as many revisions as etcd sends to a watcher at once. */
 const REVISIONS_MAX = 1_000;
-const FIRST_REVISIONS = 10;
-const BYTES_WANTED = mebibytes(4);
-const BYTES_MAX = mebibytes(16);
-const WAIT_MS_MAX = 800;
-const ALL_KEYS = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
+/** The second watch is planned to receive this much. */
+const PLANNED_BYTES = mebibytes(4);
+/** Either watch is cancelled when it has received this much. */
+const RECEIVED_BYTES_MAX = mebibytes(16);
+const DEFAULT_TIMEOUT_MS = 800;
 
-/** Those that arrive within the limits, in their order. None for a small database. @throws RpcError */
+const ALL_KEYS = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
+/** The revision of the first change in a new database. */
+const FIRST_CHANGE_REVISION = 2;
+
+/** What one watch has received. */
+interface WatchResult {
+  readonly revisions: RevisionCounts[];
+  receivedBytes: number;
+}
+
+/**
+ * Returns the newest revisions that arrive within the limits of time and size, the oldest first.
+ * Returns none if the database is small.
+ *
+ * @throws RpcError
+ */
 export async function readNewestRevisions(
   client: Client,
   endpoint: string,
-  waitMs = WAIT_MS_MAX,
+  timeoutMs = DEFAULT_TIMEOUT_MS,
 ): Promise<RevisionCounts[]> {
   const { dbSize, header } = await client.status(endpoint);
+  if (dbSize < DATABASE_BYTES_MIN) return [];
   const last = header?.revision ?? 0;
-  if (dbSize < LARGE_BYTES) return [];
-  const ended = new AbortController();
-  void pause(waitMs, ended.signal).then(() => ended.abort());
-  const read = (count: number): Promise<Watched> =>
-    watchFrom(client, Math.max(2, last - count + 1), last, ended.signal);
+
+  const deadline = new AbortController();
+  void pause(timeoutMs, deadline.signal).then(() => deadline.abort());
+  const watchNewest = (count: number): Promise<WatchResult> => {
+    const first = Math.max(FIRST_CHANGE_REVISION, last - count + 1);
+    return watchRevisions(client, first, last, deadline.signal);
+  };
+
   try {
-    // etcd reads all that a watcher asks for before it sends any, so a few tell how many are
-    // affordable.
-    const few = await read(FIRST_REVISIONS);
-    const count = Math.min(REVISIONS_MAX, Math.floor((FIRST_REVISIONS * BYTES_WANTED) / few.bytes));
-    const more = count > FIRST_REVISIONS ? await read(count) : few;
-    return (more.revisions.at(-1)?.revision ?? 0) >= last ? more.revisions : few.revisions;
+    // etcd reads all revisions that a watcher asks for before it sends any. So a small sample must
+    // show how many revisions are affordable.
+    const sample = await watchNewest(SAMPLE_REVISIONS);
+    const affordableCount = Math.floor((SAMPLE_REVISIONS * PLANNED_BYTES) / sample.receivedBytes);
+    if (affordableCount <= SAMPLE_REVISIONS) return sample.revisions;
+
+    // A watch that ends early lacks the newest revisions. The sample is then the better preview.
+    const result = await watchNewest(Math.min(REVISIONS_MAX, affordableCount));
+    return hasReached(result, last) ? result.revisions : sample.revisions;
   } finally {
-    ended.abort();
+    // This cancels the timer, and closes the watches.
+    deadline.abort();
   }
 }
 
-interface Watched {
-  readonly revisions: RevisionCounts[];
-  bytes: number;
-}
-
-/** Ends early at the signal, or after `BYTES_MAX`. */
-async function watchFrom(
+/**
+ * Watches all keys from the revision `first` until `last` has arrived. It skips revisions that are
+ * compacted, and ends early at the signal or after `RECEIVED_BYTES_MAX`.
+ */
+async function watchRevisions(
   client: Client,
   first: number,
   last: number,
   signal: AbortSignal,
-): Promise<Watched> {
-  const watched: Watched = { revisions: [], bytes: 0 };
-  if (first > last || signal.aborted) return watched;
+): Promise<WatchResult> {
+  const result: WatchResult = { revisions: [], receivedBytes: 0 };
+  if (first > last || signal.aborted) return result;
+
   const streams = countedStreams(client.watchStreams(), (bytes) => {
-    watched.bytes += bytes;
-    return watched.bytes <= BYTES_MAX;
+    result.receivedBytes += bytes;
+    return result.receivedBytes <= RECEIVED_BYTES_MAX;
   });
-  const watch = new Watch(
-    WatchCreateRequest.create({ ...ALL_KEYS, startRevision: first, fragment: true }),
-    streams,
-  );
+  const request = WatchCreateRequest.create({ ...ALL_KEYS, startRevision: first, fragment: true });
+  const watch = new Watch(request, streams);
   signal.addEventListener("abort", () => watch.close());
+
   try {
     for await (const { events, compactRevision } of watch.answers()) {
-      if (compactRevision > 0) return await watchFrom(client, compactRevision + 1, last, signal);
-      for (const event of events) addEvent(watched.revisions, event);
-      if ((watched.revisions.at(-1)?.revision ?? 0) >= last) break;
+      if (compactRevision > 0) {
+        return await watchRevisions(client, compactRevision + 1, last, signal);
+      }
+      for (const event of events) countEvent(result.revisions, event);
+      if (hasReached(result, last)) break;
     }
   } catch (error) {
-    if (!(error instanceof TooManyChanges)) throw error;
+    // At the limit of the size, the revisions that have arrived so far are the result.
+    if (!(error instanceof TooManyChangesError)) throw error;
   }
-  return watched;
+  return result;
 }
 
-function addEvent(revisions: RevisionCounts[], { kv }: Event): void {
+function hasReached({ revisions }: WatchResult, revision: number): boolean {
+  return (revisions.at(-1)?.revision ?? 0) >= revision;
+}
+
+/** Counts an event in the last of `revisions`, or in a new revision that it appends. */
+function countEvent(revisions: RevisionCounts[], { kv }: Event): void {
   if (kv === undefined) return;
   const key = Uint8Array.from(kv.key.subarray(0, TEXT_BYTES_MAX));
-  if (revisions.at(-1)?.revision !== kv.modRevision) {
-    revisions.push({ revision: kv.modRevision, common: key, creates: 0, updates: 0, deletes: 0 });
+
+  let counts = revisions.at(-1);
+  if (counts?.revision !== kv.modRevision) {
+    counts = { revision: kv.modRevision, changedPrefix: key, creates: 0, updates: 0, deletes: 0 };
+    revisions.push(counts);
   }
-  const current = revisions.at(-1)!;
-  current.common = commonPrefix(current.common, key);
-  if (kv.version === 0) current.deletes++;
-  else if (kv.version === 1) current.creates++;
-  else current.updates++;
+  counts.changedPrefix = commonPrefix(counts.changedPrefix, key);
+
+  // The key-value in the event of a deletion has version 0.
+  if (kv.version === 0) {
+    counts.deletes++;
+  } else if (kv.version === 1) {
+    counts.creates++;
+  } else {
+    counts.updates++;
+  }
 }

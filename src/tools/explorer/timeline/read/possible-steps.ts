@@ -1,58 +1,88 @@
-/** What a request can have done to the revisions of `db`, in the terms of the matcher of `history`. */
+/**
+ * Lists what a request can have done to the revisions of `db`. Each possibility is a `Step` for
+ * `matchEntries` of `tools/history`, which then drops the steps that do not fit together.
+ */
 import { compareBytes, equalBytes } from "../../../../base/binary/bytes.ts";
 import type { Step } from "../../../history/match-entries.ts";
 import { ANY_VALUE, type Change, TEXT_BYTES_MAX, totalOf } from "./change.ts";
-import type { StoredRevision } from "./stored-revisions.ts";
+import { EMPTY_REVISION, type StoredRevision } from "./stored-revisions.ts";
 
 /**
- * @param base the revision before the first of `revisions`; 1 is that of an empty database
- * @param before the number of them that exist before the request
+ * Returns the possible steps of a request, supposing that `before` of the `revisions` existed
+ * before it. A step that contradicts the request's estimate is marked as a surprise.
+ *
+ * @param baseRevision the revision before the first of `revisions`
  */
 export function possibleSteps(
   change: Change,
   revisions: readonly StoredRevision[],
-  base: number,
+  baseRevision: number,
   before: number,
 ): Step[] {
-  const { effect, isBlind } = change;
+  const { effect, foundNoKey } = change;
   if (effect === "none") return [{ before, after: before, changes: false }];
-  const next = revisions[before];
-  const isExpected = totalOf(change) > 0;
-  const isSurprise = !isBlind && !isExpected;
+
+  // A deletion that found no known key may have found older keys, so neither result is a surprise.
+  const expectsChange = !foundNoKey && totalOf(change) > 0;
+  const expectsNoChange = !foundNoKey && totalOf(change) === 0;
+  const nextRevision = revisions[before];
   const steps: Step[] = [];
-  if (effect !== "some" && !mustDelete(change, next)) {
-    steps.push({ before, after: before, changes: false, isSurprise: !isBlind && isExpected });
+
+  // The request may have changed nothing.
+  if (effect !== "some" && !mustHaveFoundKey(change, nextRevision)) {
+    steps.push({ before, after: before, changes: false, isSurprise: expectsChange });
   }
-  if (before === 0 && base > 1) steps.push({ before, after: 0, changes: true, isSurprise });
-  if (next !== undefined && canMake(change, next)) {
-    steps.push({ before, after: before + 1, changes: true, isSurprise });
+  // It may have made a revision that is older than all of `revisions`.
+  if (before === 0 && baseRevision > EMPTY_REVISION) {
+    steps.push({ before, after: 0, changes: true, isSurprise: expectsNoChange });
+  }
+  // It may have made the next revision.
+  if (nextRevision !== undefined && canHaveMade(change, nextRevision)) {
+    steps.push({ before, after: before + 1, changes: true, isSurprise: expectsNoChange });
   }
   return steps;
 }
 
-/** Whether an applied deletion finds a key: one that the next revision deletes exists until then. */
-function mustDelete(change: Change, next: StoredRevision | undefined): boolean {
-  if (change.effect !== "if found" || next === undefined || next.deletes < totalOf(next)) {
-    return false;
-  }
-  return next.first.length < TEXT_BYTES_MAX && covers(change, next.first);
+/**
+ * Returns whether an applied deletion is certain to have found a key. A key that the next revision
+ * deletes exists until that revision, so a deletion that covers the key cannot have missed it.
+ */
+function mustHaveFoundKey(change: Change, nextRevision: StoredRevision | undefined): boolean {
+  if (change.effect !== "if found" || nextRevision === undefined) return false;
+
+  const { deletes, firstKey } = nextRevision;
+  const onlyDeletes = deletes === totalOf(nextRevision);
+  const isWholeKey = firstKey.length < TEXT_BYTES_MAX;
+  return onlyDeletes && isWholeKey && canWriteKey(change, firstKey);
 }
 
-function canMake(change: Change, stored: StoredRevision): boolean {
-  const { kind, valueHash } = change;
-  const total = totalOf(stored);
-  if (valueHash !== ANY_VALUE && valueHash !== stored.valueHash) return false;
-  if (kind === "put" ? stored.deletes > 0 : kind !== "mixed" && stored.deletes < total) {
-    return false;
+/** Returns whether the kind, the keys and the value of a request fit a revision. */
+function canHaveMade(change: Change, stored: StoredRevision): boolean {
+  if (change.valueHash !== ANY_VALUE && change.valueHash !== stored.valueHash) return false;
+
+  const keyCount = totalOf(stored);
+  const onlyDeletes = stored.deletes === keyCount;
+  switch (change.kind) {
+    case "put":
+      return stored.deletes === 0 && keyCount <= 1 && canWriteKey(change, stored.firstKey);
+    case "delete":
+      return onlyDeletes && keyCount <= 1 && canWriteKey(change, stored.firstKey);
+    case "range":
+      return onlyDeletes && canWriteKey(change, stored.firstKey);
+    case "revoke":
+      return onlyDeletes;
+    case "mixed":
+      return canWriteKey(change, stored.firstKey);
   }
-  if ((kind === "put" || kind === "delete") && total > 1) return false;
-  return kind === "revoke" || covers(change, stored.first);
 }
 
-/** Whether the request can write the key, as far as their cut texts show. */
-function covers({ kind, low, high }: Change, key: Uint8Array): boolean {
+/** Returns whether a key is within the range of a request, as far as their truncated texts show. */
+function canWriteKey({ kind, low, high }: Change, key: Uint8Array): boolean {
   if (kind === "put" || kind === "delete") return equalBytes(low, key);
-  const isBelowEnd =
-    high.length === 0 || compareBytes(key, high) < (high.length < TEXT_BYTES_MAX ? 0 : 1);
-  return isBelowEnd && compareBytes(key, low) >= 0;
+  if (compareBytes(key, low) < 0) return false;
+  if (high.length === 0) return true;
+
+  // If `high` is truncated, a key that looks equal to it may in truth be below it.
+  const order = compareBytes(key, high);
+  return high.length < TEXT_BYTES_MAX ? order < 0 : order <= 0;
 }

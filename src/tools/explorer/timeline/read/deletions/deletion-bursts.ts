@@ -1,152 +1,204 @@
 /**
- * Finds mass deletions that consist of many small requests: those of one user below one prefix, or
- * all in one namespace of Kubernetes. A namespace is emptied by several controllers through several
- * API servers, so its requests are not told apart by their users.
+ * Finds mass deletions that consist of many small requests, such as a script that deletes one key
+ * at a time.
+ *
+ * Each key belongs to a group: its Kubernetes namespace, or else its top-level prefix. A burst is
+ * the deletions of one sender in one group. In a namespace, all senders share one burst, because
+ * several controllers empty a namespace together, through several API servers.
+ *
+ * A burst has a score. Each deleted key raises it, and each key that anybody creates in the group
+ * lowers it by more. So locks and rollouts, which create as many keys as they delete, never score.
+ * A burst ends after a long pause, or when its score falls below 0. The part of it up to its
+ * highest score is a mass deletion if that score is at least `MASS_DELETION_KEYS_MIN`.
  */
 import { latin1FromBytes } from "../../../../../base/binary/text.ts";
-import { nextSlash } from "../../../name.ts";
+import { nextSlash, SLASH } from "../../../name.ts";
 import type { Change } from "../change.ts";
 import {
-  CREATED_WEIGHT,
+  CREATED_KEY_PENALTY,
   DeletionBuilder,
-  KEYS_MIN,
+  MASS_DELETION_KEYS_MIN,
   type MassDeletion,
   userOf,
 } from "./deletion.ts";
-import { objectOf } from "./kubernetes-keys.ts";
+import { kubernetesObjectOf } from "./kubernetes-keys.ts";
 
+/** If more groups have open bursts, the bursts of the oldest group are ended. */
 const GROUPS_MAX = 10_000;
-/**
- * A longer pause ends a burst: twice the time that a Pod has to end, or so many changes where there
- * are no times.
- */
-const PAUSE_MS = 60_000;
-const PAUSE_CHANGES = 1_000;
+/** A longer pause ends a burst. This is twice the time that a Pod gets to terminate by default. */
+const PAUSE_MS_MAX = 60_000;
+/** Without usable times, a burst ends after this many changes that do not belong to it. */
+const PAUSE_CHANGES_MAX = 1_000;
+
+/** Matches the key of a Namespace object, such as `/registry/namespaces/shop`. */
 const NAMESPACE_KEY = /^\/[^/]+\/namespaces\//;
+const LETTER_N = 0x6e;
 
 interface Burst {
   readonly builder: DeletionBuilder;
-  /** The deleted keys, less the weight of those that any user has created in its group since. */
+  /** The number of deleted keys, minus the penalty for the keys created in the group since. */
   score: number;
-  /** The deletion up to the request after which the score was highest. */
-  best: MassDeletion;
+  /** The highest score so far, and the deletion up to the request that reached it. */
   bestScore: number;
-  /** Of its last request. */
-  position: number;
-  at: number;
+  bestDeletion: MassDeletion;
+  /** The position and the `axisTime` of the burst's last request. */
+  lastPosition: number;
+  lastTime: number;
 }
 
-/** The open bursts of one prefix or namespace, by their senders. */
+/** The open bursts in one prefix or namespace, by their senders. */
 type Group = Map<string, Burst>;
 
 export class DeletionBursts {
   readonly #hasTimes: boolean;
   readonly #onFound: (deletion: MassDeletion) => void;
-  /** The oldest first. */
+  /** The groups that have open bursts, by their names. The oldest group is first. */
   readonly #groups = new Map<string, Group>();
 
+  /** @param onFound is called when a burst has ended that is a mass deletion */
   constructor(hasTimes: boolean, onFound: (deletion: MassDeletion) => void) {
     this.#hasTimes = hasTimes;
     this.#onFound = onFound;
   }
 
-  /** Call it in the order of the changes. */
+  /** Call this in the order of the changes. */
   add(position: number, change: Change): void {
     const { creates, deletes, key } = change;
-    if (position % PAUSE_CHANGES === 0) {
-      this.#endAllWhere((burst) => this.#isOver(burst, position, change));
+
+    // Now and then, end the bursts of groups that get no requests any more.
+    if (position % PAUSE_CHANGES_MAX === 0) {
+      this.#endBurstsInAllGroups((burst) => this.#hasPausedTooLong(burst, position, change));
     }
-    const matters =
-      deletes > 0 || (creates > 0 ? this.#groups.size > 0 : isUpdateOfNamespace(change));
-    if (!matters) return;
-    const object = objectOf(key);
-    // Events expire by design, and the deletion of a Pod creates some.
+    if (!this.#isRelevant(change)) return;
+
+    // Events expire by design, and the deletion of a Pod creates some. So they count only if a
+    // client deletes them.
+    const object = kubernetesObjectOf(key);
     if (object?.resource === "events" && (deletes === 0 || change.kind === "revoke")) return;
 
+    // The name of a namespace's group begins with a space, and that of a prefix with a slash.
     const namespace = object?.namespace;
-    const name = namespace === undefined ? groupOf(key) : ` ${namespace}`;
-    if (deletes > 0 || creates === 0) this.#extend(name, namespace, position, change);
-    else {
-      for (const burst of this.#groups.get(name)?.values() ?? []) {
-        burst.score -= CREATED_WEIGHT * creates;
-      }
+    const groupName = namespace === undefined ? `/${topLevelPrefix(key)}` : ` ${namespace}`;
+    if (creates > 0 && deletes === 0) {
+      this.#penalizeGroup(groupName, creates);
+    } else {
+      this.#extendBurst(groupName, namespace, position, change);
     }
-    if (creates > 0) this.#endWhere(name, ({ score }) => score < 0);
+    if (creates > 0) this.#endBursts(groupName, ({ score }) => score < 0);
   }
 
-  end(): void {
-    this.#endAllWhere(() => true);
+  /** Ends all open bursts. */
+  finish(): void {
+    this.#endBurstsInAllGroups(() => true);
   }
 
-  #extend(name: string, namespace: string | undefined, position: number, change: Change): void {
-    // The update that marks a namespace as terminating begins its deletion, so the last one counts.
-    const isSuperseded = (burst: Burst): boolean =>
-      burst.builder.sum.keys === 0 && change.deletes === 0;
-    this.#endWhere(name, (burst) => this.#isOver(burst, position, change) || isSuperseded(burst));
+  /** Returns whether a change can affect a burst. This cheap test skips most changes. */
+  #isRelevant(change: Change): boolean {
+    if (change.deletes > 0) return true;
+    if (change.creates > 0) return this.#groups.size > 0;
+    return isUpdateOfNamespace(change);
+  }
 
-    const group = this.#groupNamed(name);
+  #penalizeGroup(groupName: string, createdKeys: number): void {
+    const group = this.#groups.get(groupName);
+    if (group === undefined) return;
+    for (const burst of group.values()) burst.score -= CREATED_KEY_PENALTY * createdKeys;
+  }
+
+  /** Adds a deletion, or the update of a Namespace, to its sender's burst, which may be new. */
+  #extendBurst(
+    groupName: string,
+    namespace: string | undefined,
+    position: number,
+    change: Change,
+  ): void {
+    // The deletion of a namespace begins with the update that marks it as terminating. That is the
+    // last update before any key is deleted, so each update replaces a burst without deletions.
+    this.#endBursts(groupName, (burst) => {
+      const isSuperseded = burst.builder.deletion.keys === 0 && change.deletes === 0;
+      return isSuperseded || this.#hasPausedTooLong(burst, position, change);
+    });
+
+    // The ends of leases form a burst of their own, apart from the deletions of the same user.
+    const group = this.#openGroup(groupName);
     const sender = namespace === undefined ? `${change.kind === "revoke"} ${userOf(change)}` : "";
     let burst = group.get(sender);
     if (burst === undefined) {
       const builder = new DeletionBuilder(change, namespace);
-      burst = { builder, score: 0, best: builder.sum, bestScore: 0, position, at: change.at };
+      burst = {
+        builder,
+        score: 0,
+        bestScore: 0,
+        bestDeletion: builder.deletion,
+        lastPosition: position,
+        lastTime: change.axisTime,
+      };
       group.set(sender, burst);
     } else {
       burst.builder.add(change);
+      burst.lastPosition = position;
+      burst.lastTime = change.axisTime;
     }
 
-    burst.position = position;
-    burst.at = change.at;
-    burst.score += change.deletes - CREATED_WEIGHT * change.creates;
-    if (burst.score <= burst.bestScore) return;
-    burst.best = burst.builder.sum;
-    burst.bestScore = burst.score;
+    burst.score += change.deletes - CREATED_KEY_PENALTY * change.creates;
+    if (burst.score > burst.bestScore) {
+      burst.bestScore = burst.score;
+      burst.bestDeletion = burst.builder.deletion;
+    }
   }
 
-  #groupNamed(name: string): Group {
-    const known = this.#groups.get(name);
-    if (known !== undefined) return known;
+  /** Returns the group with this name, and creates it if necessary. */
+  #openGroup(groupName: string): Group {
+    const existingGroup = this.#groups.get(groupName);
+    if (existingGroup !== undefined) return existingGroup;
+
     if (this.#groups.size >= GROUPS_MAX) {
-      this.#endWhere(this.#groups.keys().next().value!, () => true);
+      const oldestName = this.#groups.keys().next().value!;
+      this.#endBursts(oldestName, () => true);
     }
     const group: Group = new Map();
-    this.#groups.set(name, group);
+    this.#groups.set(groupName, group);
     return group;
   }
 
-  #isOver(burst: Burst, position: number, { at }: Change): boolean {
-    return this.#hasTimes ? at - burst.at > PAUSE_MS : position - burst.position > PAUSE_CHANGES;
+  #hasPausedTooLong(burst: Burst, position: number, { axisTime }: Change): boolean {
+    if (this.#hasTimes) return axisTime - burst.lastTime > PAUSE_MS_MAX;
+    return position - burst.lastPosition > PAUSE_CHANGES_MAX;
   }
 
-  #endAllWhere(isOver: (burst: Burst) => boolean): void {
-    for (const name of this.#groups.keys()) this.#endWhere(name, isOver);
+  #endBurstsInAllGroups(shouldEnd: (burst: Burst) => boolean): void {
+    for (const groupName of this.#groups.keys()) this.#endBursts(groupName, shouldEnd);
   }
 
-  #endWhere(name: string, isOver: (burst: Burst) => boolean): void {
-    const group = this.#groups.get(name);
+  /** Ends some bursts of a group, and reports each of them that is a mass deletion. */
+  #endBursts(groupName: string, shouldEnd: (burst: Burst) => boolean): void {
+    const group = this.#groups.get(groupName);
     if (group === undefined) return;
+
     for (const [sender, burst] of group) {
-      if (!isOver(burst)) continue;
+      if (!shouldEnd(burst)) continue;
       group.delete(sender);
-      if (burst.bestScore >= KEYS_MIN) this.#onFound(burst.best);
+      if (burst.bestScore >= MASS_DELETION_KEYS_MIN) this.#onFound(burst.bestDeletion);
     }
-    if (group.size === 0) this.#groups.delete(name);
+    if (group.size === 0) this.#groups.delete(groupName);
   }
 }
 
+/** Returns whether a change updates a Namespace object of Kubernetes. */
 function isUpdateOfNamespace({ updates, key }: Change): boolean {
-  if (updates !== 1 || key[0] !== 0x2f) return false;
-  // Most updates are ruled out by the letter "n", without making a text of their key.
-  const isLikely = key[nextSlash(key, 0) + 1] === 0x6e;
-  return isLikely && NAMESPACE_KEY.test(latin1FromBytes(key));
+  if (updates !== 1 || key[0] !== SLASH) return false;
+  // The first letter of `namespaces` rules out most updates, without making a string of the key.
+  if (key[nextSlash(key, 0) + 1] !== LETTER_N) return false;
+  return NAMESPACE_KEY.test(latin1FromBytes(key));
 }
 
 /**
- * The first part of a key; the first two after a leading slash, since the first is often that of
- * all keys.
+ * Returns the first path segment of a key with its slash, or an empty string if it has no slash. Of
+ * a key that begins with a slash it returns two segments, because there the first is often a root
+ * that all keys share.
  */
-function groupOf(key: Uint8Array): string {
-  const first = nextSlash(key, 0);
-  const second = key[0] === 0x2f && first >= 0 ? nextSlash(key, first + 1) : -1;
-  return `/${latin1FromBytes(key, 0, Math.max(first, second) + 1)}`;
+function topLevelPrefix(key: Uint8Array): string {
+  const firstSlash = nextSlash(key, 0);
+  const secondSlash = key[0] === SLASH && firstSlash >= 0 ? nextSlash(key, firstSlash + 1) : -1;
+  return latin1FromBytes(key, 0, Math.max(firstSlash, secondSlash) + 1);
 }

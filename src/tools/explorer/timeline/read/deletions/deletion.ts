@@ -1,49 +1,58 @@
-/** A deletion of many keys, and how it is summed up from its requests. */
+/** The description of a mass deletion, and the builder that adds up its requests. */
 import { textFromUtf8 } from "../../../../../base/binary/text.ts";
 import { senderOf } from "../../../sender.ts";
 import { type Change, commonPrefix } from "../change.ts";
 
-/** Fewer keys are no mass deletion. */
-export const KEYS_MIN = 20;
-/** Keys that come and go, as locks do, are no mass deletion: each created key counts against one. */
-export const CREATED_WEIGHT = 2;
+/** A deletion of fewer keys is no mass deletion. */
+export const MASS_DELETION_KEYS_MIN = 20;
+
+/**
+ * Each created key cancels this many deleted keys in the score of a possible mass deletion. Keys
+ * that come and go, as locks do, therefore never add up to one.
+ */
+export const CREATED_KEY_PENALTY = 2;
 
 export interface MassDeletion {
-  /** The first and the last request, as in `Change.index`. */
+  /** The first and the last request, by their `Change.index`. */
   readonly from: number;
   readonly to: number;
-  /** Its requests, in ascending order. Others between `from` and `to` do not belong to it. */
+  /** Its requests in ascending order. Other requests between `from` and `to` are not part of it. */
   readonly requests: readonly number[];
+  /** The number of deleted keys. Unless `accuracy` is `exact`, it is estimated from the log. */
   readonly keys: number;
-  /** `at least` and `about` for estimates. */
   readonly accuracy: "exact" | "about" | "at least";
+  /** The common prefix of the keys that its requests changed. */
   readonly prefix: Uint8Array;
-  /** Where all keys are of one namespace. Each change in that namespace then belongs to it. */
+  /**
+   * Is set for a burst in one Kubernetes namespace. The command that undoes it then covers every
+   * change of that namespace between `from` and `to`.
+   */
   readonly namespace: string | undefined;
-  /** Empty unless one known user sent all requests. */
+  /** The user who sent all requests; empty if there were several users, or none is known. */
   readonly user: string;
+  /** Whether all requests are the ends of leases. */
   readonly isLeaseEnd: boolean;
 }
 
-/** The user to whom a change is attributed; empty if none is known. */
+/** Returns the user to whom a change is attributed, or an empty string if none is known. */
 export function userOf({ user, kind }: Change): string {
   return senderOf(textFromUtf8(user), kind === "revoke");
 }
 
-/** Collects the requests of a deletion, in the order of the log. */
+/** Adds up the requests of a deletion. They must be added in the order of the log. */
 export class DeletionBuilder {
   readonly #requests: number[];
-  #sum: MassDeletion;
+  #deletion: MassDeletion;
 
   constructor(first: Change, namespace?: string) {
     this.#requests = [first.index];
-    this.#sum = {
+    this.#deletion = {
       from: first.index,
       to: first.index,
       requests: this.#requests,
       keys: first.deletes,
       accuracy: accuracyOf(first),
-      // A view would keep its page of the table in memory.
+      // The key is copied, because a view would keep its page of the table in memory.
       prefix: first.key.slice(),
       namespace,
       user: userOf(first),
@@ -51,22 +60,26 @@ export class DeletionBuilder {
     };
   }
 
-  /** The deletion so far. Later calls of `add` append to its `requests`, and change nothing else. */
-  get sum(): MassDeletion {
-    return this.#sum;
+  /**
+   * The deletion so far. The caller may keep this object: later calls of `add` append to its
+   * `requests`, but change none of its other fields.
+   */
+  get deletion(): MassDeletion {
+    return this.#deletion;
   }
 
   add(change: Change): void {
-    const sum = this.#sum;
+    const previous = this.#deletion;
+    const isEstimate = change.revision === 0;
     this.#requests.push(change.index);
-    this.#sum = {
-      ...sum,
+    this.#deletion = {
+      ...previous,
       to: change.index,
-      keys: sum.keys + change.deletes,
-      accuracy: change.revision === 0 ? "about" : sum.accuracy,
-      prefix: commonPrefix(sum.prefix, change.key),
-      user: sum.user === userOf(change) ? sum.user : "",
-      isLeaseEnd: sum.isLeaseEnd && change.kind === "revoke",
+      keys: previous.keys + change.deletes,
+      accuracy: isEstimate ? "about" : previous.accuracy,
+      prefix: commonPrefix(previous.prefix, change.key),
+      user: previous.user === userOf(change) ? previous.user : "",
+      isLeaseEnd: previous.isLeaseEnd && change.kind === "revoke",
     };
   }
 }

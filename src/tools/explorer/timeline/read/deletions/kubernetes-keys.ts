@@ -1,42 +1,56 @@
-/** What the Timeline reads from the keys of Kubernetes. */
+/**
+ * Reads the resource and the namespace from a key of Kubernetes, such as `/registry/pods/shop/api`.
+ * The Timeline groups deletions by their namespace.
+ */
 import { latin1FromBytes } from "../../../../../base/binary/text.ts";
 import { objectKeyOf } from "../../../../undo/kubernetes/objects.ts";
+import { SLASH } from "../../../name.ts";
 
-const ROOTS = ["/registry/", "/kubernetes.io/", "/openshift.io/"];
+/** The prefixes below which Kubernetes and OpenShift store their objects. */
+const ROOT_PREFIXES = ["/registry/", "/kubernetes.io/", "/openshift.io/"];
+const DOT = 0x2e;
 
-/**
- * What the key of a Kubernetes object says; undefined for other keys. A namespace counts as its own
- * member.
- */
-export function objectOf(
-  key: Uint8Array,
-): { readonly namespace?: string; readonly resource: string } | undefined {
-  const object = key[0] === 0x2f ? objectKeyOf(key) : undefined;
-  if (object === undefined || !ROOTS.includes(object.root)) return undefined;
-  const namespace =
-    object.namespace ?? (object.resource === "namespaces" ? object.name : undefined);
-  const { resource } = object;
-  return namespace !== undefined && isNamespaceName(namespace)
-    ? { namespace, resource }
-    : { resource };
+interface KubernetesObject {
+  /** Missing for an object outside of any namespace. A Namespace counts as a part of itself. */
+  readonly namespace?: string;
+  /** The resource, such as `pods`. */
+  readonly resource: string;
 }
 
-/** Whether `walnut undo --namespace` accepts it. */
+/** Returns what a key says about its object, or undefined if it is no key of Kubernetes. */
+export function kubernetesObjectOf(key: Uint8Array): KubernetesObject | undefined {
+  const object = key[0] === SLASH ? objectKeyOf(key) : undefined;
+  if (object === undefined || !ROOT_PREFIXES.includes(object.root)) return undefined;
+
+  const { resource } = object;
+  const namespace = object.namespace ?? (resource === "namespaces" ? object.name : undefined);
+  if (namespace === undefined || !isNamespaceName(namespace)) return { resource };
+  return { namespace, resource };
+}
+
+/** Returns whether `walnut undo --namespace` accepts the text. */
 export function isNamespaceName(text: string): boolean {
   return /^[a-z\d]([a-z\d-]*[a-z\d])?$/.test(text);
 }
 
-/** Whether the keys with this prefix are Events, which expire by design. */
+/** Returns whether all keys with this prefix are Events, which expire by design. */
 export function isPrefixOfEvents(prefix: Uint8Array): boolean {
   return /^\/[^/]+\/events\//.test(latin1FromBytes(prefix));
 }
 
-/** Whether some of the keys with this prefix may be objects of the namespace. */
+/**
+ * Returns whether some keys with this prefix may be objects of the namespace. A prefix that covers
+ * the Events of all namespaces does not count.
+ */
 export function mayReachNamespace(prefix: Uint8Array, namespace: string): boolean {
   const text = latin1FromBytes(prefix);
-  if (ROOTS.some((root) => root.startsWith(text))) return true;
-  if (!ROOTS.some((root) => text.startsWith(root))) return false;
-  // A name makes the prefix a key, whose last part is then read as the namespace if it has one.
-  const named = objectOf(Uint8Array.of(...prefix, 0x2e))?.namespace;
-  return named === undefined ? !isPrefixOfEvents(prefix) : named === namespace;
+  const containsRoot = ROOT_PREFIXES.some((root) => root.startsWith(text));
+  if (containsRoot) return true;
+  const isBelowRoot = ROOT_PREFIXES.some((root) => text.startsWith(root));
+  if (!isBelowRoot) return false;
+
+  // Append a name, so that the prefix can be parsed as a key: `/registry/pods/shop/.` is in `shop`.
+  const prefixNamespace = kubernetesObjectOf(Uint8Array.of(...prefix, DOT))?.namespace;
+  if (prefixNamespace !== undefined) return prefixNamespace === namespace;
+  return !isPrefixOfEvents(prefix);
 }

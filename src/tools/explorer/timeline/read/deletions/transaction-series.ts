@@ -1,120 +1,145 @@
 /**
- * Finds mass deletions that a tool has split into transactions, as `import --prune` does. A server
- * limits the writes of a transaction, so such a job is a series of large transactions that one user
- * sends without a pause, and a smaller one with the rest. Their keys may have any prefix.
+ * Finds mass deletions that a tool has split into transactions, as `walnut import --prune` does.
+ *
+ * A server limits the number of writes in a transaction. So such a job appears as a series of large
+ * transactions that one user sends without a pause, and a smaller transaction with the remainder.
+ * The keys of the large transactions may have any prefix.
  */
 import { hasPrefix } from "../../../../database-view/key-value-source.ts";
 import { nextSlash } from "../../../name.ts";
 import { type Change, totalOf } from "../change.ts";
 import {
-  CREATED_WEIGHT,
+  CREATED_KEY_PENALTY,
   DeletionBuilder,
-  KEYS_MIN,
+  MASS_DELETION_KEYS_MIN,
   type MassDeletion,
   userOf,
 } from "./deletion.ts";
 
-/** A longer pause ends a series, or so many changes where there are no times. */
-const PAUSE_MS = 5_000;
-const PAUSE_CHANGES = 100;
-/** The sizes at which tools split their work, with the default of `--max-txn-ops`. */
-const FULL_TRANSACTION = { keysMin: 100, keysMax: 128 } as const;
+/** A longer pause after a large transaction ends a series. */
+const PAUSE_MS_MAX = 5_000;
+/** Without usable times, a series ends this many changes after its last large transaction. */
+const PAUSE_CHANGES_MAX = 100;
+
+/** Tools split their work into transactions of these sizes, if `--max-txn-ops` has its default. */
+const FULL_TRANSACTION_KEYS_MIN = 100;
+const FULL_TRANSACTION_KEYS_MAX = 128;
 
 interface Series {
   readonly builder: DeletionBuilder;
+  /** The sum of `scoreOf` for its requests. It decides whether the series is a mass deletion. */
   score: number;
   /**
-   * Whether a smaller transaction has followed its last large one. Only a large one can then
-   * continue it.
+   * Whether a small transaction has followed the last large one, as the remainder of the job. Only
+   * another large transaction can then continue the series.
    */
-  hasRest: boolean;
-  /** Of its last large transaction. */
-  position: number;
-  at: number;
+  hasRemainder: boolean;
+  /** The position and the `axisTime` of its last large transaction. */
+  lastPosition: number;
+  lastTime: number;
 }
 
 export class TransactionSeries {
   readonly #hasTimes: boolean;
   readonly #onFound: (deletion: MassDeletion) => void;
-  /** By their users. */
-  readonly #open = new Map<string, Series>();
+  /** The series that have not ended yet. Each user has at most one. */
+  readonly #seriesByUser = new Map<string, Series>();
 
+  /** @param onFound is called when a series has ended that is a mass deletion */
   constructor(hasTimes: boolean, onFound: (deletion: MassDeletion) => void) {
     this.#hasTimes = hasTimes;
     this.#onFound = onFound;
   }
 
-  /** Call it in the order of the changes. Returns whether the change is now part of a series. */
-  take(position: number, change: Change): boolean {
+  /** Call this in the order of the changes. It returns whether the change has joined a series. */
+  offer(position: number, change: Change): boolean {
     const isLarge = isLargeTransaction(change);
-    if (!isLarge && (this.#open.size === 0 || change.deletes === 0)) return false;
-    this.#endWhere((series) => this.#isOver(series, position, change));
+    const mayContinueSeries = this.#seriesByUser.size > 0 && change.deletes > 0;
+    if (!isLarge && !mayContinueSeries) return false;
+    this.#endSeries((series) => this.#hasPausedTooLong(series, position, change));
 
     const user = userOf(change);
-    const series = this.#open.get(user);
+    const series = this.#seriesByUser.get(user);
     if (series === undefined) {
-      if (!isLarge || change.deletes === 0) return false;
-      const builder = new DeletionBuilder(change);
-      this.#open.set(user, {
-        builder,
-        score: scoreOf(change),
-        hasRest: false,
-        position,
-        at: change.at,
-      });
-      return true;
+      const beginsSeries = isLarge && change.deletes > 0;
+      if (beginsSeries) this.#seriesByUser.set(user, newSeries(position, change));
+      return beginsSeries;
     }
+
     if (isLarge) {
-      series.position = position;
-      series.at = change.at;
-      series.hasRest = false;
+      series.lastPosition = position;
+      series.lastTime = change.axisTime;
+      series.hasRemainder = false;
+      // A large transaction that only puts keys keeps the series open, but does not belong to it.
+      if (change.deletes === 0) return false;
     } else {
-      if (series.hasRest || !mayBeRestOf(series.builder.sum, change)) return false;
-      series.hasRest = totalOf(change) > 1;
+      if (series.hasRemainder || !mayBeRemainderOf(series.builder.deletion, change)) return false;
+      series.hasRemainder = totalOf(change) > 1;
     }
-    if (change.deletes === 0) return false;
+
     series.builder.add(change);
     series.score += scoreOf(change);
     return true;
   }
 
-  end(): void {
-    this.#endWhere(() => true);
+  /** Ends all open series. */
+  finish(): void {
+    this.#endSeries(() => true);
   }
 
-  #isOver(series: Series, position: number, { at }: Change): boolean {
-    return this.#hasTimes ? at - series.at > PAUSE_MS : position - series.position > PAUSE_CHANGES;
+  #hasPausedTooLong(series: Series, position: number, { axisTime }: Change): boolean {
+    if (this.#hasTimes) return axisTime - series.lastTime > PAUSE_MS_MAX;
+    return position - series.lastPosition > PAUSE_CHANGES_MAX;
   }
 
-  #endWhere(isOver: (series: Series) => boolean): void {
-    for (const [user, series] of this.#open) {
-      if (!isOver(series)) continue;
-      this.#open.delete(user);
-      if (series.score >= KEYS_MIN) this.#onFound(series.builder.sum);
+  /** Ends some series, and reports each of them that is a mass deletion. */
+  #endSeries(shouldEnd: (series: Series) => boolean): void {
+    for (const [user, series] of this.#seriesByUser) {
+      if (!shouldEnd(series)) continue;
+      this.#seriesByUser.delete(user);
+      if (series.score >= MASS_DELETION_KEYS_MIN) this.#onFound(series.builder.deletion);
     }
   }
+}
+
+function newSeries(position: number, change: Change): Series {
+  return {
+    builder: new DeletionBuilder(change),
+    score: scoreOf(change),
+    hasRemainder: false,
+    lastPosition: position,
+    lastTime: change.axisTime,
+  };
 }
 
 function isLargeTransaction(change: Change): boolean {
   if (change.kind !== "mixed" || change.isLowerBound) return false;
   const keyCount = totalOf(change);
-  if (isFromLog(change)) return keyCount >= KEYS_MIN;
-  // A database does not tell a transaction from the deletion of a range, except by its size.
-  return keyCount >= FULL_TRANSACTION.keysMin && keyCount <= FULL_TRANSACTION.keysMax;
+  const isFromLog = !Number.isNaN(change.axisTime);
+  if (isFromLog) return keyCount >= MASS_DELETION_KEYS_MIN;
+
+  // In a database, only its size distinguishes a transaction from the deletion of a range.
+  return keyCount >= FULL_TRANSACTION_KEYS_MIN && keyCount <= FULL_TRANSACTION_KEYS_MAX;
 }
 
-function isFromLog({ at }: Change): boolean {
-  return !Number.isNaN(at);
-}
-
-/** Whether a change is small, names its keys one by one, and is in the same top-level prefix. */
-function mayBeRestOf({ prefix }: MassDeletion, change: Change): boolean {
+/**
+ * Returns whether a change can be the end of a job. It must be smaller than a full transaction,
+ * name its keys one by one, and stay within the first path segment of the job's prefix.
+ */
+function mayBeRemainderOf({ prefix }: MassDeletion, change: Change): boolean {
   const { kind, key, isLowerBound } = change;
-  if ((kind !== "mixed" && kind !== "delete") || isLowerBound) return false;
-  const topLevel = prefix.subarray(0, nextSlash(prefix, 0) + 1);
-  return totalOf(change) < FULL_TRANSACTION.keysMin && hasPrefix(key, 0, key.length, topLevel);
+  const namesItsKeys = (kind === "mixed" || kind === "delete") && !isLowerBound;
+  if (!namesItsKeys || totalOf(change) >= FULL_TRANSACTION_KEYS_MIN) return false;
+
+  const firstSegment = prefix.subarray(0, nextSlash(prefix, 0) + 1);
+  return hasPrefix(key, 0, key.length, firstSegment);
 }
 
+/**
+ * Returns how many deleted keys of a change count. Created keys reduce the number, unless the
+ * change would be a mass deletion on its own.
+ */
 function scoreOf({ creates, deletes }: Change): number {
-  return deletes >= KEYS_MIN ? deletes : Math.max(0, deletes - CREATED_WEIGHT * creates);
+  if (deletes >= MASS_DELETION_KEYS_MIN) return deletes;
+  return Math.max(0, deletes - CREATED_KEY_PENALTY * creates);
 }

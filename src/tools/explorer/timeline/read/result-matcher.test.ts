@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { mayDeleteMany } from "./results.ts";
+import { mayDeleteMany } from "./result-matcher.ts";
 
 test("an unclear request can be a mass deletion only if one is among the revisions that it can have made", () => {
   const revisions = [1, 0, 50, 2].map((deletes) => ({ deletes }));

@@ -1,0 +1,82 @@
+/**
+ * The view `file`: what the bytes of the database file are used for, and the commands that make the
+ * file smaller. The figures and the advice are the same as in `walnut sizes`.
+ */
+import { type DatabaseFile, historyText } from "../database-view/database-file.ts";
+import { FILE_PARTS } from "../database-view/file-parts.ts";
+import { type Advice, adviseOnSizes } from "../database-view/size-advice.ts";
+import { measureSizes } from "../database-view/sizes.ts";
+import { commandLine, type Connection } from "../doctor/cluster/command-lines.ts";
+import type { OnProgress } from "./dependencies.ts";
+import type { KeyCatalog } from "./key-catalog.ts";
+import type { CommandsView, FileView } from "./views.ts";
+
+const ADVICE_TITLES: Readonly<Record<Advice["reason"], string>> = {
+  compact: "Delete older versions while the server is running; their space becomes free pages",
+  defragment: "Return the free pages of one member to the file system",
+  quota: "Above its quota, a server rejects writes. Start it with a larger one",
+  alarm: "Writes are rejected until the alarm is cleared, after the commands above",
+};
+
+/** What the advised commands act on. */
+export interface AdviceTarget {
+  /** How to reach the server, if a running server was opened. */
+  readonly server: { readonly connection: Connection; readonly endpoint: string } | undefined;
+  /** The path of the data directory, if the directory of a stopped member was opened. */
+  readonly stoppedPath: string | undefined;
+}
+
+/** Reads every page of the file. The keys come from the catalog, so they are not sorted again. */
+export async function readFileView(
+  database: DatabaseFile,
+  catalog: KeyCatalog,
+  { server, stoppedPath }: AdviceTarget,
+  onProgress: OnProgress,
+): Promise<FileView> {
+  const report = await measureSizes(
+    {
+      revision: database.revision,
+      compactRevision: database.compactRevision,
+      isCompactionKnown: database.isCompactionKnown,
+      hasSpaceAlarm: database.hasSpaceAlarm,
+      pages: (onPages) => database.pages(onPages),
+      histories: () => catalog.histories(),
+    },
+    {
+      // This view shows neither prefixes nor keys.
+      partsMax: 1,
+      keysMax: 1,
+      onProgress: (done, total) => onProgress("Reading the file", done, total),
+    },
+  );
+
+  const allAdvice = adviseOnSizes(report, { endpointFlag: "", stoppedPath });
+  return {
+    bytes: report.bytes,
+    history: historyText(report),
+    parts: FILE_PARTS.map(([part, name]) => ({ name, bytes: report.file[part] })),
+    advice: allAdvice.map((advice) => adviceView(advice, server, report.revision)),
+  };
+}
+
+/** Aims the command at the server if that is known. Otherwise the title tells the user to do so. */
+function adviceView(
+  { reason, command }: Advice,
+  server: AdviceTarget["server"],
+  revision: number,
+): CommandsView {
+  const title = ADVICE_TITLES[reason];
+  const loses =
+    reason === "compact" ? `the older versions of all keys, up to revision ${revision}` : null;
+
+  const callsServer = /^walnut (?!.* --data-dir=)/.test(command);
+  if (!callsServer) return { title, loses, commands: [command] };
+
+  if (server === undefined) {
+    const hint = "Add the `--endpoints` of that server: the default is the one on this machine";
+    return { title: `${title}. ${hint}`, loses, commands: [command] };
+  }
+
+  const words = command.split(" ").slice(1);
+  return { title, loses, commands: [commandLine(server.connection, words, [server.endpoint])] };
+}

@@ -1,0 +1,18 @@
+/** Classifies and describes the errors of calls to a cluster. */
+import { escapeLine } from "../../../base/display/control-characters.ts";
+import { RpcError } from "../../../client/errors.ts";
+import { reasonOf } from "../../doctor/cluster/gather/endpoint-probe.ts";
+
+export function isPermissionDenied(error: unknown): boolean {
+  return error instanceof RpcError && error.text.endsWith("permission denied");
+}
+
+/**
+ * Returns the text that the page shows for a failed call.
+ *
+ * @throws the error itself if it is no `RpcError`
+ */
+export function problemText(error: unknown): string {
+  if (!(error instanceof RpcError)) throw error;
+  return escapeLine(isPermissionDenied(error) ? error.text : reasonOf(error));
+}

@@ -1,0 +1,131 @@
+/**
+ * Polls one URL for the status of the member there. The calls need no quorum. Each URL has its own
+ * poller, so a member that hangs does not delay the polls of the others.
+ */
+import { monotonicNow, wallNow } from "../../../../base/platform/node/real-time.ts";
+import type { ClientOptions } from "../../../../client/client.ts";
+import { type Histogram, isKnown } from "../../../doctor/cluster/facts.ts";
+import { EndpointProbe } from "../../../doctor/cluster/gather/endpoint-probe.ts";
+import type { ClusterAccess } from "../access.ts";
+import type { EndpointState } from "./endpoint-state.ts";
+
+/** The metrics and the member list are read at this interval, and so less often than the status. */
+const DETAILS_INTERVAL_MS = 4_000;
+/** This many readings of the histogram of syncs cover about a minute. */
+const SYNC_HISTOGRAMS_MAX = 15;
+/** A member that hangs is shown as down after this time, however long the client's timeouts are. */
+const RESPONSE_MS_MAX = 2_500;
+
+/** Close it after use. */
+export class EndpointPoller {
+  readonly #access: ClusterAccess;
+  #state: EndpointState;
+
+  /** The connection to the URL, and the options with which it was made. */
+  #connection: { readonly probe: EndpointProbe; readonly options: ClientOptions } | undefined;
+  /** The monotonic time at which the poll in flight began; undefined between polls. */
+  #pollStartedAt: number | undefined;
+  /** The monotonic time at which the metrics and the member list were last read. */
+  #detailsReadAt = Number.NEGATIVE_INFINITY;
+
+  constructor(url: string, access: ClusterAccess) {
+    this.#access = access;
+    this.#state = {
+      url,
+      isAnonymous: !access.isTrusted(url),
+      lastPoll: { kind: "none" },
+      sample: undefined,
+      respondedAt: null,
+      clusterCommitIndex: 0,
+      memberList: undefined,
+      quotaBytes: undefined,
+      syncHistograms: [],
+    };
+  }
+
+  /** What is known of the URL. A poll that is overdue counts as failed, although it continues. */
+  get state(): EndpointState {
+    const state = this.#state;
+    const isOverdue =
+      this.#pollStartedAt !== undefined && monotonicNow() - this.#pollStartedAt > RESPONSE_MS_MAX;
+    if (!isOverdue || state.lastPoll.kind === "failed") return state;
+    return { ...state, lastPoll: { kind: "failed", problem: `${state.url}: no answer` } };
+  }
+
+  /**
+   * Reads the status, and the details if they are due. It does nothing while a poll is in flight.
+   *
+   * @param clusterCommitIndex the highest commit index that any member has reported so far
+   */
+  async poll(clusterCommitIndex: number): Promise<void> {
+    if (this.#pollStartedAt !== undefined) return;
+    this.#pollStartedAt = monotonicNow();
+    const probe = this.#currentProbe();
+
+    try {
+      const sample = await probe.sample();
+      if (!isKnown(sample)) {
+        this.#state = { ...this.#state, lastPoll: { kind: "failed", problem: sample.unknown } };
+        return;
+      }
+      this.#state = {
+        ...this.#state,
+        lastPoll: { kind: "responded" },
+        sample,
+        clusterCommitIndex,
+        respondedAt: wallNow(),
+      };
+
+      const areDetailsDue = monotonicNow() - this.#detailsReadAt > DETAILS_INTERVAL_MS;
+      if (areDetailsDue) await this.#readDetails(probe);
+      if (probe.needsLogin && !this.#state.isAnonymous) void this.#access.renewToken();
+    } finally {
+      this.#pollStartedAt = undefined;
+    }
+  }
+
+  close(): void {
+    this.#connection?.probe.close();
+  }
+
+  async #readDetails(probe: EndpointProbe): Promise<void> {
+    const [{ list }, metricsOrProblem] = await Promise.all([probe.list(), probe.metrics()]);
+    this.#detailsReadAt = monotonicNow();
+
+    const metrics = isKnown(metricsOrProblem) ? metricsOrProblem : undefined;
+    const syncHistogram = metrics?.histogram("etcd_disk_wal_fsync_duration_seconds");
+    this.#state = {
+      ...this.#state,
+      memberList: isKnown(list) ? list : undefined,
+      walnutVersion: metrics?.walnutVersion,
+      quotaBytes: metrics?.value("etcd_server_quota_backend_bytes"),
+      syncHistograms: appendHistogram(this.#state.syncHistograms, syncHistogram),
+    };
+  }
+
+  /** Returns the probe for the URL. It makes a new probe if there is a new token. */
+  #currentProbe(): EndpointProbe {
+    const { url } = this.#state;
+    const options = this.#access.optionsFor(url);
+    if (this.#connection?.options !== options) {
+      this.close();
+      this.#connection = { probe: new EndpointProbe(url, options), options };
+      // The new token may permit calls that were denied, so read the details again at once.
+      this.#detailsReadAt = Number.NEGATIVE_INFINITY;
+    }
+    return this.#connection.probe;
+  }
+}
+
+/**
+ * Appends the newest reading of a histogram to the earlier readings. It drops those if the metrics
+ * could not be read, or if the member has restarted and counts from 0 again.
+ */
+function appendHistogram(
+  histograms: readonly Histogram[],
+  newest: Histogram | undefined,
+): readonly Histogram[] {
+  if (newest === undefined) return [];
+  const hasRestarted = newest.count < (histograms.at(-1)?.count ?? 0);
+  return hasRestarted ? [newest] : [...histograms, newest].slice(-SYNC_HISTOGRAMS_MAX);
+}

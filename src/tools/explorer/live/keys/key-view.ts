@@ -1,0 +1,69 @@
+/** The view `key`: the versions of one key of a running server, as its follower has them now. */
+import type { KeyWording } from "../../dependencies.ts";
+import { nameOf, namesAbove } from "../../name.ts";
+import type { UndoSource } from "../../undo-commands.ts";
+import { versionView } from "../../versions-view.ts";
+import type { LiveKeyView } from "../views.ts";
+import type { KeyFollower } from "./key-follower.ts";
+import type { KeyVersions } from "./key-versions.ts";
+import type { Leases } from "./leases.ts";
+
+/** The view of a key that the user may not read. */
+export const DENIED_KEY_VIEW: LiveKeyView = {
+  following: { state: "lost", problem: "permission denied", asOf: null },
+  stamp: "",
+  key: null,
+  olderThan: null,
+  lease: null,
+};
+
+interface KeyViewDependencies {
+  readonly wording: KeyWording;
+  readonly leases: Leases;
+  readonly undoSource: UndoSource;
+}
+
+/**
+ * @param knownStamp the stamp of the versions that the page already has. If it is still current,
+ *   the versions are not formatted and sent again.
+ */
+export function liveKeyView(
+  { wording, leases, undoSource }: KeyViewDependencies,
+  { model, view: following }: KeyFollower<KeyVersions>,
+  knownStamp: string | null,
+): LiveKeyView {
+  if (model.list === undefined) {
+    return { following, stamp: "", key: null, olderThan: null, lease: null };
+  }
+
+  // At the limit, the oldest version is not shown. It only tells what the next version has changed.
+  const { versions, end } = model.list;
+  const hasOlderVersions = end === "limit";
+  const shownVersions = hasOlderVersions ? versions.slice(0, -1) : versions;
+
+  const currentVersion = model.includesCurrentVersion ? versions[0] : undefined;
+  const leaseId = currentVersion?.lease ?? 0n;
+  const status = {
+    following,
+    stamp: [versions[0]?.revision, versions.length, end].join("-"),
+    olderThan: hasOlderVersions ? shownVersions.at(-1)!.revision! : null,
+    lease: leaseId === 0n ? null : leases.lease(leaseId),
+  };
+  if (status.stamp === knownStamp) return { ...status, key: null };
+
+  const { key } = model.range;
+  return {
+    ...status,
+    key: {
+      key: nameOf(wording, key),
+      above: namesAbove(wording, key),
+      skipped: 0,
+      total: shownVersions.length,
+      notes: end === "compaction" ? ["Older versions were compacted."] : [],
+      canReplay: false,
+      versions: shownVersions.map((version, i) =>
+        versionView(key, undoSource, version, versions[i + 1], version === currentVersion),
+      ),
+    },
+  };
+}

@@ -74,7 +74,7 @@ function timeNote({ log, source }: Reading, { hasTimes, axisUnits }: Chart): str
 
   if (!hasTimes) {
     const consequence = `so the axis shows ${axisUnits}`;
-    if (areAllExact) return `${exactNote} These are too close together, ${consequence}.`;
+    if (areAllExact) return `${exactNote} The requests are too close together, ${consequence}.`;
     if (isBackup) return `The times in this backup are too rough here, ${consequence}.`;
     return `etcd logs no times, and what the files say is too rough here, ${consequence}.`;
   }
@@ -90,13 +90,14 @@ function timeNote({ log, source }: Reading, { hasTimes, axisUnits }: Chart): str
   const accuracy = `to within ${durationInWords(usualWidthMs)}`;
   return isBackup
     ? `Nine of ten times in this backup are known ${accuracy}.`
-    : `etcd logs no times. These come from objects and files: nine of ten are known ${accuracy}.`;
+    : `etcd logs no times. The times shown come from objects and files: nine of ten are known ${accuracy}.`;
 }
 
 /** Says which changes are missing, and which counts are estimates. */
 function countNotes(reading: Reading): string[] {
   const { table, log, stored, slices, isPreview } = reading;
-  if (isPreview) return ["These are only the newest ones; the others follow."];
+  if (isPreview)
+    return ["These are only the newest revisions. The older revisions are still being read."];
 
   if (log === undefined) {
     if (stored === undefined) return [];
@@ -125,7 +126,7 @@ function estimateNote({ matcher, databaseProblem }: Reading): string {
   const subject = hasExactCounts ? "The counts of pale bars" : "The counts";
   const reason =
     databaseProblem === undefined
-      ? "db does not show what each of them did"
+      ? "db does not show what each request did"
       : `db cannot be used: ${databaseProblem}`;
   return `${subject} are estimated from the requests, since ${reason}.`;
 }

@@ -82,7 +82,7 @@ export async function readPointInTimeView(
   const target = await findRecoveryTarget(dependencies, source, index, lines, onProgress);
   if (target === undefined) {
     notes.push(
-      "This moment cannot be recovered from this directory alone: the log does not have every entry since a state that is known. " +
+      "This point in time cannot be recovered from this directory alone: the log does not have every entry since a state that is known. " +
         "With an older snapshot, such as last night's backup, the command works.",
     );
   }

@@ -49,7 +49,7 @@ export class EndpointPoller {
     const isOverdue =
       this.#pollStartedAt !== undefined && monotonicNow() - this.#pollStartedAt > RESPONSE_MS_MAX;
     if (!isOverdue || state.lastPoll.kind === "failed") return state;
-    return { ...state, lastPoll: { kind: "failed", problem: `${state.url}: no answer` } };
+    return { ...state, lastPoll: { kind: "failed", problem: `${state.url}: no response` } };
   }
 
   /**

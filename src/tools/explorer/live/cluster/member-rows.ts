@@ -82,7 +82,7 @@ function rowOfMember(
   // 5. Another member responds at its URL. If members of this cluster respond at all its URLs, that
   //    says nothing about this member.
   const role = whereabouts.kind === "displaced" ? "not asked" : "down";
-  const problem = `${ownEndpoint.url}: another member answers, ${ownEndpoint.sample.id}`;
+  const problem = `${ownEndpoint.url}: another member responds, ${ownEndpoint.sample.id}`;
   return { ...withProblem(rowAt(ownEndpoint), role, problem), answeredAt: null };
 }
 

@@ -22,7 +22,7 @@ import { shellWord } from "../../src/base/display/shell-word.ts";
 import { Walnut } from "../../src/embedding/exports.ts";
 import { until } from "../../src/base/test-support/until.ts";
 import type {
-  AnswerLine,
+  ResponseLine,
   SourceView,
   VerdictView,
   VersionsView,
@@ -410,7 +410,7 @@ async function readPage(output: CommandOutput): Promise<string> {
   if (output.code !== undefined) return output.stdout;
   const view = async <View>(path: string): Promise<View> => {
     const text = await (await fetch(`${output.stdout.split("\n")[0]!}api/${path}`)).text();
-    const last = JSON.parse(text.trimEnd().split("\n").at(-1)!) as AnswerLine<View>;
+    const last = JSON.parse(text.trimEnd().split("\n").at(-1)!) as ResponseLine<View>;
     assert.equal(last.kind, "result", text);
     return last.result;
   };

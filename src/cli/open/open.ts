@@ -171,7 +171,7 @@ async function openCluster(
     const fetchBackup = maybeFetchBackup(platform, flags, { ...client, endpoints }, closing.signal);
     // The location has getters, which follow the members that respond. A spread would freeze their
     // values.
-    const location = Object.assign(live.place, { fetchBackup });
+    const location = Object.assign(live.location, { fetchBackup });
     return await serve(platform, { location, live, closeLive }, flags);
   } finally {
     closeLive();

@@ -7,7 +7,7 @@ import type { OnProgress } from "./dependencies.ts";
 /** The oldest versions are dropped while the values of all versions exceed this size. */
 const VALUE_BYTES_MAX = 48 * 1024 * 1024;
 
-export interface StoredVersions {
+interface StoredVersions {
   /** The oldest version is first. */
   readonly versions: readonly KeyVersion[];
   /** Whether older versions were dropped to save memory. */

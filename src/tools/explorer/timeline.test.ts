@@ -24,7 +24,7 @@ import {
 import type {
   ActivityView,
   ChangeView,
-  MomentView,
+  PointInTimeView,
   RangeView,
   TimelineView,
 } from "./timeline/views.ts";
@@ -75,7 +75,7 @@ async function checkLostEntry(fixture: Fixture, path: string): Promise<void> {
   const [newest] = versions;
   const revision = newest!.revision! - (newest!.request!.index - lost);
   const commandsAt = async (index: number): Promise<readonly (string | undefined)[]> =>
-    (await fixture.get<MomentView>(`moment?index=${index}`)).ways.map(
+    (await fixture.get<PointInTimeView>(`moment?index=${index}`)).ways.map(
       ({ commands }) => commands[0],
     );
   const before = lost - 1;
@@ -99,14 +99,14 @@ async function checkTimeline(fixture: Fixture, path: string): Promise<void> {
   assert.deepEqual([first, segments.length, damage.length], [1, 1, 0]);
   const { versions } = await fixture.get<VersionsView>(`versions?key=${idOf("app/gone")}`);
   const { index } = versions[0]!.request!;
-  const moment = await fixture.get<MomentView>(`moment?index=${index}`);
+  const moment = await fixture.get<PointInTimeView>(`moment?index=${index}`);
   assert.equal(moment.requests.find((request) => request.index === index)?.text, "delete app/gone");
   assert.deepEqual(moment.notes, []);
   assert.equal(
     moment.ways[0]!.commands[0],
     `walnut recover ${path} --to ${index} -o recovered-${index}.db`,
   );
-  const latest = await fixture.get<MomentView>(`moment?time=${Date.now()}`);
+  const latest = await fixture.get<PointInTimeView>(`moment?time=${Date.now()}`);
   assert.ok(latest.index > index && latest.index <= last, `entry ${latest.index}`);
 }
 

@@ -41,7 +41,7 @@ const NO_VALUE = {
   isMasked: false,
 } as const;
 
-export interface VersionsOptions {
+interface VersionsOptions {
   /** The number of newest versions to leave out. The page uses it to show older versions. */
   readonly skip: number;
   /** Whether to replay the log if the requests alone do not determine the versions. */

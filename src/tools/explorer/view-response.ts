@@ -1,5 +1,5 @@
 /**
- * Sends a view to the page as lines of JSON (`AnswerLine`): the progress of the read, then the
+ * Sends a view to the page as lines of JSON (`ResponseLine`): the progress of the read, then the
  * warnings, and last the result or an error. A long read thus shows its progress without polling,
  * and the server keeps no state for it.
  */
@@ -12,7 +12,7 @@ import type { Explorer } from "./explorer.ts";
 import type { LiveCluster } from "./live/live-cluster.ts";
 import type { ViewRequest } from "./parameters.ts";
 import { NoLogError } from "./timeline/no-log-error.ts";
-import type { AnswerLine, WarningsView } from "./views.ts";
+import type { ResponseLine, WarningsView } from "./views.ts";
 
 /** At most one line of progress is sent in this time. */
 const PROGRESS_INTERVAL_MS = 100;
@@ -125,7 +125,7 @@ class LineWriter {
     this.#response.end();
   }
 
-  #write(line: AnswerLine<never>): void {
+  #write(line: ResponseLine<never>): void {
     this.#writeHeadOnce();
     this.#response.write(`${JSON.stringify(line)}\n`);
   }

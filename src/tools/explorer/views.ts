@@ -265,7 +265,7 @@ export interface WarningsView {
 }
 
 /** One line of the response to `api/VIEW`. The last line is the result or an error. */
-export type AnswerLine<View> =
+export type ResponseLine<View> =
   /** Any number of these lines come first. */
   | {
       readonly kind: "progress";

@@ -31,18 +31,18 @@ async function open(
   endpoint: string,
   more: Partial<ClientOptions> = {},
 ): Promise<Opened> {
-  const folder = mkdtempSync(join(tmpdir(), "explorer-"));
+  const directory = mkdtempSync(join(tmpdir(), "explorer-"));
   const live = await LiveCluster.open({
     client: { endpoints: [endpoint], ...PATIENT, ...more },
     connection: { flags: {}, variables: [] },
     wording: { key: (key) => Buffer.from(key).toString() },
     onBug: (error) => assert.ifError(error),
   });
-  const fixture = await Fixture.open(live.place, join(folder, "scratch"), live);
+  const fixture = await Fixture.open(live.location, join(directory, "scratch"), live);
   t.after(async () => {
     live.close();
     await fixture.close();
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
   const when = <View>(path: string, check: (view: View) => boolean): Promise<View> => {
     const ask = (): Promise<View | false> =>

@@ -57,7 +57,7 @@ type LiveView =
   | ViewerView
   | null;
 
-export interface LiveOptions {
+interface LiveOptions {
   /** The options of the client, with the endpoints that the user has named. */
   readonly client: ClientOptions;
   /** The flags with which the commands on the page reach the cluster. */
@@ -144,7 +144,7 @@ export class LiveCluster {
    * The server for the views that need a copy of the database. Its `client` and `endpoint` are
    * getters, so each copy is made from a member that responds at that time.
    */
-  get place(): ServerLocation {
+  get location(): ServerLocation {
     const access = this.#access;
     const bestEndpoint = (): string => this.#bestEndpoint();
     return {

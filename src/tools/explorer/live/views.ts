@@ -81,7 +81,7 @@ export interface BackupView {
 }
 
 /** Something that a member's autopilot has done, or is waiting for. */
-export interface PilotRowView {
+export interface AutopilotRowView {
   readonly time: number;
   readonly member: string;
   /** The code of the action or the wait, and the code of its reason. */
@@ -113,7 +113,7 @@ export interface CheckupView {
   /** `none`: no backup is configured. `idle`: there is a backup, but no member uploads to it. */
   readonly backup: BackupView | "none" | "idle" | "unknown";
   /** The waits and then the actions, each the newest first; null if no member runs autopilot. */
-  readonly autopilot: readonly PilotRowView[] | null;
+  readonly autopilot: readonly AutopilotRowView[] | null;
   /** The incidents of the last hour, the newest first. */
   readonly incidents: readonly Pick<Incident, "time" | "kind" | "sentence">[];
   /** The quotas on prefixes, the fullest first. */

@@ -4,12 +4,12 @@
  * Reading a large source can take minutes. So a response is a stream of JSON lines: first any
  * number of lines with progress or warnings, and then one line with the result or an error.
  */
-import type { AnswerLine, AsOf } from "../views.ts";
+import type { ResponseLine, AsOf } from "../views.ts";
 import { ProgressLine } from "./progress-line.ts";
 import { setClock } from "./real-time.ts";
 import { showWarnings } from "./warnings.ts";
 
-type ResultLine<View> = Extract<AnswerLine<View>, { kind: "result" }>;
+type ResultLine<View> = Extract<ResponseLine<View>, { kind: "result" }>;
 
 /**
  * Fetches a view, and shows the progress if that takes a while.
@@ -77,7 +77,7 @@ async function readUntilResult<View>(
   progress: ProgressLine | undefined,
 ): Promise<ResultLine<View>> {
   for await (const text of linesOf(body)) {
-    const line = JSON.parse(text) as AnswerLine<View>;
+    const line = JSON.parse(text) as ResponseLine<View>;
     switch (line.kind) {
       case "progress":
         progress?.update(line.step, line.done, line.total);

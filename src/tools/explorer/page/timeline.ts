@@ -9,7 +9,7 @@
  * This file fetches the data, and keeps the parts consistent with the user's choice. The choice is
  * also kept in the address, so that it survives a reload and can be bookmarked.
  */
-import type { ActivityView, DamageView, MomentView, RangeView } from "../timeline/views.ts";
+import type { ActivityView, DamageView, PointInTimeView, RangeView } from "../timeline/views.ts";
 import type { SourceView } from "../views.ts";
 import { linkTo, type Query, searchParamsOf } from "./address.ts";
 import { fetchView } from "./api.ts";
@@ -233,7 +233,7 @@ class TimelinePage {
 
   /** Fetches and shows the commands that recover the database as of an `index` or a `time`. */
   #showPointInTime(point: Query, scrolling: Scrolling): Promise<void> {
-    const show = (result: MomentView): void => {
+    const show = (result: PointInTimeView): void => {
       this.#pointInTime = { index: result.index };
       this.#updateAddress();
       this.#pointInTimePanel.replaceChildren(...pointInTimeContent(result));

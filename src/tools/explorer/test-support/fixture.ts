@@ -8,7 +8,7 @@ import type { ExplorerLocation } from "../dependencies.ts";
 import { Explorer } from "../explorer.ts";
 import type { LiveCluster } from "../live/live-cluster.ts";
 import { type ExplorerServer, serveExplorer } from "../server.ts";
-import type { AnswerLine } from "../views.ts";
+import type { ResponseLine } from "../views.ts";
 import { CREDENTIAL } from "./sample-keys.ts";
 
 /** A server for the views, and everything that it has answered. */
@@ -63,7 +63,7 @@ export class Fixture {
     const text = await response.text();
     this.answers.push(text);
     assert.equal(response.status, 200, `${path}: ${text}`);
-    const last = JSON.parse(text.trimEnd().split("\n").at(-1)!) as AnswerLine<View>;
+    const last = JSON.parse(text.trimEnd().split("\n").at(-1)!) as ResponseLine<View>;
     assert.equal(last.kind, "result", `${path}: ${text.slice(0, 500)}`);
     return last.result;
   }

@@ -96,8 +96,9 @@ function timeNote({ log, source }: Reading, { hasTimes, axisUnits }: Chart): str
 /** Says which changes are missing, and which counts are estimates. */
 function countNotes(reading: Reading): string[] {
   const { table, log, stored, slices, isPreview } = reading;
-  if (isPreview)
+  if (isPreview) {
     return ["These are only the newest revisions. The older revisions are still being read."];
+  }
 
   if (log === undefined) {
     if (stored === undefined) return [];

@@ -26,7 +26,7 @@ import {
 import { senderOf } from "../sender.ts";
 import type { CommandsView, OutcomeView, RequestView } from "../views.ts";
 import { zonedBounds } from "../zoned-time.ts";
-import type { MomentView } from "./views.ts";
+import type { PointInTimeView } from "./views.ts";
 
 /** The view shows this many entries before the chosen entry, and as many after it. */
 const NEARBY_ENTRIES = 6;
@@ -35,7 +35,7 @@ const NEARBY_ENTRIES = 6;
 export type PointInTime = { readonly index: number } | { readonly time: number };
 
 /** A data directory that has a log, and what other views have already found out about it. */
-export interface PointInTimeSource extends SourceFiles {
+interface PointInTimeSource extends SourceFiles {
   readonly log: LogSource;
   /** The paths that the user has opened. The commands name them. */
   readonly path: string;
@@ -64,7 +64,7 @@ export async function readPointInTimeView(
   source: PointInTimeSource,
   point: PointInTime,
   onProgress: OnProgress,
-): Promise<MomentView> {
+): Promise<PointInTimeView> {
   // 1. Find the entry.
   const { index: wantedIndex, notes } =
     "index" in point

@@ -36,7 +36,7 @@ import { type PointInTime, readPointInTimeView } from "./point-in-time-view.ts";
 import { type RangeOptions, readRangeView } from "./range-view.ts";
 import { type ChangeOrigin, Reading } from "./read/reading.ts";
 import { ServerBackup } from "./server-backup.ts";
-import type { ActivityView, MomentView, RangeView, TimelineView } from "./views.ts";
+import type { ActivityView, PointInTimeView, RangeView, TimelineView } from "./views.ts";
 
 /** A request for the chart reads for about this long before it returns what there is. */
 const SLICE_MS = 400;
@@ -48,7 +48,7 @@ export interface DirectoryPaths {
 }
 
 /** The methods of the `Explorer` that the Timeline calls. Both throw for any other kind of source. */
-export interface TimelineOwner {
+interface TimelineOwner {
   /** Returns the paths of the data directory. */
   directory(): DirectoryPaths;
   /** Returns what `doctor` finds in the data directory. The result is cached. */
@@ -168,7 +168,7 @@ export class Timeline {
     return readLogFilesView(this.#dependencies, log, facts);
   }
 
-  async #readPointInTime(point: PointInTime, onProgress: OnProgress): Promise<MomentView> {
+  async #readPointInTime(point: PointInTime, onProgress: OnProgress): Promise<PointInTimeView> {
     const { facts } = await this.#owner.examine(onProgress);
     const { log, db } = await this.#source.files(onProgress);
     if (log === undefined) throw new NoLogError(facts.layout.walDir);

@@ -191,7 +191,7 @@ export interface TimelineView {
 }
 
 /** The view `moment`: the point in time after the entry `index`. */
-export interface MomentView {
+export interface PointInTimeView {
   readonly index: number;
   /** The request of that entry, and the requests around it. */
   readonly requests: readonly (RequestView & OutcomeView)[];

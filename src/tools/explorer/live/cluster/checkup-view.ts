@@ -18,14 +18,14 @@ import {
   plainWaits,
   waitSentence,
 } from "../../../doctor/cluster/journal-sentences.ts";
-import type { CheckupView, FindingView, PilotRowView } from "../views.ts";
+import type { CheckupView, FindingView, AutopilotRowView } from "../views.ts";
 
-const PILOT_ROWS_MAX = 20;
+const AUTOPILOT_ROWS_MAX = 20;
 /** The name of the action with which autopilot bootstraps a new cluster. */
 const BOOTSTRAP_ACTION = "found";
 
 /** What the autopilot of one member reports. */
-type PilotFacts = ClusterFacts["autopilot"][number];
+type MemberAutopilot = ClusterFacts["autopilot"][number];
 
 /** Judges the facts as `doctor` does, and returns the result. */
 export function checkupView(facts: ClusterFacts, connection: Connection): CheckupView {
@@ -49,7 +49,7 @@ export function checkupView(facts: ClusterFacts, connection: Connection): Checku
     gaps: [...loginGaps, ...checkGaps].map(escapeLine),
     command: commandLine(connection, ["doctor"], facts.endpoints),
     backup: backupView(new ClusterView(facts, connection), checkedAt),
-    autopilot: facts.autopilot.length === 0 ? null : pilotRows(facts),
+    autopilot: facts.autopilot.length === 0 ? null : autopilotRows(facts),
     incidents: foldIncidents(incidents)
       .map(({ time, kind, sentence }) => ({ time, kind, sentence: escapeLine(sentence) }))
       .reverse(),
@@ -109,22 +109,22 @@ function backupStateWithoutUploader(cluster: ClusterView): "none" | "idle" | "un
 }
 
 /** Lists the waits of all members and then their actions, each the newest first. */
-function pilotRows(facts: ClusterFacts): PilotRowView[] {
+function autopilotRows(facts: ClusterFacts): AutopilotRowView[] {
   const rows = facts.autopilot
-    .flatMap((pilot) => rowsOfPilot(facts, pilot))
+    .flatMap((autopilot) => rowsOfAutopilot(facts, autopilot))
     .sort((a, b) => Number(b.isWait) - Number(a.isWait) || b.time - a.time);
 
   // Each member reports the bootstrap of the cluster, but one row is enough.
   const bootstrapRow = rows.find(({ name }) => name === BOOTSTRAP_ACTION);
   return rows
     .filter((row) => row.name !== BOOTSTRAP_ACTION || row === bootstrapRow)
-    .slice(0, PILOT_ROWS_MAX);
+    .slice(0, AUTOPILOT_ROWS_MAX);
 }
 
 /** Lists the actions and the waits of one member. A wait for a person is a finding, not a row. */
-function rowsOfPilot(facts: ClusterFacts, pilot: PilotFacts): PilotRowView[] {
-  const member = autopilotName(pilot);
-  const rowOf = (event: PilotFacts["actions"][number], isWait: boolean): PilotRowView => {
+function rowsOfAutopilot(facts: ClusterFacts, autopilot: MemberAutopilot): AutopilotRowView[] {
+  const member = autopilotName(autopilot);
+  const rowOf = (event: MemberAutopilot["actions"][number], isWait: boolean): AutopilotRowView => {
     const { lead, rest } = isWait ? waitSentence(member, event) : actionSentence(member, event);
     const time = Date.parse(event.at);
     return {
@@ -138,8 +138,8 @@ function rowsOfPilot(facts: ClusterFacts, pilot: PilotFacts): PilotRowView[] {
     };
   };
   return [
-    ...pilot.actions.map((action) => rowOf(action, false)),
-    ...plainWaits(facts, pilot).map((wait) => rowOf(wait, true)),
+    ...autopilot.actions.map((action) => rowOf(action, false)),
+    ...plainWaits(facts, autopilot).map((wait) => rowOf(wait, true)),
   ];
 }
 

@@ -1,6 +1,6 @@
 /** Lets the user pick a point in the log, and shows the commands that recover the database to it. */
 import { zoneText } from "../../../../base/display/utc-time.ts";
-import type { ActivityView, MomentView } from "../../timeline/views.ts";
+import type { ActivityView, PointInTimeView } from "../../timeline/views.ts";
 import { linkTo, type Query } from "../address.ts";
 import { commandsSection } from "../commands.ts";
 import { element, link, noteParagraph, on } from "../dom.ts";
@@ -40,7 +40,12 @@ export function pointInTimeForms(
 }
 
 /** Returns the commands for a point in time, and the requests before and after that point. */
-export function pointInTimeContent({ index, requests, ways, notes }: MomentView): HTMLElement[] {
+export function pointInTimeContent({
+  index,
+  requests,
+  ways,
+  notes,
+}: PointInTimeView): HTMLElement[] {
   const items = requests.map((request) => requestItem(request, index));
   const requestList =
     items.length === 0
@@ -69,7 +74,10 @@ function inputForm(
 }
 
 /** A request after the chosen entry gets the class `later`, since the recovery leaves it out. */
-function requestItem(request: MomentView["requests"][number], chosenIndex: number): HTMLElement {
+function requestItem(
+  request: PointInTimeView["requests"][number],
+  chosenIndex: number,
+): HTMLElement {
   const { index, time, member, user, text } = request;
   return element(
     "li",

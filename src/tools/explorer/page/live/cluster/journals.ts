@@ -1,5 +1,5 @@
 /** The two cards that list recent events: the members' incidents, and the actions of autopilot. */
-import type { CheckupView, PilotRowView } from "../../../live/views.ts";
+import type { CheckupView, AutopilotRowView } from "../../../live/views.ts";
 import { element, noteSpan, prose } from "../../dom.ts";
 import { timeText } from "../../format.ts";
 import { badge, card, emptyCard } from "../parts.ts";
@@ -34,7 +34,7 @@ function incidentItem({ time, kind, sentence }: CheckupView["incidents"][number]
   return element("li", { "data-kind": kind }, element("time", {}, timeText(time)), text);
 }
 
-function autopilotItem({ time, lead, rest, isWait }: PilotRowView): HTMLElement {
+function autopilotItem({ time, lead, rest, isWait }: AutopilotRowView): HTMLElement {
   const text = element("p", {}, element("strong", {}, lead), noteSpan(...prose(rest)));
   if (isWait) text.prepend(badge("warning", "waiting"), " ");
   return element("li", {}, element("time", {}, timeText(time)), text);

@@ -1,7 +1,7 @@
 /**
- * Fetches the files that the older archiver has copied to other storage, with the user's
- * `--restore-command`. It fetches the list of the files first, and then the files that a recovery
- * needs.
+ * Fetches the files that the archiver of Walnut up to 0.7.0 has copied to other storage, with the
+ * user's `--restore-command`. It fetches the list of the files first, and then the files that a
+ * recovery needs.
  *
  * A partial copy gets the name of the finished file, so that all tools read it. An empty file of
  * that name in `partial/` marks it, so that the next fetch replaces it. The marker is durable
@@ -114,8 +114,8 @@ export async function fetchArchive(
 
 /**
  * Returns the files among `names` that are needed to recover any state from the entry `from` on:
- * the last snapshot up to that entry, and all later files. Without such a snapshot, all files are
- * needed.
+ * the last snapshot up to that entry, and all later files. Without `from`, that is the newest
+ * snapshot. Without such a snapshot, all files are needed.
  */
 export function neededFiles(names: readonly string[], from: number | undefined): string[] {
   const snapshots = names

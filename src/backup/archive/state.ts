@@ -32,7 +32,7 @@ export interface ArchiveState {
 /**
  * Reads the state. Returns undefined if the directory has no such file.
  *
- * @throws ArchiveError `ARCHIVE_NOT_FOUND` if the file has other content
+ * @throws ArchiveError `ARCHIVE_NOT_FOUND` if the file is damaged, or is not an archive's
  */
 export async function readState(disk: Disk, archive: string): Promise<ArchiveState | undefined> {
   const path = joinPath(archive, STATE_FILE);

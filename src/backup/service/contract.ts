@@ -126,7 +126,14 @@ export interface BackupSource {
   hash(): Promise<KeysHash>;
 }
 
-/** The jobs of a backup, for which problems and failures are reported separately. */
+/**
+ * The jobs of a backup, for which problems and failures are reported separately.
+ *
+ * - `store`: Check that the backup storage and the keys can be used.
+ * - `log`, `snapshot`: Upload entries, or a copy of `db`.
+ * - `upkeep`: Merge small frames into larger objects, and remove what retention no longer keeps.
+ * - `rehearsal`: Restore the backup as a test.
+ */
 export type BackupTask = "store" | "log" | "snapshot" | "upkeep" | "rehearsal";
 
 /** The result of a rehearsal, in which the leader restores the backup to see that it works. */
@@ -171,7 +178,7 @@ export interface BackupState {
     | Readonly<{ timeline: number; timelineId: string; index: number; at: number }>
     | undefined;
 
-  // The following fields are known only while the role is not `none`.
+  // The fields from `timeline` to `conflict` are known only while the role is not `none`.
 
   /** The number of the timeline that is written. */
   readonly timeline: number;
@@ -309,8 +316,8 @@ export interface BackupComparison {
       })
     | undefined;
   /**
-   * Identifies the state of the backup for which a person's order is valid. It changes with each
-   * request that the owner uploads.
+   * Identifies the state of the backup for which a person's order is valid. It changes whenever the
+   * owner uploads an entry with a request.
    */
   readonly state?: string;
   /** Whether the member's log has the backup's last request, and has diverged only after it. */

@@ -1,9 +1,9 @@
 /**
  * Compares two histories of a cluster.
  *
- * A history is a sequence of committed entries. One can lie on this member's disk, on another
- * member and in the backup. Raft keeps them the same, but a forced start, a restore or a cloned
- * disk makes them diverge. So the start of a member, autopilot and the backup's writer all ask here
+ * A history is a sequence of committed entries. This member's disk, each other member and the
+ * backup all hold a history. Normally they agree, but a forced start, a restore or a cloned disk
+ * makes them diverge. So the start of a member, autopilot and the backup's writer all ask here
  * before they let one history replace another, and `walnut doctor` reports the result.
  */
 import {

@@ -9,8 +9,8 @@
  * **The mechanism.** A member uploads only if its own log continues the backup. After a start, that
  * is not enough, because the log of a clone does so, too. So a leader that may be a copy leaves a
  * question in the backup storage, and waits for `OWNER_SILENT_MS`. If the owner answers, the
- * cluster serves its clients but uploads nothing. Two writers that still race for one frame are
- * told apart by the storage's conditional write (`continuous/writing/`).
+ * cluster serves its clients but uploads nothing. If two writers still race for one frame, the
+ * storage's conditional write lets only one of them win (`continuous/writing/`).
  *
  * **The states.** A process is in one of the four phases of `Ownership`. The writer, the start of a
  * member and the restore pass events to `step`, and carry out the effects that it returns. `RULES`
@@ -508,8 +508,9 @@ function mayBeCloneOfStoppedOwner(view: WriterView, state: Ownership): boolean {
 }
 
 /**
- * Whether an answer is saved, so that it also holds after a restart. Only a leader's answer is,
- * because a member without a leader may be left over from a disaster.
+ * Whether an answer must be saved, so that it also holds after a restart. Only a leader's answer to
+ * a writer other than the original is saved. A member without a leader may be left over from a
+ * disaster.
  */
 function isLastingAnswer({ answeredBy }: OwnerReply, state: Ownership): boolean {
   const { view } = state.question!;

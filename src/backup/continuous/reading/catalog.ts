@@ -2,12 +2,16 @@
  * The entry point for reading a backup: the catalog lists the timelines, and chooses the timeline
  * that has a point.
  *
+ * A timeline has a _record_, which says whose timeline it is and where it begins. Each of its
+ * snapshots has a _manifest_, which is written last, and has the snapshot's checksum and a copy of
+ * the record.
+ *
  * A backup is read on a bad day, when some of its objects may be lost or damaged. So the readers in
  * this directory follow three rules:
  *
  * - They trust nothing in the storage, and check each object against its name and its neighbours.
- * - They work around damage that loses nothing. A manifest replaces a lost record, and an older
- *   snapshot replaces a damaged snapshot.
+ * - They work around damage that loses nothing. The copy in a manifest replaces a lost record, and
+ *   an older snapshot replaces a damaged snapshot.
  * - If they detect damage that loses entries, they do not silently return an older state. Their
  *   error names the newest state that can be restored, and the command that restores it.
  *

@@ -3,9 +3,9 @@
  * (`archive/layout.ts`). Commands such as `walnut log` then read those files as they read any WAL
  * and snapshot, and need not know the backup's format.
  *
- * A command says what it needs, so that no more is downloaded than that. Damage is an error only in
- * the part of the log that must be replayed. Elsewhere the damaged entries are left out, with a
- * warning.
+ * A command says what it needs, so that no more is downloaded than that. Damage in the log is an
+ * error if that part must be replayed, or if no frame can be read at all. Otherwise the damaged
+ * entries are left out, with a warning.
  */
 import { joinPath } from "../../../base/platform/paths.ts";
 import { replay } from "../../../recovery/replay/replay.ts";
@@ -358,7 +358,11 @@ class Fetcher {
   }
 }
 
-/** Whether a frame is known to begin early enough that no entry before it is wanted from a point on. */
+/**
+ * Whether all entries before a frame are known to lie before the point, so that a fetch from that
+ * point on may begin with this frame. A header has no revision, so the result for a revision is
+ * false.
+ */
 function beginsBy({ first, arrivals, position }: FrameHeader, point: BackupPoint): boolean {
   if ("index" in point) return first <= point.index;
   if ("time" in point) return (arrivals[0]?.[1] ?? position.at) < point.time;

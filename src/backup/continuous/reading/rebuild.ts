@@ -2,8 +2,8 @@
  * Rebuilds the database at a point of one timeline. It downloads a snapshot from before the point,
  * and applies the entries after it with the same code that the server runs.
  *
- * Restores, rehearsals and `archive verify` all use this function. `rebuild-point.ts` adds the
- * choice of the timeline.
+ * Restores, rehearsals and `archive verify` all call `rebuild`. `rebuild-point.ts` adds the choice
+ * of the timeline.
  */
 import { EMPTY_BYTES } from "../../../base/binary/bytes.ts";
 import { isPutOrTxnEntry } from "../../../base/proto/entry-parts.ts";

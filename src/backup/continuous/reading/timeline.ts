@@ -2,9 +2,9 @@
  * Reads one timeline of a backup. A timeline is a history of one cluster without gaps: some
  * snapshots, and the log after them in frames with consecutive sequence numbers.
  *
- * A frame is first uploaded as an object of its own. Later the leader joins runs of frames into a
- * _merged_ object, and removes the single objects. So a frame may be in either place or in both,
- * and may move while it is read.
+ * A frame is first uploaded as an object of its own. Later the leader's _upkeep_ joins runs of
+ * frames into a _merged_ object, and removes the single objects. So a frame may be in either place
+ * or in both, and may move while it is read.
  *
  * Nothing in the storage is trusted. Each frame is checked for its timeline, its sequence number
  * and its first entry.
@@ -90,7 +90,7 @@ interface Scan {
 
 /** Single frames are small, so several are requested at a time. */
 const READS_IN_FLIGHT_MAX = 8;
-/** How far back `allUnmerged` looks at first. It is more frames than two passes of upkeep merge. */
+/** How far back `allUnmerged` looks at first. Two passes of upkeep merge fewer frames than this. */
 const LOOK_BACK_FRAMES = 1024;
 
 export class Timeline {
@@ -345,7 +345,8 @@ export class Timeline {
           }
 
           if (skippedFault !== undefined) {
-            // A seal proves nothing, because its writer may not have read the damaged frame either.
+            // A seal, the empty frame that ends a timeline, proves nothing, because its writer may
+            // not have read the damaged frame either.
             const mayHaveLostEntries = first > from.index + 1 || isSeal;
             if (mayHaveLostEntries) throw skippedFault;
             if (phase.kind !== "beyond-snapshot") phase = { kind: "within-snapshot" };
@@ -495,8 +496,8 @@ export function asFrameRange({ key, name }: NamedObject<number>): {
  * Returns the number of the last timeline that has frames, if that is `lastRecorded` or a later
  * timeline. Otherwise it returns 0.
  *
- * The listing starts at a recent frame of `lastRecorded`, and not after that timeline. For a
- * listing that starts after its last key, MinIO passes over all delete markers.
+ * The listing starts at a recent frame of `lastRecorded`, and not after that timeline. A listing
+ * that starts after the last key is slow in MinIO, which then passes over all delete markers.
  */
 async function lastTimelineWithFrames(
   dependencies: TimelineDependencies,

@@ -18,7 +18,7 @@ export function maybeNewestSnapshot(
   catalog: Catalog,
   timelineNumber: number,
 ): Promise<SnapshotName | undefined> {
-  return unlessUnreadable(async () => {
+  return undefinedOnFailure(async () => {
     const { timeline } = await catalog.timeline(timelineNumber);
     const snapshots = await timeline.snapshots();
     return snapshots.at(-1);
@@ -35,7 +35,7 @@ export async function keepsAccess(
   snapshot: SnapshotName,
   index: number,
 ): Promise<boolean> {
-  const isKept = await unlessUnreadable(async () => {
+  const isKept = await undefinedOnFailure(async () => {
     const { timeline, end } = await catalog.timeline(timelineNumber);
     let lastIndex = index;
     for await (const frame of timeline.frames({ sequence: snapshot.sequence, index }, end)) {
@@ -63,7 +63,7 @@ export async function maybeSnapshotAccess(
   if (snapshot === undefined) return undefined;
   if (!(await keepsAccess(catalog, timelineNumber, snapshot, snapshot.index))) return undefined;
   try {
-    return await unlessUnreadable(async () => {
+    return await undefinedOnFailure(async () => {
       const { timeline } = await catalog.timeline(timelineNumber);
       const download = { database, candidates: [snapshot], onProgress };
       const intactOnly = { acceptsMismatch: false, onSkipped: (): void => undefined };
@@ -77,7 +77,7 @@ export async function maybeSnapshotAccess(
 }
 
 /** Returns the result of `read`, or undefined if it fails for any reason other than a bug. */
-async function unlessUnreadable<Value>(read: () => Promise<Value>): Promise<Value | undefined> {
+async function undefinedOnFailure<Value>(read: () => Promise<Value>): Promise<Value | undefined> {
   try {
     return await read();
   } catch (error) {

@@ -63,8 +63,8 @@ export async function walkFrames(
 
 /**
  * Moves a cursor forward over frames that are not wanted, without reading them all. It is a binary
- * search over the first frame of each object. An unreadable object is never skipped on its own
- * account.
+ * search over the first frame of each object. If that frame cannot be read, the search goes on
+ * among the earlier objects.
  *
  * @param mayBeginAt whether all entries before the frame with this header are unwanted
  * @throws BackupError, but not for damage

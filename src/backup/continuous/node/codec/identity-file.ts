@@ -10,14 +10,14 @@ import { BackupError } from "../../../service/errors.ts";
 import { printable } from "../stores.ts";
 
 const FILE_BYTES_MAX = kibibytes(256);
-const MAKE_ONE = "`age-keygen -o FILE` makes an age key";
+const KEYGEN_ADVICE = "`age-keygen -o FILE` makes an age key";
 
 /** The first lines of files that are often mistaken for an identity file, and the advice for each. */
 const MISTAKES: readonly (readonly [RegExp, string])[] = [
   [/^age1/, "is a recipient, which is public: give the file with the line AGE-SECRET-KEY-1…"],
   [/^age-encryption\.org|^-----BEGIN AGE/, "begins an encrypted file: decrypt it with `age -d`"],
-  [/^-----BEGIN|^ssh-/, `begins an SSH key, which is not supported: ${MAKE_ONE}`],
-  [/^AGE-PLUGIN-/, `needs a plugin, which is not supported: ${MAKE_ONE} that needs no plugin`],
+  [/^-----BEGIN|^ssh-/, `begins an SSH key, which is not supported: ${KEYGEN_ADVICE}`],
+  [/^AGE-PLUGIN-/, `needs a plugin, which is not supported: ${KEYGEN_ADVICE} that needs no plugin`],
 ];
 
 /**
@@ -43,7 +43,7 @@ export function readIdentities(path: string, accept: (identity: string) => void)
     .split("\n")
     .map((line, index) => ({ text: line.replace(/#.*/s, "").trim(), number: index + 1 }))
     .filter(({ text }) => text !== "");
-  if (lines.length === 0) throw invalid(`${file} has no line AGE-SECRET-KEY-1…: ${MAKE_ONE}`);
+  if (lines.length === 0) throw invalid(`${file} has no line AGE-SECRET-KEY-1…: ${KEYGEN_ADVICE}`);
   for (const { text, number } of lines) {
     try {
       accept(text);

@@ -5,11 +5,11 @@
 import { BackupError } from "../../../service/errors.ts";
 
 /** The recipient that asks for no encryption. */
-const NOBODY = "none";
+const PLAIN_RECIPIENT = "none";
 
 /** Whether these recipients ask for a backup without encryption. */
 export function choosesPlain(recipients: readonly string[] = []): boolean {
-  return recipients.length > 0 && recipients.every((recipient) => recipient === NOBODY);
+  return recipients.length > 0 && recipients.every((recipient) => recipient === PLAIN_RECIPIENT);
 }
 
 /**
@@ -23,7 +23,7 @@ export function recipientsToWriteFor(
   identityFile: string | undefined,
 ): readonly string[] {
   if (choosesPlain(recipients) && identityFile === undefined) return [];
-  if (recipients.includes(NOBODY)) {
+  if (recipients.includes(PLAIN_RECIPIENT)) {
     throw new BackupError(
       "BACKUP_SETTING_INVALID",
       "the recipient none chooses a backup without encryption, but a key is given too: remove none to encrypt the backup, or remove the key",

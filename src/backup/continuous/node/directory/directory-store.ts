@@ -4,7 +4,8 @@
  *
  * - An object appears complete or not at all. Its file is written and synced in `.unfinished/`,
  *   then gets its name, and then its directory is synced.
- * - A conditional write is a hard link, which fails if the name exists.
+ * - A conditional write is a hard link, which fails if the name exists. A file system without hard
+ *   links gets a lock file instead.
  * - A share that is not mounted must not look like an empty backup. So the root is never created,
  *   and nothing is reported as missing before the root has been seen again.
  * - Symbolic links below the root are never followed.

@@ -4,9 +4,9 @@
  * The SDK's own retries are switched off. It would also repeat a request that has hung, and it
  * forgets the region to which it was redirected.
  *
- * A client is created for the first request, and replaced in two cases: the bucket turns out to be
- * in another region, or the credentials are rejected. A client would keep credentials without an
- * expiry for ever, and a new client reads them again.
+ * A client is created for the first request, and replaced if the bucket turns out to be in another
+ * region, if a setting is invalid, or if the credentials are missing or rejected. A client would
+ * keep credentials without an expiry for ever, and a new client reads them again.
  */
 import { createHash } from "node:crypto";
 import { clearTimeout, setTimeout } from "../../../../base/platform/node/real-time.ts";

@@ -35,7 +35,7 @@ const KEYS_MAX = 1000;
 const REMOVALS_IN_FLIGHT = 8;
 /**
  * The number of pairs of listings that test a storage's order. A storage with a random order passes
- * a pair at most once in four times.
+ * one pair with a probability of at most 1/4.
  */
 const ORDER_TEST_PAIRS = 8;
 
@@ -125,7 +125,8 @@ export class S3Store implements ObjectStore {
       }
     }
 
-    // Only if the same write succeeds without the condition was the condition to blame.
+    // The storage is known to lack conditional writes only once the write succeeds without the
+    // condition.
     await this.#put(key, bytes);
     this.#hasConditionalWrites ??= false;
     return true;

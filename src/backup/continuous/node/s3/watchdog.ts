@@ -20,7 +20,10 @@ export class Watchdog {
     this.#onStall = onStall;
   }
 
-  /** Starts the timeout anew. The next call of any method must come within `withinMs`. */
+  /**
+   * Starts the timeout anew. Unless it is started again, paused or ended within `withinMs`, the
+   * watchdog calls back.
+   */
   expectProgress(withinMs: number): void {
     this.pause();
     if (this.#hasEnded) return;

@@ -19,7 +19,8 @@ const HELD_SEGMENTS_MAX = 256;
 
 /**
  * Calls `work` with a disk on which no segment disappears while it runs. That holds for the
- * segments that exist now, and for later segments once a listing has shown them.
+ * segments that exist now, and for later segments once a listing has shown them, up to
+ * `HELD_SEGMENTS_MAX` segments in all.
  *
  * @param walDir the directory of the log, or undefined if there is no log to hold
  */

@@ -58,8 +58,8 @@ export interface AccessOption {
 const { READ, WRITE, READWRITE } = Permission_Type;
 
 /**
- * Sorts an error that occurred while the newest state was being read. It returns an error that is
- * about damage, because damage after the target must not prevent a recovery. It throws any other
+ * Classifies an error that occurred while the newest state was being read. It returns an error that
+ * is about damage, because damage after the target must not prevent a recovery. It throws any other
  * error, such as that of a failing disk, because another attempt may be able to read more.
  *
  * @param isTransient whether the caller knows that the error is worth a retry

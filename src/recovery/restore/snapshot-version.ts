@@ -10,7 +10,8 @@ import {
 import { RestoreError } from "./errors.ts";
 
 /**
- * `--emulate` is no way out, because it would only change the label of an unknown format.
+ * Throws if the storage version or the cluster version is newer than Walnut knows. `--emulate`
+ * cannot help, because it would only change the label of an unknown format.
  *
  * @throws RestoreError `RESTORE_SNAPSHOT_NEWER`
  */

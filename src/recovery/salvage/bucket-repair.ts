@@ -309,6 +309,7 @@ function bestCopyOf(name: string, state: State, donors: readonly State[]): Small
 /**
  * Whether a donor must have the same rows in a bucket as the state had. That holds if both have
  * applied the same entries. For users and roles, it is enough that the auth revision is the same.
+ * It never holds for `meta`, which also records how far each file has been compacted.
  */
 function hasSameBucket(name: string, state: State, donor: State): boolean {
   if (name === BUCKETS.meta) return false;

@@ -41,8 +41,9 @@ export function withLastTransactionLost(report: SalvageReport): SalvageReport {
 }
 
 /**
- * Returns the report with a warning about a source whose page checksum is wrong. Any key may then
- * be wrong, because the source's rows were taken as proof, or the log was applied to it.
+ * Returns the report with a warning about a source in which the sum of the page checksums is wrong.
+ * Any key may then be wrong, because the source's rows were taken as proof, or the log was applied
+ * to it.
  */
 export function withDamagedSource(report: SalvageReport, path: string): SalvageReport {
   const text =

@@ -72,9 +72,9 @@ export interface SalvageLoss {
 export const LISTED_KEYS_MAX = 10_000;
 
 /**
- * Where a salvage takes its rows from if the file's page checksum is wrong. That checksum covers
- * all pages together. It proves that the disk has lost a write, but does not show which page has
- * kept its old content. So neither basis is always better:
+ * Where a salvage takes its rows from if the sum of the file's page checksums is wrong. A wrong sum
+ * proves that the disk has lost a write, but does not show which page has kept its old content. So
+ * neither basis is always better:
  *
  * - `tree`: the rows are from the tree, whose gaps are filled. But an old page at the position of a
  *   branch can hide many keys.

@@ -13,7 +13,7 @@ import {
 } from "../../storage/mvcc/revisions/revision.ts";
 
 /**
- * How sure it is that a row belongs into the new database.
+ * How sure it is that a row belongs in the new database.
  *
  * A row is never changed, so every intact copy of it was true once. But a compaction may have
  * removed the row since, together with the deletion that followed it. Keeping such a copy would

@@ -119,7 +119,7 @@ export class SalvageWriter {
   async #replayLog(basePath: string, targetPath: string): Promise<void> {
     const { report, state, log, pace } = this.#input;
     const replayed = await replay(this.#dependencies, {
-      walDir: log!.walDirectory,
+      walDir: log!.walDir,
       base: basePath,
       database: targetPath,
       to: { index: report.index },

@@ -87,7 +87,7 @@ export function* reachableRows({ file, leaves }: State): Generator<Row, undefine
   for (const leaf of leaves) yield* rowsOf(borrowLeaf(file, leaf), "stored");
 }
 
-/** How the rows agree that two states both have. */
+/** The result of comparing two states at the revisions for which both have a row. */
 interface RowComparison {
   equalCount: number;
   differentCount: number;
@@ -130,7 +130,7 @@ export async function findBase(
     .sort((a, b) => b.appliedIndex - a.appliedIndex);
   for (const source of candidates) {
     const { file, appliedIndex } = source;
-    const match = await compareBase(dependencies, log.walDirectory, file.path, appliedIndex);
+    const match = await compareBase(dependencies, log.walDir, file.path, appliedIndex);
     if (match === "accepted") return source;
   }
   return undefined;

@@ -87,9 +87,9 @@ function walMetadataOf(facts: DirectoryFacts): Uint8Array {
 }
 
 /**
- * Returns the highest term that any file shows, with the vote in that term if the log has it. A
- * lost vote does no harm: in a cluster of one, the member can vote again, and in a larger cluster
- * it abstains until it has caught up.
+ * Returns a hard state with the highest term that the log or `db` shows, and the vote in that term
+ * if the log has it. A lost vote does no harm: in a cluster of one, the member can vote again, and
+ * in a larger cluster it abstains until it has caught up.
  */
 function hardStateOf(facts: DirectoryFacts, content: DatabaseContent | undefined): HardState {
   const history = historyOf(facts);

@@ -28,7 +28,7 @@ export async function findLeavesOfOldRoots(
   const roots = rootIds
     .map((id) => readRoot(file, id))
     .filter(isRoot)
-    .filter((root) => isBetweenCompactionAnd(state, root))
+    .filter((root) => isSinceLastCompaction(root, state))
     .sort((a, b) => b.appliedIndex - a.appliedIndex);
 
   const leafEnds = new Map<number, Revision | undefined>();
@@ -56,7 +56,7 @@ export async function findLeavesOfOldRoots(
 }
 
 /** Whether a root was written after the state's last compaction had finished, and is not newer. */
-function isBetweenCompactionAnd(state: State, root: Root): boolean {
+function isSinceLastCompaction(root: Root, state: State): boolean {
   return (
     root.finishedCompaction === state.scheduledCompaction &&
     root.scheduledCompaction === state.scheduledCompaction &&

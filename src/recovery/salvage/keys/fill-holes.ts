@@ -1,9 +1,9 @@
 /**
  * Reads all known rows into a ledger, and fills the holes between them on the way.
  *
- * A hole is filled exactly if its rows can be rebuilt from the log (`log/rebuild.ts`). Otherwise
- * its revisions count as lost, and it gets only what is left in damaged pages, and what the log
- * suggests (`guess-rows.ts`).
+ * If the rows of a hole can be rebuilt from the log (`log/rebuild.ts`), the hole gets exactly the
+ * rows that it had. Otherwise its revisions count as lost, and it gets only what is left in damaged
+ * pages, and what the log suggests (`guess-rows.ts`).
  */
 import type { Allocate } from "../../../base/collections/allocate.ts";
 import { ELEMENT_BYTES } from "../../../storage/bolt/format/format.ts";

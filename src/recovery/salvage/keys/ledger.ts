@@ -24,7 +24,7 @@ import type { KeysBefore } from "../log/rebuild.ts";
 import { FATES, type Fate, type KeyLoss, type LostRevisions } from "../report.ts";
 import { lastMainOf, type Row, type Trust } from "../row.ts";
 
-/** The newest row of a key, if it is not certain that this row belongs into the new database. */
+/** The newest row of a key, if it is not certain that this row belongs in the new database. */
 export interface Doubt extends Revision {
   readonly trust: Exclude<Trust, "stored" | "certain">;
   /** The index of the log entry that has made the row, if that is known. */

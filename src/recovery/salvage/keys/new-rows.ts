@@ -74,7 +74,7 @@ class RowFilter {
     if (trust === "stored" || trust === "certain" || main > scheduledCompaction) return true;
 
     // The row is a copy from before the last compaction, so keep only what that has left. A
-    // compaction keeps the deletions at its own revision. Later deletions than the finished
+    // compaction may keep the deletions at its own revision. Deletions after the last finished
     // compaction are needed, too, because their puts may still be in the file.
     if (row.isDeletion) return main > finishedCompaction || main === scheduledCompaction;
     return this.#isVisibleAt(row, scheduledCompaction);

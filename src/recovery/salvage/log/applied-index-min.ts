@@ -65,7 +65,7 @@ export async function readAppliedIndexMin(
   const matchers = newestRows.map(entryMatcherFor);
   let isNewestRowLogged = matchers.length === 0;
   let writeCount = 0;
-  const reader = new RequestReader(dependencies, log.walDirectory, range, pace);
+  const reader = new RequestReader(dependencies, log.walDir, range, pace);
   const lastReadIndex = await reader.visit(origin.appliedIndex + 1, (entry) => {
     if (mayWrite(entry)) writeCount++;
     if (!isNewestRowLogged) isNewestRowLogged = matchers.some((matches) => matches(entry));

@@ -57,7 +57,7 @@ async function isAheadOfLog(disk: SimDisk): Promise<boolean> {
   const { history } = await salvageHistory(platform, WAL);
   return withSalvage(
     platform,
-    { path: DB, log: { walDirectory: WAL, history } },
+    { path: DB, log: { walDir: WAL, history } },
     ({ appliedIndexMin }) => appliedIndexMin > history.lastIndex,
   );
 }

@@ -23,7 +23,7 @@ export function logEvidenceFor(
   pace: Pace,
 ): LogEvidence {
   if (log === undefined) return NO_EVIDENCE;
-  const { walDirectory: walDir, history } = log;
+  const { walDir, history } = log;
   return {
     isContinued: (appliedIndex) => isContinuedByLog(log, appliedIndex),
 

@@ -35,7 +35,7 @@ export interface KeysBefore {
   keysOfLease(lease: bigint): string[];
 }
 
-/** What decides the outcome of an entry, and the rows that it has left, apart from the keys. */
+/** The facts that a replay needs besides the keys. */
 export interface EntryContext {
   /** Whether the server may have rejected any entry, for a missing permission or an alarm. */
   readonly mayBeRejected: boolean;
@@ -50,8 +50,9 @@ export interface RebuiltRows {
   /** The rows in the window's holes, in order. */
   readonly rows: Row[];
   /**
-   * Keys that were deleted before the last compaction, together with keys that may be unknown. Such
-   * a deletion gets no rows. Each key is mapped to the revision of its last such deletion.
+   * The known keys of each deletion that may also have removed unknown keys. The replay accepts
+   * such a deletion only before the last compaction, and makes no rows for it. Each key is mapped
+   * to the revision of its last such deletion.
    */
   readonly deletedWithoutRow: ReadonlyMap<string, number>;
 }

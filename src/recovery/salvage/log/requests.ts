@@ -22,7 +22,7 @@ import type { Row } from "../row.ts";
 
 /** The log of the member whose `db` is damaged: its directory, and which entries it has. */
 export interface SalvageLog {
-  readonly walDirectory: string;
+  readonly walDir: string;
   readonly history: Pick<
     LogHistory,
     "ranges" | "lastIndex" | "restoredAt" | "snapshots" | "termAt"
@@ -72,7 +72,8 @@ export function logRangeAround(
 
 /**
  * Whether the log continues a state with this applied index, up to its last entry and without a
- * gap.
+ * gap. It never continues a state from before a restore, because the restored keys are in no
+ * entry.
  */
 export function isContinuedByLog(log: SalvageLog | undefined, appliedIndex: number): boolean {
   if (log === undefined || appliedIndex < log.history.restoredAt) return false;
@@ -83,12 +84,12 @@ export function isContinuedByLog(log: SalvageLog | undefined, appliedIndex: numb
 export class RequestReader {
   readonly range: IndexRange;
   readonly #dependencies: ReadDependencies;
-  readonly #walDirectory: string;
+  readonly #walDir: string;
   readonly #pace: Pace;
 
-  constructor(dependencies: ReadDependencies, walDirectory: string, range: IndexRange, pace: Pace) {
+  constructor(dependencies: ReadDependencies, walDir: string, range: IndexRange, pace: Pace) {
     this.#dependencies = dependencies;
-    this.#walDirectory = walDirectory;
+    this.#walDir = walDir;
     this.range = range;
     this.#pace = pace;
   }
@@ -115,7 +116,7 @@ export class RequestReader {
    */
   async visit(firstIndex: number, visitor: (entry: RequestEntry) => void): Promise<number> {
     let lastReadIndex = Math.max(firstIndex, this.range.low) - 1;
-    const batches = readCommitted(this.#dependencies, this.#walDirectory, {
+    const batches = readCommitted(this.#dependencies, this.#walDir, {
       after: { index: lastReadIndex, term: 0 },
       onProgress: (done, total) => this.#pace.report("log", done, total),
     });

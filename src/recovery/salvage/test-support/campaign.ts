@@ -24,7 +24,7 @@ export async function salvageDb(
   options: Partial<SalvageOptions> = {},
 ): Promise<SalvageReport> {
   const { platform } = machineOf(disk);
-  const log = { walDirectory: WAL, history: await readHistory(platform, WAL, OPTIONS) };
+  const log = { walDir: WAL, history: await readHistory(platform, WAL, OPTIONS) };
   const report = await withSalvage(platform, { path: DB, log, ...options }, async (salvage) => {
     await salvage.write(`${DB}.new`);
     return salvage.report;

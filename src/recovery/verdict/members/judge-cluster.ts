@@ -82,7 +82,11 @@ export interface ClusterVerdict {
 /** Matches the errors of a member that has all its data, but needs another owner or version. */
 const KEEPS_DATA_CODES = /^(DATA_DIR_|CLUSTER_DOWNGRADING)/;
 
-/** @param comparison undefined if fewer than two members have a usable `db` */
+/**
+ * Returns the verdict on a cluster, with the revised verdict on each of its directories.
+ *
+ * @param comparison undefined if fewer than two members have a usable `db`
+ */
 export function judgeCluster(
   { id, directories }: ClusterDirectories,
   comparison: Comparison | undefined,

@@ -33,7 +33,10 @@ export interface Comparison {
 export interface ComparisonOptions {
   /** The path of a scratch file. It may be replaced, and the caller removes it. */
   readonly scratch: string;
-  /** Called before each member's `db` is read, with the numbers of members. */
+  /**
+   * Called before each member's `db` is read, with the number of members read so far, and the
+   * number of all members with a usable `db`.
+   */
   readonly onProgress?: (done: number, total: number) => void;
 }
 

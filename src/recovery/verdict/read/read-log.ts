@@ -44,7 +44,11 @@ export interface ReadLogOptions {
   readonly isEnoughToStart: (history: LogHistory) => Promise<boolean>;
 }
 
-/** @throws DiskError, or WalError `WAL_READ_IO`, if the disk fails */
+/**
+ * Reads a log. Corruption is a result, and not an error.
+ *
+ * @throws DiskError, or WalError `WAL_READ_IO`, if the disk fails
+ */
 export async function readLog(
   platform: Pick<Platform, "disk" | "clock">,
   walDir: string,

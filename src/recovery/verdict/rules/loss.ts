@@ -6,8 +6,8 @@
  * last known index. A repair that keeps fewer entries loses the rest. And if the end of the log is
  * gone, there may have been later entries that no file shows.
  *
- * Only an only voter loses anything by that. In a larger cluster, a majority has every write that
- * was acknowledged, and the leader sends the entries again.
+ * That is a loss only if the member is its cluster's single voter. In a larger cluster, a majority
+ * has every write that was acknowledged, and the leader sends the entries again.
  */
 import { lossSummary } from "../../salvage/report-text.ts";
 import type { DirectoryFacts } from "../read-directory.ts";
@@ -138,16 +138,16 @@ export function lossAfter(facts: DirectoryFacts, reach: number): Loss | null {
 }
 
 /**
- * Whether the directory was restored, and only loose pages of a damaged `db` show entries after
- * `reach`. A snapshot that was saved under load has later writes in its free pages, and a restore
- * keeps these pages.
+ * Whether the directory was restored, and only pages outside the intact tree of a damaged `db` show
+ * entries after `reach`. A snapshot that was saved under load has later writes in its free pages,
+ * and a restore keeps these pages.
  */
 function mayBeFromBeforeRestore(facts: DirectoryFacts, reach: number): boolean {
   const isRestored = (historyOf(facts)?.restoredAt ?? 0) > 0;
   if (!isRestored) return false;
 
-  const factsWithoutLoosePages = { ...facts, salvage: undefined, previous: undefined };
-  return lastKnownIndex(factsWithoutLoosePages) <= reach;
+  const factsWithoutThosePages = { ...facts, salvage: undefined, previous: undefined };
+  return lastKnownIndex(factsWithoutThosePages) <= reach;
 }
 
 /**

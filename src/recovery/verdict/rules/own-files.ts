@@ -95,8 +95,9 @@ export function isOfAnotherCluster(facts: DirectoryFacts, db: StoredMembership):
 }
 
 /**
- * Whether the `.snap` files show that a member was in the cluster by the entry `lastIndex`. Most of
- * the files must list the member, but not all: a file may have been copied with a foreign `db`.
+ * Whether the `.snap` files show that a member was in the cluster by the entry `lastIndex`. It is
+ * enough that most of the files list the member, because a file may have been copied here together
+ * with a foreign `db`.
  */
 function hadJoinedBy({ snapshots }: DirectoryFacts, memberId: string, lastIndex: number): boolean {
   const readableSnapshots = snapshots.filter(({ members }) => members.length > 0);

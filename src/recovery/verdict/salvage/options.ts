@@ -16,7 +16,7 @@ export function salvageOptionsOf(facts: DirectoryFacts): SalvageOptions {
   const clusterVersion = ownContentOf(facts)?.clusterVersion ?? newestSnapshot?.clusterVersion;
   return {
     path: layout.dbPath,
-    log: history === undefined ? undefined : { walDirectory: layout.walDir, history },
+    log: history === undefined ? undefined : { walDir: layout.walDir, history },
     cluster: members.length === 0 ? undefined : { members, clusterVersion },
   };
 }

@@ -101,7 +101,10 @@ export interface ClientPortOptions extends Partial<GrpcServerOptions> {
   readonly allowPlaintext?: boolean;
 }
 
-/** A port that is bound. It is a `BoundPort`, or a port that its owner lends out for a while. */
+/**
+ * A bound port on which a server can be started. It is a `BoundPort`, or a wrapper that keeps the
+ * address bound when the server stops, so that a member and the stand-in can serve it in turn.
+ */
 export type ServablePort = Pick<BoundPort, "serve">;
 
 type TlsOptions = Pick<ClientPortOptions, "tls" | "allowPlaintext">;

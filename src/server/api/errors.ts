@@ -41,12 +41,13 @@ function plainGoError(text: string): ClientError {
 }
 
 /**
- * The errors that clients get, by error code. The codes that begin with `API_` are thrown by this
- * module itself.
+ * The errors that clients get, by error code. The codes that begin with `API_` are thrown by the
+ * handlers in this directory.
  *
- * The status is UNKNOWN wherever etcd 3.5 sends no status of its own. Such an error is either
- * missing in etcd's table or, in two cases, listed there in the client's form, which etcd's gRPC
- * library does not recognize.
+ * The status is UNKNOWN wherever etcd 3.5 sends no status of its own. Most of these errors are
+ * missing in etcd's `toGRPCErrorMap`. `SERVER_TOO_MANY_REQUESTS` and `SERVER_NOT_ENOUGH_STARTED`
+ * are listed there, but with the error type of etcd's Go client, in which the gRPC library finds no
+ * status.
  */
 export const CLIENT_ERRORS = {
   API_EMPTY_KEY: etcdError(invalidArgument, "key is not provided"),

@@ -1,8 +1,8 @@
 /**
  * Serves the client and metrics ports while no member runs behind them.
  *
- * Normally, connections simply wait until the member has started. But under autopilot, a process
- * can rightly be without a member for hours. The stand-in then shows that the process is alive,
+ * Normally, connections simply wait until the member has started. But under autopilot, a healthy
+ * process can be without a member for hours. The stand-in then shows that the process is alive,
  * that it is not ready, and why:
  *
  *     /livez                       200

@@ -15,7 +15,10 @@ export type PageHandler = (request: HttpRequest, isStranger: boolean) => ReturnT
 
 /** Says whether a port can have strangers. */
 export interface StrangerRule {
-  /** True if this port serves no keys, and the member's ports that do ask for a certificate. */
+  /**
+   * True if this port serves no keys, while a client port of the same member asks its clients for a
+   * certificate.
+   */
   readonly expectsCertificate?: boolean;
 }
 

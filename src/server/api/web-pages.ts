@@ -89,8 +89,8 @@ export class WebPages {
 
 /**
  * Whether this may be the request of a page to its own origin. In such a request, a page can
- * overwrite most headers, and so disguise its browser. It can also hide its origin as `null`. In
- * the handshake of a websocket, it cannot do that.
+ * overwrite most headers, and so disguise its browser. It can also hide its origin as `null`. A
+ * page can do neither in the handshake of a websocket, so this returns false for a handshake.
  */
 function isSameOrigin(head: HttpHead, origin: string): boolean {
   if (head.header("upgrade") !== undefined) return false;

@@ -14,8 +14,8 @@
  *
  * - Each change increments the auth revision by one, except for enabling authentication. The checks
  *   of keys reject a caller that was identified at an older revision.
- * - A snapshot from the leader gets a new `AuthTables`, so no cached permission survives it (etcd
- *   #14571).
+ * - A snapshot from the leader gets a new `AuthTables`, so no cached permission survives it. A
+ *   stale cache would make this member decide differently from the others.
  * - Every user with the role `root` is an administrator, whatever the user's name is.
  */
 import type { BucketTable } from "../../base/collections/bucket-table.ts";

@@ -1,6 +1,7 @@
 /**
- * The interfaces to password hashing and to tokens. The rest of this directory is deterministic and
- * does no I/O, whereas hashes take long to calculate, and tokens need a clock and randomness.
+ * The interfaces to password hashing and to tokens. They are kept apart from the auth tables, which
+ * must be deterministic and synchronous: hashes take long to calculate, and tokens need a clock and
+ * randomness.
  *
  * `server/credentials/` implements them, except for `SimpleTokens` in this directory. The
  * simulation uses a hasher that costs nothing.

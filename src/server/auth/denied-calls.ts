@@ -24,7 +24,7 @@ const LOG_INTERVAL_MS = 60_000;
 /** The age up to which `recent` returns a denial. */
 const RECENT_MS = 3_600_000;
 
-/** The ID that stands for calls that need the role `root`, in place of that of a range. */
+/** Calls that need the role `root` have no range of keys. They use this ID instead of `rangeIdOf`. */
 const ADMIN_CALLS_ID = "";
 
 export interface DeniedCallsDependencies {

@@ -81,7 +81,10 @@ export class RequestChecks {
     }
   }
 
-  /** Runs a check again, against tables that deny nothing, and record each permission instead. */
+  /**
+   * Returns all permissions that a check asks for. It runs the check again, against tables that
+   * record each permission and deny none.
+   */
   #listRequiredPermissions(check: (checks: RequestChecks) => void): RequiredPermission[] {
     const needs: RequiredPermission[] = [];
     const recordingTables: Tables = {

@@ -76,9 +76,12 @@ const AS_MEMBER: CallContext = { isMember: true };
 /** The key of a call, as that call has written it. */
 export interface Candidate {
   readonly key: Uint8Array;
-  /** Orders the queue, and tells the key from a later key with the same name. */
+  /** Orders the queue, and distinguishes the key from a later key with the same name. */
   readonly createRevision: number;
-  /** The revision of this call's write. If the key's differs, another call has written it since. */
+  /**
+   * The revision of this call's write. If the stored key has another mod revision, another call has
+   * written the key since.
+   */
   readonly modRevision: number;
   /** Whether no older key existed at `modRevision`. The call is then granted the key. */
   readonly isFirst: boolean;
@@ -89,9 +92,9 @@ export interface Candidate {
 /** The queue of one lock or election. */
 export class Candidates {
   readonly #member: MemberCalls;
-  /** `name/` */
+  /** The prefix `name/`, which all keys of the queue have. */
   readonly #prefix: Uint8Array;
-  /** `name0` */
+  /** The key `name0`, which is the end of the range with that prefix. */
   readonly #rangeEnd: Uint8Array;
 
   /** @param name the name of the lock or election. Its bytes are copied. */

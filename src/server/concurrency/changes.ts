@@ -110,7 +110,10 @@ export class Changes implements WatchStreamReceiver {
 
   // The rest is `WatchStreamReceiver`, which only the member calls.
 
-  /** Also remembers if it returns false, because the member then waits for a `resume`. */
+  /**
+   * Whether the member may deliver more events. A result of false is recorded in `#isPaused`,
+   * because the member then delivers nothing until `resume` is called.
+   */
   get isReady(): boolean {
     this.#isPaused = this.#unreadBatches.length >= OBSERVER_RESPONSES_QUEUED_MAX;
     return !this.#isPaused;

@@ -1,17 +1,17 @@
 /**
  * Measures when leases expire. This is the part of a lease that is not in the log.
  *
- * As in etcd's lessor, only the primary measures time, which is the leader. On other members,
- * leases never expire. A member becomes the primary through `promote`, and stops being it through
- * `demote`. The primary does not remove an expired lease itself: it must revoke the lease through
- * the log.
+ * As in etcd's lessor, only the leader measures time, and is called the primary in that role. On
+ * other members, leases never expire. A member becomes the primary through `promote`, and stops
+ * being it through `demote`. The primary does not remove an expired lease itself: it must revoke
+ * the lease through the log.
  *
  * etcd keeps the expiries in a heap. Here they are in a timer wheel, whose slots each stand for 100
  * ms, and hold a linked list of leases. A renewal does not move its lease, but only sets the new
  * expiry. When the old slot is processed, the lease moves on to a later slot. So a renewal costs a
  * few writes, and a check for expired leases visits only the leases in the slots that have passed.
- * A lease that expires beyond the end of the wheel waits in the wheel's second half, and moves on
- * from there.
+ * A lease that expires beyond the end of the wheel waits in a slot that is between half a
+ * revolution and a whole revolution ahead, and moves on from there.
  *
  * Each promotion begins a new epoch, and a lease's expiry is valid only in the epoch in which it
  * was set. So a demotion need not visit any lease. A promotion must visit all of them, which for a
@@ -23,7 +23,9 @@
  * Invariants, on the primary:
  *
  * - A lease of the current epoch is in exactly one slot, and any other lease is in none.
- * - A lease's slot is not later than its expiry, except as `#link` describes.
+ * - A lease's slot is normally not later than its expiry. It can be later if `#link` has skipped
+ *   the next slot, if the lease waits for the retry of its revocation, or if a renewal has taken
+ *   away the extra time of a promotion.
  * - No lease is returned before it has expired.
  */
 import { NONE } from "./number-rows.ts";

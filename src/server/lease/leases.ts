@@ -4,8 +4,9 @@
  * (docs/internals/leases.md).
  *
  * Which leases exist, and which keys they have, follows from the log, and is the same on every
- * member. When a lease expires does not. Only the leader measures that (`lease-expiry.ts`), and
- * then proposes to revoke the lease. In that role the leader is called the primary, as in etcd.
+ * member. The time at which a lease expires is not in the log. Only the leader measures it
+ * (`lease-expiry.ts`), and then proposes to revoke the lease. In that role the leader is called the
+ * primary, as in etcd.
  *
  * Leases are stored in the bucket `lease` of `db`. The key is the ID as 8 bytes, big-endian, and
  * the value is etcd's `leasepb.Lease`. Attachments are not stored there. The store finds them in
@@ -254,8 +255,9 @@ export class Leases implements LeaseAttacher {
   }
 
   /**
-   * Gives a lease its full TTL again, unless `isReducedByCheckpoint`. Call it only on the primary,
-   * and only for a lease that exists and has not expired.
+   * Restarts the time of a lease. The lease gets its full TTL, or only the time of its last
+   * checkpoint while `isReducedByCheckpoint` is true. Call it only on the primary, and only for a
+   * lease that exists and has not expired.
    */
   renew(id: bigint): void {
     this.#expiry.renew(this.#rows.find(id), this.clock.now());

@@ -61,7 +61,8 @@ export interface ScheduledCall {
   /**
    * Reports work that was done for the call.
    *
-   * @param isLong false only for the first slice of a read that need not queue after that slice
+   * @param isLong false only for the first slice of a read, if the read has ended in that slice or
+   *   has stopped to wait for the disk. All other work is _long work_.
    */
   onWork(ms: number, isLong: boolean): void;
 }
@@ -141,7 +142,7 @@ export class FairQueue {
 
   /** How long greedy clients may still be paused on behalf of small calls. */
   #pauseCreditMs = 0;
-  /** Pause that has been taken from the credit, and has not begun yet. */
+  /** The time that has been taken from the credit for a pause that has not begun yet. */
   #pauseDueMs = 0;
   /** Whether the greedy clients are paused. Other clients are served during a pause. */
   #isPaused = false;

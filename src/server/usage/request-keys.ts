@@ -28,8 +28,8 @@ const KEY_LOCATIONS: ReadonlyMap<string, KeyLocation> = new Map([
 ]);
 
 /**
- * Returns where the method with this gRPC path has its keys. A method that is not listed has none,
- * because its fields may be passwords.
+ * Returns where the method with this gRPC path has its keys. A method that is not listed is never
+ * searched, because its fields may be passwords.
  */
 export function keyLocationOf(path: string): KeyLocation {
   return KEY_LOCATIONS.get(path) ?? "none";

@@ -180,15 +180,20 @@ function newReservation({ memory }: MemberServices, { peer }: Call): Reservation
 }
 
 /**
- * Arranges that a message releases the history that its unsent key-values need, which delays
- * compactions. The reservation is released however the call ends. So a client that has gone delays
- * no compaction, whichever part it was reading.
+ * Discards a message when its reservation is released.
+ *
+ * A message pins the revision of its unsent key-values, and that pin delays compactions. The
+ * reservation is released however the call ends. So a client that has gone delays no compaction,
+ * whichever part it was reading.
  */
 function discardOnRelease(reservation: Reservation | undefined, message: ResponseInParts): void {
   reservation?.whenReleased(() => message.discard?.());
 }
 
-/** Whether more than a small part of a message is not covered by the bytes that are already kept. */
+/**
+ * Whether a message must wait for more memory before it is sent. It need not wait if it exceeds the
+ * bytes that its reservation already keeps by no more than a small response.
+ */
 function needsMoreMemory({ size }: MessageInParts, { keptBytes }: Reservation): boolean {
   return size - keptBytes > SMALL_RESPONSE_BYTES;
 }

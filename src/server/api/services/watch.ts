@@ -148,7 +148,7 @@ class WatchCall implements WatchStreamReceiver {
   #watch: WatchStream | undefined;
   /** Created for the first progress request. */
   #progressRequests: ProgressRequests | undefined;
-  /** Both are undefined on a port that keeps no accounts. */
+  /** Both accounts are undefined if the port does not count usage (`usage/client-usage.ts`). */
   #account: CallAccount | undefined;
   #watchAccount: WatchAccount | undefined;
 
@@ -405,7 +405,7 @@ class WatchCall implements WatchStreamReceiver {
     this.#stream.raiseQueueMark(Math.min(wantedBytes, WATCH_QUEUE_BYTES_MAX));
   }
 
-  /** Takes the result of one of the stream's send methods. Only `#onDrain` clears a full queue. */
+  /** Records if a send has filled the stream's queue. Only `#onDrain` resets that state. */
   #afterSend(hasQueueSpace: boolean): void {
     if (!hasQueueSpace) this.#hasQueueSpace = false;
   }

@@ -102,7 +102,7 @@ export class CallAccount implements CallMeter, ClientShare, ScheduledCall {
 
   #receivedBytes = 0;
   #sentBytes = 0;
-  /** Whether the fair queue has reported long work for this call. */
+  /** Whether the fair queue has reported long work for this call (see `ScheduledCall.onWork`). */
   #hasLongWork = false;
   #hasEnded = false;
 
@@ -204,7 +204,11 @@ export class CallAccount implements CallMeter, ClientShare, ScheduledCall {
     this.#user = shortenUser(textFromUtf8(name));
   }
 
-  /** Counts a message of a stream, unless the sampler skips it. Its bytes are added to `loadMs`. */
+  /**
+   * Counts a message of a stream, unless the sampler skips it.
+   *
+   * @param loadMs the estimated load without the message's bytes, whose load is added here
+   */
   #countMessage(calls: number, receivedBytes: number, sentBytes: number, loadMs: number): void {
     const bytes = receivedBytes + sentBytes;
     const weight = this.#sampler?.nextWeight(this.#usage.recent, bytes) ?? 1;

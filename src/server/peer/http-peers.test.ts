@@ -470,6 +470,20 @@ test("the gauges of snapshots in flight count the snapshots of each peer", async
   );
 });
 
+test("the sender's gauge returns to 0 when two snapshots fail together", async (t) => {
+  const fixture = PeerFixture.for(t);
+  const [a, b] = await fixture.startPair();
+  const sending = (): number => fixture.counted("etcd_network_snapshot_send_inflights_total", "b");
+
+  a.peers.sendSnapshot(fixture.snapshotMessage(a, b, 9), new Database(1_000));
+  a.peers.sendSnapshot(fixture.snapshotMessage(a, b, 10), new Database(1_000));
+  assert.equal(sending(), 2);
+
+  a.peers.remove(b.id);
+  await a.member.until(() => a.member.snapshotsSent.length === 2, "the end of both snapshots");
+  assert.equal(sending(), 0);
+});
+
 test("a slow receiver slows the sender down", async (t) => {
   const fixture = PeerFixture.for(t);
   const [a, b] = await fixture.startPair();

@@ -36,6 +36,8 @@ export class SnapshotSender {
   readonly #picker: UrlPicker;
   readonly #status: PeerStatus;
   readonly #transfers = new Set<Transfer>();
+  /** The value of the gauge. `#transfers` cannot give it, because that set is updated later. */
+  #inFlightCount = 0;
 
   constructor(context: TransportContext, picker: UrlPicker, status: PeerStatus) {
     this.#context = context;
@@ -81,8 +83,8 @@ export class SnapshotSender {
     };
     const startedAt = clock.now();
     log.info("sending database snapshot", fields);
-    // `send` adds this transfer to the set only after the first `await` below.
-    metrics.set("etcd_network_snapshot_send_inflights_total", this.#transfers.size + 1, labels);
+    this.#inFlightCount++;
+    metrics.set("etcd_network_snapshot_send_inflights_total", this.#inFlightCount, labels);
 
     const url = this.#picker.pick();
     try {
@@ -102,7 +104,8 @@ export class SnapshotSender {
       notify.unreachable(message.to);
       notify.snapshotSent(message.to, false);
     }
-    metrics.set("etcd_network_snapshot_send_inflights_total", this.#transfers.size - 1, labels);
+    this.#inFlightCount--;
+    metrics.set("etcd_network_snapshot_send_inflights_total", this.#inFlightCount, labels);
   }
 
   /** Posts a snapshot. Resolves when the peer has saved it. */

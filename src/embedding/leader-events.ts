@@ -37,7 +37,8 @@ export class LeaderEvents {
 
   /**
    * Begins to emit events. The first election is over before the start resolves, and so before the
-   * program can add listeners. Its events are therefore put off until the program has run.
+   * program can add listeners. Its events are therefore put off until the next event loop
+   * iteration.
    */
   beginEmitting(emitter: LeaderEmitter): void {
     setImmediate(() => {

@@ -44,11 +44,11 @@ export async function startLocalMember(
     backupLog: isLogSilent ? logThatWarnsProgram(program) : undefined,
   });
 
-  const { parts: member, clientUrls, clientHttpUrls, metricsUrls } = server;
+  const { member, clientUrls, clientHttpUrls, metricsUrls } = server;
   warnIfInitialClusterIsIgnored(options, member, program);
   return {
     info: { memberId: member.memberId, name: member.name, clientUrls, clientHttpUrls, metricsUrls },
-    renewLease: (id) => server.parts.leases.renewUnchecked(id),
+    renewLease: (id) => server.member.leases.renewUnchecked(id),
     stop: () => server.stop(),
   };
 }

@@ -1,3 +1,4 @@
+/** The one error with which all of the host's checks reject an option. */
 import { MemberError } from "../server/member/errors.ts";
 
 /**

@@ -1,3 +1,7 @@
+/**
+ * Node exits when nothing is left that holds its event loop, even if a promise is still pending.
+ * This file keeps that from happening in the middle of a member's start or stop.
+ */
 import { clearInterval, setInterval } from "../base/platform/node/real-time.ts";
 import { TIMER_MS_MAX } from "../base/units.ts";
 

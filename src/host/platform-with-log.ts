@@ -1,3 +1,4 @@
+/** Creates the platform (disk, clock, random numbers and log) for a member that is given none. */
 import { silentLog } from "../base/platform/log.ts";
 import { nodePlatform } from "../base/platform/node/node-platform.ts";
 import type { Platform } from "../base/platform/platform.ts";

@@ -4,8 +4,8 @@
  *
  * - The member's files are on a `MemoryDisk`. An image of that disk makes `reset` and `clone` fast.
  * - Its clock can be moved forward (`time/`), so a test need not wait for a lease to expire.
- * - Its gRPC handlers are wrapped, to inject faults (`faults/`) and to tell the holders of leases
- *   that the test has ended (`leases/`).
+ * - Its gRPC handlers are wrapped, to inject faults (`faults/`) and to tell a client when the test
+ *   ends its lease (`leases/`).
  * - The port forwards to the current member (`current-member.ts`). So the port and its connections
  *   stay when `reset` or `restart` replaces the member.
  */

@@ -175,8 +175,8 @@ function isIterable(value: unknown): value is Iterable<unknown> {
 }
 
 /**
- * Names the type of a value for an error message, such as "a string". Messages do not show the
- * value itself, because it may be a secret.
+ * Names the type of a value for an error message, such as "a string". It never shows the value
+ * itself, because that may be a secret.
  */
 export function describeType(value: unknown): string {
   if (value === undefined || value === null) return String(value);

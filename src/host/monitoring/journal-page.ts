@@ -9,6 +9,9 @@
  * - A user, that is a client that may read the member list, also sees the reasons. They contain
  *   names of members, URLs and paths.
  * - Only root sees the backup's URL and the errors of the backup storage.
+ *
+ * A stranger is a client without a certificate that the client port would turn away
+ * (`server/api/strangers.ts`). It never counts as a user.
  */
 import type { Journal, JournalRow } from "../../autopilot/journal.ts";
 import type { AutopilotSettings } from "../../autopilot/settings.ts";

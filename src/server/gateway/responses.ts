@@ -7,7 +7,7 @@
  * | a stream sends a message                | 200              | a line `{"result":MESSAGE}`      |
  * | a unary call fails, or a bad request    | by the gRPC code | `{"code":…,"message":…}`         |
  * | a stream fails before its first message | by the gRPC code | a line `{"error":{"code":…, …}}` |
- * | a stream fails later                    | 200 was sent     | the same as its last line        |
+ * | a stream fails later                    | 200 was sent     | such an error line, at the end   |
  */
 import type { ResponseBehaviour } from "../../base/versions/responses.ts";
 import { type ErrorMapper, joinParts, type MessageInParts } from "../../net/grpc/handler.ts";

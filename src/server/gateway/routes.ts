@@ -96,8 +96,9 @@ function makeRoutes(): ReadonlyMap<string, GatewayRoute> {
 let cachedRoutes: ReadonlyMap<string, GatewayRoute> | undefined;
 
 /**
- * Returns the route of each HTTP path, such as `/v3/kv/put`. The first call builds the table, which
- * takes a few milliseconds, because most members never get a request for the gateway.
+ * Returns the route of each HTTP path, such as `/v3/kv/put`. Building the table takes a few
+ * milliseconds, and most members never get a request for the gateway. So the first call builds it,
+ * and not the start.
  */
 export function gatewayRoutes(): ReadonlyMap<string, GatewayRoute> {
   cachedRoutes ??= makeRoutes();

@@ -19,8 +19,8 @@ import { bytesOf, type ResponseMessage } from "./responses.ts";
 type UnaryHandler = Extract<Handler, { kind: "unary" }>["handle"];
 
 /**
- * How often a call is retried at most. Each retry is caused by another change of users or roles,
- * and one command can make several such changes.
+ * The most retries of one call. Each retry is caused by another change of users or roles, and one
+ * command can make several such changes.
  */
 const RETRIES_MAX = 100;
 

@@ -19,8 +19,8 @@ export interface PeerTimeouts {
 }
 
 /**
- * Derives all timeouts from a member's election timeout and read timeout. They grow with the
- * election timeout, because operators raise that for a slow network.
+ * Derives all timeouts from a member's election timeout and read timeout. The timeouts of dialing
+ * and of requests grow with the election timeout, because operators raise that for a slow network.
  */
 export function peerTimeouts(
   electionMs = 1_000,

@@ -3,7 +3,10 @@
  * accepts, with all its oddities, so that a request that works with etcd also works here.
  */
 
-/** The most digits of an integer that is written out. The largest 64-bit integer has one fewer. */
+/**
+ * The most digits that a number may have once its exponent is applied, so that `1e999999999` is
+ * never written out. The largest 64-bit integer has 20 digits.
+ */
 const DIGITS_MAX = 21;
 
 /**
@@ -51,8 +54,8 @@ export function integerFromString(text: string): bigint | undefined {
  * Decodes base64 in the standard or the URL-safe alphabet, but not a mix of both. Returns undefined
  * if the text is invalid.
  *
- * Padding is required if the text's length is a multiple of four, and not allowed otherwise. Line
- * breaks count for that length, but are ignored apart from that.
+ * A text whose length is a multiple of four is read as padded base64, and any other text must have
+ * no padding. Line breaks count for that length, but are ignored apart from that.
  */
 export function bytesFromBase64Text(text: string): Uint8Array | undefined {
   const isPadded = text.length % 4 === 0;

@@ -61,7 +61,12 @@ export class PeerClient {
     this.#dependencies = dependencies;
   }
 
-  /** @param checkMs the timeout of a quick check, which expects many URLs not to respond */
+  /**
+   * Asks for the ID and the members of the cluster.
+   *
+   * @param checkMs turns the request into a quick check with this timeout. A check expects that
+   *   many URLs do not respond, so it asks all at once, and does not warn of failures.
+   */
   async fetchCluster(
     urls: readonly string[],
     checkMs?: number,
@@ -71,7 +76,7 @@ export class PeerClient {
       return this.#tryUrls(urls, (url) => this.#fetchClusterAt(url, requestMs));
     }
 
-    // A check asks all URLs at once. The first URL in the list that responds counts.
+    // The first URL in the list that responds counts.
     const results = urls.map((url) =>
       this.#tryUrls([url], () => this.#fetchClusterAt(url, checkMs), "debug"),
     );

@@ -41,8 +41,8 @@ const SPARE_BUFFER_BYTES_MAX = 2 * STREAM_WRITE_BYTES;
 const SPARE_BUFFERS_MAX = 2;
 
 /**
- * How many connection timeouts a write may take while the peer is heard. By default that is two
- * minutes, in which the largest entry passes a link of 128 kbit/s.
+ * How many connection timeouts a write may take while a stream from the peer is open (see `tick`).
+ * By default that is two minutes, in which the largest entry passes a link of 128 kbit/s.
  */
 const SLOW_LINK_TIMEOUTS = 24;
 

@@ -119,7 +119,7 @@ export function secureAgent(options: https.AgentOptions = {}): https.Agent {
  * starts its handshake only then.
  *
  * Node ends a request with "socket hang up" if its socket has unread input when the request takes
- * it. The server's part of an earlier handshake would count as such input.
+ * it. If the handshake began earlier, the server's part of it would count as such input.
  */
 function asConnecting(socket: Socket): Socket {
   // A unix socket really is still connecting, and Node needs its flag unchanged.

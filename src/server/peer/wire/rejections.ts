@@ -43,8 +43,8 @@ const LEASE_REJECTIONS = {
 } as const satisfies RejectionTable;
 
 /**
- * The errors of a promotion that a retry does not change, and that etcd reports only as the status 500.
- * Walnut names them in a header.
+ * The errors of a promotion that a retry does not change. etcd reports only the status 500 for
+ * them, and Walnut adds their code in a header.
  */
 const FINAL_PROMOTE_CODES = [
   "SERVER_NOT_ENOUGH_STARTED",

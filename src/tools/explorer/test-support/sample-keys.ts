@@ -19,11 +19,11 @@ export function startMember(dataDir: string): Promise<MemberServer> {
 }
 
 export async function put(
-  { parts }: MemberServer,
+  { member }: MemberServer,
   key: string | Uint8Array,
   value: string | Uint8Array,
 ): Promise<void> {
-  await parts.writes.put({
+  await member.writes.put({
     key: typeof key === "string" ? utf8(key) : key,
     value: typeof value === "string" ? utf8(value) : value,
     lease: 0n,
@@ -33,8 +33,8 @@ export async function put(
   });
 }
 
-async function remove({ parts }: MemberServer, key: string): Promise<void> {
-  await parts.writes.deleteRange({ key: utf8(key), rangeEnd: new Uint8Array(0), prevKv: false });
+async function remove({ member }: MemberServer, key: string): Promise<void> {
+  await member.writes.deleteRange({ key: utf8(key), rangeEnd: new Uint8Array(0), prevKv: false });
 }
 
 /**

@@ -111,7 +111,7 @@ export class Channel implements ConnectionEvents {
   /** The keepalive interval of the next connection. It grows if the server objects to the pings. */
   #keepAliveIntervalMs: number;
   #idleTimer: NodeJS.Timeout | undefined;
-  /** When the connection was last found to have no calls after it had received input. */
+  /** When the connection last received input that left it without calls. */
   #idleSince = 0;
 
   constructor(options: ChannelOptions) {

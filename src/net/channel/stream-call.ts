@@ -8,7 +8,7 @@
  * - The server can be ahead of the reader by at most one message and one window
  *   (`HTTP2_CLIENT_LIMITS.streamWindowBytes`).
  * - If the server or the connection ends the call, the reader gets all earlier messages, and then
- *   the error once. After `cancel`, it gets no further messages.
+ *   the error once. After `cancel` or the deadline, it gets no further messages.
  */
 import { Deframer, messagePrefix, PayloadFormat } from "../grpc/framing.ts";
 import type { EarlyEnd } from "../http2/client-listener.ts";

@@ -45,7 +45,10 @@ const scratchPrefix = new Uint8Array(PREFIX_BYTES);
 
 /** How a caller takes a response that may not fit into its memory. */
 export interface Oversize<Response> {
-  /** Whether a response of this size can be held. It is asked only above 4 MiB, without gzip. */
+  /**
+   * Whether a response of this size can be held. It is asked only for an uncompressed response
+   * above 4 MiB.
+   */
   readonly fits: (bytes: number) => boolean;
   /**
    * Called as soon as a response that does not fit begins. Its result becomes the call's response,

@@ -35,10 +35,14 @@ export interface GrpcLimits {
   readonly answerStallMs: number;
   /**
    * How long a connection is kept while it makes no progress: more than `queuedBytesMax` wait for
-   * its window and no data is sent, or a write to its socket does not finish.
+   * its window and no data is sent, or a write to its socket does not finish. It also replaces
+   * `unreadStallMs` for a method without waiting calls.
    */
   readonly connectionStallMs: number;
-  /** The time from the server's GOAWAY until the socket is destroyed. */
+  /**
+   * How long a closing connection waits for the client to close its side. A shutdown waits equally
+   * long for the client to acknowledge its ping.
+   */
   readonly lingerMs: number;
   /** How long a client may keep sending after its call has ended, before the stream is reset. */
   readonly lateClientMs: number;

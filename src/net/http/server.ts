@@ -208,7 +208,7 @@ export class HttpServer<Streamed extends StreamedResponse = never> {
     for (const { socket } of this.#connections) socket.destroy();
   }
 
-  /** Calls `answer`, in a later event loop iteration if requests have used up this iteration. */
+  /** Calls `answer`, in a later event loop iteration if the current time slice is over. */
   #handleWithPacing(target: string, request: HttpTransport): Promise<HttpAnswer | Streamed> {
     const laterIteration = this.#pace.maybeWait(0);
     if (laterIteration === undefined) return this.answer(target, request);

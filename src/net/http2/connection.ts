@@ -1,12 +1,12 @@
 /**
  * The server side of an HTTP/2 connection (RFC 9113).
  *
- * Walnut has its own HTTP/2, because `node:http2` needs many times more CPU time for a call. A
+ * Walnut has its own HTTP/2, because `node:http2` needs several times the CPU time for a call. A
  * connection is a state machine without a socket, timer or clock. Its owner drives it in a loop:
  *
  * 1. It passes the client's bytes and the time to `receive`, which calls the `Http2Listener`.
  * 2. It responds with `answer`, or with `respond`, `send` and `finish`. If the listener does so at
- *    once, the response is in the output when `receive` returns.
+ *    once, a small response is usually in the output when `receive` returns.
  * 3. It calls `pump`, and writes the result of `takeOutput` to the socket.
  *
  * This file reads frames and keeps the state of the streams. The `Sender` writes frames, the

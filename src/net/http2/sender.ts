@@ -7,7 +7,7 @@
  * stream instead. `pump` later serves the streams round-robin, one frame at a time, so that a large
  * response does not delay the small ones. A stream with a queue is in one of these states:
  *
- * - It is in `#roundRobin`, and waits for its slot.
+ * - It is in `#roundRobin`, and waits for its slot, in which it may send one DATA frame.
  * - It is in `#priorityStreams`, which are served first while the connection's window is open.
  * - It is in neither list, because its own window is closed or its `BodyOnDemand` has no data.
  *   `growStreamWindow` or `resume` schedules it again.
@@ -17,8 +17,8 @@
  * - A field block is encoded only when it is added to the buffer, because the other side's HPACK
  *   table depends on the order of the blocks in the output.
  * - A stream sends its headers, its data in order, and its trailers, and nothing after them.
- * - The buffer exceeds `outputMarkBytes` by at most one frame or one small response, plus control
- *   frames, which the connection limits.
+ * - The buffer exceeds `outputMarkBytes` by at most one frame or one small response, plus the
+ *   headers of a client's new requests, and control frames, which the connection limits.
  * - The time to send a frame does not depend on the number of streams.
  */
 import { Fifo } from "../../base/collections/fifo.ts";

@@ -33,7 +33,10 @@ export interface StreamConnection {
   readonly peer: string;
   /** Undefined without TLS. */
   readonly security: ClientSecurity | undefined;
-  /** When the current input arrived, or when the last sweep ran. It saves reading the clock. */
+  /**
+   * When the current input arrived, or when the last sweep (the periodic check of all timeouts)
+   * ran. It saves reading the clock.
+   */
   readonly now: number;
   /** The ordinary size of a stream's receive window. */
   readonly streamWindowBytes: number;

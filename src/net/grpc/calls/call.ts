@@ -12,7 +12,8 @@
  *
  * 1. A large message waits for a grant of its connection (`../connection/request-memory.ts`).
  * 2. Under a memory limit, a large request waits for a reservation in the server's budget.
- * 3. A complete request is parked while its method is congested (`../connection/admission.ts`).
+ * 3. A complete request is parked while its method is congested, or has too many running calls
+ *    (`../connection/admission.ts`).
  *
  * Invariants:
  *
@@ -236,7 +237,10 @@ export class ServerCall
     return this.#connection.memory !== undefined && this.hasLargeResponses;
   }
 
-  /** Whether the server has a memory limit, and does not let the client complete a message yet. */
+  /**
+   * Whether the call waits for a grant or a reservation under the server's memory limit. Its client
+   * cannot send the rest of the message until then.
+   */
   get isWaitingForMemory(): boolean {
     return this.#input?.isAwaitingGrant === true && this.#connection.memory !== undefined;
   }

@@ -1,6 +1,6 @@
 /**
  * An HTTP/2 request that is not gRPC. It is served by the same handlers as an HTTP/1.1 request.
- * Most clients choose HTTP/2 over TLS, so `curl https://.../health` arrives here, as in etcd.
+ * With TLS, most clients choose HTTP/2, so `curl https://.../health` arrives here, as in etcd.
  *
  * A handler reads the request's body as a whole (`body()`), or as a stream (`pieces()`).
  *
@@ -161,7 +161,7 @@ export class HttpCall {
     this.#wakeWaiters();
   }
 
-  /** Resets the stream, because the request was not received in time or the response is unread. */
+  /** Resets the stream, because its client has stalled or its handler has called `disconnect`. */
   cancel(): void {
     this.#connection.reset(this.stream, ErrorCode.cancel);
     this.abort();
@@ -201,7 +201,8 @@ export class HttpCall {
 
   /**
    * Refills the client's window when half of it is used. The window stays small until a whole
-   * window has been consumed, because the handler may be waiting for memory until then.
+   * window has been consumed, because the handler may be waiting for memory until then. It is small
+   * again once the response has sent content.
    */
   #refillWindow(): void {
     const { streamWindowBytes } = this.#connection;

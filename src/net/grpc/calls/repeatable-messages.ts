@@ -162,7 +162,10 @@ export class RepeatableMemory {
     this.#dropOldest(messages);
   }
 
-  /** Has dropped messages generated again, as soon as the messages in use leave space for them. */
+  /**
+   * Queues dropped messages. Their handler generates them again as soon as the messages in use
+   * leave space for them.
+   */
   requestRepeat(messages: RepeatableMessages): void {
     messages.state = "waiting";
     this.#waiting.push(messages);
@@ -181,7 +184,10 @@ export class RepeatableMemory {
     this.#serveWaiting();
   }
 
-  /** Makes the messages in use spare again if they were not read since the last sweep. */
+  /**
+   * Makes the messages in use spare again if they were not read since the last sweep. The server
+   * sweeps every `sweepMs`.
+   */
   sweep(): void {
     for (const messages of this.#inUse) {
       const isBeingGenerated = messages.pieces === undefined;
@@ -200,7 +206,7 @@ export class RepeatableMemory {
     this.#waiting.clear();
   }
 
-  /** Has the waiting messages generated in order, as long as they fit. */
+  /** Asks the handlers to generate the waiting messages, in order and as long as they fit. */
   #serveWaiting(): void {
     for (let next = this.#waiting.first; next !== undefined; next = this.#waiting.first) {
       const isStillWanted = next.state === "waiting";

@@ -100,9 +100,10 @@ export class BodyReader {
   }
 
   /**
-   * The fast path for the two lines around a chunk, which surround each raft message. It reads a
-   * line that is complete in the input and has the usual form, and returns the offset after it. For
-   * any other line it changes nothing, and returns undefined.
+   * The fast path for the lines before and after a chunk. It matters because a peer sends raft
+   * messages in many small chunks. It reads a line that is complete in the input and has the usual
+   * form, and returns the offset after it. For any other line it changes nothing, and returns
+   * undefined.
    */
   #maybeReadPlainLine(bytes: Uint8Array, start: number): number | undefined {
     if (this.#line.length > 0 || this.#state === "trailers") return undefined;

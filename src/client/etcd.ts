@@ -61,7 +61,10 @@ const TLS_OPTIONS = [
 
 const TIMEOUT_MS_DEFAULT = 5_000;
 
-/** How long to wait for a member that does not respond, before other members are tried too. */
+/**
+ * The `dialTimeoutMs` of the `Client`. It has no effect at this value, because a search gives a
+ * member at most 500 ms before it tries other members too.
+ */
 const DIAL_TIMEOUT_MS = 2_000;
 
 /** Servers disconnect clients that ping more often than every 5 seconds. */

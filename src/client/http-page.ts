@@ -115,8 +115,8 @@ async function requestPage(
       headers: { ...headers, host: authorityOf(target) },
       signal,
     });
-    // This listener can drop an error: `once` reports it before the head of the response, and the
-    // response reports it after that.
+    // The error can be ignored here. Before the head of the response, `once` throws it, and after
+    // that, the loop over the response does.
     request.on("error", () => undefined);
     // The socket is paused if the response of a proxy was read from it.
     socket.resume();
@@ -134,8 +134,7 @@ async function requestPage(
     if (signal.aborted) throw signal.reason;
 
     // With TLS 1.3, a server rejects the client's certificate only after the client has completed
-    // its part of the handshake. So a failure before the first byte is explained like a
-    // handshake's.
+    // its part of the handshake. So a failure before the first byte may still be a failure of TLS.
     const mayBeTlsRejection = security !== undefined && socket.bytesRead === 0;
     if (!mayBeTlsRejection) throw error;
     throw explainHandshake(error as Error, "complete", security.ownCertificate?.());

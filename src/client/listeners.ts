@@ -7,7 +7,8 @@ import { afterIteration } from "./timers.ts";
 
 /**
  * Runs a function that calls listeners of the program. If a listener throws, its error is thrown
- * again later, as an uncaught exception. The caller would take it for a failure of the connection.
+ * again later, as an uncaught exception. The caller would otherwise mistake it for a failure of the
+ * connection.
  */
 export function callListeners(run: () => void): void {
   try {

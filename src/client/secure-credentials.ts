@@ -54,8 +54,9 @@ export function securityOf(target: string, tls: ClientTls = {}): Security {
 }
 
 /**
- * Returns a function that says why a server's certificate is rejected, or returns undefined if the
- * certificate is valid. It replaces Node's own check, so nothing may be sent before it has run.
+ * Returns the check of a server's certificate. The check returns why the certificate is rejected,
+ * or undefined if it is valid. It replaces Node's own check, so nothing may be sent before it has
+ * run.
  */
 function serverCertificateCheck(host: string, tls: ClientTls): Security["rejectionReason"] {
   const { ca, anyServer = false, serverName = host } = tls;

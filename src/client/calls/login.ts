@@ -47,8 +47,8 @@ export interface Credentials {
   /** The metadata of an ordinary call. */
   readonly plain: Metadata;
   /**
-   * The metadata that `WithRequireLeader` adds in etcd's Go client. A member without a leader
-   * rejects such a call at once, before it does anything.
+   * The same metadata, and also what `WithRequireLeader` adds in etcd's Go client. A member without
+   * a leader rejects such a call at once, before it does anything.
    */
   readonly requiringLeader: Metadata;
 }
@@ -63,7 +63,10 @@ export class Login {
 
   #cachedCredentials: Credentials | undefined;
   #loginInFlight: Promise<Credentials> | undefined;
-  /** The read with which `isStale` tests the token. It resolves to true after an outage. */
+  /**
+   * The read with which `isStale` tests the token. It resolves to true if an outage has made the
+   * read fail.
+   */
   #tokenCheckInFlight: Promise<unknown> | undefined;
 
   constructor({ user, token = "" }: ClientOptions, authenticate: Authenticate) {

@@ -93,7 +93,7 @@ export function isReadMethod(methodName: string): boolean {
 /**
  * Whether an encoded request changes nothing, although its method can write. That is so for a
  * request that lists the alarms, and for a transaction of only ranges. This function decodes the
- * request, so it is called only after a failure.
+ * request, so it is called only after a failure, or when the client leaves the call's member.
  */
 export function isReadRequest(methodName: string, message: Uint8Array): boolean {
   switch (methodName) {

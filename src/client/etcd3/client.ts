@@ -10,7 +10,8 @@
  *
  * 1. `Namespace` returns a builder (`builders/`), which collects a request and adds the prefix.
  * 2. A service client (`rpc/services.ts`) names the gRPC method.
- * 3. The `ConnectionPool` encodes the request, and sends it through `Client` or to a test's mock.
+ * 3. The `ConnectionPool` encodes the request and sends it through `Client`, or hands it to a
+ *    test's mock.
  *
  * Leases, locks, elections and software transactions (`coordination/`) use the same layers.
  */

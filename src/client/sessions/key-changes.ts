@@ -111,7 +111,7 @@ export async function untilDeleted(
       const change = await nextChange(client, key, seenRevision, signal).catch(() => "failed");
       if (change === "deleted") return true;
 
-      // A key with a later create revision was deleted, too, and then created again.
+      // If the key has a later create revision, it was deleted and then created again.
       const { kvs, header } = await retryDuringOutage(readKey, signal);
       const [keyValue] = kvs;
       if (keyValue === undefined || keyValue.createRevision > revision) return true;

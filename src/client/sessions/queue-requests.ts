@@ -1,6 +1,6 @@
 /**
- * Builds the requests that read and change the queue of a lock or an election. `session-queue.ts`
- * explains the queue. It and `session-key.ts` send the requests.
+ * Builds the requests that read and change the queue of a lock or an election. The requests are
+ * sent by `session-key.ts` and by `session-queue.ts`, which also explains the queue.
  *
  * A session's key always has the same name, but it can be deleted and created again. So a request
  * that means one particular key identifies it by its create revision.

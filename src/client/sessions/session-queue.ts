@@ -1,7 +1,7 @@
 /**
- * The queue behind a lock or an election. Each session in the queue has the key `PREFIX/LEASE`,
- * with its lease ID in hexadecimal. The key that was created first is at the head, and its session
- * holds the lock, or leads. An election stores a value in the key, and a mutex does not.
+ * The queue behind a lock or an election. Each session in the queue has the key `NAME/LEASE`, with
+ * its lease ID in hexadecimal. The key that was created first is at the head, and its session holds
+ * the lock, or leads. An election stores a value in the key, and a mutex does not.
  *
  * etcd's clients use the same keys, so they can wait in the same queue. As in their `waitDeletes`,
  * each session watches only the key directly before its own, so that a deletion wakes one session

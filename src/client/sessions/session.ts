@@ -141,7 +141,7 @@ export class Session {
     return this.#renewal.msLeft;
   }
 
-  /** The TTL that the server has granted. */
+  /** The TTL that the server has granted. For an existing lease, it is the option `ttlSeconds`. */
   get ttlMs(): number {
     return this.#ttlSeconds * 1000;
   }

@@ -10,7 +10,7 @@
  * - That stream is _retired_ when its token has expired, or before a proxy would end it for the
  *   size of its requests. A retired stream keeps its watches, but takes no new watches.
  * - If there are too many streams, the oldest are _drained_: each watch moves to the current stream
- *   at a time when its revision is current.
+ *   as soon as it has caught up with the store.
  * - A stream is closed when its last watch is removed.
  */
 import type { WatchResponse } from "../../base/proto/generated/etcdserverpb/watch.ts";

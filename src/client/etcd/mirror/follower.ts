@@ -1,6 +1,6 @@
 /**
- * Keeps the contents of a mirror up to date. The follower reads the range, and then watches it from
- * the revision of that read.
+ * Keeps the contents of a mirror up to date. The follower reads the range, and then watches the
+ * changes after the revision of that read.
  *
  * The danger is a watch that looks healthy, but does not lead from the contents to the present. The
  * watch may still be catching up, the cluster may have been restored or replaced, or an older etcd

@@ -138,7 +138,7 @@ export class PutBuilder extends LazyCall<IPutResponse> implements IOperation {
     return { ...previous, header };
   }
 
-  /** Sends a put that keeps the key's value, and so raises its revision and version. */
+  /** Sends a put that keeps the key's value, but still raises its mod revision and its version. */
   touch(): Promise<IPutResponse> {
     delete this.#request.value;
     this.#request.ignore_value = true;

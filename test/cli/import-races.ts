@@ -16,7 +16,7 @@ import { type Client, CompactionRequest } from "../../src/client/exports.ts";
 import { checkResult } from "../../src/tools/import/check-result.ts";
 import { ImportError } from "../../src/tools/import/errors.ts";
 import { makePlan } from "../../src/tools/import/make-plan.ts";
-import type { SourcePair } from "../../src/tools/import/matches.ts";
+import type { SourceKeyValue } from "../../src/tools/import/key-source.ts";
 import { writePlan } from "../../src/tools/import/write-plan.ts";
 import { type ServerBinary, walnut } from "../support/binaries.ts";
 import { TestServers } from "../support/servers.ts";
@@ -82,9 +82,9 @@ class SteppedImport {
     this.firstRevision = await this.#store.revision();
     const prune = this.job.prunes ? bytes("/app/") : undefined;
     const options = { prune, limits: { operations: 1, bytes: 1e6 }, isDryRun: false };
-    const source = { name: "source", pairs: pairsOf(this.job.source) };
+    const source = { name: "source", batches: pairsOf(this.job.source) };
     const plan = await makePlan(
-      { disk: nodePlatform().disk, folder: tmpdir() },
+      { disk: nodePlatform().disk, directory: tmpdir() },
       client,
       source,
       options,
@@ -112,7 +112,7 @@ class SteppedImport {
   }
 }
 
-async function* pairsOf(contents: Contents): AsyncGenerator<SourcePair[]> {
+async function* pairsOf(contents: Contents): AsyncGenerator<SourceKeyValue[]> {
   for (const key of Object.keys(contents).sort()) {
     yield [{ key: bytes(key), value: bytes(contents[key]!), lease: 0n }];
   }

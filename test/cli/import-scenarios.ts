@@ -100,9 +100,9 @@ export function describeImport(
         isDryRun: false,
       };
       return makePlan(
-        { disk: nodePlatform().disk, folder: tmpdir() },
+        { disk: nodePlatform().disk, directory: tmpdir() },
         store.client,
-        { name: "", pairs: pairs() },
+        { name: "", batches: pairs() },
         options,
       );
     }

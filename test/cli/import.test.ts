@@ -9,8 +9,8 @@ import * as fc from "fast-check";
 import { escapeLines } from "../../src/base/display/control-characters.ts";
 import { nodePlatform } from "../../src/base/platform/node/exports.ts";
 import { KeyMapWriter } from "../../src/cli/export/key-map.ts";
-import { sortedPairs } from "../../src/tools/import/sorted-pairs.ts";
-import type { FilePair, Pair } from "../../src/tools/key-files/file-pair.ts";
+import { sortKeyValues } from "../../src/tools/import/sort-key-values.ts";
+import type { FileKeyValue, KeyAndValue } from "../../src/tools/key-files/key-value.ts";
 import { readKeyStream } from "../../src/tools/key-files/read-keys.ts";
 import { Omissions } from "../../src/tools/kubernetes/omissions.ts";
 import { walnut } from "../support/binaries.ts";
@@ -23,12 +23,12 @@ describeImport("Walnut", walnut);
 describeDeployments("Walnut", walnut);
 describeRaces("Walnut", walnut);
 
-const hex = ({ key, value }: Pair): string[] =>
+const hex = ({ key, value }: KeyAndValue): string[] =>
   [key, value].map((bytes) => Buffer.from(bytes).toString("hex"));
 
 function mapOf(
   syntax: "yaml" | "json",
-  pairs: readonly Pair[],
+  pairs: readonly KeyAndValue[],
   showSecrets: boolean,
   lease = 0n,
 ): string {
@@ -43,8 +43,8 @@ async function* once<Item>(item: Item): AsyncGenerator<Item> {
   yield await Promise.resolve(item);
 }
 
-async function read(text: string, name: string): Promise<FilePair[]> {
-  const found: FilePair[] = [];
+async function read(text: string, name: string): Promise<FileKeyValue[]> {
+  const found: FileKeyValue[] = [];
   for await (const pairs of readKeyStream(once(Buffer.from(text)), name)) found.push(...pairs);
   return found;
 }
@@ -54,7 +54,7 @@ for (const [syntax, arbitrary] of [
   ["json", distinct(anyTextPair)],
 ] as const) {
   test(`the ${syntax} map of any keys is read as the same bytes`, async () => {
-    const property = fc.property(arbitrary, async (pairs: Pair[]) => {
+    const property = fc.property(arbitrary, async (pairs: KeyAndValue[]) => {
       assert.deepEqual(
         (await read(mapOf(syntax, pairs, true), "standard input")).map(hex),
         pairs.map(hex),
@@ -76,7 +76,7 @@ for (const [syntax, arbitrary] of [
 
 test("unsorted keys that do not fit into memory come back in order, each with its value", async () => {
   const count = 6_000;
-  const pairOf = (n: number, line: number): FilePair => {
+  const pairOf = (n: number, line: number): FileKeyValue => {
     const name = String(n).padStart(5, "0");
     return {
       key: Buffer.from(name.repeat(400)),
@@ -85,14 +85,14 @@ test("unsorted keys that do not fit into memory come back in order, each with it
       line,
     };
   };
-  async function* shuffled(): AsyncGenerator<FilePair[]> {
+  async function* shuffled(): AsyncGenerator<FileKeyValue[]> {
     for (let line = 0; line < count; line++) {
       yield* once([pairOf((line * 7_919) % count, line + 1)]);
     }
   }
   let next = 0;
-  for await (const pairs of sortedPairs(
-    { disk: nodePlatform().disk, folder: tmpdir() },
+  for await (const pairs of sortKeyValues(
+    { disk: nodePlatform().disk, directory: tmpdir() },
     "keys",
     shuffled(),
   )) {

@@ -1,20 +1,15 @@
 /**
- * `walnut diff` of files and of unrelated clusters, whose histories and revisions have nothing in
- * common: only the values count.
+ * `walnut diff` of files and of unrelated clusters. Their histories and revisions have nothing in
+ * common, so only the values are compared. `driftOf` decides how each key differs.
  */
 import { counted } from "../../base/display/counted.ts";
-import {
-  type KeySource,
-  kindOf,
-  type Match,
-  matchSorted,
-  type SourcePair,
-} from "../../tools/import/matches.ts";
+import type { KeySource } from "../../tools/import/key-source.ts";
+import { driftOf, type Match, matchSorted, unlessLeased } from "../../tools/import/matches.ts";
 import { isOutputLost } from "../output.ts";
 import { LineWriter } from "../print/line-writer.ts";
 import { base64, note, shownKey } from "../print/print.ts";
 import { changeTexts, keyForMasks, linesWith, valueText } from "../print/value-text.ts";
-import { EXIT_DIFFERENT, EXIT_FAILED, KINDS, totalLines } from "./outcome.ts";
+import { DIFFERENCE_LABELS, EXIT_DIFFERENT, EXIT_FAILED, totalLines } from "./outcome.ts";
 
 export interface ValueFlags {
   readonly prefix?: string;
@@ -23,74 +18,93 @@ export interface ValueFlags {
   readonly showSecrets: boolean;
 }
 
-/** Returns the exit code. The keys of `a` are already named as `b` has them. */
+/** The number of keys with each kind of difference. */
+type DifferenceCounts = Record<"only-a" | "only-b" | "value", number>;
+
+/**
+ * Prints the keys whose values differ, and returns the exit code. The keys of `a` must already have
+ * been moved from `--prefix` to `--dest-prefix`.
+ */
 export async function diffValues(a: KeySource, b: KeySource, flags: ValueFlags): Promise<number> {
-  const { prefix = "", destPrefix = prefix, json, showSecrets } = flags;
-  const [from, to] = [Buffer.from(prefix), Buffer.from(destPrefix)];
-  const counts = { "only-a": 0, "only-b": 0, value: 0 };
-  let leased = 0;
-  let isEmpty = true;
+  const { prefix = "", destPrefix = prefix, json } = flags;
+  const from = Buffer.from(prefix);
+  const to = Buffer.from(destPrefix);
   const lines = new LineWriter();
-  const summary = {
-    type: "summary",
-    history: "not-compared",
-    a: { name: a.name },
-    b: { name: b.name },
-  };
-  lines.add(json ? [JSON.stringify(summary)] : [`a  ${a.name}`, `b  ${b.name}`, ""]);
-  for await (const matches of matchSorted(a.pairs, b.pairs)) {
+  lines.add(headingLines(a, b, json));
+
+  const counts: DifferenceCounts = { "only-a": 0, "only-b": 0, value: 0 };
+  let leasedCount = 0;
+  let isEmpty = true;
+  for await (const matches of matchSorted(a.batches, b.batches)) {
     isEmpty = false;
-    for (const found of matches) {
-      // `import --prune` spares the key of a file that was left out, so it is no difference either.
-      if (found.a === undefined && a.isLeftOut?.(found.key) === true) continue;
-      if (found.b === undefined && b.isLeftOut?.(found.key) === true) continue;
-      // A key that should stay, but has a lease on the other side, is missing there as soon as that
-      // ends.
-      const match = { key: found.key, a: unlessLeased(found.a), b: unlessLeased(found.b) };
-      const kind = (match.a ?? match.b) === undefined ? "leased" : kindOf(match);
-      if (kind === "leased") leased++;
-      if (kind === "leased" || kind === "equal") continue;
-      counts[kind]++;
-      const shown = textsOf({ ...match, key: keyForMasks(match.key, from, to) }, showSecrets);
-      if (match.a !== found.a || match.b !== found.b) {
-        shown.push("the other has this key only with a lease");
+    for (const match of matches) {
+      const kind = driftOf(match, a, b);
+      if (kind === "leased") {
+        leasedCount++;
+      } else if (kind !== "equal" && kind !== "left-out") {
+        counts[kind]++;
+        lines.add(differenceLines(match, kind, keyForMasks(match.key, from, to), flags));
       }
-      lines.add(
-        json
-          ? [jsonOf(match, kind, shown)]
-          : linesWith(`${KINDS[kind].padEnd(9)}  ${shownKey(match.key)}`, shown),
-      );
     }
     if (lines.isFull) await lines.flush();
     if (isOutputLost()) return EXIT_FAILED;
   }
+
   if (isEmpty && destPrefix !== "") {
     note(
       `nothing was compared: neither source has a key that begins with ${shownKey(to)}. Check the prefix`,
     );
     return EXIT_FAILED;
   }
+
   const differences = counts["only-a"] + counts["only-b"] + counts.value;
-  if (json) lines.add([JSON.stringify({ type: "total", differences, ...counts, leased })]);
-  else {
-    lines.add([
-      ...totalLines(counts),
-      ...(leased === 0 ? [] : [`Not compared: ${counted(leased, "key")} with a lease.`]),
-    ]);
+  if (json) {
+    lines.add([JSON.stringify({ type: "total", differences, ...counts, leased: leasedCount })]);
+  } else {
+    lines.add(totalLines(counts));
+    if (leasedCount > 0) lines.add([`Not compared: ${counted(leasedCount, "key")} with a lease.`]);
   }
   await lines.flush();
   return differences > 0 ? EXIT_DIFFERENT : 0;
 }
 
-const unlessLeased = (pair: SourcePair | undefined): SourcePair | undefined =>
-  pair?.lease === 0n ? pair : undefined;
-
-function textsOf({ key, a, b }: Match, showSecrets: boolean): string[] {
-  if (a !== undefined && b !== undefined) return changeTexts(key, a.value, b.value, showSecrets);
-  return [valueText(key, (a ?? b)!.value, showSecrets)];
+function headingLines(a: KeySource, b: KeySource, json: boolean): string[] {
+  if (!json) return [`a  ${a.name}`, `b  ${b.name}`, ""];
+  const summary = {
+    type: "summary",
+    history: "not-compared",
+    a: { name: a.name },
+    b: { name: b.name },
+  };
+  return [JSON.stringify(summary)];
 }
 
-function jsonOf({ key, a, b }: Match, difference: string, shown: readonly string[]): string {
-  const [sideA, sideB] = [a, b].map((pair) => pair && { valueBytes: pair.value.length });
-  return JSON.stringify({ type: "key", key: base64(key), difference, a: sideA, b: sideB, shown });
+/**
+ * Returns the lines for a key that differs. A side that has the key with a lease is shown as if it
+ * lacked the key.
+ *
+ * @param maskKey the key that decides whether the values are masked
+ */
+function differenceLines(
+  match: Match,
+  kind: keyof DifferenceCounts,
+  maskKey: Uint8Array,
+  { json, showSecrets }: ValueFlags,
+): string[] {
+  const a = unlessLeased(match.a);
+  const b = unlessLeased(match.b);
+  const shown =
+    a !== undefined && b !== undefined
+      ? changeTexts(maskKey, a.value, b.value, showSecrets)
+      : [valueText(maskKey, (a ?? b)!.value, showSecrets)];
+  const hasLeasedSide = a !== match.a || b !== match.b;
+  if (hasLeasedSide) shown.push("the other has this key only with a lease");
+
+  if (!json)
+    return linesWith(`${DIFFERENCE_LABELS[kind].padEnd(9)}  ${shownKey(match.key)}`, shown);
+  const [sideA, sideB] = [a, b].map(
+    (keyValue) => keyValue && { valueBytes: keyValue.value.length },
+  );
+  const key = base64(match.key);
+  return [JSON.stringify({ type: "key", key, difference: kind, a: sideA, b: sideB, shown })];
 }

@@ -1,27 +1,32 @@
 /**
- * `walnut export`: keys and values of a database, as JSON lines, YAML documents or a map. Exit
- * codes: 0; 1 when the command failed.
+ * `walnut export` prints the keys and values of a database, a backup or a running server, as JSON
+ * lines, YAML documents or a map. It exits with 1 if it fails, and otherwise with 0.
  */
-import type { Source } from "../../tools/inspect/source.ts";
-import { openKeyValues } from "../../tools/database-view/open.ts";
+import { DatabaseFile } from "../../tools/database-view/database-file.ts";
 import type { KeyValueSource } from "../../tools/database-view/key-value-source.ts";
-import { jsonLine, yamlDocument } from "../../tools/kubernetes/export-pair.ts";
+import { openKeyValues } from "../../tools/database-view/open.ts";
+import { ServerKeyValues } from "../../tools/database-view/server-key-values.ts";
+import type { Source } from "../../tools/inspect/source.ts";
+import {
+  type ExportedKeyValue,
+  jsonLine,
+  yamlDocument,
+} from "../../tools/kubernetes/export-formats.ts";
 import { Omissions } from "../../tools/kubernetes/omissions.ts";
-import { isOutputFile, isOutputLost } from "../output.ts";
-import { databaseLocation, sourceOrEndpoint } from "../sources/source.ts";
-import { checkDatabaseFlags, type DatabaseFlags, withDatabase } from "../sources/sources.ts";
+import type { OwnContext } from "../command-line/command.ts";
 import { clientsOf } from "../connection/client-flags.ts";
+import { isOutputFile, isOutputLost } from "../output.ts";
 import { note, writeSlowly, shownKey } from "../print/print.ts";
 import { openBar, withBar } from "../print/progress.ts";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.ts";
-import type { OwnContext } from "../command-line/command.ts";
-import { DatabaseFile } from "../../tools/database-view/database-file.ts";
-import { ServerKeyValues } from "../../tools/database-view/server-key-values.ts";
+import { databaseLocation, sourceOrEndpoint } from "../sources/source.ts";
+import { checkDatabaseFlags, type DatabaseFlags, withDatabase } from "../sources/sources.ts";
 import { KeyMapWriter } from "./key-map.ts";
 
 const EXIT_FAILED = 1;
-/** Characters that are written at once. */
-const WRITE_SIZE = 64 * 1024;
+
+/** The output is written whenever this many characters have been collected. */
+const WRITE_CHARACTERS = 64 * 1024;
 
 interface ExportFlags extends DatabaseFlags {
   readonly endpoints?: string;
@@ -31,6 +36,16 @@ interface ExportFlags extends DatabaseFlags {
   readonly raw: boolean;
   readonly json: boolean;
   readonly showSecrets: boolean;
+}
+
+/** Produces the text of one output format. */
+interface FormatWriter {
+  /** Returns the text for a key, with any line ends. */
+  entry(keyValue: ExportedKeyValue): string;
+  /** Returns the text that follows the last key. */
+  end(): string;
+  /** Returns notes on the keys that this format has left out. */
+  notes(): string[];
 }
 
 export function exportKeys(
@@ -44,6 +59,7 @@ export function exportKeys(
   if (flags.raw && flags.format === "yaml") {
     reject("--format=yaml decodes values: use --format=yaml-map for --raw");
   }
+
   return withDamageNotes(platform, EXIT_FAILED, async (reading) => {
     const named = await sourceOrEndpoint(reading.disk, path, flags.endpoints);
     checkDatabaseFlags([named], flags);
@@ -58,17 +74,18 @@ async function exportSource(
 ): Promise<number> {
   const clients =
     named.kind === "server" ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;
-  const place = await databaseLocation(platform.disk, named, note, clients);
+  const location = await databaseLocation(platform.disk, named, note, clients);
+
   const options = {
     ...(flags.prefix === undefined ? {} : { prefix: Buffer.from(flags.prefix) }),
     ...(flags.revision === undefined ? {} : { revision: flags.revision }),
   };
   try {
     const source = await withBar("Copying", (show) =>
-      openKeyValues(platform, place, options, show),
+      openKeyValues(platform, location, options, show),
     );
     try {
-      await writePairs(source, options, flags);
+      await printKeyValues(source, options, flags);
       if (source instanceof DatabaseFile) {
         await platform.checkFile({ path: source.name }, source.asDisk);
       }
@@ -81,46 +98,60 @@ async function exportSource(
   return 0;
 }
 
-async function writePairs(
+/** Prints the key-values, and then notes on whatever the output lacks. */
+async function printKeyValues(
   source: KeyValueSource,
   options: Parameters<KeyValueSource["keyValues"]>[0],
-  { format, raw, showSecrets }: ExportFlags,
+  flags: ExportFlags,
 ): Promise<void> {
   const omissions = new Omissions(shownKey);
-  const shown = { showSecrets, raw, omissions };
-  const isMap = format === "yaml-map" || format === "json-map";
-  const map = isMap
-    ? new KeyMapWriter(format === "yaml-map" ? "yaml" : "json", showSecrets, omissions)
-    : undefined;
-  // A file reports its progress only until its keys are sorted, and a server until the end.
-  // Output that may reach the terminal takes the place of the bar.
+  const writer = formatWriterFor(flags, omissions);
+
+  // A file reports progress only until its keys are sorted, while a server reports it until the
+  // end. But output that may reach the terminal must not be mixed with the bar.
   const keepsBar = source instanceof ServerKeyValues && isOutputFile();
   let bar = openBar("Reading");
   let text = "";
   try {
-    for await (const pairs of source.keyValues(options, (done, total) => bar?.show(done, total))) {
+    for await (const batch of source.keyValues(options, (done, total) => bar?.show(done, total))) {
       if (!keepsBar) {
         bar?.close();
         bar = undefined;
       }
-      for (const pair of pairs) {
-        if (map !== undefined) text += map.entry(pair);
-        else {
-          text +=
-            format === "yaml"
-              ? yamlDocument(shownKey(pair.key), pair, shown)
-              : `${jsonLine(pair, shown)}\n`;
-        }
-        if (text.length < WRITE_SIZE) continue;
+      for (const keyValue of batch) {
+        text += writer.entry(keyValue);
+        if (text.length < WRITE_CHARACTERS) continue;
         await writeSlowly(text);
         if (isOutputLost()) return;
         text = "";
       }
     }
-    await writeSlowly(text + (map?.end() ?? ""));
+    await writeSlowly(text + writer.end());
   } finally {
     bar?.close();
-    // Also after an error: a part has been written.
-    for (const omission of [...omissions.notes(), ...(map?.notes() ?? [])]) note(omission);
+    // The notes are also printed after an error, because a part of the export has been written.
+    for (const omission of [...omissions.notes(), ...writer.notes()]) note(omission);
   }
+}
+
+function formatWriterFor(
+  { format, raw, showSecrets }: ExportFlags,
+  omissions: Omissions,
+): FormatWriter {
+  const options = { showSecrets, raw, omissions };
+  switch (format) {
+    case "yaml-map":
+      return new KeyMapWriter("yaml", showSecrets, omissions);
+    case "json-map":
+      return new KeyMapWriter("json", showSecrets, omissions);
+    case "yaml":
+      return streamWriter((keyValue) => yamlDocument(shownKey(keyValue.key), keyValue, options));
+    case "jsonl":
+      return streamWriter((keyValue) => `${jsonLine(keyValue, options)}\n`);
+  }
+}
+
+/** Returns the writer of a format that consists of nothing but its entries. */
+function streamWriter(entry: FormatWriter["entry"]): FormatWriter {
+  return { entry, end: () => "", notes: () => [] };
 }

@@ -1,32 +1,24 @@
-/** Writes keys as a YAML or JSON map, from which `import` gets the same bytes. */
-import { isUtf8 } from "node:buffer";
-import { stringify } from "yaml";
+/**
+ * The formats `yaml-map` and `json-map` of `walnut export`: one map from keys to values, from which
+ * `import` gets the same bytes. `tools/key-files/write-entry.ts` chooses the form of each entry.
+ */
 import { counted } from "../../base/display/counted.ts";
-import { equalBytes } from "../../base/binary/bytes.ts";
-import { escapeLines } from "../../base/display/control-characters.ts";
-import { maybeJson } from "../../base/input/json.ts";
-import { KeyFileError, type Pair } from "../../tools/key-files/file-pair.ts";
-import { MASKED_MARK, readKeyMap } from "../../tools/key-files/key-map.ts";
-import type { ExportedPair } from "../../tools/kubernetes/export-pair.ts";
+import { MASKED_MARK } from "../../tools/key-files/key-map.ts";
+import type { KeyAndValue } from "../../tools/key-files/key-value.ts";
+import { type MaskedValue, maybeJsonEntry, yamlEntry } from "../../tools/key-files/write-entry.ts";
+import type { ExportedKeyValue } from "../../tools/kubernetes/export-formats.ts";
 import type { Omissions } from "../../tools/kubernetes/omissions.ts";
 import { hasCredentials, readShownValue } from "../../tools/kubernetes/shown-value.ts";
-import { isPrintable } from "../../tools/kubernetes/unknown-fields.ts";
-import { formatYaml } from "../../tools/kubernetes/yaml.ts";
 import { CommandFailure, ExitCode } from "../command-line/failure.ts";
-import { base64, shownKey } from "../print/print.ts";
+import { shownKey } from "../print/print.ts";
 
-/** The quotes keep `no` and `1.10` texts for other readers of YAML, too. */
-const NESTED_YAML = { compat: "yaml-1.1", lineWidth: 0 } as const;
-
-const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
-
-/** The text of a map, key by key. */
+/** Produces the text of a map, key by key. */
 export class KeyMapWriter {
   readonly #syntax: "yaml" | "json";
   readonly #showSecrets: boolean;
   readonly #omissions: Omissions;
-  #written = 0;
-  #leased = 0;
+  #writtenCount = 0;
+  #leasedCount = 0;
 
   constructor(syntax: "yaml" | "json", showSecrets: boolean, omissions: Omissions) {
     this.#syntax = syntax;
@@ -35,94 +27,52 @@ export class KeyMapWriter {
   }
 
   /**
-   * A map cannot mark a lease, and an import would make such a key permanent. @throws
-   * CommandFailure for bytes in JSON
+   * Returns the text for a key. A key with a lease gets no text: a map cannot record the lease, so
+   * an import would make the key permanent.
+   *
+   * @throws CommandFailure if a JSON map cannot hold the key or the value
    */
-  entry(pair: ExportedPair): string {
-    if (pair.lease !== 0n) {
-      this.#leased++;
+  entry(keyValue: ExportedKeyValue): string {
+    if (keyValue.lease !== 0n) {
+      this.#leasedCount++;
       return "";
     }
-    const isFirst = this.#written++ === 0;
-    const mark = this.#maybeMark(pair);
-    if (this.#syntax === "yaml") return yamlEntry(pair, mark);
-    return `${isFirst ? "{" : ","}\n${jsonEntry(pair, mark)}`;
+
+    const isFirst = this.#writtenCount === 0;
+    this.#writtenCount++;
+    const mask = this.#maybeMask(keyValue);
+    if (this.#syntax === "yaml") return yamlEntry(keyValue, mask);
+
+    const jsonEntry = maybeJsonEntry(keyValue, mask);
+    if (jsonEntry === undefined) throw notTextError(keyValue.key);
+    return `${isFirst ? "{" : ","}\n${jsonEntry}`;
   }
 
+  /** Returns the text that closes the map. */
   end(): string {
-    if (this.#written === 0) return "{}\n";
+    if (this.#writtenCount === 0) return "{}\n";
     return this.#syntax === "json" ? "\n}\n" : "";
   }
 
+  /** Returns a note if keys with a lease were left out. */
   notes(): string[] {
-    return this.#leased === 0
-      ? []
-      : [`the map leaves out ${counted(this.#leased, "key")} with a lease`];
+    if (this.#leasedCount === 0) return [];
+    return [`the map leaves out ${counted(this.#leasedCount, "key")} with a lease`];
   }
 
-  /** What stands for a value with credentials. */
-  #maybeMark({ key, value }: Pair): object | undefined {
+  /** Returns what to write instead of a value with credentials, and records the omission. */
+  #maybeMask({ key, value }: KeyAndValue): MaskedValue | undefined {
     if (this.#showSecrets || !hasCredentials(key, value)) return undefined;
-    const { masked = ["value"] } = readShownValue(textOf(key), value, {});
+    // A damaged object has no paths, and is masked as a whole.
+    const { masked = ["value"] } = readShownValue(Buffer.from(key).toString(), value, {});
     this.#omissions.addMasked(key, masked, false);
     return { [MASKED_MARK]: masked };
   }
 }
 
-/** The value as a map or a list, if that is stored as the same bytes again. */
-function maybeNested(value: Uint8Array): unknown {
-  const text = textOf(value);
-  const json = /^[[{]/.test(text) && !text.includes(MASKED_MARK) ? maybeJson(text) : undefined;
-  return json !== undefined && isUtf8(value) && JSON.stringify(json) === text ? json : undefined;
-}
-
-function jsonEntry({ key, value }: Pair, mark: object | undefined): string {
-  if (!isUtf8(key) || (mark === undefined && !isUtf8(value))) {
-    const sentence = `${shownKey(key)} has bytes that are no text, which a JSON map cannot hold`;
-    throw new CommandFailure(ExitCode.error, sentence, {
-      advice: "use --format=yaml-map or --format=jsonl",
-    });
-  }
-  const shown = JSON.stringify(mark ?? maybeNested(value) ?? textOf(value), null, 2).replaceAll(
-    "\n",
-    "\n  ",
-  );
-  return `  ${JSON.stringify(textOf(key))}: ${shown}`;
-}
-
-/** The most readable form that is read back as the same bytes. */
-function yamlEntry(pair: Pair, mark: object | undefined): string {
-  const { key, value } = pair;
-  const name = isPrintable(key) ? JSON.stringify(textOf(key)) : `!!binary ${base64(key)}`;
-  if (mark !== undefined) {
-    return `${/^"[\w/.-]{1,900}"$/.test(name) ? name : `? ${name}\n`}: ${JSON.stringify(mark)}\n`;
-  }
-  const nested = maybeNested(value);
-  const forms = [
-    () => nested !== undefined && stringify({ [textOf(key)]: nested }, NESTED_YAML),
-    () => isPrintable(value) && formatYaml({ [textOf(key)]: textOf(value) }),
-    () => `${name}: !!binary "${base64(value)}"\n`,
-  ];
-  for (const form of forms) {
-    const text = form();
-    if (text !== false && isReadAs(escapeLines(text), pair)) return text;
-  }
-  return `? ${name}\n: !!binary "${base64(value)}"\n`;
-}
-
-function isReadAs(text: string, { key, value }: Pair): boolean {
-  // At the start of a file, these mean something else.
-  if (text.startsWith("\ufeff") || text.startsWith("{")) return false;
-  try {
-    const [read, other] = readKeyMap(text, { name: "", syntax: "yaml" });
-    return (
-      read !== undefined &&
-      other === undefined &&
-      equalBytes(read.key, key) &&
-      equalBytes(read.value, value)
-    );
-  } catch (error) {
-    if (error instanceof KeyFileError) return false;
-    throw error;
-  }
+function notTextError(key: Uint8Array): CommandFailure {
+  const sentence = `${shownKey(key)} has bytes that are no text, which a JSON map cannot hold`;
+  return new CommandFailure(ExitCode.error, sentence, {
+    advice: "use --format=yaml-map or --format=jsonl",
+  });
 }

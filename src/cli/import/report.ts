@@ -1,14 +1,14 @@
-/** What `walnut import` prints: the plan, and what it has written. */
+/** Prints the plan of `walnut import`, and afterwards what it has written and how to undo that. */
 import { fstatSync } from "node:fs";
 import { counted } from "../../base/display/counted.ts";
 import { fingerprintLine } from "../../tools/import/fingerprint.ts";
 import type { Change, ImportPlan } from "../../tools/import/plan.ts";
+import type { WrittenRevisions } from "../../tools/import/written-revisions.ts";
 import { isOutputLost } from "../output.ts";
 import { LineWriter } from "../print/line-writer.ts";
 import { base64, note, print, shownKey } from "../print/print.ts";
 import { changeTexts, keyForMasks, linesWith, valueText } from "../print/value-text.ts";
 import { clusterPrefixOf, type PrefixFlags } from "./source-list.ts";
-import type { Written } from "./written.ts";
 
 interface PlanFlags extends PrefixFlags {
   readonly dryRun: boolean;
@@ -18,13 +18,15 @@ interface PlanFlags extends PrefixFlags {
   readonly showSecrets: boolean;
 }
 
+/** What identifies a plan for its reviewer. */
 interface PlanIdentity {
   /** The endpoints of the cluster. */
   readonly urls: readonly string[];
-  /** It is computed only for a review, and for a command that is given one. */
+  /** The plan's fingerprint. It is computed only with `--dry-run` or `--fingerprint`. */
   readonly fingerprint: string | undefined;
 }
 
+/** Prints each change, and then the totals. It stops early if standard output is lost. */
 export async function printPlan(
   plan: ImportPlan,
   { urls, fingerprint }: PlanIdentity,
@@ -36,22 +38,24 @@ export async function printPlan(
   const clusterId = plan.start?.clusterId.toString(16);
   const lines = new LineWriter();
   if (!json) {
-    lines.add([
-      `Cluster ${clusterId === undefined ? "" : `${clusterId} `}at ${urls.join(",")}`,
-      "",
-    ]);
+    const cluster = clusterId === undefined ? "Cluster" : `Cluster ${clusterId}`;
+    lines.add([`${cluster} at ${urls.join(",")}`, ""]);
   }
+
   for (const change of plan.changes()) {
     const { kind, key, modRevision } = change;
-    const texts = textsOf(change, keyForMasks(key, from, to), showSecrets);
+    const texts = textsOfChange(change, keyForMasks(key, from, to), showSecrets);
     if (json) {
       lines.add([
         JSON.stringify({ type: "key", key: base64(key), change: kind, modRevision, shown: texts }),
       ]);
-    } else lines.add(linesWith(`${kind}  ${shownKey(key)}`, texts));
+    } else {
+      lines.add(linesWith(`${kind}  ${shownKey(key)}`, texts));
+    }
     if (lines.isFull) await lines.flush();
     if (isOutputLost()) return;
   }
+
   const transactions = plan.transactions().reduce((count) => count + 1, 0);
   if (json) {
     const { ignored, ...counts } = plan.counts;
@@ -61,14 +65,19 @@ export async function printPlan(
     ]);
   } else {
     lines.add(summaryLines(plan, transactions));
-    if (dryRun && plan.writes > 0) lines.add(["Nothing was written, because of --dry-run."]);
+    if (dryRun && plan.writeCount > 0) lines.add(["Nothing was written, because of --dry-run."]);
     const needsReview = dryRun || fingerprint !== flags.fingerprint;
     if (needsReview) lines.add([fingerprintLine(fingerprint!)]);
   }
   await lines.flush();
 }
 
-function textsOf(
+/**
+ * Describes the values of a change.
+ *
+ * @param maskKey the key that decides whether the values are masked
+ */
+function textsOfChange(
   { kind, before, after }: Change,
   maskKey: Uint8Array,
   showSecrets: boolean,
@@ -82,55 +91,65 @@ function textsOf(
   return [valueText(maskKey, (before ?? after)!, showSecrets)];
 }
 
-function summaryLines({ counts, writes }: ImportPlan, transactions: number): string[] {
+function summaryLines({ counts, writeCount }: ImportPlan, transactions: number): string[] {
   const { create, change, equal } = counts;
   const leased = counts.leased + counts.ignored;
   const others = `${equal} unchanged${leased === 0 ? "" : `, ${leased} with a lease left out`}`;
-  if (writes === 0) return [`Nothing to write: ${others}.`];
-  const steps =
+  if (writeCount === 0) return [`Nothing to write: ${others}.`];
+
+  const transactionNote =
     transactions === 1
       ? "It takes one transaction."
       : `It takes ${transactions} transactions, so clients can see the states between them. If it is interrupted, another import writes the rest.`;
   return [
     "",
     `Plan: ${counted(create, "key")} to create, ${change} to change, ${counts.delete} to delete; ${others}.`,
-    steps,
+    transactionNote,
   ];
 }
 
 interface ImportResult {
-  readonly written: Written;
-  /** The commands that take the writes back. */
+  readonly written: WrittenRevisions;
+  /** The commands that undo the writes. */
   readonly undo: readonly string[];
   /** Whether the cluster was equal to the source after the last write. */
   readonly isComplete: boolean;
 }
 
 /**
- * Prints what was written, and the way back. Nobody may ever see standard output: a reader such as
- * `head` drops the rest without an error, and Ctrl-C also ends `tee`. So standard error gets the
- * way back, too, and gets it first, because a write to a closed pipe ends the process.
+ * Prints what was written, and the commands that undo it.
+ *
+ * Standard output may never be seen: a reader such as `head` drops the rest without an error, and
+ * Ctrl-C also ends `tee`. So standard error gets the commands, too. It gets them first, because a
+ * write to a closed pipe ends the process.
  */
 export function printResult(plan: ImportPlan, result: ImportResult, json: boolean): void {
   const { written, undo, isComplete } = result;
-  const { keys, revisions } = written;
-  const lines = wayBackLines(plan, result);
-  const isOnOutput = json || isComplete;
-  const wouldRepeat = isOnOutput && areOutputsOneFile();
-  if (keys > 0 && !wouldRepeat) note(lines.join("\n"));
+  const { keyCount } = written;
+  const lines = resultLines(plan, result);
+
+  const usesStandardOutput = json || isComplete;
+  const wouldRepeat = usesStandardOutput && areOutputsOneFile();
+  if (keyCount > 0 && !wouldRepeat) note(lines.join("\n"));
+
   if (json) {
-    print(JSON.stringify({ type: "result", written: keys, complete: isComplete, revisions, undo }));
-  } else if (keys > 0 && isOnOutput) print(...lines);
+    const revisions = written.ranges.map(({ from, to }) => ({ from, to }));
+    print(
+      JSON.stringify({ type: "result", written: keyCount, complete: isComplete, revisions, undo }),
+    );
+  } else if (keyCount > 0 && usesStandardOutput) {
+    print(...lines);
+  }
 }
 
-function wayBackLines({ writes }: ImportPlan, { written, undo }: ImportResult): string[] {
-  const { keys, revisions } = written;
-  const list = revisions
-    .map(({ from, to }) => (from === to ? from : `${from} to ${to}`))
-    .join(", ");
-  const amount = keys === writes ? counted(keys, "key") : `only ${keys} of ${writes} keys`;
+function resultLines({ writeCount }: ImportPlan, { written, undo }: ImportResult): string[] {
+  const { keyCount, ranges } = written;
+  const list = ranges.map(({ from, to }) => (from === to ? from : `${from} to ${to}`)).join(", ");
+  const amount =
+    keyCount === writeCount ? counted(keyCount, "key") : `only ${keyCount} of ${writeCount} keys`;
+  const noun = /\D/.test(list) ? "revisions" : "revision";
   return [
-    `Wrote ${amount} in ${/\D/.test(list) ? "revisions" : "revision"} ${list}. To take that back:`,
+    `Wrote ${amount} in ${noun} ${list}. To take that back:`,
     ...undo.map((command) => `  ${command}`),
   ];
 }

@@ -1,22 +1,25 @@
 /**
- * The list of sources that `import` and `diff` take. They are read as one source, with each key
- * named as the cluster should have it. `PATH=PREFIX` gives a file or a folder its own destination.
+ * Parses and opens the list of sources that `import` and `diff` take. The sources are merged into
+ * one, in which each key has the name that it should have in the cluster. An argument `PATH=PREFIX`
+ * gives a file or a directory a destination of its own.
  */
 import { existsSync } from "node:fs";
 import type { Disk } from "../../base/platform/disk.ts";
 import { mergedSource, movedSource } from "../../tools/import/combine-sources.ts";
+import { type EmptySource, reportIfEmpty } from "../../tools/import/empty-source.ts";
 import { ImportError } from "../../tools/import/errors.ts";
-import type { KeySource, SourcePair } from "../../tools/import/matches.ts";
+import type { KeySource } from "../../tools/import/key-source.ts";
 import type { Clients } from "../connection/client-flags.ts";
 import { type AnySource, anySourceAt, withKeys } from "../sources/any-source.ts";
 import type { ReadingPlatform } from "../sources/damage-notes.ts";
 import type { DatabaseFlags } from "../sources/sources.ts";
 
+/** One argument of the command. */
 export interface ListedSource {
   readonly source: AnySource;
   /**
-   * It is put before each key of this source, which `--prefix` and `--dest-prefix` then leave
-   * alone.
+   * The `PREFIX` of `PATH=PREFIX`, which is put before each key of this source. `--prefix` and
+   * `--dest-prefix` do not apply to such a source.
    */
   readonly destination: string | undefined;
 }
@@ -26,12 +29,18 @@ export interface PrefixFlags {
   readonly destPrefix?: string;
 }
 
-/** The prefix with which all keys begin in the cluster. */
+/** Returns the prefix with which all keys begin in the cluster. */
 export function clusterPrefixOf({ prefix, destPrefix }: PrefixFlags): string {
   return destPrefix ?? prefix ?? "";
 }
 
-/** Finds out what each argument is. @param near as for `anySourceAt` @throws CodedError */
+/**
+ * Finds out what kind of source each argument names, without reading its keys.
+ *
+ * @param near whether a directory that is only near a data directory stands for it. A command that
+ *   writes must not guess.
+ * @throws CodedError
+ */
 export async function listSources(
   disk: Disk,
   words: readonly string[],
@@ -41,6 +50,7 @@ export async function listSources(
   if (words.filter((word) => word === "-").length > 1) {
     throw new ImportError("IMPORT_REFUSED", "only one source can be standard input");
   }
+
   const list: ListedSource[] = [];
   for (const word of words) {
     const { path, destination } = splitDestination(word);
@@ -53,7 +63,10 @@ export async function listSources(
   return list;
 }
 
-/** The reader of databases would advise naming a snapshot. A word with a colon may be an address. */
+/**
+ * Rejects a path that does not exist. Otherwise the reader of databases would report it, and would
+ * advise naming a snapshot. A word with a colon passes, because it may be an address.
+ */
 function rejectMissingPath(word: string): void {
   const [path = ""] = word.split("=", 1);
   if (word === "-" || path.includes(":") || existsSync(word)) return;
@@ -61,16 +74,20 @@ function rejectMissingPath(word: string): void {
 }
 
 /**
- * A path or a URL may contain `=`, so a word is split only where its beginning exists and it does
- * not.
+ * Splits `PATH=PREFIX`. A path or a URL may itself contain `=`. So a word that is an existing path
+ * is not split, and any other word is split at the first `=` that follows an existing path.
  */
 function splitDestination(word: string): { path: string; destination: string | undefined } {
-  const signs = word.matchAll(/=/g).map(({ index }) => index);
-  const at = existsSync(word) ? undefined : signs.find((index) => existsSync(word.slice(0, index)));
-  if (at === undefined) return { path: word, destination: undefined };
-  return { path: word.slice(0, at), destination: word.slice(at + 1) };
+  if (!existsSync(word)) {
+    for (const { index } of word.matchAll(/=/g)) {
+      const path = word.slice(0, index);
+      if (existsSync(path)) return { path, destination: word.slice(index + 1) };
+    }
+  }
+  return { path: word, destination: undefined };
 }
 
+/** Returns what is wrong with a source's own destination, if anything is. */
 function destinationFault(
   { source, destination }: ListedSource,
   clusterPrefix: string,
@@ -88,68 +105,31 @@ export interface SourceListOptions {
   readonly flags: DatabaseFlags & PrefixFlags;
   /** Returns the clients for a source that is the URL of a server. */
   readonly clientsFor: (source: AnySource) => Clients | undefined;
-  /**
-   * Called for a source that has no key to import. The others could hide that, and its keys would
-   * count as deleted.
-   */
+  /** Called for a source that has no key to import, once it has been read. It may throw. */
   readonly onEmpty: (empty: EmptySource) => void;
 }
 
-export interface EmptySource {
-  readonly name: string;
-  /** The prefix below which keys were looked for. */
-  readonly prefix: string;
-  readonly hasLeasedKeys: boolean;
-}
-
-/** Runs `work` with the keys of all sources. Each stays open until `work` has ended. */
+/** Runs `work` with the merged keys of all sources. Each source stays open until `work` has ended. */
 export function withSourceList<Value>(
   platform: ReadingPlatform,
   list: readonly ListedSource[],
   { flags, clientsFor, onEmpty }: SourceListOptions,
   work: (keys: KeySource) => Promise<Value>,
 ): Promise<Value> {
+  // `withKeys` keeps a source open only during its callback, so that callback opens the next
+  // source.
   async function openNext(opened: readonly KeySource[]): Promise<Value> {
     if (opened.length === list.length) return work(mergedSource(opened));
+
     const { source, destination } = list[opened.length]!;
     const prefix = destination === undefined ? (flags.prefix ?? "") : "";
     const from = Buffer.from(prefix);
     const to = Buffer.from(destination ?? clusterPrefixOf(flags));
-    return withKeys(
-      platform,
-      source,
-      { flags, prefix: from, clients: clientsFor(source) },
-      (keys) => {
-        const pairs = reportIfEmpty(keys, prefix, onEmpty);
-        return openNext([...opened, movedSource({ ...keys, pairs }, from, to)]);
-      },
-    );
+    const keysOptions = { flags, prefix: from, clients: clientsFor(source) };
+    return withKeys(platform, source, keysOptions, (keys) => {
+      const batches = reportIfEmpty(keys, prefix, onEmpty);
+      return openNext([...opened, movedSource({ ...keys, batches }, from, to)]);
+    });
   }
   return openNext([]);
-}
-
-async function* reportIfEmpty(
-  { name, pairs: batches }: KeySource,
-  prefix: string,
-  onEmpty: SourceListOptions["onEmpty"],
-): AsyncGenerator<readonly SourcePair[]> {
-  let hasAnyKey = false;
-  let hasKeyToImport = false;
-  for await (const pairs of batches) {
-    hasAnyKey = true;
-    hasKeyToImport ||= pairs.some(({ lease }) => lease === 0n);
-    yield pairs;
-  }
-  if (!hasKeyToImport) onEmpty({ name, prefix, hasLeasedKeys: hasAnyKey });
-}
-
-/** The error for a source without keys. @param effect what would follow from it, such as `, so …` */
-export function emptySourceError({ name, prefix }: EmptySource, effect = ""): ImportError {
-  if (prefix === "") {
-    const advice = "check the command that has made it, or leave it out";
-    return new ImportError("IMPORT_REFUSED", { finding: `${name} has no keys${effect}`, advice });
-  }
-  const finding = `${name} has no keys for ${JSON.stringify(prefix)}${effect}`;
-  const advice = "check --prefix; to put its keys below a prefix, use --dest-prefix or PATH=PREFIX";
-  return new ImportError("IMPORT_REFUSED", { finding, advice });
 }

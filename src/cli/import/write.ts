@@ -1,9 +1,13 @@
-/** Writes the plan of an import, and prints the way back however that ends, short of SIGKILL. */
+/**
+ * Writes the plan of an import, and checks the result. However that ends, short of SIGKILL, the
+ * user gets the commands that undo the writes.
+ */
 import { mebibytes } from "../../base/units.ts";
 import type { Client } from "../../client/client.ts";
 import { checkResult } from "../../tools/import/check-result.ts";
 import type { Change, ImportPlan } from "../../tools/import/plan.ts";
 import { writePlan } from "../../tools/import/write-plan.ts";
+import { WrittenRevisions } from "../../tools/import/written-revisions.ts";
 import { maybeAdministratorDir, OWN_CLUSTER } from "../cluster-dir/layout.ts";
 import { processIo } from "../command-line/command-io.ts";
 import { untilInterrupted } from "../command-line/interrupt.ts";
@@ -13,12 +17,12 @@ import { mustWriteOutput } from "../output.ts";
 import { createBar, openBar } from "../print/progress.ts";
 import { withHistoryKept } from "../undo/full-database.ts";
 import { printResult } from "./report.ts";
-import { type UndoForm, Written } from "./written.ts";
+import { type UndoTemplate, undoCommands } from "./undo-commands.ts";
 
 /** The default of etcd's `--max-request-bytes`. */
-export const REQUEST_BYTES = mebibytes(1.5);
+export const DEFAULT_REQUEST_BYTES = mebibytes(1.5);
 
-/** The cluster that is written. */
+/** The cluster that the import writes to. */
 export interface Destination {
   readonly client: Client;
   /** All endpoints that the command was given, with their schemes. */
@@ -30,7 +34,11 @@ interface WriteFlags {
   readonly json: boolean;
 }
 
-/** @throws ImportError unless the cluster was equal to the source after the last write */
+/**
+ * Writes the plan, and prints the result, also after a failure or a signal.
+ *
+ * @throws ImportError unless the cluster was equal to the source after the last write
+ */
 export async function writeAndReport(
   plan: ImportPlan,
   { client, urls }: Destination,
@@ -39,64 +47,76 @@ export async function writeAndReport(
   // A part of the plan may still wait for the reader of a pipe. If that reader exits, the process
   // ends at once, which must not happen between two writes.
   if (process.stdout.writableLength > 0) await mustWriteOutput(new Uint8Array(0));
-  const written = new Written();
-  const undoForm = undoFormOf(plan, urls, flags);
+
+  const written = new WrittenRevisions();
+  const undoTemplate = undoTemplateOf(plan, urls, flags);
   await untilStopped(async (signal) => {
     let isComplete = false;
     try {
-      await write(client, plan, written, signal);
-      await check(client, plan, written, signal);
+      await writeWithBar(client, plan, written, signal);
+      await checkWithBar(client, plan, written, signal);
       isComplete = true;
     } catch (error) {
-      throw written.keys === 0 ? error : withHistoryKept(error, written.revisions[0]!.from);
+      if (written.keyCount === 0) throw error;
+      // If the database is full, the error must warn against compacting what `undo` needs.
+      throw withHistoryKept(error, written.ranges[0]!.from);
     } finally {
-      const undo = written.undoCommands(undoForm);
+      const undo = undoCommands(written.ranges, undoTemplate);
       printResult(plan, { written, undo, isComplete }, flags.json);
     }
   });
 }
 
-async function write(
+async function writeWithBar(
   client: Client,
   plan: ImportPlan,
-  written: Written,
+  written: WrittenRevisions,
   signal: AbortSignal,
 ): Promise<void> {
-  const bar = plan.writes === 0 ? undefined : openBar("Writing");
+  const bar = plan.writeCount === 0 ? undefined : openBar("Writing");
   const onWritten = (revision: number, changes: readonly Change[]): void => {
     written.add(revision, changes);
-    bar?.show(written.keys, plan.writes);
+    bar?.show(written.keyCount, plan.writeCount);
   };
   await writePlan(client, plan, { onWritten, signal }).finally(() => bar?.close());
 }
 
-async function check(
+async function checkWithBar(
   client: Client,
   plan: ImportPlan,
-  written: Written,
+  written: WrittenRevisions,
   signal: AbortSignal,
 ): Promise<void> {
   const bar = createBar("Checking {value} keys");
   const onProgress = (keys: number): void => bar.show(keys, keys);
-  await checkResult(client, plan, { revisions: written.everyRevision, onProgress, signal }).finally(
-    () => bar.close(),
-  );
+  const options = { revisions: written.revisions, onProgress, signal };
+  await checkResult(client, plan, options).finally(() => bar.close());
 }
 
-function undoFormOf(plan: ImportPlan, urls: readonly string[], flags: WriteFlags): UndoForm {
-  // With a cluster directory, `undo` would read the backup, which may be behind or out of reach.
+function undoTemplateOf(
+  plan: ImportPlan,
+  urls: readonly string[],
+  flags: WriteFlags,
+): UndoTemplate {
+  // With a cluster directory, `undo` would read the backup, which may be behind or unreachable. So
+  // the command then names the running cluster as its source.
   const mayHaveBackup = maybeAdministratorDir(flags.clusterDir, processIo().env) !== undefined;
-  // The old values can be too large for the default of `undo`, even if the new ones are not.
+  // The old values can be too large for the default limit of `undo`, even if the new values are
+  // not.
   const requestBytes = Math.max(plan.limits.bytes, plan.undoRequestBytes);
   return {
     connection: connectionOf({ ...flags }),
     words: mayHaveBackup ? ["undo", OWN_CLUSTER] : ["undo"],
     urls,
-    moreFlags: requestBytes > REQUEST_BYTES ? { "max-request-bytes": String(requestBytes) } : {},
+    moreFlags:
+      requestBytes > DEFAULT_REQUEST_BYTES ? { "max-request-bytes": String(requestBytes) } : {},
   };
 }
 
-/** Like `untilInterrupted`, but a lost terminal and Ctrl-\ also let the work end by itself. */
+/**
+ * Works like `untilInterrupted`, but SIGHUP and SIGQUIT also abort the signal instead of ending the
+ * process. So the work can print its result after a lost terminal or Ctrl-\.
+ */
 async function untilStopped(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
   const io = processIo();
   const moreSignals = isHangupIgnored() ? ["SIGQUIT"] : ["SIGQUIT", "SIGHUP"];

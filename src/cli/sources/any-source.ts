@@ -13,8 +13,8 @@ import { dataDirsNear } from "../../storage/data-directory/nearby.ts";
 import { DatabaseFile } from "../../tools/database-view/database-file.ts";
 import { openKeyValues } from "../../tools/database-view/open.ts";
 import type { KeyValueSource } from "../../tools/database-view/key-value-source.ts";
-import type { KeySource, SourcePair } from "../../tools/import/matches.ts";
-import { sortedPairs } from "../../tools/import/sorted-pairs.ts";
+import type { KeySource, SourceKeyValue } from "../../tools/import/key-source.ts";
+import { sortKeyValues } from "../../tools/import/sort-key-values.ts";
 import { SourceError } from "../../tools/inspect/source-parts.ts";
 import { findSource, type Source } from "../../tools/inspect/source.ts";
 import { HiddenPaths } from "../../tools/key-files/hidden-paths.ts";
@@ -128,7 +128,7 @@ export async function withKeys<Value>(
     const client = openClient(globals);
     try {
       const opened = await openKeyValues(platform, { client, endpoint }, { prefix });
-      return await work({ name: source.given, pairs: keysOf(opened, prefix) });
+      return await work({ name: source.given, batches: keysOf(opened, prefix) });
     } finally {
       client.close();
     }
@@ -147,7 +147,7 @@ export async function withKeys<Value>(
       if (opened instanceof DatabaseFile) {
         await platform.checkFile({ path: opened.name }, opened.asDisk);
       }
-      return await work({ name: opened.name, pairs: keysOf(opened, prefix) });
+      return await work({ name: opened.name, batches: keysOf(opened, prefix) });
     } finally {
       await opened.close();
     }
@@ -161,7 +161,7 @@ export async function withKeys<Value>(
 export async function* keysOf(
   source: KeyValueSource,
   prefix: Uint8Array,
-): AsyncGenerator<readonly SourcePair[]> {
+): AsyncGenerator<readonly SourceKeyValue[]> {
   try {
     yield* source.keyValues({ prefix });
   } catch (cause) {
@@ -201,6 +201,6 @@ function keysOfFile(disk: Disk, given: string, prefix: Uint8Array): KeySource {
       );
     }
   }
-  const pairs = sortedPairs({ disk, folder: tmpdir() }, name, read());
-  return { name, pairs, isLeftOut: (key) => hiddenPaths.covers(key) };
+  const batches = sortKeyValues({ disk, directory: tmpdir() }, name, read());
+  return { name, batches, isLeftOut: (key) => hiddenPaths.covers(key) };
 }

@@ -11,8 +11,8 @@ import { RpcError } from "../../client/errors.ts";
 import { ReplayError } from "../../recovery/replay/errors.ts";
 import { ServerKeyValues } from "../../tools/database-view/server-key-values.ts";
 import { type Match, matchSorted } from "../../tools/import/matches.ts";
-import { Spool, type Temporary } from "../../tools/import/spool.ts";
-import type { Pair } from "../../tools/key-files/file-pair.ts";
+import { Spool, type TemporaryDirectory } from "../../tools/import/spool.ts";
+import type { KeyAndValue } from "../../tools/key-files/key-value.ts";
 import type { KeyChange, KeyState, Points } from "../../tools/undo/timeline.ts";
 import type { UndoPlan } from "./report.ts";
 import type { Selection } from "./selection-flags.ts";
@@ -21,7 +21,7 @@ const HEAD_BYTES = 16;
 const NOTHING = new Uint8Array(0);
 
 /** A key that the revisions have changed. */
-interface Changed extends Pair {
+interface Changed extends KeyAndValue {
   readonly match: Match<KeyValue, KeyValue>;
 }
 
@@ -33,7 +33,7 @@ export interface ServerPlanRequest extends Pick<Selection, "prefix" | "isWholeKe
 
 /** Calls `visit` with the plan, which is valid until that has ended. @throws ReplayError, RpcError */
 export async function visitServerPlan(
-  temporary: Temporary,
+  temporary: TemporaryDirectory,
   client: Client,
   { url, points, prefix, isWholeKey }: ServerPlanRequest,
   visit: (plan: UndoPlan) => Promise<void>,
@@ -109,7 +109,7 @@ async function fill(
         head.writeUInt32LE(after!.length, 12);
         for (const bytes of [head, before!, after!]) spool.append(bytes);
       }
-      await spool.relieve();
+      await spool.spillIfNeeded();
     }
     await spool.seal();
   } catch (cause) {

@@ -1,34 +1,39 @@
 /**
  * Proves that the cluster was equal to the source after the last write of an import.
  *
- * The guards of the writes cannot do that. They cover neither the keys that were equal already, nor
- * those of earlier transactions, nor new keys below the prefix. So if anybody else has written
- * since the plan began, the whole source is compared with the cluster again, at a single revision.
+ * The guards of the writes cannot prove that. They do not cover keys that were already equal, keys
+ * of earlier transactions, or new keys below the prefix. So if any other client has written since
+ * the plan began, the whole source is compared with the cluster again, at a single revision.
  */
 import { counted } from "../../base/display/counted.ts";
 import { describeError } from "../../base/errors.ts";
 import { quoteBytes } from "../../base/go/go-quote.ts";
 import type { Client } from "../../client/client.ts";
 import { RpcError } from "../../client/errors.ts";
-import { Comparison } from "./comparison.ts";
+import { ClusterComparison } from "./comparison.ts";
 import { ImportError } from "./errors.ts";
+import type { SourceKeyValue } from "./key-source.ts";
 import { planKey } from "./make-plan.ts";
-import type { SourcePair } from "./matches.ts";
 import type { ImportPlan } from "./plan.ts";
 import { readKeys } from "./requests.ts";
 
-/** A comparison starts again at a newer revision if a compaction removes its own. */
+/** How often the comparison starts. It starts again if a compaction removes its revision. */
 const ATTEMPTS_MAX = 3;
 
 export interface CheckOptions {
-  /** The revisions of the plan's transactions, in their order. */
+  /** The revision that each transaction of the plan has created, in order. */
   readonly revisions: readonly number[];
-  /** Called with the number of keys that were compared. */
-  readonly onProgress?: (keys: number) => void;
+  /** Called with the number of keys that have been compared so far. */
+  readonly onProgress?: (keyCount: number) => void;
   readonly signal?: AbortSignal;
 }
 
-/** Call it when the whole plan is written. @throws ImportError, or the reason of the signal */
+/**
+ * Resolves if the cluster was equal to the source. Call it when the whole plan is written.
+ *
+ * @throws ImportError `IMPORT_CONFLICT` if a key differs, `IMPORT_UNCERTAIN` if the cluster cannot
+ *   be read, or the reason of the signal
+ */
 export async function checkResult(
   client: Client,
   plan: ImportPlan,
@@ -36,10 +41,12 @@ export async function checkResult(
 ): Promise<void> {
   rejectLeasedKeys(plan);
   if (plan.start === undefined) return;
+
   try {
     const revision = options.revisions.at(-1) ?? (await newestRevision(client, plan));
+    // Each transaction adds one revision. Any further revision is another client's write.
     const hasOtherWriters = revision !== plan.start.revision + options.revisions.length;
-    if (hasOtherWriters) await compareFrom(revision, client, plan, options);
+    if (hasOtherWriters) await compareDespiteCompactions(revision, client, plan, options);
   } catch (cause) {
     if (!(cause instanceof RpcError)) throw cause;
     const finding = `the plan is written, but it is not known whether other clients have changed its keys meanwhile (${describeError(cause)})`;
@@ -49,6 +56,7 @@ export async function checkResult(
   }
 }
 
+/** Fails if the plan has skipped a key of the source because of a lease in the cluster. */
 function rejectLeasedKeys(plan: ImportPlan): void {
   if (plan.counts.leased === 0) return;
   const { key } = plan.changes().find(({ kind }) => kind === "leased")!;
@@ -58,24 +66,27 @@ function rejectLeasedKeys(plan: ImportPlan): void {
   throw new ImportError("IMPORT_CONFLICT", { finding, advice });
 }
 
+/** Reads the cluster's current revision, through a key that the user has permission to read. */
 async function newestRevision(client: Client, plan: ImportPlan): Promise<number> {
-  const readableKey =
-    plan.scope.prune ??
-    plan
-      .sourcePairs()
-      .flatMap((pairs) => pairs)
-      .find(({ lease }) => lease === 0n)!.key;
-  const { revision } = await readKeys(client, [{ key: readableKey }]);
+  const { revision } = await readKeys(client, [{ key: readableKeyOf(plan) }]);
   return revision;
 }
 
-async function compareFrom(
-  first: number,
+/** Returns a key that was read for the plan. A plan with a `start` always has such a key. */
+function readableKeyOf(plan: ImportPlan): Uint8Array {
+  if (plan.scope.prune !== undefined) return plan.scope.prune;
+  const keyValues = plan.sourceBatches().flatMap((batch) => batch);
+  return keyValues.find(({ lease }) => lease === 0n)!.key;
+}
+
+/** Compares at `firstRevision`, or at the newest revision if that has been compacted. */
+async function compareDespiteCompactions(
+  firstRevision: number,
   client: Client,
   plan: ImportPlan,
   options: CheckOptions,
 ): Promise<void> {
-  let revision = first;
+  let revision = firstRevision;
   for (let attempt = 1; ; attempt++) {
     try {
       return await compareAt(revision, client, plan, options);
@@ -87,6 +98,7 @@ async function compareFrom(
   }
 }
 
+/** @throws ImportError for the first key that differs from the source at the revision */
 async function compareAt(
   revision: number,
   client: Client,
@@ -94,17 +106,15 @@ async function compareAt(
   options: CheckOptions,
 ): Promise<void> {
   const { prune, isLeftOut } = plan.scope;
-  const comparison = new Comparison(client, {
+  const comparison = new ClusterComparison(client, {
     prune,
     operations: plan.limits.operations,
     revision,
   });
+  const source = { name: "the source", batches: sourceBatchesOf(plan), isLeftOut };
+
   let keyCount = 0;
-  for await (const matches of comparison.matches({
-    name: "the source",
-    pairs: sourceOf(plan),
-    isLeftOut,
-  })) {
+  for await (const matches of comparison.matches(source)) {
     options.signal?.throwIfAborted();
     const different = matches
       .map(planKey)
@@ -119,6 +129,7 @@ async function compareAt(
   }
 }
 
-async function* sourceOf(plan: ImportPlan): AsyncGenerator<readonly SourcePair[]> {
-  yield* plan.sourcePairs();
+/** Returns the plan's copy of the source as the asynchronous stream that a `KeySource` needs. */
+async function* sourceBatchesOf(plan: ImportPlan): AsyncGenerator<readonly SourceKeyValue[]> {
+  yield* plan.sourceBatches();
 }

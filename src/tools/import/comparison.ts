@@ -1,120 +1,133 @@
-/** Reads what a cluster has for the keys of a source: once for the plan, and again for its check. */
+/**
+ * Reads the cluster's version of each key of a source. An import does that once for its plan, and
+ * may do it again to check the result.
+ */
 import { quoteBytes } from "../../base/go/go-quote.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 import type { Client } from "../../client/client.ts";
 import { RpcError } from "../../client/errors.ts";
 import { ServerKeyValues } from "../database-view/server-key-values.ts";
 import { ImportError } from "./errors.ts";
-import {
-  type KeySource,
-  type Match,
-  matchSorted,
-  placeOfPair,
-  type SourcePair,
-} from "./matches.ts";
+import { type KeySource, locationOfKey, type SourceKeyValue } from "./key-source.ts";
+import { type Match, matchSorted } from "./matches.ts";
 import type { ClusterState } from "./plan.ts";
 import { readKeys } from "./requests.ts";
-import { operationsLimit } from "./server-limits.ts";
+import { probeOperationsMax } from "./server-limits.ts";
 
-/** Keys with what the source has as `a`, and what the cluster has as `b`. */
-type Matches = readonly Match<SourcePair, KeyValue>[];
+/** A batch of keys, each with the source's key-value as `a`, and the cluster's as `b`. */
+type Matches = readonly Match<SourceKeyValue, KeyValue>[];
 
 export interface ComparisonOptions {
-  /** Keys of the cluster that begin with it are also read if the source lacks them. */
+  /** A prefix. The cluster's keys that begin with it are read even if the source lacks them. */
   readonly prune: Uint8Array | undefined;
-  /** The most operations in a transaction. The server's limit may be lower. */
+  /** The most operations to send in a transaction. The server's limit may be lower. */
   readonly operations: number;
-  /** With 0, each read gets the newest revision, so a compaction cannot end the comparison. */
+  /** The revision to read. With 0, each read gets the newest revision. */
   readonly revision: number;
 }
 
-export class Comparison {
+export class ClusterComparison {
   readonly #client: Client;
   readonly #options: ComparisonOptions;
-  #operations: number;
+  #operationsMax: number;
   #start: ClusterState | undefined;
 
   constructor(client: Client, options: ComparisonOptions) {
     this.#client = client;
     this.#options = options;
-    this.#operations = options.operations;
+    this.#operationsMax = options.operations;
   }
 
-  /** The most operations that the server takes in a transaction, as far as that is known yet. */
-  get operations(): number {
-    return this.#operations;
+  /** The most operations in a transaction. The first read lowers it to the server's limit. */
+  get operationsMax(): number {
+    return this.#operationsMax;
   }
 
-  /** The cluster before its keys were read. It stays undefined if there was no key to read. */
+  /** The cluster's state before its keys were read. Stays undefined if there was no key to read. */
   get start(): ClusterState | undefined {
     return this.#start;
   }
 
-  /** @throws ImportError `IMPORT_REFUSED`; the errors of the source and of the server */
+  /**
+   * Yields each key of the source beside the cluster's version of it.
+   *
+   * @throws ImportError `IMPORT_REFUSED`, and the errors of the source and of the server
+   */
   matches(source: KeySource): AsyncGenerator<Matches> {
     const { prune } = this.#options;
     return prune === undefined ? this.#matchByKey(source) : this.#matchByPrefix(source, prune);
   }
 
-  /** Reads all keys below the prefix, also those that only the cluster has. */
+  /** Reads all keys below the prefix, including the keys that only the cluster has. */
   async *#matchByPrefix(source: KeySource, prefix: Uint8Array): AsyncGenerator<Matches> {
     const cluster = await ServerKeyValues.open(this.#client, "the cluster", { prefix }).catch(
       (cause: unknown) => {
-        if (!isDenied(cause)) throw cause;
+        if (!isPermissionDenied(cause)) throw cause;
         const finding = `this user may not read all keys that begin with ${quoteBytes(prefix)}`;
         const advice = "give the prefix of its permission, with its final slash";
         throw new ImportError("IMPORT_REFUSED", { finding, advice }, { cause });
       },
     );
-    await this.#begin(prefix);
+    await this.#readStartAndLimit(prefix);
+
     const stored = cluster.keyValues({ prefix, revision: this.#options.revision });
-    for await (const matches of matchSorted(source.pairs, stored)) {
+    for await (const matches of matchSorted(source.batches, stored)) {
+      // The key of a hidden file is dropped here, or else the plan would delete it.
       yield matches.filter(({ key, a }) => a !== undefined || source.isLeftOut?.(key) !== true);
     }
   }
 
-  /** Reads only the keys of the source: the cluster may have far more, or deny the user others. */
+  /**
+   * Reads only the keys of the source. The cluster may have far more keys, and the user may have no
+   * permission for them.
+   */
   async *#matchByKey(source: KeySource): AsyncGenerator<Matches> {
-    for await (const batch of source.pairs) {
+    for await (const batch of source.batches) {
+      // A key with a lease in the source is not imported, so it need not be read.
       const leased = batch.filter(({ lease }) => lease !== 0n);
-      const pairs = batch.filter(({ lease }) => lease === 0n);
+      const keyValues = batch.filter(({ lease }) => lease === 0n);
       yield leased.map((a) => ({ key: a.key, a, b: undefined }));
-      if (pairs.length === 0) continue;
-      if (pairs[0]!.key.length === 0) {
+
+      if (keyValues.length === 0) continue;
+      if (keyValues[0]!.key.length === 0) {
         throw new ImportError(
           "IMPORT_REFUSED",
           "a key would be empty without its prefix; give a --dest-prefix",
         );
       }
+
       try {
-        if (this.#start === undefined) await this.#begin(pairs[0]!.key);
-        for (let at = 0; at < pairs.length; at += this.#operations) {
-          const part = pairs.slice(at, at + this.#operations);
-          const found = await readKeys(this.#client, part, this.#options.revision);
-          yield part.map((a, nth) => ({ key: a.key, a, b: found.pairs[nth] }));
+        if (this.#start === undefined) await this.#readStartAndLimit(keyValues[0]!.key);
+        for (let offset = 0; offset < keyValues.length; offset += this.#operationsMax) {
+          const part = keyValues.slice(offset, offset + this.#operationsMax);
+          const stored = await readKeys(this.#client, part, this.#options.revision);
+          yield part.map((a, index) => ({ key: a.key, a, b: stored.keyValues[index] }));
         }
       } catch (error) {
-        if (isDenied(error)) await this.#rejectDeniedKey(source, pairs);
+        if (isPermissionDenied(error)) await this.#rejectDeniedKey(source, keyValues);
         throw error;
       }
     }
   }
 
-  /** @param key one that the user may read */
-  async #begin(key: Uint8Array): Promise<void> {
-    const { clusterId, revision } = await readKeys(this.#client, [{ key }]);
+  /** Records the cluster's ID and revision, and finds the server's limit of operations. */
+  async #readStartAndLimit(readableKey: Uint8Array): Promise<void> {
+    const { clusterId, revision } = await readKeys(this.#client, [{ key: readableKey }]);
     this.#start = { clusterId, revision };
-    this.#operations = await operationsLimit(this.#client, key, this.#operations);
+    this.#operationsMax = await probeOperationsMax(this.#client, readableKey, this.#operationsMax);
   }
 
-  /** The server does not say which key of a transaction it has denied, so each is read alone. */
-  async #rejectDeniedKey(source: KeySource, pairs: readonly SourcePair[]): Promise<void> {
-    for (const pair of pairs) {
+  /**
+   * Throws an error that names the first key that the user may not read. The server does not say
+   * which key of a transaction it has denied, so each key is read alone.
+   */
+  async #rejectDeniedKey(source: KeySource, keyValues: readonly SourceKeyValue[]): Promise<void> {
+    for (const keyValue of keyValues) {
       try {
-        await readKeys(this.#client, [pair]);
+        await readKeys(this.#client, [keyValue]);
       } catch (cause) {
-        if (!isDenied(cause)) throw cause;
-        const finding = `${placeOfPair(source.name, pair)}: this user has no permission for ${quoteBytes(pair.key)}`;
+        if (!isPermissionDenied(cause)) throw cause;
+        const finding = `${locationOfKey(source.name, keyValue)}: this user has no permission for ${quoteBytes(keyValue.key)}`;
         const advice = "limit the import with --prefix, or move the keys with --dest-prefix";
         throw new ImportError("IMPORT_REFUSED", { finding, advice }, { cause });
       }
@@ -122,6 +135,6 @@ export class Comparison {
   }
 }
 
-function isDenied(error: unknown): boolean {
+function isPermissionDenied(error: unknown): boolean {
   return error instanceof RpcError && error.text.endsWith("permission denied");
 }

@@ -1,28 +1,34 @@
 /**
- * Compares a source with a cluster, and checks all that can be checked before a write.
+ * An import makes the keys of a running cluster equal to those of a source, such as a file, a
+ * backup or another cluster (docs/reference/import.md). It uses only etcd's ordinary API.
  *
- * The cluster is read at its newest revision each time, so a compaction cannot end the plan. Each
- * write has the revision of its own key as its guard, and `check-result.ts` looks at all keys
- * again.
+ * There are two dangers. A source that turns out to be invalid halfway would leave the cluster half
+ * written. And other clients keep writing, while an import may be too large for one transaction. So
+ * an import has three steps:
  *
- * An import (docs/reference/import.md) has three steps:
+ * 1. `makePlan` reads the whole source, compares it with the cluster, and checks everything that
+ *    can be checked before a write. The result is an `ImportPlan`, which a person can review.
+ * 2. `writePlan` writes the keys that differ. Each write has a guard: a comparison that the key
+ *    still has the mod revision that the plan saw. So no unseen change is overwritten.
+ * 3. `checkResult` fails unless the cluster was equal to the source after the last write.
  *
- * 1. `makePlan` reads and checks everything.
- * 2. `writePlan` makes the guarded writes.
- * 3. `checkResult` fails unless the cluster was then equal to the source.
+ * An import never copies, overwrites or deletes a key with a lease, because such a key belongs to a
+ * running program. It never rolls its writes back, either: the command prints how to undo them.
  *
- * The keys stream through these steps in their order. Whatever must be kept goes to temporary
+ * The keys stream through these steps in ascending order. Whatever must be kept goes to temporary
  * files, so memory does not grow with the number of keys.
  */
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 import type { Client } from "../../client/client.ts";
-import { Comparison } from "./comparison.ts";
-import { type KeySource, kindOf, type Match, type SourcePair } from "./matches.ts";
-import { ImportPlan, isWrite, type Limits, type PlannedKey } from "./plan.ts";
-import { fitBytes, tooLarge } from "./server-limits.ts";
-import type { Temporary } from "./spool.ts";
+import { ClusterComparison } from "./comparison.ts";
+import type { KeySource, SourceKeyValue } from "./key-source.ts";
+import { differenceOf, type Match } from "./matches.ts";
+import { ImportPlan, isWrite, type PlannedKey, type TxnLimits } from "./plan.ts";
+import { fitRequestBytes, tooLargeError } from "./server-limits.ts";
+import type { TemporaryDirectory } from "./spool.ts";
 
-const KINDS = {
+/** What the plan does with a key, by how the source (`a`) differs from the cluster (`b`). */
+const KIND_BY_DIFFERENCE = {
   "only-a": "create",
   "only-b": "delete",
   value: "change",
@@ -31,22 +37,23 @@ const KINDS = {
 } as const;
 
 export interface PlanOptions {
-  /** Keys of the cluster that begin with it are deleted if the source lacks them. */
+  /** A prefix. The cluster's keys that begin with it are deleted if the source lacks them. */
   readonly prune: Uint8Array | undefined;
-  /** The server's may be lower. */
-  readonly limits: Limits;
-  /** Sends only reads, so a lower limit of bytes is not noticed. */
+  /** The largest transaction to send. The plan lowers these limits if the server's are lower. */
+  readonly limits: TxnLimits;
+  /** A dry run sends only reads, so it does not notice a lower byte limit of the server. */
   readonly isDryRun: boolean;
-  /** Called with the number of the source's keys that were compared. */
-  readonly onProgress?: (keys: number) => void;
+  /** Called with the number of the source's keys that have been compared so far. */
+  readonly onProgress?: (keyCount: number) => void;
 }
 
 /**
- * The caller closes the plan. @throws ImportError `IMPORT_REFUSED`; the errors of the source and of
- * the server
+ * Compares a source with the cluster, and changes no key. The caller must close the returned plan.
+ *
+ * @throws ImportError `IMPORT_REFUSED`, and the errors of the source and of the server
  */
 export async function makePlan(
-  temporary: Temporary,
+  temporary: TemporaryDirectory,
   client: Client,
   source: KeySource,
   options: PlanOptions,
@@ -56,42 +63,56 @@ export async function makePlan(
     isLeftOut: source.isLeftOut,
   });
   try {
-    await fill(plan, client, source, options);
+    await fillPlan(plan, client, source, options);
     await plan.seal();
-    if (!options.isDryRun) await fitBytes(client, plan, source.name);
+    if (!options.isDryRun) await fitRequestBytes(client, plan, source.name);
     return plan;
   } catch (error) {
     await plan.close();
     throw error;
   } finally {
-    await source.pairs.return(undefined);
+    await source.batches.return(undefined);
   }
 }
 
-async function fill(
+async function fillPlan(
   plan: ImportPlan,
   client: Client,
   source: KeySource,
   options: PlanOptions,
 ): Promise<void> {
   const { prune, limits } = options;
-  const comparison = new Comparison(client, { prune, operations: limits.operations, revision: 0 });
+
+  // Each read gets the newest revision, so a compaction cannot end the comparison. The reads need
+  // not see one state: each write has its own guard, and `checkResult` compares all keys again.
+  const comparison = new ClusterComparison(client, {
+    prune,
+    operations: limits.operations,
+    revision: 0,
+  });
   for await (const matches of comparison.matches(source)) {
-    const planned = matches.map(planKey);
-    const oversized = planned.find((each) => isWrite(each) && contentBytesOf(each) > limits.bytes);
-    if (oversized !== undefined) throw tooLarge(source.name, oversized, `${limits.bytes} bytes`);
-    await plan.add(planned);
+    const plannedKeys = matches.map(planKey);
+    const oversized = plannedKeys.find(
+      (planned) => isWrite(planned) && contentBytesOf(planned) > limits.bytes,
+    );
+    if (oversized !== undefined) {
+      throw tooLargeError(source.name, oversized, `${limits.bytes} bytes`);
+    }
+    await plan.add(plannedKeys);
     options.onProgress?.(plan.counts.create + plan.counts.change + plan.counts.equal);
   }
-  plan.limits = { ...limits, operations: comparison.operations };
+
+  plan.limits = { ...limits, operations: comparison.operationsMax };
   plan.start = comparison.start;
 }
 
-/** Decides what becomes of a key. `a` is what the source has, and `b` what the cluster has. */
-export function planKey(match: Match<SourcePair, KeyValue>): PlannedKey {
+/** Decides what happens to a key. `a` is the source's version of it, and `b` the cluster's. */
+export function planKey(match: Match<SourceKeyValue, KeyValue>): PlannedKey {
   const { key, a, b } = match;
-  const difference = kindOf(match);
-  const kind = difference === "leased" && a?.lease !== 0n ? "ignored" : KINDS[difference];
+  const difference = differenceOf(match);
+  // A lease in the cluster is a conflict only if the source wants to write the key.
+  const isIgnored = difference === "leased" && a?.lease !== 0n;
+  const kind = isIgnored ? "ignored" : KIND_BY_DIFFERENCE[difference];
   return {
     kind,
     key,
@@ -103,7 +124,10 @@ export function planKey(match: Match<SourcePair, KeyValue>): PlannedKey {
   };
 }
 
-/** The bytes of a write without the fields around them. Its key is sent twice. */
+/**
+ * Returns the bytes of a write without protobuf's overhead. The key counts twice, because the guard
+ * repeats it.
+ */
 function contentBytesOf({ key, after }: PlannedKey): number {
   return 2 * key.length + (after?.length ?? 0);
 }

@@ -1,9 +1,9 @@
 /**
- * What an import will do with each key, in the order of the keys. The plan also has the keys that
- * stay, because the cluster is compared with it again after the last write.
+ * The plan of an import says what happens to each key, in ascending order of the keys. It also has
+ * the keys that stay as they are, because `checkResult` compares the cluster with them again.
  *
- * Each key is one record in a spool. Its head is followed by the key, the old value and the new
- * one.
+ * A plan can be larger than the memory, so each key is a record in a `Spool`. A record has this
+ * header, in little-endian, and then the key, the old value and the new value:
  *
  *     offset  type     field
  *     0       float64  mod revision
@@ -11,22 +11,23 @@
  *     16      int32    bytes of the key
  *     20      int32    bytes of the old value, or -1 for none
  *     24      int32    bytes of the new value, or -1 for none
- *     28      int32    index of the source's name
- *     32      uint8    index of the kind
+ *     28      int32    index into the names of the sources
+ *     32      uint8    index into `KINDS`
  */
 import { mebibytes } from "../../base/units.ts";
 import { BufferCollector } from "../database-view/buffer-collector.ts";
-import type { KeySource, SourcePair } from "./matches.ts";
-import { Spool, type Temporary } from "./spool.ts";
+import type { KeySource, SourceKeyValue } from "./key-source.ts";
+import { Spool, type TemporaryDirectory } from "./spool.ts";
 
-const HEAD_BYTES = 33;
-const NONE = -1;
-/**
- * The fields around a key's comparison and write, and those around a transaction, with the user's
- * name.
- */
+const HEADER_BYTES = 33;
+/** The length that a record has for a value that does not exist. */
+const NO_VALUE = -1;
+
+/** An upper estimate of protobuf's bytes around the guard and the write of one key. */
 const CHANGE_OVERHEAD_BYTES = 48;
+/** An upper estimate of the bytes around a whole transaction, which include the user's name. */
 const REQUEST_OVERHEAD_BYTES = 512;
+
 /** A batch of the source's keys ends at either of these limits. */
 const BATCH_KEYS_MAX = 1024;
 const BATCH_BYTES_MAX = mebibytes(1);
@@ -36,49 +37,56 @@ const CHANGE_KINDS = [...WRITE_KINDS, "leased"] as const;
 const KINDS = [...CHANGE_KINDS, "equal", "ignored"] as const;
 
 /**
- * - `leased`: the source wants the key, but it has a lease in the cluster, so it cannot be written
- * - `ignored`: the source has the key with a lease, or only the cluster has it, with a lease
+ * What the plan does with a key:
+ *
+ * - `create`, `change`, `delete`: The key is written.
+ * - `leased`: The source wants the key, but it has a lease in the cluster. The key is not written,
+ *   and the import fails at its end.
+ * - `equal`: The cluster already has the source's value.
+ * - `ignored`: The key has a lease in the source, or only the cluster has it, with a lease.
  */
 type Kind = (typeof KINDS)[number];
 
 export interface PlannedKey<Kinds extends Kind = Kind> {
   readonly kind: Kinds;
   readonly key: Uint8Array;
-  /** The cluster's value, unless the key is `equal` or `ignored`. */
+  /** The cluster's value. Undefined if it has none, or if the key is `equal` or `ignored`. */
   readonly before: Uint8Array | undefined;
-  /** The source's value. */
+  /** The source's value. Undefined if the source lacks the key. */
   readonly after: Uint8Array | undefined;
-  /** Of `before`; 0 for a key that does not exist. */
+  /** The key's mod revision in the cluster, or 0 if the cluster lacks the key. */
   readonly modRevision: number;
-  /** Which of several sources has the key. */
+  /** The name of the source that has the key, if several sources were merged. */
   readonly sourceName: string | undefined;
-  /** In the source; 0 if that has no lines. */
+  /** The line of the key in its source, or 0 if the source has no lines. */
   readonly line: number;
 }
 
-/** A key that the cluster does not have as the source has it. */
+/** A key that differs between the source and the cluster: a write, or a `leased` key. */
 export type Change = PlannedKey<(typeof CHANGE_KINDS)[number]>;
 
-/** The size of a transaction that the server takes. */
-export interface Limits {
+/** The largest transaction, as etcd's `--max-txn-ops` and `--max-request-bytes` limit it. */
+export interface TxnLimits {
   readonly operations: number;
   readonly bytes: number;
 }
 
-/** What each response says of its cluster. */
+/** What the header of a response says about the cluster. */
 export interface ClusterState {
   readonly clusterId: bigint;
-  /** The newest one of the cluster. */
+  /** The cluster's current revision. */
   readonly revision: number;
 }
 
-/** Which keys of the cluster the plan is about, besides those of the source. */
+/** Which keys of the cluster the plan covers, besides the keys of the source. */
 export interface PlanScope {
-  /** The prefix below which the source has all keys that the cluster should have. */
+  /** A prefix below which the cluster should have no other keys than the source has. */
   readonly prune: Uint8Array | undefined;
+  /** Whether a key below that prefix is spared, although the source lacks it. */
   readonly isLeftOut: KeySource["isLeftOut"];
 }
 
+/** Call `add` for all keys, then `seal`. After that, the plan can be read any number of times. */
 export class ImportPlan {
   /** The number of keys of each kind. */
   readonly counts: Record<Kind, number> = {
@@ -90,29 +98,34 @@ export class ImportPlan {
     ignored: 0,
   };
   readonly scope: PlanScope;
-  limits: Limits;
-  /** The cluster before the plan read it. It is undefined if the source has no key to compare. */
+  /** The limits by which `transactions` divides the writes. `makePlan` may lower them. */
+  limits: TxnLimits;
+  /** The cluster's state before the plan read it. Undefined if there was no key to read. */
   start: ClusterState | undefined;
+
   #undoRequestBytes = 0;
+  /** The names that the records refer to by index. */
   readonly #sourceNames: (string | undefined)[] = [];
   readonly #spool: Spool;
   readonly #collector = new BufferCollector();
 
-  constructor(temporary: Temporary, limits: Limits, scope: PlanScope) {
+  constructor(temporary: TemporaryDirectory, limits: TxnLimits, scope: PlanScope) {
     this.#spool = new Spool(temporary);
     this.limits = limits;
     this.scope = scope;
   }
 
-  get writes(): number {
+  /** The number of keys to create, change or delete. */
+  get writeCount(): number {
     return this.counts.create + this.counts.change + this.counts.delete;
   }
 
-  /** The size of a request that writes the largest of the old values back. */
+  /** The size of the largest request that an undo needs to write one old value back. */
   get undoRequestBytes(): number {
     return this.#undoRequestBytes;
   }
 
+  /** Appends keys. They must follow all earlier keys in order. */
   async add(keys: readonly PlannedKey[]): Promise<void> {
     const size = keys.reduce((sum, planned) => sum + recordBytesOf(planned), 0);
     const records = Buffer.allocUnsafe(size);
@@ -122,44 +135,47 @@ export class ImportPlan {
       this.#encode(planned, records, offset);
       offset += recordBytesOf(planned);
     }
+
     this.#spool.append(records);
-    await this.#spool.relieve();
+    await this.#spool.spillIfNeeded();
     this.#collector.countBytesRead(size);
   }
 
-  /** Call it after the last `add`. */
+  /** Makes the plan readable. Call it after the last `add`. */
   seal(): Promise<void> {
     return this.#spool.seal();
   }
 
+  /** Yields the keys that differ between the source and the cluster. */
   changes(): Generator<Change> {
     return this.#keysOf(CHANGE_KINDS);
   }
 
-  /** The writes, in as few transactions as the limits allow. */
+  /** Yields the writes in as few transactions as the limits allow. Their `before` is dropped. */
   *transactions(): Generator<readonly Change[]> {
     let batch: Change[] = [];
     let bytes = REQUEST_OVERHEAD_BYTES;
     for (const change of this.#keysOf(WRITE_KINDS)) {
       const isFull =
-        batch.length === this.limits.operations || bytes + bytesOf(change) > this.limits.bytes;
+        batch.length === this.limits.operations ||
+        bytes + requestBytesOf(change) > this.limits.bytes;
       if (isFull && batch.length > 0) {
         yield batch;
         batch = [];
         bytes = REQUEST_OVERHEAD_BYTES;
       }
       batch.push(withoutOldValue(change));
-      bytes += bytesOf(change);
+      bytes += requestBytesOf(change);
     }
     if (batch.length > 0) yield batch;
   }
 
   /**
-   * The keys of the source once more, in batches. A pipe cannot be read twice, and a file may
-   * change.
+   * Yields the plan's copy of the source. The source itself cannot be read again: it may be a pipe,
+   * or a file that has changed.
    */
-  *sourcePairs(): Generator<readonly SourcePair[]> {
-    let batch: SourcePair[] = [];
+  *sourceBatches(): Generator<readonly SourceKeyValue[]> {
+    let batch: SourceKeyValue[] = [];
     let bytes = 0;
     for (const planned of this.#keysOf(KINDS)) {
       if (planned.after === undefined) continue;
@@ -177,57 +193,64 @@ export class ImportPlan {
     if (batch.length > 0) yield batch;
   }
 
+  /** Releases the temporary file. */
   close(): Promise<void> {
     return this.#spool.close();
   }
 
+  /** Adds a key to `counts` and to `undoRequestBytes`. */
   #count(planned: PlannedKey): void {
     const { kind, key, before } = planned;
     this.counts[kind]++;
     if (before === undefined || !isWrite(planned)) return;
-    const requestBytes = REQUEST_OVERHEAD_BYTES + bytesOf({ key, after: before });
+    const requestBytes = REQUEST_OVERHEAD_BYTES + requestBytesOf({ key, after: before });
     this.#undoRequestBytes = Math.max(this.#undoRequestBytes, requestBytes);
   }
 
+  /** Writes the record of a key into `records`. */
   #encode(planned: PlannedKey, records: Buffer, offset: number): void {
     const { kind, key, before, after, modRevision, sourceName, line } = planned;
     if (!this.#sourceNames.includes(sourceName)) this.#sourceNames.push(sourceName);
+
     records.writeDoubleLE(modRevision, offset);
     records.writeDoubleLE(line, offset + 8);
     records.writeInt32LE(key.length, offset + 16);
-    records.writeInt32LE(before?.length ?? NONE, offset + 20);
-    records.writeInt32LE(after?.length ?? NONE, offset + 24);
+    records.writeInt32LE(before?.length ?? NO_VALUE, offset + 20);
+    records.writeInt32LE(after?.length ?? NO_VALUE, offset + 24);
     records.writeInt32LE(this.#sourceNames.indexOf(sourceName), offset + 28);
     records[offset + 32] = KINDS.indexOf(kind);
-    const keyEnd = offset + HEAD_BYTES + key.length;
-    records.set(key, offset + HEAD_BYTES);
+
+    const keyEnd = offset + HEADER_BYTES + key.length;
+    records.set(key, offset + HEADER_BYTES);
     if (before !== undefined) records.set(before, keyEnd);
     if (after !== undefined) records.set(after, keyEnd + (before?.length ?? 0));
   }
 
+  /** Decodes the records of the given kinds. It stops after the last such record. */
   *#keysOf<Kinds extends Kind>(kinds: readonly Kinds[]): Generator<PlannedKey<Kinds>> {
     const keyCount = kinds.reduce((sum, kind) => sum + this.counts[kind], 0);
     let offset = 0;
     for (let foundCount = 0; foundCount < keyCount;) {
-      const head = this.#spool.read(offset, HEAD_BYTES);
-      const kind = KINDS[head[32]!] as Kinds;
-      const beforeBytes = head.readInt32LE(20);
-      const afterBytes = head.readInt32LE(24);
-      const keyEnd = head.readInt32LE(16);
+      const header = this.#spool.read(offset, HEADER_BYTES);
+      const kind = KINDS[header[32]!] as Kinds;
+      const beforeBytes = header.readInt32LE(20);
+      const afterBytes = header.readInt32LE(24);
+      const keyEnd = header.readInt32LE(16);
       const beforeEnd = keyEnd + Math.max(beforeBytes, 0);
-      const body = this.#spool.read(offset + HEAD_BYTES, beforeEnd + Math.max(afterBytes, 0));
-      offset += HEAD_BYTES + body.length;
-      this.#collector.countBytesRead(HEAD_BYTES + body.length);
+      const body = this.#spool.read(offset + HEADER_BYTES, beforeEnd + Math.max(afterBytes, 0));
+      offset += HEADER_BYTES + body.length;
+      this.#collector.countBytesRead(HEADER_BYTES + body.length);
+
       if (!kinds.includes(kind)) continue;
       foundCount++;
       yield {
         kind,
         key: body.subarray(0, keyEnd),
-        before: beforeBytes === NONE ? undefined : body.subarray(keyEnd, beforeEnd),
-        after: afterBytes === NONE ? undefined : body.subarray(beforeEnd),
-        modRevision: head.readDoubleLE(0),
-        sourceName: this.#sourceNames[head.readInt32LE(28)],
-        line: head.readDoubleLE(8),
+        before: beforeBytes === NO_VALUE ? undefined : body.subarray(keyEnd, beforeEnd),
+        after: afterBytes === NO_VALUE ? undefined : body.subarray(beforeEnd),
+        modRevision: header.readDoubleLE(0),
+        sourceName: this.#sourceNames[header.readInt32LE(28)],
+        line: header.readDoubleLE(8),
       };
     }
   }
@@ -237,21 +260,21 @@ export function isWrite({ kind }: PlannedKey): boolean {
   return kind === "create" || kind === "change" || kind === "delete";
 }
 
-/** What a write takes in a request, at most. Its key is sent twice. */
-export function bytesOf({ key, after }: Pick<PlannedKey, "key" | "after">): number {
+/** Returns the most bytes that a write adds to a request. Its guard repeats the key. */
+export function requestBytesOf({ key, after }: Pick<PlannedKey, "key" | "after">): number {
   return 2 * key.length + (after?.length ?? 0) + CHANGE_OVERHEAD_BYTES;
 }
 
 function recordBytesOf({ key, before, after }: PlannedKey): number {
-  return HEAD_BYTES + key.length + (before?.length ?? 0) + (after?.length ?? 0);
+  return HEADER_BYTES + key.length + (before?.length ?? 0) + (after?.length ?? 0);
 }
 
 /**
- * A transaction that replaces or deletes large values is small, and so must be its memory. The key
- * and the new value are copied, because they share their buffer with the old value.
+ * Drops the old value, so that a small transaction that replaces or deletes large values takes
+ * little memory. The key and the new value are copied, because they share the old value's buffer.
  */
 function withoutOldValue(change: Change): Change {
   if (change.before === undefined) return change;
-  const after = change.after && Buffer.from(change.after);
+  const after = change.after === undefined ? undefined : Buffer.from(change.after);
   return { ...change, key: Buffer.from(change.key), before: undefined, after };
 }

@@ -1,6 +1,6 @@
 /**
- * The transactions of an import. None touches a key outside the plan, so permissions for these keys
- * are enough.
+ * The transactions that an import sends. None of them touches a key outside the plan, so the user
+ * needs permissions only for the plan's keys.
  */
 import { EMPTY_BYTES } from "../../base/binary/bytes.ts";
 import {
@@ -15,32 +15,38 @@ import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 import type { Client } from "../../client/client.ts";
 import type { Change, ClusterState } from "./plan.ts";
 
+/** A range request with all fields at their defaults. */
 const PLAIN_RANGE = RangeRequest.create();
 
-/** The part of a client that writing needs. */
-export type Target = Pick<Client, "txn">;
+/** The part of a client that sends transactions. */
+export type TxnClient = Pick<Client, "txn">;
 
-/** Keys as they were at one revision; undefined for those that did not exist. */
-export interface Read extends ClusterState {
-  readonly pairs: readonly (KeyValue | undefined)[];
+export interface ReadResult extends ClusterState {
+  /** The key-value of each requested key, in order. Undefined for a key that did not exist. */
+  readonly keyValues: readonly (KeyValue | undefined)[];
 }
 
-/** @param revision 0 for the newest */
+/**
+ * Reads single keys in one transaction, so that all are read at the same revision.
+ *
+ * @param revision the revision to read, or 0 for the newest
+ */
 export async function readKeys(
-  target: Target,
+  client: TxnClient,
   keys: readonly { key: Uint8Array }[],
   revision = 0,
-): Promise<Read> {
+): Promise<ReadResult> {
   const success = keys.map(({ key }): RequestOp => ({
     request: { $case: "requestRange", value: { ...PLAIN_RANGE, key, revision } },
   }));
-  const { header, responses } = await target.txn({ compare: [], success, failure: [] });
-  const pairs = responses.map(({ response }) =>
+  const { header, responses } = await client.txn({ compare: [], success, failure: [] });
+  const keyValues = responses.map(({ response }) =>
     response?.$case === "responseRange" ? response.value.kvs[0] : undefined,
   );
-  return { pairs, clusterId: header?.clusterId ?? 0n, revision: header?.revision ?? 0 };
+  return { keyValues, clusterId: header?.clusterId ?? 0n, revision: header?.revision ?? 0 };
 }
 
+/** Returns the comparison that a key has this mod revision. A missing key has mod revision 0. */
 export function hasModRevision(key: Uint8Array, modRevision: number): Compare {
   return {
     result: Compare_CompareResult.EQUAL,
@@ -51,26 +57,20 @@ export function hasModRevision(key: Uint8Array, modRevision: number): Compare {
   };
 }
 
-/** Writes all keys if each is still as the plan saw it, and otherwise none. */
+/** Returns a transaction that writes all keys if each is as the plan saw it, and otherwise none. */
 export function guardedWrite(changes: readonly Change[]): TxnRequest {
   return {
     compare: changes.map(({ key, modRevision }) => hasModRevision(key, modRevision)),
-    success: changes.map(({ key, after: value }): RequestOp => ({
-      request:
-        value === undefined
-          ? { $case: "requestDeleteRange", value: { key, rangeEnd: EMPTY_BYTES, prevKv: false } }
-          : {
-              $case: "requestPut",
-              value: {
-                key,
-                value,
-                lease: 0n,
-                prevKv: false,
-                ignoreValue: false,
-                ignoreLease: false,
-              },
-            },
-    })),
+    success: changes.map(writeOperationOf),
     failure: [],
   };
+}
+
+function writeOperationOf({ key, after: value }: Change): RequestOp {
+  if (value === undefined) {
+    const deletion = { key, rangeEnd: EMPTY_BYTES, prevKv: false };
+    return { request: { $case: "requestDeleteRange", value: deletion } };
+  }
+  const put = { key, value, lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
+  return { request: { $case: "requestPut", value: put } };
 }

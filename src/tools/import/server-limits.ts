@@ -1,82 +1,101 @@
 /**
- * Finds out how large a transaction may be. No call of etcd's API returns its limits, so they are
- * tried with requests that change nothing.
+ * Finds out how large a transaction may be, so that an import does not fail halfway. No call of
+ * etcd's API returns the server's limits, so they are probed with requests that change nothing.
  */
 import type { TxnRequest } from "../../base/proto/generated/etcdserverpb/kv.ts";
 import { quoteBytes } from "../../base/go/go-quote.ts";
 import { kibibytes } from "../../base/units.ts";
 import { reasonOf } from "../../client/errors.ts";
 import { ImportError } from "./errors.ts";
-import { placeOfPair } from "./matches.ts";
-import { bytesOf, type Change, type ImportPlan, type PlannedKey } from "./plan.ts";
-import { guardedWrite, hasModRevision, type Target } from "./requests.ts";
+import { locationOfKey } from "./key-source.ts";
+import { type Change, type ImportPlan, type PlannedKey, requestBytesOf } from "./plan.ts";
+import { guardedWrite, hasModRevision, type TxnClient } from "./requests.ts";
 
-/** A smaller transaction is not tried first, because each try is an entry in the server's log. */
-const TRIED_BYTES_MIN = kibibytes(32);
+/** Smaller transactions are not probed, because each probe adds an entry to the server's log. */
+const PROBED_BYTES_MIN = kibibytes(32);
 
-/**
- * The most operations, up to `wanted`, that the server takes in a transaction. @param key one that
- * the user may read
- */
-export async function operationsLimit(
-  target: Target,
-  key: Uint8Array,
+/** Returns the most operations, up to `wanted`, that the server accepts in a transaction. */
+export async function probeOperationsMax(
+  client: TxnClient,
+  readableKey: Uint8Array,
   wanted: number,
 ): Promise<number> {
-  let [taken, refused] = [1, wanted + 1];
-  for (let count = wanted; refused - taken > 1; count = Math.floor((taken + refused) / 2)) {
-    const compare = Array.from({ length: count }, () => hasModRevision(key, 0));
-    if (await isTaken(target, { compare, success: [], failure: [] })) taken = count;
-    else refused = count;
+  // This is a binary search that tries `wanted` first. The limit is in `[accepted, rejected)`.
+  let accepted = 1;
+  let rejected = wanted + 1;
+  let count = wanted;
+  while (rejected - accepted > 1) {
+    const compare = Array.from({ length: count }, () => hasModRevision(readableKey, 0));
+    if (await isAccepted(client, { compare, success: [], failure: [] })) {
+      accepted = count;
+    } else {
+      rejected = count;
+    }
+    count = Math.floor((accepted + rejected) / 2);
   }
-  return taken;
+  return accepted;
 }
 
 /**
- * Lowers the plan's limit of bytes until the server takes its largest transaction. @throws
- * ImportError if that is one key
+ * Lowers the plan's byte limit until the server accepts the plan's largest transaction.
+ *
+ * @throws ImportError if the server rejects a transaction with a single key
  */
-export async function fitBytes(
-  target: Target,
+export async function fitRequestBytes(
+  client: TxnClient,
   plan: ImportPlan,
   sourceName: string,
 ): Promise<void> {
   for (;;) {
-    let largest = { changes: [] as readonly Change[], bytes: 0 };
-    for (const changes of plan.transactions()) {
-      const bytes = changes.reduce((sum, change) => sum + bytesOf(change), 0);
-      if (bytes > largest.bytes) largest = { changes, bytes };
-    }
-    if (largest.bytes < TRIED_BYTES_MIN || (await isTaken(target, rehearsalOf(largest.changes)))) {
-      return;
-    }
+    const largest = largestTransactionOf(plan);
+    if (largest.bytes < PROBED_BYTES_MIN) return;
+    if (await isAccepted(client, probeOf(largest.changes))) return;
+
     if (largest.changes.length === 1) {
-      throw tooLarge(sourceName, largest.changes[0]!, "the server takes");
+      throw tooLargeError(sourceName, largest.changes[0]!, "the server takes");
     }
     plan.limits = { ...plan.limits, bytes: Math.floor(largest.bytes / 2) };
   }
 }
 
-export function tooLarge(sourceName: string, planned: PlannedKey, limit: string): ImportError {
+function largestTransactionOf(plan: ImportPlan): { changes: readonly Change[]; bytes: number } {
+  let largest = { changes: [] as readonly Change[], bytes: 0 };
+  for (const changes of plan.transactions()) {
+    const bytes = changes.reduce((sum, change) => sum + requestBytesOf(change), 0);
+    if (bytes > largest.bytes) largest = { changes, bytes };
+  }
+  return largest;
+}
+
+/**
+ * Returns the error for a key whose write does not fit into a request.
+ *
+ * @param limit the words that follow "larger than"
+ */
+export function tooLargeError(sourceName: string, planned: PlannedKey, limit: string): ImportError {
   const { key, after } = planned;
-  const finding = `${placeOfPair(sourceName, planned)}: the value of ${quoteBytes(key)} has ${after?.length ?? 0} bytes, and its request is larger than ${limit}`;
+  const finding = `${locationOfKey(sourceName, planned)}: the value of ${quoteBytes(key)} has ${after?.length ?? 0} bytes, and its request is larger than ${limit}`;
   const advice =
     "split the value, or increase --max-request-bytes, of the members and of this command";
   return new ImportError("IMPORT_REFUSED", { finding, advice });
 }
 
-/** A request that is at least as large, with conditions that no key meets, and without the values. */
-function rehearsalOf(changes: readonly Change[]): TxnRequest {
-  const blank = ({ after }: Change): Uint8Array | undefined =>
-    after && new Uint8Array(after.length);
-  return guardedWrite(
-    changes.map((change) => ({ ...change, modRevision: -1, after: blank(change) })),
-  );
+/**
+ * Returns a request that is at least as large as the transaction, but cannot write: no key has the
+ * mod revision -1. It has zeros instead of the values.
+ */
+function probeOf(changes: readonly Change[]): TxnRequest {
+  const probes = changes.map((change) => {
+    const zeros = change.after === undefined ? undefined : new Uint8Array(change.after.length);
+    return { ...change, modRevision: -1, after: zeros };
+  });
+  return guardedWrite(probes);
 }
 
-async function isTaken(target: Target, request: TxnRequest): Promise<boolean> {
+/** Sends a request. Returns false if the server rejects it for its size. */
+async function isAccepted(client: TxnClient, request: TxnRequest): Promise<boolean> {
   try {
-    await target.txn(request);
+    await client.txn(request);
     return true;
   } catch (error) {
     const reason = reasonOf(error);

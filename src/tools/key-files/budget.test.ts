@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { readKeyMap } from "./key-map.ts";
 import { keysOfFile } from "./read-keys.ts";
-import { folderWith, read, textsOf } from "./test-support/files.ts";
+import { directoryWith, read, textsOf } from "./test-support/files.ts";
 
 /** Lines that each have an anchor, and use that of the line before. */
 function chain(first: string, length: number, valueOf: (alias: string) => string): string {
@@ -104,13 +104,14 @@ test("a long YAML map, which is parsed in parts, has the same keys, aliases, lin
   );
 });
 
-test("links that multiply a folder are rejected", async (t) => {
-  const folder = folderWith(
+test("links that multiply a directory are rejected", async (t) => {
+  const directory = directoryWith(
     t,
     Object.fromEntries(Array.from({ length: 31 }, (_, level) => [`${level}/.keep`, ""])),
   );
   for (let level = 0; level < 30; level++) {
-    for (const name of ["a", "b"]) symlinkSync(`../${level + 1}`, join(folder, `${level}/${name}`));
+    for (const name of ["a", "b"])
+      symlinkSync(`../${level + 1}`, join(directory, `${level}/${name}`));
   }
-  await assert.rejects(keysOfFile(folder), /more than 10000 paths lead through links/);
+  await assert.rejects(keysOfFile(directory), /more than 10000 paths lead through links/);
 });

@@ -6,28 +6,30 @@
  * character whenever it produces one, and rejects the file when the budget is spent. The limits
  * keep the process below 512 MiB.
  */
-import { invalid } from "./file-pair.ts";
+import { invalidFileError } from "./errors.ts";
 
-/** The length of a map's text, which is held in memory as a whole. */
+/** The longest text of a map. That text is held in memory as a whole. */
 export const MAP_CHARACTERS_MAX = 16_000_000;
 
-/** The names, values and lines of a file. Those behind an alias count each time that it is used. */
+/** The most names, values and lines in a file. A node behind an alias counts at each use. */
 const NODES_MAX = 1_500_000;
 
-/** The length of all names and values of a file, with its aliases expanded. */
+/** The greatest length of all names and values of a file, with its aliases expanded. */
 const EXPANDED_CHARACTERS_MAX = 2 * MAP_CHARACTERS_MAX;
 
-/** The way out of each limit: JSON lines are read one by one, and a string is a single node. */
+/** This advice avoids each limit: JSON lines are read one by one, and a string is a single node. */
 export const TOO_LARGE_ADVICE =
   "give the keys as JSON lines with strings as values, as `walnut export` writes them";
 
+/** Counts the nodes and characters that have been read of one map or one JSON line. */
 export class Budget {
-  readonly #place: string;
+  readonly #location: string;
   #nodeCount = 0;
   #characterCount = 0;
 
-  constructor(place: string) {
-    this.#place = place;
+  /** @param location the file or the line, for the error */
+  constructor(location: string) {
+    this.#location = location;
   }
 
   /** @throws KeyFileError if the file has too many nodes */
@@ -43,8 +45,8 @@ export class Budget {
   }
 
   #reject(limit: string): never {
-    throw invalid(
-      this.#place,
+    throw invalidFileError(
+      this.#location,
       `this has more than ${limit}, counting each use of an alias; ${TOO_LARGE_ADVICE}`,
     );
   }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keysOfFile } from "./read-keys.ts";
-import { folderWith, read } from "./test-support/files.ts";
+import { directoryWith, read } from "./test-support/files.ts";
 
 const CIPHERTEXT = "ENC[AES256_GCM,data:MTA=,iv:MQ==,tag:Mg==,type:int]";
 const SOPS = /encrypted with SOPS; .*`sops --decrypt FILE`/;
@@ -79,14 +79,14 @@ for (const [title, name, content, error] of [
   test(`${title} is rejected by name`, (t) => assert.rejects(read(t, name, content), error));
 }
 
-test("a folder is rejected if a file is still encrypted, or is only a pointer", async (t) => {
+test("a directory is rejected if a file is still encrypted, or is only a pointer", async (t) => {
   for (const [content, error] of [
     [`A=${CIPHERTEXT}\nsops_mac=${CIPHERTEXT}\n`, SOPS],
     [`{"data": "${CIPHERTEXT}", "sops": {"mac": "${CIPHERTEXT}"}}`, SOPS],
     ["\0GITCRYPT\0abc", /secret: this is encrypted with git-crypt/],
     ["version https://git-lfs.github.com/spec/v1\noid sha256:1\n", /`git lfs pull`/],
   ] as const) {
-    await assert.rejects(keysOfFile(folderWith(t, { secret: content })), error);
+    await assert.rejects(keysOfFile(directoryWith(t, { secret: content })), error);
   }
 });
 

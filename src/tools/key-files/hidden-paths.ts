@@ -1,20 +1,22 @@
 /**
- * The files and folders that a folder of keys has, but whose content is not read. The source says
- * nothing about their keys, so these must neither be pruned nor count as drift.
+ * The hidden files and directories that were skipped while a directory of keys was read. The source
+ * says nothing about their keys, so `import` must not prune these keys, and `diff` must not report
+ * them.
  */
 import { latin1FromBytes } from "../../base/binary/text.ts";
 
 export class HiddenPaths {
   readonly #paths = new Set<string>();
 
+  /** Records a hidden path, relative to the directory of keys. */
   add(path: Uint8Array): void {
     this.#paths.add(latin1FromBytes(path));
   }
 
-  /** Whether the key is that of a hidden file, or of anything in a hidden folder. */
+  /** Whether the key is the path of a hidden file, or of anything in a hidden directory. */
   covers(key: Uint8Array): boolean {
     if (this.#paths.size === 0) return false;
-    // The reader does not enter a hidden folder, so only the first hidden name of a path counts.
+    // The reader does not enter a hidden directory, so only the first hidden name of a path counts.
     const path = /^(?:[^./][^/]*\/)*\.[^/]*/.exec(latin1FromBytes(key))?.[0];
     return path !== undefined && this.#paths.has(path);
   }

@@ -1,24 +1,23 @@
-/** Reads one of the JSON lines that `export` writes (docs/reference/json.md). */
+/**
+ * Reads JSON lines, which have one object for each key, such as `{"key":"a","value":"1"}`. `walnut
+ * export` writes them (docs/reference/json.md), and people may write them by hand.
+ */
 import { quoteBytes } from "../../base/go/go-quote.ts";
 import { isObject, maybeJson } from "../../base/input/json.ts";
 import { MAP_CHARACTERS_MAX } from "./budget.ts";
-import {
-  bytesOfBase64,
-  bytesOfText,
-  type FilePair,
-  incomplete,
-  invalid,
-  isBelow,
-  placeOf,
-} from "./file-pair.ts";
+import { incompleteValueError, invalidFileError, locationOf } from "./errors.ts";
 import { maybeCiphertext, maybeForeignDocument, maybeForeignList } from "./foreign-formats.ts";
 import { jsonEntries, maybeBoundedJson, maybeFieldsAmong } from "./json-map.ts";
+import { bytesOfBase64, bytesOfText, type FileKeyValue, hasPrefix } from "./key-value.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
-const NO_VALUE = new Uint8Array(0);
+const NO_BYTES = new Uint8Array(0);
 
-/** The fields that `export` writes. Any other may change what a value means, as `encoding` would. */
+/**
+ * The fields that `export` writes. Other fields are rejected, because they may change what a value
+ * means, as a field `encoding` would.
+ */
 const KNOWN_FIELDS: ReadonlySet<string> = new Set(
   "key keyBase64 value valueBase64 lease revision createRevision version object masked note".split(
     " ",
@@ -29,68 +28,79 @@ const KNOWN_FIELDS: ReadonlySet<string> = new Set(
 const SHORT_LINE_CHARACTERS_MAX = 1_000_000;
 
 /**
- * Whether a file consists of JSON lines, and is not one map.
+ * Whether a file consists of JSON lines. A JSON map that is written on one line looks similar.
  *
  * @param start the beginning of the file, with its first two lines
- * @param hasMapName whether its name is that of a map; a single line then needs a revision
+ * @param hasMapName whether the file has the extension of a map
  */
 export function isJsonLines(start: string, hasMapName: boolean): boolean {
   const [first = "", second] = start.trim().split(/\n+/, 2);
   const fields = maybeFieldsAmong(first, KNOWN_FIELDS);
   if (fields === undefined) return false;
   const hasAny = (...names: string[]): boolean => names.some((name) => fields.has(name));
-  if (second !== undefined) return hasAny("key", "keyBase64") || /^\s*\{/.test(second);
-  return (
-    hasAny("key", "keyBase64") &&
-    (hasAny("revision") || (!hasMapName && hasAny("value", "valueBase64")))
-  );
+  const hasKey = hasAny("key", "keyBase64");
+
+  // A JSON map would have ended with its first line.
+  if (second !== undefined) return hasKey || /^\s*\{/.test(second);
+
+  // A single line could also be a map with the keys `key` and `value`.
+  if (!hasKey) return false;
+  return hasAny("revision") || (!hasMapName && hasAny("value", "valueBase64"));
 }
 
 /**
- * Undefined for an empty line, and for a key that does not begin with the prefix. @throws
- * KeyFileError
+ * Reads one line. Returns undefined if it is blank, or if its key does not begin with the prefix.
+ *
+ * @param name the name of the file in errors
+ * @throws KeyFileError
  */
-export function maybePairOfLine(
+export function maybeKeyValueOfLine(
   text: string,
   name: string,
   line: number,
   prefix: Uint8Array | undefined,
-): FilePair | undefined {
+): FileKeyValue | undefined {
   const json = text.trim();
   if (json === "") return undefined;
-  const place = placeOf(name, line);
-  const fields = fieldsOfLine(json, place);
-  const key = maybeBytes(fields, "key", json, place) ?? NO_VALUE;
-  if (key.length === 0) throw invalid(place, 'the field "key" is missing or empty');
-  if (!isBelow(key, prefix)) return undefined;
-  const lease = leaseOf(fields, place);
-  return {
-    key,
-    value: lease === 0n ? wholeValue(fields, key, json, place) : NO_VALUE,
-    lease,
-    line,
-  };
+
+  const location = locationOf(name, line);
+  const fields = fieldsOfLine(json, location);
+  const key = maybeFieldBytes(fields, "key", json, location) ?? NO_BYTES;
+  if (key.length === 0) throw invalidFileError(location, 'the field "key" is missing or empty');
+  if (!hasPrefix(key, prefix)) return undefined;
+
+  const lease = leaseOf(fields, location);
+  const value = lease === 0n ? valueOfLine(fields, key, json, location) : NO_BYTES;
+  return { key, value, lease, line };
 }
 
-/** @throws KeyFileError unless the line is one object with only our fields */
-function fieldsOfLine(json: string, place: string): Fields {
-  const fields = maybeParsedLine(json, place);
+/**
+ * Parses a line.
+ *
+ * @throws KeyFileError unless the line is one object that has only known fields
+ */
+function fieldsOfLine(json: string, location: string): Fields {
+  const fields = maybeParsedLine(json, location);
   if (!isObject(fields)) {
     if (json === "[") {
-      throw invalid(place, "this is a list; convert it to JSON lines with `jq -c '.[]' FILE`");
+      throw invalidFileError(
+        location,
+        "this is a list; convert it to JSON lines with `jq -c '.[]' FILE`",
+      );
     }
     const foreignFormat = Array.isArray(fields) ? maybeForeignList(fields) : undefined;
-    throw invalid(
-      place,
+    throw invalidFileError(
+      location,
       foreignFormat ?? 'expected one whole JSON object, such as {"key":"a","value":"1"}',
     );
   }
+
   for (const field in fields) {
     if (KNOWN_FIELDS.has(field)) continue;
     const advice =
       'a line has "key" and "value"; convert the file, or remove the field if it means nothing';
-    throw invalid(
-      place,
+    throw invalidFileError(
+      location,
       maybeForeignDocument(fields) ??
         `the field ${quoteBytes(Buffer.from(field))} is not known: ${advice}`,
     );
@@ -98,64 +108,94 @@ function fieldsOfLine(json: string, place: string): Fields {
   return fields;
 }
 
-function maybeParsedLine(json: string, place: string): unknown {
-  return json.length <= SHORT_LINE_CHARACTERS_MAX ? maybeJson(json) : maybeBoundedJson(json, place);
+/** Returns undefined for invalid JSON. */
+function maybeParsedLine(json: string, location: string): unknown {
+  return json.length <= SHORT_LINE_CHARACTERS_MAX
+    ? maybeJson(json)
+    : maybeBoundedJson(json, location);
 }
 
-function wholeValue(fields: Fields, key: Uint8Array, json: string, place: string): Uint8Array {
+/**
+ * Returns the bytes to store for a line.
+ *
+ * @throws KeyFileError if the line lacks them: its value is missing, masked, decoded or encrypted
+ */
+function valueOfLine(fields: Fields, key: Uint8Array, json: string, location: string): Uint8Array {
   const isDecoded = "object" in fields;
   if ("masked" in fields) {
-    throw incomplete(place, key, "masked", isDecoded ? "--raw --show-secrets" : "--show-secrets");
+    throw incompleteValueError(
+      location,
+      key,
+      "masked",
+      isDecoded ? "--raw --show-secrets" : "--show-secrets",
+    );
   }
-  if (isDecoded) throw incomplete(place, key, "decoded", "--raw");
-  const value = maybeBytes(fields, "value", json, place);
-  // A note without a value stands for a damaged object.
-  if (value === undefined && "note" in fields) {
-    throw incomplete(place, key, "masked", "--show-secrets");
-  }
-  if (value === undefined) throw invalid(place, 'the field "value" is missing');
+  if (isDecoded) throw incompleteValueError(location, key, "decoded", "--raw");
 
-  // What `export` has read from a cluster, and what is given as bytes, is meant as it is.
+  const value = maybeFieldBytes(fields, "value", json, location);
+  // `export` writes a note without a value for a damaged object, which may contain credentials.
+  if (value === undefined && "note" in fields) {
+    throw incompleteValueError(location, key, "masked", "--show-secrets");
+  }
+  if (value === undefined) throw invalidFileError(location, 'the field "value" is missing');
+
+  // A value that `export` has read from a cluster, or that is given in base64, is meant as it is,
+  // even if it looks encrypted.
   const isVerbatim = "revision" in fields || "valueBase64" in fields;
-  const ciphertext = isVerbatim
-    ? undefined
-    : maybeCiphertext(value, typeof fields["value"] === "object");
-  if (ciphertext !== undefined) throw invalid(place, ciphertext);
+  if (isVerbatim) return value;
+  const ciphertext = maybeCiphertext(value, typeof fields["value"] === "object");
+  if (ciphertext !== undefined) throw invalidFileError(location, ciphertext);
   return value;
 }
 
-/** From the field, or from its form in base64. */
-function maybeBytes(
+/**
+ * Returns the bytes of the field `key` or `value`, or of its variant `keyBase64` or `valueBase64`.
+ * Returns undefined if the line has neither.
+ */
+function maybeFieldBytes(
   fields: Fields,
   name: "key" | "value",
   json: string,
-  place: string,
+  location: string,
 ): Uint8Array | undefined {
-  const [plain, encoded] = [fields[name], fields[name === "key" ? "keyBase64" : "valueBase64"]];
+  const plain = fields[name];
+  const encoded = fields[name === "key" ? "keyBase64" : "valueBase64"];
   if (encoded !== undefined) {
     if (plain !== undefined) {
-      throw invalid(place, `there are both "${name}" and "${name}Base64"; remove one of them`);
+      throw invalidFileError(
+        location,
+        `there are both "${name}" and "${name}Base64"; remove one of them`,
+      );
     }
-    if (typeof encoded !== "string") throw invalid(place, `"${name}Base64" must be a string`);
-    return bytesOfBase64(encoded, place);
+    if (typeof encoded !== "string")
+      throw invalidFileError(location, `"${name}Base64" must be a string`);
+    return bytesOfBase64(encoded, location);
   }
+
   if (plain === undefined) return undefined;
-  if (typeof plain === "string") return bytesOfText(plain, place);
-  if (name === "key") throw invalid(place, '"key" must be a string');
-  return typedValueOf(json, place);
+  if (typeof plain === "string") return bytesOfText(plain, location);
+  if (name === "key") throw invalidFileError(location, '"key" must be a string');
+  return valueAsTyped(json, location);
 }
 
-/** The field `value` of a line that has one, with its numbers as they were typed. */
-function typedValueOf(json: string, place: string): Uint8Array {
+/**
+ * Returns the JSON of a field `value` that is no string. The line is read a second time for that,
+ * because `JSON.parse` has lost the digits with which its numbers were typed.
+ */
+function valueAsTyped(json: string, location: string): Uint8Array {
   if (json.length > MAP_CHARACTERS_MAX) {
-    throw invalid(place, "a value of more than 16 million characters must be a string; quote it");
+    throw invalidFileError(
+      location,
+      "a value of more than 16 million characters must be a string; quote it",
+    );
   }
-  const entries = [...jsonEntries(json, () => place)];
+  const entries = [...jsonEntries(json, () => location)];
   return entries.findLast(({ key }) => Buffer.from(key).toString() === "value")!.value;
 }
 
-function leaseOf({ lease }: Fields, place: string): bigint {
+/** Returns the ID in the field `lease`, or 0 if the key has no lease. */
+function leaseOf({ lease }: Fields, location: string): bigint {
   if (lease === undefined || lease === null || lease === 0 || lease === "") return 0n;
   if (typeof lease === "string" && /^[\da-f]{1,16}$/i.test(lease)) return BigInt(`0x${lease}`);
-  throw invalid(place, '"lease" must be an ID in hexadecimal, as a string');
+  throw invalidFileError(location, '"lease" must be an ID in hexadecimal, as a string');
 }

@@ -6,7 +6,7 @@ import { HiddenPaths } from "./hidden-paths.ts";
 import { readKeyMap } from "./key-map.ts";
 import { keysOfObject } from "./key-object.ts";
 import { keysOfFile, readKeyFile, readKeyStream } from "./read-keys.ts";
-import { folderWith, read, textsOf } from "./test-support/files.ts";
+import { directoryWith, read, textsOf } from "./test-support/files.ts";
 
 test("a scalar of a map stays as it was typed", async (t) => {
   const yaml =
@@ -97,7 +97,7 @@ for (const [name, content, error] of [
   ],
   ["k.jsonl", '{"key":"b","object":{}}', /line 1: .* is decoded; .* with --raw/],
 ] as const) {
-  test(`${JSON.stringify(content)} is refused with its place`, (t) =>
+  test(`${JSON.stringify(content)} is rejected with its location`, (t) =>
     assert.rejects(read(t, name, content), error));
 }
 
@@ -109,33 +109,33 @@ test("a byte that is no UTF-8 is named with its line, also far into a file", asy
   );
 });
 
-test("the paths of a folder are keys, without hidden names; a link must stay inside", async (t) => {
-  const top = folderWith(t, {
+test("the paths of a directory are keys, without hidden names; a link must stay inside", async (t) => {
+  const top = directoryWith(t, {
     "keys/a/ü": "1\n",
     "keys/.git/HEAD": "x",
     "keys/.gitignore": "x",
     "keys-2/secret": "x",
   });
-  const folder = join(top, "keys");
-  symlinkSync("a", join(folder, "b"));
-  assert.deepEqual(textsOf(await keysOfFile(folder)), { "a/ü": "1\n", "b/ü": "1\n" });
-  symlinkSync("../keys-2/secret", join(folder, "c"));
-  await assert.rejects(keysOfFile(folder), /keys\/c: the link leads outside/);
-  symlinkSync("..", join(folder, "a/up"));
+  const directory = join(top, "keys");
+  symlinkSync("a", join(directory, "b"));
+  assert.deepEqual(textsOf(await keysOfFile(directory)), { "a/ü": "1\n", "b/ü": "1\n" });
+  symlinkSync("../keys-2/secret", join(directory, "c"));
+  await assert.rejects(keysOfFile(directory), /keys\/c: the link leads outside/);
+  symlinkSync("..", join(directory, "a/up"));
   await assert.rejects(
-    keysOfFile(folder),
+    keysOfFile(directory),
     /keys\/a\/up: the link leads to a folder that contains it/,
   );
   await assert.rejects(keysOfFile(join(top, "none")), /none: cannot be read: ENOENT/);
 });
 
 test("the values of an object are text, bytes or JSON", () => {
-  const pairs = keysOfObject({ a: "x", b: 1.5, c: false, d: { e: [1] }, f: Buffer.from("y") });
-  assert.deepEqual(textsOf(pairs), { a: "x", b: "1.5", c: "false", d: '{"e":[1]}', f: "y" });
+  const keyValues = keysOfObject({ a: "x", b: 1.5, c: false, d: { e: [1] }, f: Buffer.from("y") });
+  assert.deepEqual(textsOf(keyValues), { a: "x", b: "1.5", c: "false", d: '{"e":[1]}', f: "y" });
   assert.throws(() => keysOfObject({ a: undefined }), /the value of a must be/);
 });
 
-test("a value that is only an anchor is refused, and a map may have the keys `key` and `value`", async () => {
+test("a value that is only an anchor is rejected, and a map may have the keys `key` and `value`", async () => {
   assert.throws(
     () => readKeyMap("/password: &Xy12z\n", { name: "k.yaml", syntax: "yaml" }),
     /line 1: .*quote what begins with &/,
@@ -144,24 +144,24 @@ test("a value that is only an anchor is refused, and a map may have the keys `ke
     yield await Promise.resolve(Buffer.from('{"key":"a","value":"b","other":"c"}'));
   }
   const keys: string[] = [];
-  for await (const pairs of readKeyStream(oneLine(), "k.json")) {
-    keys.push(...pairs.map(({ key }) => Buffer.from(key).toString()));
+  for await (const keyValues of readKeyStream(oneLine(), "k.json")) {
+    keys.push(...keyValues.map(({ key }) => Buffer.from(key).toString()));
   }
   assert.deepEqual(keys, ["key", "value", "other"]);
 });
 
-test("a map that could fill the memory is refused, and JSON lines of that size are read", async (t) => {
+test("a map that could fill the memory is rejected, and JSON lines of that size are read", async (t) => {
   const keys = Array.from({ length: 17 }, (_, at) => ({ key: `k${at}`, value: "v".repeat(1e6) }));
   const map = keys.map(({ key, value }) => `${key}: ${value}\n`).join("");
   await assert.rejects(
     read(t, "k.yaml", map),
     /k\.yaml: .* a map may have 16 million characters at most; .* JSON lines/,
   );
-  const lines = keys.map((pair) => JSON.stringify(pair)).join("\n");
+  const lines = keys.map((keyValue) => JSON.stringify(keyValue)).join("\n");
   assert.equal(Object.keys(await read(t, "k.jsonl", lines)).length, 17);
 });
 
-test("a map on one endless line is refused", async () => {
+test("a map on one endless line is rejected", async () => {
   async function* endless(): AsyncGenerator<Uint8Array> {
     yield Buffer.from('{"k":"');
     for (let megabytes = 0; megabytes < 60; megabytes++) yield Buffer.alloc(1e6, "v");
@@ -198,28 +198,28 @@ test("text with any name is a map, or gets an error with the formats", async (t)
 });
 
 test("a link may lead into the data of a Kubernetes volume, but not to a hidden name", async (t) => {
-  const folder = folderWith(t, {
+  const directory = directoryWith(t, {
     "..2027/mode": "dark",
     ".git/config": "token",
     "a/.env": "token",
   });
-  symlinkSync("..2027", join(folder, "..data"));
-  symlinkSync("..data/mode", join(folder, "mode"));
-  assert.deepEqual(textsOf(await keysOfFile(folder)), { mode: "dark" });
+  symlinkSync("..2027", join(directory, "..data"));
+  symlinkSync("..data/mode", join(directory, "mode"));
+  assert.deepEqual(textsOf(await keysOfFile(directory)), { mode: "dark" });
   for (const [link, target, error] of [
     ["z", ".git/config", /z: the link leads to \.git,/],
     ["y", ".git", /y: the link leads to \.git,/],
     ["x\u001b", "a/.env", /x\\u001b: the link leads to \.env,/],
   ] as const) {
-    symlinkSync(target, join(folder, link));
-    await assert.rejects(keysOfFile(folder), error);
+    symlinkSync(target, join(directory, link));
+    await assert.rejects(keysOfFile(directory), error);
   }
 });
 
-test("the hidden paths of a folder cover their own keys, and no others", async (t) => {
-  const folder = folderWith(t, { ".htpasswd": "x", "a/.well-known/acme": "x", "a/b": "x" });
+test("the hidden paths of a directory cover their own keys, and no others", async (t) => {
+  const directory = directoryWith(t, { ".htpasswd": "x", "a/.well-known/acme": "x", "a/b": "x" });
   const hiddenPaths = new HiddenPaths();
-  await Array.fromAsync(readKeyFile(folder, { onHidden: (path) => hiddenPaths.add(path) }));
+  await Array.fromAsync(readKeyFile(directory, { onHidden: (path) => hiddenPaths.add(path) }));
   const keys = [
     ".htpasswd",
     ".htpasswd2",

@@ -1,31 +1,36 @@
-/** Reads a YAML or JSON map from keys to values, and applies the rules that both have in common. */
+/**
+ * Reads a map from keys to values. `yaml-map.ts` and `json-map.ts` read the entries, and this file
+ * applies the rules that hold for both syntaxes.
+ */
 import { latin1FromBytes } from "../../base/binary/text.ts";
 import { isObject, maybeJson } from "../../base/input/json.ts";
 import {
-  type FilePair,
-  incomplete,
-  invalid,
-  isBelow,
+  incompleteValueError,
+  invalidFileError,
+  locationOf,
   MalformedFileError,
-  type MapEntry,
-} from "./file-pair.ts";
-import { placeOf, repeatedKey } from "./file-pair.ts";
+  repeatedKeyError,
+} from "./errors.ts";
 import {
+  FOREIGN_FIELD_NAMES,
   maybeCiphertext,
   maybeForeignDocument,
   maybeForeignList,
-  TELLING_NAMES,
 } from "./foreign-formats.ts";
 import { jsonEntries, jsonSyntaxError, maybeBoundedJson } from "./json-map.ts";
+import { type FileKeyValue, hasPrefix, type MapEntry } from "./key-value.ts";
 import { withLineFeeds } from "./text-pieces.ts";
 import { EXPECTED_MAP, YamlMap } from "./yaml-map.ts";
 
-/** `export` writes a map with this one name in place of a value with credentials. */
+/**
+ * `export` replaces a value that has credentials by a map with this single name. The reader rejects
+ * such a value, so that it never overwrites the real credentials.
+ */
 export const MASKED_MARK = "masked by walnut, export with --show-secrets to import";
 
 /**
- * How `export --format=yaml` begins. Its keys are in comments, so the fields of a value would be
- * taken for keys.
+ * The beginning of the output of `export --format=yaml`. That format has its keys in comments, so
+ * the fields of a value would be mistaken for keys.
  */
 const EXPORTED_DOCUMENT = /^---\n# .* revision \d+\n/;
 
@@ -33,81 +38,87 @@ export interface MapOptions {
   /** The name of the file, for errors. */
   readonly name: string;
   readonly syntax: "yaml" | "json";
-  /** Only keys that begin with it are returned. */
+  /** Only the keys that begin with this prefix are returned. */
   readonly prefix?: Uint8Array | undefined;
+  /** Called for each key that does not begin with the prefix. */
   readonly onOutside?: ((key: Uint8Array, line: number) => void) | undefined;
 }
 
 /**
- * The keys in the order of the file. A value that is a map or a list is returned as JSON. The work
- * and the memory are bounded, whatever the text has (`budget.ts`).
+ * Returns the key-values of a map in the order of the file. A value that is a map or a list is
+ * returned as JSON. The time and the memory are bounded for any text (`budget.ts`).
  *
  * @throws KeyFileError
  */
-export function readKeyMap(text: string, options: MapOptions): FilePair[] {
+export function readKeyMap(text: string, options: MapOptions): FileKeyValue[] {
   return [...keysOfMap(text, options)];
 }
 
 /**
- * The same, one key at a time. The caller must not use any key before it has the last one, because
- * the end of the file may show that it is invalid.
+ * Works like `readKeyMap`, but yields one key at a time. The caller must not act on any key before
+ * it has the last key, because the end of the file may show that the file is invalid.
  */
 export function* keysOfMap(
   text: string,
   { name, syntax, prefix, onOutside }: MapOptions,
-): Generator<FilePair> {
+): Generator<FileKeyValue> {
   const lineFeedText = withLineFeeds(text, name);
   const entries =
     syntax === "json" ? entriesOfJson(lineFeedText, name) : entriesOfYaml(lineFeedText, name);
   const seenKeys = new Set<string>();
-  const tellingFields: Record<string, unknown> = {};
+  const foreignFields: Record<string, unknown> = {};
+
   for (const entry of entries) {
     const { key, value, line } = entry;
     const keyText = latin1FromBytes(key);
     if (keyText === "") {
-      throw invalid(placeOf(name, line), "the key is empty, which etcd does not allow");
+      throw invalidFileError(locationOf(name, line), "the key is empty, which etcd does not allow");
     }
-    if (seenKeys.has(keyText)) throw repeatedKey(placeOf(name, line), key);
+    if (seenKeys.has(keyText)) throw repeatedKeyError(locationOf(name, line), key);
     seenKeys.add(keyText);
-    if (TELLING_NAMES.has(keyText)) tellingFields[keyText] = parsedValueOf(entry);
-    if (isBelow(key, prefix)) {
+
+    if (FOREIGN_FIELD_NAMES.has(keyText)) foreignFields[keyText] = parsedValueOf(entry);
+    if (hasPrefix(key, prefix)) {
       checkValue(entry, name);
       yield { key, value, lease: 0n, line };
     } else {
       onOutside?.(key, line);
     }
   }
-  const foreignFormat = maybeForeignDocument(tellingFields);
-  if (foreignFormat !== undefined) throw invalid(name, foreignFormat);
+
+  const foreignFormat = maybeForeignDocument(foreignFields);
+  if (foreignFormat !== undefined) throw invalidFileError(name, foreignFormat);
 }
 
 function entriesOfYaml(text: string, name: string): Iterable<MapEntry> {
   if (!EXPORTED_DOCUMENT.test(text)) return new YamlMap(text, name).entries();
-  const what =
+  const problem =
     "this is the output of --format=yaml, which is no map; export the keys with --format=yaml-map";
-  throw invalid(placeOf(name, 1), what);
+  throw invalidFileError(locationOf(name, 1), problem);
 }
 
 function entriesOfJson(text: string, name: string): Iterable<MapEntry> {
   if (!/\S/.test(text)) return [];
-  const placeOfLine = (line: number): string => placeOf(name, line);
+  const locationOfLine = (line: number): string => locationOf(name, line);
   const document = maybeBoundedJson(text, name);
-  if (document === undefined) throw jsonSyntaxError(text, placeOfLine);
-  if (isObject(document)) return jsonEntries(text, placeOfLine);
+  if (document === undefined) throw jsonSyntaxError(text, locationOfLine);
+  if (isObject(document)) return jsonEntries(text, locationOfLine);
+
   const foreignFormat = Array.isArray(document) ? maybeForeignList(document) : undefined;
-  if (foreignFormat !== undefined) throw invalid(name, foreignFormat);
-  throw new MalformedFileError(placeOfLine(1), EXPECTED_MAP);
+  if (foreignFormat !== undefined) throw invalidFileError(name, foreignFormat);
+  throw new MalformedFileError(locationOfLine(1), EXPECTED_MAP);
 }
 
-/** @throws KeyFileError if the value only stands for the real one */
+/** @throws KeyFileError if the value is encrypted or masked, and so only stands for the real value */
 function checkValue({ key, value, line, isNested }: MapEntry, name: string): void {
   const ciphertext = maybeCiphertext(value, isNested);
-  if (ciphertext !== undefined) throw invalid(placeOf(name, line), ciphertext);
+  if (ciphertext !== undefined) throw invalidFileError(locationOf(name, line), ciphertext);
   if (isNested && Buffer.from(value).includes(`"${MASKED_MARK}":`)) {
-    throw incomplete(placeOf(name, line), key, "masked", "--show-secrets");
+    throw incompleteValueError(locationOf(name, line), key, "masked", "--show-secrets");
   }
 }
 
+/** Returns a nested value as an object or an array, and a scalar as its text. */
 function parsedValueOf({ value, isNested }: MapEntry): unknown {
   const text = Buffer.from(value).toString();
   return isNested ? maybeJson(text) : text;

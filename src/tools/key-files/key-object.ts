@@ -1,34 +1,42 @@
-/** The keys of a JavaScript object, stored as those of a map in a file are. */
+/** Converts a JavaScript object into key-values, as a test gives it to seed a cluster. */
 import { escapeLine } from "../../base/display/control-characters.ts";
-import type { Pair } from "./file-pair.ts";
+import type { KeyAndValue } from "./key-value.ts";
 
-/** Text and bytes are stored as they are, and anything else as JSON. */
+/** Values by key. Strings and bytes are stored as they are, and anything else as JSON. */
 export type KeyObject = Readonly<Record<string, unknown>>;
 
 /** @throws TypeError for an empty key, and for a value that JSON cannot hold */
-export function keysOfObject(object: KeyObject): Pair[] {
-  if (!["Object", "Module"].includes(kindOf(object))) {
-    throw new TypeError(`expected an object such as { "/app/limit": 10 }, found ${kindOf(object)}`);
+export function keysOfObject(object: KeyObject): KeyAndValue[] {
+  if (!["Object", "Module"].includes(typeNameOf(object))) {
+    throw new TypeError(
+      `expected an object such as { "/app/limit": 10 }, found ${typeNameOf(object)}`,
+    );
   }
   return Object.entries(object).map(([key, value]) => {
     if (key === "") throw new TypeError("a key must not be empty");
-    return { key: Buffer.from(key), value: bytesOf(key, value) };
+    return { key: Buffer.from(key), value: valueBytesOf(key, value) };
   });
 }
 
-/** Such as `Promise`, also for an object of another realm, as under Jest. */
-const kindOf = (value: unknown): string =>
-  Object.prototype.toString.call(value).slice("[object ".length, -1);
+/**
+ * Returns a name such as `Promise`. Unlike `instanceof`, this also works for an object of another
+ * realm, as under Jest.
+ */
+function typeNameOf(value: unknown): string {
+  return Object.prototype.toString.call(value).slice("[object ".length, -1);
+}
 
-function bytesOf(key: string, value: unknown): Uint8Array {
+function valueBytesOf(key: string, value: unknown): Uint8Array {
   if (ArrayBuffer.isView(value)) {
     return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
   }
   if (typeof value === "string" || typeof value === "number" || typeof value === "bigint") {
     return Buffer.from(String(value));
   }
-  if (["ArrayBuffer", "Map", "Set", "Promise"].includes(kindOf(value))) {
-    throw unstorableError(key, kindOf(value));
+
+  // `JSON.stringify` would silently turn each of these into `{}`.
+  if (["ArrayBuffer", "Map", "Set", "Promise"].includes(typeNameOf(value))) {
+    throw unstorableError(key, typeNameOf(value));
   }
   const json = JSON.stringify(value) as string | undefined;
   if (json === undefined) throw unstorableError(key, typeof value);

@@ -1,6 +1,10 @@
 /**
- * Reads the entries of a YAML map. It uses the syntax tree without types, because a parser's values
- * have lost what was typed: `1.10`, `00501`, and the digits of a long number.
+ * Reads the entries of a YAML map.
+ *
+ * The values of a YAML parser have lost what was typed: `1.10`, `00501`, and the digits of a long
+ * number. So this reader walks the syntax tree and takes the source text of each scalar. It must
+ * therefore resolve aliases (`*name`) and merge keys (`<<`) itself. Both can multiply the data, so
+ * each visit of a node is charged to a `Budget`.
  */
 import {
   type Alias,
@@ -13,37 +17,37 @@ import {
   type YAMLMap,
 } from "yaml";
 import { Budget } from "./budget.ts";
-import {
-  bytesOfBase64,
-  bytesOfText,
-  invalid,
-  MalformedFileError,
-  type MapEntry,
-  repeatedKey,
-} from "./file-pair.ts";
-import { DEPTH_MAX, isNothing, YamlParts } from "./yaml-parts.ts";
+import { invalidFileError, MalformedFileError, repeatedKeyError } from "./errors.ts";
+import { bytesOfBase64, bytesOfText, type MapEntry } from "./key-value.ts";
+import { DEPTH_MAX, isEmptyScalar, YamlParts } from "./yaml-parts.ts";
 
 export const EXPECTED_MAP = "expected a map from keys to values, such as `/app/limit: 10`";
 
 const STANDARD_TAG = /^tag:yaml\.org,2002:(str|int|float|bool|null|timestamp|map|seq|binary)$/;
 const JSON_NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][-+]?\d+)?$/;
 
-type Content = Exclude<ParsedNode, Alias.Parsed>;
+/** A scalar, a list or a map: any node but an alias. */
+type ResolvedNode = Exclude<ParsedNode, Alias.Parsed>;
 
+/** An entry of a map, with its aliases resolved. */
 interface Field {
   readonly name: Scalar.Parsed;
-  readonly value: Content;
+  readonly value: ResolvedNode;
 }
 
 export class YamlMap {
   readonly #text: string;
   readonly #budget: Budget;
   readonly #parts: YamlParts;
-  /** The latest node with each anchor. */
-  readonly #anchors = new Map<string, Content>();
-  readonly #aliasTargets = new WeakMap<ParsedNode, Content>();
+  /** The latest node with each anchor. A file may use the name of an anchor again. */
+  readonly #anchors = new Map<string, ResolvedNode>();
+  /** The node that each alias stands for. `#bindAliasesAndCheck` fills it in. */
+  readonly #aliasTargets = new WeakMap<ParsedNode, ResolvedNode>();
 
-  /** @param text with line feeds as line ends */
+  /**
+   * @param text the whole file, with line feeds as line ends
+   * @param name the name of the file in errors
+   */
   constructor(text: string, name: string) {
     this.#text = text;
     this.#budget = new Budget(name);
@@ -51,17 +55,17 @@ export class YamlMap {
   }
 
   /**
-   * The entries in the order of the file, and then those that `<<` merges in. A scalar is as it was
-   * typed, and anything else is JSON.
+   * Yields the entries in the order of the file, and then the entries that `<<` merges in. A scalar
+   * value is as it was typed, and any other value is JSON.
    *
    * @throws KeyFileError
    */
   *entries(): Generator<MapEntry> {
     const takenNames = new Set<string>();
-    const mergedNodes: Content[] = [];
+    const mergedNodes: ResolvedNode[] = [];
     for (const part of this.#parts.read()) {
-      if (!isMap(part)) throw new MalformedFileError(this.#placeOf(part), EXPECTED_MAP);
-      this.#check(part, []);
+      if (!isMap(part)) throw new MalformedFileError(this.#locationOf(part), EXPECTED_MAP);
+      this.#bindAliasesAndCheck(part, []);
       for (const field of this.#writtenFields(part)) {
         if (isMerge(field)) {
           mergedNodes.push(field.value);
@@ -71,6 +75,8 @@ export class YamlMap {
         yield this.#entryOf(field);
       }
     }
+
+    // Merged entries come last, because a later part may have an entry that overrides them.
     for (const node of mergedNodes) {
       for (const field of this.#mergedFields(node, takenNames, 0)) yield this.#entryOf(field);
     }
@@ -86,51 +92,63 @@ export class YamlMap {
     };
   }
 
-  #bytesOf(node: Content): Uint8Array {
-    const place = this.#placeOf(node);
-    if (!isScalar(node)) return bytesOfText(this.#jsonOf(node, 0), place);
+  /** Returns the bytes to store for a key or a value. */
+  #bytesOf(node: ResolvedNode): Uint8Array {
+    const location = this.#locationOf(node);
+    if (!isScalar(node)) return bytesOfText(this.#jsonOf(node, 0), location);
+
     this.#budget.spendCharacters(node.source.length);
-    return typeOf(node) === "binary"
-      ? bytesOfBase64(node.source, place)
-      : bytesOfText(node.source, place);
+    return standardTagOf(node) === "binary"
+      ? bytesOfBase64(node.source, location)
+      : bytesOfText(node.source, location);
   }
 
-  #jsonOf(node: Content, depth: number): string {
-    this.#enter(node, depth);
-    if (isScalar(node)) return this.#paidFor(this.#scalarJson(node));
+  /** Converts a nested value to JSON without spaces. */
+  #jsonOf(node: ResolvedNode, depth: number): string {
+    this.#chargeVisit(node, depth);
+    if (isScalar(node)) return this.#chargeText(this.#scalarJson(node));
     if (isSeq(node)) {
-      return `[${node.items.map((item) => this.#jsonOf(this.#resolve(item), depth + 1)).join(",")}]`;
+      const items = node.items.map((item) => this.#jsonOf(this.#resolve(item), depth + 1));
+      return `[${items.join(",")}]`;
     }
+
     const seenNames = new Set<string>();
     const members = this.#fieldsOf(node, depth).map(({ name, value }) => {
       if (seenNames.has(name.source)) {
-        throw repeatedKey(this.#placeOf(name), Buffer.from(name.source));
+        throw repeatedKeyError(this.#locationOf(name), Buffer.from(name.source));
       }
       seenNames.add(name.source);
-      return `${this.#paidFor(JSON.stringify(name.source))}:${this.#jsonOf(value, depth + 1)}`;
+      return `${this.#chargeText(JSON.stringify(name.source))}:${this.#jsonOf(value, depth + 1)}`;
     });
     return `{${members.join(",")}}`;
   }
 
-  /** A number that JSON cannot hold as it was typed, such as `00501`, becomes a string. */
+  /**
+   * Converts a scalar inside a nested value to JSON. A number that JSON cannot hold as it was
+   * typed, such as `00501`, becomes a string.
+   */
   #scalarJson(node: Scalar.Parsed): string {
     const { source } = node;
-    const type = typeOf(node);
-    if (type === "binary") {
+    const tag = standardTagOf(node);
+    if (tag === "binary") {
       this.#reject(node, "JSON cannot hold !!binary; give the value a key of its own");
     }
-    if (type === "str" || (type === undefined && node.type !== "PLAIN")) {
-      return JSON.stringify(source);
-    }
+
+    const isString = tag === "str" || (tag === undefined && node.type !== "PLAIN");
+    if (isString) return JSON.stringify(source);
     if (JSON_NUMBER.test(source)) return source;
     if (/^(?:true|True|TRUE|false|False|FALSE)$/.test(source)) return source.toLowerCase();
     return /^(?:|~|null|Null|NULL)$/.test(source) ? "null" : JSON.stringify(source);
   }
 
-  /** Includes the fields that `<<` merges in, unless the map or an earlier merged one has the name. */
+  /**
+   * Returns the fields of a map, including the fields that `<<` merges in. A merged field is
+   * dropped if the map itself or an earlier merged map has its name.
+   */
   #fieldsOf(map: YAMLMap.Parsed, depth: number): Field[] {
     const written = this.#writtenFields(map);
     if (!written.some(isMerge)) return written;
+
     const takenNames = new Set(
       written.filter((field) => !isMerge(field)).map(({ name }) => name.source),
     );
@@ -139,6 +157,7 @@ export class YamlMap {
     );
   }
 
+  /** Returns the fields as the map lists them. A `<<` is a field like any other here. */
   #writtenFields(map: YAMLMap.Parsed): Field[] {
     return map.items.map(({ key, value }): Field => {
       this.#budget.spendNode();
@@ -154,15 +173,19 @@ export class YamlMap {
     });
   }
 
-  /** Adds the names of the returned fields to `takenNames`. */
-  #mergedFields(node: Content, takenNames: Set<string>, depth: number): Field[] {
-    this.#enter(node, depth);
+  /**
+   * Returns the fields that the value of a `<<` contributes: those whose names are not in
+   * `takenNames` yet. It adds their names to that set.
+   */
+  #mergedFields(node: ResolvedNode, takenNames: Set<string>, depth: number): Field[] {
+    this.#chargeVisit(node, depth);
     if (isSeq(node)) {
       return node.items.flatMap((item) =>
         this.#mergedFields(this.#resolve(item), takenNames, depth + 1),
       );
     }
     if (!isMap(node)) this.#reject(node, "<< needs a map, or a list of maps");
+
     const fields: Field[] = [];
     for (const field of this.#fieldsOf(node, depth)) {
       this.#budget.spendNode();
@@ -172,23 +195,30 @@ export class YamlMap {
     return fields;
   }
 
-  /** Pays for one visit of a node. Aliases can make a value deeper than its text is. */
-  #enter(node: Content, depth: number): void {
+  /**
+   * Charges one visit of a node to the budget, and checks its depth. The parser has checked the
+   * depth of the text, but aliases can make a value deeper than that.
+   */
+  #chargeVisit(node: ResolvedNode, depth: number): void {
     this.#budget.spendNode();
     if (depth > DEPTH_MAX) this.#parts.rejectDepth(node.range[0]);
   }
 
-  #paidFor(json: string): string {
+  /** Charges a piece of JSON to the budget, and returns it. */
+  #chargeText(json: string): string {
     this.#budget.spendCharacters(json.length);
     return json;
   }
 
-  #resolve(node: ParsedNode): Content {
+  #resolve(node: ParsedNode): ResolvedNode {
     return isAlias(node) ? this.#aliasTargets.get(node)! : node;
   }
 
-  /** Finds what each alias stands for, and rejects what would be read as something not meant. */
-  #check(node: ParsedNode, ancestors: readonly ParsedNode[]): void {
+  /**
+   * Walks a tree in the order of the text, and records which node each alias stands for. It rejects
+   * valid YAML that the author has probably not meant, such as a password that begins with `!`.
+   */
+  #bindAliasesAndCheck(node: ParsedNode, ancestors: readonly ParsedNode[]): void {
     if (isAlias(node)) {
       const target = this.#anchors.get(node.source);
       if (target === undefined || ancestors.includes(target)) {
@@ -200,23 +230,26 @@ export class YamlMap {
       this.#aliasTargets.set(node, target);
       return;
     }
+
     if (node.anchor !== undefined) this.#anchors.set(node.anchor, node);
-    if (node.tag !== undefined && typeOf(node) === undefined) {
+    if (node.tag !== undefined && standardTagOf(node) === undefined) {
       this.#reject(node, "the tag is not known; quote what begins with !");
     }
     if (isScalar(node)) {
-      if (isNothing(node)) this.#checkEmptyValue(node);
+      if (isEmptyScalar(node)) this.#checkEmptyValue(node);
       return;
     }
+
     const path = [...ancestors, node];
     const children = isSeq(node)
       ? node.items
       : node.items.flatMap(({ key, value }) => [key, value]);
     for (const child of children) {
-      if (child !== null) this.#check(child, path);
+      if (child !== null) this.#bindAliasesAndCheck(child, path);
     }
   }
 
+  /** Rejects a value that is empty only because YAML reads its text as an anchor or a comment. */
   #checkEmptyValue(node: Scalar.Parsed): void {
     const [start] = node.range;
     if (node.anchor !== undefined) {
@@ -233,20 +266,21 @@ export class YamlMap {
     }
   }
 
-  #placeOf(node: ParsedNode): string {
-    return this.#parts.placeAt(node.range[0]);
+  #locationOf(node: ParsedNode): string {
+    return this.#parts.locationAt(node.range[0]);
   }
 
-  #reject(node: ParsedNode, what: string): never {
-    throw invalid(this.#placeOf(node), what);
+  #reject(node: ParsedNode, problem: string): never {
+    throw invalidFileError(this.#locationOf(node), problem);
   }
 }
 
-/** The name of a standard tag, such as `str` for `!!str`. */
-function typeOf({ tag }: Content): string | undefined {
+/** Returns the name of a node's tag, such as `str` for `!!str`, if it has a standard tag. */
+function standardTagOf({ tag }: ResolvedNode): string | undefined {
   return tag === undefined ? undefined : STANDARD_TAG.exec(tag)?.[1];
 }
 
+/** Whether the field is a merge key. A quoted `"<<"` is an ordinary name. */
 function isMerge({ name }: Field): boolean {
   return name.type === "PLAIN" && name.source === "<<";
 }

@@ -1,10 +1,12 @@
 /**
  * Parses YAML in bounded memory.
  *
- * The library builds two trees of a document, which together take several hundred bytes for each
- * token. So the finished entries of the map at the top are taken from the parser while it reads on,
- * and are returned as a map of their own. What cannot be split that way, such as one large value,
- * has a limit.
+ * The `yaml` library builds two trees of a document, which together take several hundred bytes for
+ * each token. So the finished entries of the top-level map are taken out of the parser while it
+ * reads on. Each such group of entries is a "part", and is returned as a map of its own.
+ *
+ * What cannot be split that way, such as one large value, has a limit. Memory is estimated as
+ * "weight", whose unit is the memory of one short token.
  */
 import {
   Composer,
@@ -15,27 +17,34 @@ import {
   LineCounter,
   type ParsedNode,
   Parser,
+  type YAMLError,
 } from "yaml";
-import type { YAMLError } from "yaml";
 import { type Budget, TOO_LARGE_ADVICE } from "./budget.ts";
-import { invalid, MalformedFileError, placeOf } from "./file-pair.ts";
+import { invalidFileError, locationOf, MalformedFileError } from "./errors.ts";
 import { countOf } from "./text-pieces.ts";
 
-/** The levels of maps and lists. The library, and the code that reads its tree, are recursive. */
+/** The most levels of maps and lists. The library and the code that reads its tree are recursive. */
 export const DEPTH_MAX = 200;
 
-/** The weight of the tokens at which a part ends, and that at which the file is rejected. */
+/** The weight at which a part ends. */
 const PART_WEIGHT = 2_000;
+/** The most weight that may be in memory at once. A file that needs more is rejected. */
 const HELD_WEIGHT_MAX = 400_000;
 
-/** The library joins a string in double quotes from single characters. So many weigh one token. */
+/**
+ * The library joins a string in double quotes from single characters. This many characters weigh as
+ * much as one token.
+ */
 const QUOTED_CHARACTERS_PER_TOKEN = 12;
 
-/** Each document gets a schema of its own. */
+/** The weight of a document marker. The library creates a schema for each document. */
 const DOCUMENT_WEIGHT = 50;
 
-/** The tree has no types. The library's search for repeated keys would take quadratic time. */
-const OPTIONS = {
+/**
+ * These options leave every scalar a string, and `<<` an ordinary key. The library's search for
+ * repeated keys is off, because it would take quadratic time.
+ */
+const COMPOSER_OPTIONS = {
   schema: "failsafe",
   resolveKnownTags: false,
   merge: false,
@@ -48,13 +57,17 @@ export class YamlParts {
   readonly #lines = new LineCounter();
   readonly #parser: Parser;
 
-  /** The memory of the tokens since the last part, in units of one short token. */
+  /** The weight of the tokens that have been read since the last part ended. */
   #partWeight = 0;
   #partHasAnchor = false;
   /** The weight of earlier parts with an anchor, which stay in memory for later aliases. */
   #anchoredWeight = 0;
 
-  /** @param text with line feeds as line ends */
+  /**
+   * @param text the whole file, with line feeds as line ends
+   * @param name the name of the file in errors
+   * @param budget is charged one node for each line
+   */
   constructor(text: string, name: string, budget: Budget) {
     this.#text = text;
     this.#name = name;
@@ -66,7 +79,7 @@ export class YamlParts {
   }
 
   /**
-   * The content of the file's only document. A long map comes as several maps, in their order.
+   * Yields the content of the file's only document. A long map comes as several maps, in order.
    *
    * @throws KeyFileError
    */
@@ -85,40 +98,45 @@ export class YamlParts {
     yield* this.#compose([...tokens, ...this.#parser.end()]);
   }
 
+  /** Returns the line of an offset in the text that the parser has already passed. */
   lineAt(offset: number): number {
     return this.#lines.linePos(offset).line;
   }
 
-  placeAt(offset: number): string {
-    return placeOf(this.#name, this.lineAt(offset));
+  locationAt(offset: number): string {
+    return locationOf(this.#name, this.lineAt(offset));
   }
 
+  /** Throws the error for a value that has more than `DEPTH_MAX` levels. */
   rejectDepth(offset: number): never {
-    throw invalid(
-      this.placeAt(offset),
+    throw invalidFileError(
+      this.locationAt(offset),
       `this value is nested more than ${DEPTH_MAX} levels deep; give it as a string`,
     );
   }
 
+  /** Adds a lexeme to the weight of the current part, and rejects the file if it is too heavy. */
   #weigh(lexeme: string): void {
     this.#partWeight += weightOf(lexeme);
     if (lexeme.startsWith("&")) this.#partHasAnchor = true;
     if (this.#anchoredWeight + this.#partWeight <= HELD_WEIGHT_MAX) return;
-    throw invalid(
-      this.placeAt(this.#parser.offset),
+    throw invalidFileError(
+      this.locationAt(this.#parser.offset),
       `this is too much YAML to hold in memory; ${TOO_LARGE_ADVICE}`,
     );
   }
 
+  /** Ends the current part, and returns it as one map. Returns nothing if it cannot end yet. */
   #takeFinishedEntries(): ParsedNode[] {
+    // The parser's stack has the document, and then the document's top-level node.
     const map = this.#parser.stack[1];
-    // Until the last entry has a key, the parser may still add a comment to the one before it.
-    if (map?.type !== "block-map" || map.items.length < 2 || map.items.at(-1)!.sep === undefined) {
-      return [];
-    }
+    if (map?.type !== "block-map" || map.items.length < 2) return [];
+    // Until the last entry has a key, the parser may still add a comment to the entry before it.
+    if (map.items.at(-1)!.sep === undefined) return [];
     const finishedMap = { ...map, items: map.items.splice(0, map.items.length - 1) };
 
-    // The library measures the length of a map's first key from the offset of the map.
+    // The library measures the length of a map's first key from the offset of the map, so that
+    // offset must move to the entry that is left.
     const { start, key, sep } = map.items[0]!;
     map.offset = (start[0] ?? key ?? sep![0]!).offset;
 
@@ -130,16 +148,19 @@ export class YamlParts {
     ]);
   }
 
-  /** Returns the content of the one document among the tokens that is not empty, if there is one. */
+  /**
+   * Builds the syntax tree of the tokens. Returns the content of their only document that is not
+   * empty, or nothing if all documents are empty.
+   */
   #compose(tokens: readonly CST.Token[]): ParsedNode[] {
     const contents: ParsedNode[] = [];
     for (const document of composeWithoutStacks(tokens)) {
       const [error] = document.errors;
       if (error !== undefined) throw this.#syntaxError(error);
-      if (document.contents === null || isNothing(document.contents)) continue;
+      if (document.contents === null || isEmptyScalar(document.contents)) continue;
       if (contents.length > 0) {
-        throw invalid(
-          this.placeAt(document.range[0]),
+        throw invalidFileError(
+          this.locationAt(document.range[0]),
           "a second document begins; remove the --- before it",
         );
       }
@@ -152,25 +173,26 @@ export class YamlParts {
     const conflict = /^<{7} /m.exec(this.#text);
     if (conflict !== null) {
       return new MalformedFileError(
-        this.placeAt(conflict.index),
+        this.locationAt(conflict.index),
         "a conflict of git is not resolved",
       );
     }
+
     const [line = ""] = this.#text.slice(start).split("\n", 1);
-    // The library's message may go on with a part of the file, after a colon.
-    const what = line.includes("\u00a0")
+    // The library's message may quote the file after a colon. That is cut, as it may be a secret.
+    const problem = line.includes("\u00a0")
       ? "the line has a no-break space; use an ordinary one"
       : `${message.replace(/(?<! ): .*/s, "")}; check the indentation and the space after the colon, and quote a value that has a colon or begins with a symbol`;
-    return new MalformedFileError(this.placeAt(start), `invalid YAML: ${what}`);
+    return new MalformedFileError(this.locationAt(start), `invalid YAML: ${problem}`);
   }
 }
 
-/** Whether nothing was typed in the place of this node. */
-export function isNothing(node: ParsedNode): boolean {
+/** Whether nothing was typed for this node, as for the value in `key:`. */
+export function isEmptyScalar(node: ParsedNode): boolean {
   return isScalar(node) && node.type === "PLAIN" && node.source === "";
 }
 
-/** A scalar of several lines is one token, but the library splits it into its lines. */
+/** Estimates a lexeme's memory. The library splits a scalar into its lines, so each line counts. */
 function weightOf(lexeme: string): number {
   if (lexeme.length <= 1) return 1;
   if (lexeme === "---" || lexeme === "...") return DOCUMENT_WEIGHT;
@@ -178,12 +200,15 @@ function weightOf(lexeme: string): number {
   return 1 + countOf("\n", lexeme) + quotedWeight;
 }
 
-/** The library creates an `Error` for each faulty token, and their stacks would fill the memory. */
+/**
+ * Runs the library's composer with stack traces turned off. It creates an `Error` for each faulty
+ * token, and their stacks would fill the memory.
+ */
 function composeWithoutStacks(tokens: readonly CST.Token[]): Document.Parsed[] {
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 0;
   try {
-    return [...new Composer(OPTIONS).compose(tokens, true)];
+    return [...new Composer(COMPOSER_OPTIONS).compose(tokens, true)];
   } finally {
     Error.stackTraceLimit = stackTraceLimit;
   }

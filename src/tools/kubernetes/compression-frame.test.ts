@@ -4,7 +4,7 @@ import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raf
 import { EntryType } from "../../base/proto/raft.ts";
 import { withoutSecrets } from "../inspect/secrets.ts";
 import { OBJECT_BYTES_MAX } from "./compression-frame.ts";
-import { jsonLine } from "./export-pair.ts";
+import { jsonLine } from "./export-formats.ts";
 import { readObjectFacts } from "./object-facts.ts";
 import { readValue } from "./read-value.ts";
 import { hasCredentials } from "./shown-value.ts";
@@ -20,8 +20,8 @@ const DATABASE = {
 const JSON_FORM = Buffer.from(JSON.stringify(DATABASE));
 
 function exported(value: Uint8Array): Record<string, unknown> {
-  const pair = { key: KEY, value, createRevision: 2, modRevision: 2, version: 1, lease: 0n };
-  return JSON.parse(jsonLine(pair, { raw: true })) as Record<string, unknown>;
+  const keyValue = { key: KEY, value, createRevision: 2, modRevision: 2, version: 1, lease: 0n };
+  return JSON.parse(jsonLine(keyValue, { raw: true })) as Record<string, unknown>;
 }
 
 function dumpedValue(value: Uint8Array): string {

@@ -29,9 +29,10 @@ const METHOD_DEFLATE = 1;
  */
 export const OBJECT_BYTES_MAX: number = 8 * 1024 * 1024;
 
-/** What the errors name as the damaged place. */
-const PLACE = "its compression frame";
+/** The name of the frame in errors, where other errors have the path of a field. */
+const FRAME_PATH = "its compression frame";
 
+/** Whether the bytes from `start` on begin like a compression frame. */
 export function isCompressionFrame(value: Uint8Array, start = 0): boolean {
   return MAGIC.every((byte, offset) => value[start + offset] === byte);
 }
@@ -42,7 +43,7 @@ export function isCompressionFrame(value: Uint8Array, start = 0): boolean {
  * @throws KubernetesError if the frame is damaged or too large, or has an unknown method
  */
 export function unpackFrame(frame: Uint8Array): Uint8Array {
-  if (frame.length < BODY_OFFSET) throw damaged(PLACE, "it is truncated");
+  if (frame.length < BODY_OFFSET) throw damaged(FRAME_PATH, "it is truncated");
 
   // The checksum comes first, so that a damaged method is not taken for that of a later release.
   const body = frame.subarray(BODY_OFFSET);
@@ -51,12 +52,12 @@ export function unpackFrame(frame: Uint8Array): Uint8Array {
     true,
   );
   const checksum = crc32c(crc32c(0, frame.subarray(0, CHECKSUM_OFFSET)), body);
-  if (checksum !== storedChecksum) throw damaged(PLACE, "its checksum is wrong");
+  if (checksum !== storedChecksum) throw damaged(FRAME_PATH, "its checksum is wrong");
 
   const method = frame[METHOD_OFFSET];
   if (method === METHOD_STORED) return body;
   if (method === METHOD_DEFLATE) return inflateBody(body);
-  throw damaged(PLACE, `its method ${method} is unknown`);
+  throw damaged(FRAME_PATH, `its method ${method} is unknown`);
 }
 
 function inflateBody(body: Uint8Array): Uint8Array {
@@ -64,7 +65,7 @@ function inflateBody(body: Uint8Array): Uint8Array {
   const declaredLength = withFrameErrors(() => reader.varint());
   if (declaredLength > OBJECT_BYTES_MAX) {
     throw damaged(
-      PLACE,
+      FRAME_PATH,
       `it declares ${declaredLength} bytes, and the limit is ${OBJECT_BYTES_MAX}`,
     );
   }
@@ -72,7 +73,7 @@ function inflateBody(body: Uint8Array): Uint8Array {
   const stream = body.subarray(reader.offset);
   const object = withFrameErrors(() => inflateRawSync(stream, { maxOutputLength: declaredLength }));
   if (object.length !== declaredLength) {
-    throw damaged(PLACE, `it declares ${declaredLength} bytes, but has ${object.length}`);
+    throw damaged(FRAME_PATH, `it declares ${declaredLength} bytes, but has ${object.length}`);
   }
   return object;
 }
@@ -82,6 +83,6 @@ function withFrameErrors<Result>(decode: () => Result): Result {
   try {
     return decode();
   } catch (error) {
-    throw damaged(PLACE, describeError(error));
+    throw damaged(FRAME_PATH, describeError(error));
   }
 }

@@ -1,26 +1,28 @@
 /**
  * Decodes a value that Kubernetes stores as CBOR (RFC 8949), as it can for custom resources, into
- * what its API shows as JSON.
+ * the JSON that its API shows.
  *
- * The value begins with the tag 55799. Texts are stored as byte strings; bytes that JSON has in
- * base64 are marked with the tag 22.
+ * The value begins with the tag 55799. Kubernetes stores strings as byte strings. Real bytes, which
+ * JSON has in base64, are marked with the tag 22.
  */
 import { decode, Tagged, type TagDecodeControl } from "cborg";
 import { describeError } from "../../base/errors.ts";
 import { base64FromBytes } from "../../base/proto/base64.ts";
 import { damaged } from "./errors.ts";
 import { DEPTH_MAX, setField, type Json, type JsonObject } from "./json.ts";
-import { decodeText } from "./simple-values.ts";
+import { decodeText } from "./text.ts";
 
 const TAG_BASE64 = 22;
 
-const OPTIONS = {
-  useMaps: true, // the names of fields are byte strings, too
+const DECODE_OPTIONS = {
+  // The names of fields are byte strings, too, which only a `Map` can have as keys.
+  useMaps: true,
   rejectDuplicateMapKeys: true,
   allowUndefined: false,
   allowNaN: false,
   allowInfinity: false,
-  // The library rejects a tag without a decoder, and other programs use any.
+  // The library rejects a tag that has no decoder, and other programs may use any tag. So this
+  // proxy has a decoder for every tag.
   tags: new Proxy(
     {},
     { get: (_, tag) => (content: TagDecodeControl) => new Tagged(Number(tag), content()) },
@@ -35,12 +37,17 @@ export function isCbor(value: Uint8Array, start = 0): boolean {
 /** @throws KubernetesError for a damaged value, or one that JSON cannot express */
 export function decodeCbor(value: Uint8Array): Json {
   try {
-    return jsonOf(decode(value, OPTIONS), 0, false);
+    return jsonOf(decode(value, DECODE_OPTIONS), 0, false);
   } catch (error) {
     throw damaged("its CBOR", describeError(error));
   }
 }
 
+/**
+ * Converts a decoded item to JSON.
+ *
+ * @param isBase64 whether an enclosing tag says that byte strings are bytes, and not text
+ */
 function jsonOf(item: unknown, depth: number, isBase64: boolean): Json {
   if (depth > DEPTH_MAX) throw new Error("too many levels");
   if (item instanceof Tagged) {
@@ -49,6 +56,7 @@ function jsonOf(item: unknown, depth: number, isBase64: boolean): Json {
   if (item instanceof Uint8Array) return isBase64 ? base64FromBytes(item) : decodeText(item);
   if (Array.isArray(item)) return item.map((each) => jsonOf(each, depth + 1, isBase64));
   if (!(item instanceof Map)) return item as Json;
+
   const object: JsonObject = {};
   for (const [key, value] of item) {
     const name = jsonOf(key, depth + 1, false);

@@ -1,12 +1,23 @@
 /**
- * Decodes an object that Kubernetes stores as protobuf into the object that its API shows as JSON.
+ * Decodes an object that Kubernetes stores as protobuf into the JSON that its API shows. The names
+ * and types of the fields come from the table in `schema.ts`.
  *
- * Format: `k8s\0`, then an envelope (1: a message with 1 apiVersion and 2 kind; 2: the object; 3
- * and 4: its encoding, empty in etcd). An object is decoded completely or not at all: a field with
- * another wire type, out of range or stored twice is an error.
+ * The value begins with `k8s\0`. An envelope follows, which is Kubernetes' `runtime.Unknown`:
+ *
+ *     field  content
+ *     1      a message with the apiVersion in field 1, and the kind in field 2
+ *     2      the object
+ *     3, 4   the object's content encoding and content type, which are empty in etcd
+ *
+ * An object is decoded completely or not at all. A field is an error if it has the wrong wire type,
+ * is out of range, or is stored twice. A field that the table lacks is no error, and is shown by
+ * its number.
+ *
+ * In this file, `path` names the field that is being decoded, such as `Pod.spec`, for errors. A tag
+ * of protobuf is `number * 8 + wireType`.
  */
 import { WireError, WireReader, WireType } from "../../base/binary/wire.ts";
-import { damaged, KubernetesError } from "./errors.ts";
+import { damaged } from "./errors.ts";
 import { DEPTH_MAX, setField, type Json, type JsonObject } from "./json.ts";
 import {
   isSimpleType,
@@ -16,14 +27,42 @@ import {
   type Field,
   type Message,
 } from "./schema.ts";
-import { decodeText, EMPTY_VALUES, expectWireType, readSimpleValue } from "./simple-values.ts";
+import { EMPTY_VALUES, expectWireType, readSimpleValue } from "./simple-values.ts";
+import { decodeText } from "./text.ts";
 import { readUnknownField } from "./unknown-fields.ts";
 
-/** The name under which fields without a name are shown, by their numbers. */
+/** The field of the JSON below which the fields that the table lacks are shown. */
 const UNKNOWN_FIELDS = "unknownFields";
 
-const MAGIC = [0x6b, 0x38, 0x73, 0x00]; // k8s\0
-const NOTHING = new Uint8Array(0);
+/** The bytes of `k8s\0`. */
+const MAGIC = [0x6b, 0x38, 0x73, 0x00];
+const NO_BYTES = new Uint8Array(0);
+
+/** The tag of a length-delimited field 1: an object's metadata, or the name in a map's entry. */
+const FIRST_FIELD_TAG = 8 + WireType.bytes;
+
+const API_VERSION_FORM = /^[\w.-]+(\/[\w-]+)?$/;
+const KIND_FORM = /^[A-Z]\w*$/;
+
+export interface Envelope {
+  readonly apiVersion: string;
+  readonly kind: string;
+  /** The protobuf message of the object. */
+  readonly raw: Uint8Array;
+}
+
+/** The JSON of a field. It is wrapped, so that `??` does not take a stored null for no value. */
+interface FieldValue {
+  json: Json;
+}
+
+/** The fields that were found in a message. */
+interface StoredFields {
+  /** The fields that the table has, by their numbers. */
+  readonly values: ReadonlyMap<number, FieldValue>;
+  /** The fields that the table lacks, if there are any. */
+  readonly unknown: JsonObject | undefined;
+}
 
 /** Whether the bytes from `start` on begin like an object that is stored as protobuf. */
 export function isProtobufObject(value: Uint8Array, start = 0): boolean {
@@ -31,63 +70,61 @@ export function isProtobufObject(value: Uint8Array, start = 0): boolean {
 }
 
 /**
- * The object of a value that `isProtobufObject`. Of a kind that the table does not have, the
- * metadata is decoded; the rest is in `unknownFields`.
+ * Decodes a value for which `isProtobufObject` is true. If the table lacks the object's kind, only
+ * the metadata gets its names, and the rest is shown below `unknownFields`.
  *
  * @throws KubernetesError for a damaged value
  */
 export function decodeProtobufObject(value: Uint8Array): JsonObject {
   const { apiVersion, kind, raw } = readEnvelope(value);
   const object: JsonObject = { apiVersion, kind };
-  const name = messageOfKind(apiVersion, kind);
-  if (name === undefined) decodeUnknownKind(raw, object, kind);
-  else decodeFields(raw, messageNamed(name), object, kind, 0);
+  const messageName = messageOfKind(apiVersion, kind);
+  if (messageName === undefined) {
+    decodeUnknownKind(raw, object, kind);
+  } else {
+    decodeFields(raw, messageNamed(messageName), object, kind, 0);
+  }
   return object;
 }
 
 /**
- * The parts of a value that `isProtobufObject`; `raw` is the message of the object. @throws
- * KubernetesError
+ * Reads the envelope of a value for which `isProtobufObject` is true. The object stays encoded.
+ *
+ * @throws KubernetesError for a damaged envelope
  */
-export function readEnvelope(value: Uint8Array): {
-  apiVersion: string;
-  kind: string;
-  raw: Uint8Array;
-} {
-  const place = "its envelope";
-  const [type = NOTHING, raw, encoding = NOTHING, contentType = NOTHING] = byteFields(
-    value.subarray(MAGIC.length),
-    place,
-  );
-  const [apiVersion, kind] = byteFields(type, place).map(decodeText);
-  if (
-    apiVersion === undefined ||
-    !/^[\w.-]+(\/[\w-]+)?$/.test(apiVersion) ||
-    !/^[A-Z]\w*$/.test(kind ?? "")
-  ) {
-    throw damaged(place, "it should name an apiVersion and a kind");
+export function readEnvelope(value: Uint8Array): Envelope {
+  const path = "its envelope";
+  const [typeMeta = NO_BYTES, raw, encoding = NO_BYTES, contentType = NO_BYTES] =
+    readEnvelopeFields(value.subarray(MAGIC.length), path);
+  const [apiVersion = "", kind = ""] = readEnvelopeFields(typeMeta, path).map(decodeText);
+
+  if (!API_VERSION_FORM.test(apiVersion) || !KIND_FORM.test(kind)) {
+    throw damaged(path, "it should name an apiVersion and a kind");
   }
-  if (raw === undefined) throw damaged(place, "the object is missing");
+  if (raw === undefined) throw damaged(path, "the object is missing");
   if (encoding.length > 0 || contentType.length > 0) {
     throw damaged(
-      place,
+      path,
       `the encoding ${decodeText(encoding)} ${decodeText(contentType)} is not supported`,
     );
   }
-  return { apiVersion, kind: kind!, raw };
+  return { apiVersion, kind, raw };
 }
 
-/** The fields of a message that has only length-delimited ones, numbered from 1 to 4. */
-function byteFields(bytes: Uint8Array, place: string): Uint8Array[] {
-  return withPlace(place, () => {
+/**
+ * Reads a message that has only length-delimited fields with the numbers 1 to 4. Field `n` is
+ * returned at index `n - 1`, and a missing field leaves a hole.
+ */
+function readEnvelopeFields(bytes: Uint8Array, path: string): Uint8Array[] {
+  return withErrorPath(path, () => {
     const fields: Uint8Array[] = [];
     const reader = new WireReader(bytes);
     while (!reader.done) {
       const tag = reader.tag();
       const number = Math.floor(tag / 8);
-      expectWireType(tag % 8, WireType.bytes, place);
+      expectWireType(tag % 8, WireType.bytes, path);
       if (number > 4 || fields[number - 1] !== undefined) {
-        throw damaged(place, `an unexpected field ${number}`);
+        throw damaged(path, `an unexpected field ${number}`);
       }
       fields[number - 1] = reader.bytes();
     }
@@ -95,24 +132,27 @@ function byteFields(bytes: Uint8Array, place: string): Uint8Array[] {
   });
 }
 
-/** Every stored kind begins with its metadata. */
-function decodeUnknownKind(bytes: Uint8Array, object: JsonObject, place: string): void {
-  withPlace(place, () => {
+/** Decodes a kind that the table lacks. Every stored kind has its metadata in field 1. */
+function decodeUnknownKind(bytes: Uint8Array, object: JsonObject, path: string): void {
+  withErrorPath(path, () => {
     const unknown: JsonObject = {};
     const reader = new WireReader(bytes);
     while (!reader.done) {
       const tag = reader.tag();
-      if (tag === 8 + WireType.bytes && object["metadata"] === undefined) {
-        object["metadata"] = decodeMessage(reader.bytes(), OBJECT_META, `${place}.metadata`, 1);
-      } else readUnknownField(bytes, reader, tag, unknown);
+      if (tag === FIRST_FIELD_TAG && object["metadata"] === undefined) {
+        object["metadata"] = decodeMessage(reader.bytes(), OBJECT_META, `${path}.metadata`, 1);
+      } else {
+        readUnknownField(bytes, reader, tag, unknown);
+      }
     }
     if (Object.keys(unknown).length > 0) object[UNKNOWN_FIELDS] = unknown;
   });
 }
 
-function decodeMessage(bytes: Uint8Array, name: string, place: string, depth: number): JsonObject {
+/** Decodes a message, whose full name in the table is `name`, into a new object. */
+function decodeMessage(bytes: Uint8Array, name: string, path: string, depth: number): JsonObject {
   const object: JsonObject = {};
-  decodeFields(bytes, messageNamed(name), object, place, depth);
+  decodeFields(bytes, messageNamed(name), object, path, depth);
   return object;
 }
 
@@ -121,39 +161,39 @@ function decodeFields(
   bytes: Uint8Array,
   message: Message,
   object: JsonObject,
-  place: string,
+  path: string,
   depth: number,
 ): void {
-  if (depth > DEPTH_MAX) throw damaged(place, "too many levels");
-  const { values, unknown } = withPlace(place, () => readFields(bytes, message, place, depth));
+  if (depth > DEPTH_MAX) throw damaged(path, "too many levels");
+  const { values, unknown } = withErrorPath(path, () => readFields(bytes, message, path, depth));
+
   for (const field of message.fields) {
-    const value = values.get(field.number) ?? missingValue(field, place, depth);
-    if (value === undefined || (field.shown === "if not empty" && isEmpty(value.json))) continue;
-    if (field.name === "") Object.assign(object, value.json);
-    else object[field.name] = value.json;
+    const value = values.get(field.number) ?? missingValue(field, path, depth);
+    if (value === undefined) continue;
+    if (field.shown === "if not empty" && isEmpty(value.json)) continue;
+
+    const isInlined = field.name === "";
+    if (isInlined) {
+      Object.assign(object, value.json);
+    } else {
+      object[field.name] = value.json;
+    }
   }
+
+  // An inlined message may already have added unknown fields to this object.
   if (unknown !== undefined) {
     object[UNKNOWN_FIELDS] = { ...(object[UNKNOWN_FIELDS] as JsonObject | undefined), ...unknown };
   }
 }
 
-/** In an object of its own, since the JSON of a stored value can be null. */
-interface Value {
-  json: Json;
-}
-
-interface StoredFields {
-  readonly values: ReadonlyMap<number, Value>;
-  readonly unknown: JsonObject | undefined;
-}
-
+/** Reads the fields of a message in the order in which they are stored. */
 function readFields(
   bytes: Uint8Array,
   message: Message,
-  place: string,
+  path: string,
   depth: number,
 ): StoredFields {
-  const values = new Map<number, Value>();
+  const values = new Map<number, FieldValue>();
   let unknown: JsonObject | undefined;
   const reader = new WireReader(bytes);
   while (!reader.done) {
@@ -164,83 +204,97 @@ function readFields(
       readUnknownField(bytes, reader, tag, unknown);
       continue;
     }
-    const at = field.name === "" ? place : `${place}.${field.name}`;
-    const before = values.get(field.number);
+
+    const fieldPath = field.name === "" ? path : `${path}.${field.name}`;
+    const earlier = values.get(field.number);
     if (field.shape === "map") {
-      expectWireType(tag % 8, WireType.bytes, at);
-      const json = (before?.json ?? {}) as JsonObject;
-      addEntry(reader.bytes(), field, json, at, depth);
-      if (before === undefined) values.set(field.number, { json });
+      expectWireType(tag % 8, WireType.bytes, fieldPath);
+      const json = (earlier?.json ?? {}) as JsonObject;
+      addEntry(reader.bytes(), field, json, fieldPath, depth);
+      if (earlier === undefined) values.set(field.number, { json });
       continue;
     }
-    const value = readValue(reader, tag % 8, field.type, at, depth);
-    if (before === undefined) {
+
+    const value = readFieldValue(reader, tag % 8, field.type, fieldPath, depth);
+    if (earlier === undefined) {
       values.set(field.number, { json: field.shape === "list" ? [value] : value });
-    } else if (field.shape === "list") (before.json as Json[]).push(value);
-    else throw damaged(at, "it is stored twice");
+    } else if (field.shape === "list") {
+      (earlier.json as Json[]).push(value);
+    } else {
+      throw damaged(fieldPath, "it is stored twice");
+    }
   }
   return { values, unknown };
 }
 
-function readValue(
+/** Reads the value that follows a tag. `type` is a simple type, or the full name of a message. */
+function readFieldValue(
   reader: WireReader,
   wireType: number,
   type: string,
-  place: string,
+  path: string,
   depth: number,
 ): Json {
-  if (isSimpleType(type)) return readSimpleValue(reader, wireType, type, place);
-  expectWireType(wireType, WireType.bytes, place);
-  return decodeMessage(reader.bytes(), type, place, depth + 1);
+  if (isSimpleType(type)) return readSimpleValue(reader, wireType, type, path);
+  expectWireType(wireType, WireType.bytes, path);
+  return decodeMessage(reader.bytes(), type, path, depth + 1);
 }
 
-/** An entry of a map: 1 is the name, 2 the value. */
+/** Decodes one entry of a protobuf map into `map`. Field 1 is the name, and field 2 the value. */
 function addEntry(
   bytes: Uint8Array,
   { type }: Field,
   map: JsonObject,
-  place: string,
+  path: string,
   depth: number,
 ): void {
   const reader = new WireReader(bytes);
   let name: string | undefined;
-  let value: Value | undefined;
+  let value: FieldValue | undefined;
   while (!reader.done) {
     const tag = reader.tag();
-    if (tag === 8 + WireType.bytes && name === undefined) name = decodeText(reader.bytes());
-    else if (Math.floor(tag / 8) === 2 && value === undefined) {
-      value = { json: readValue(reader, tag % 8, type, place, depth) };
-    } else throw damaged(place, `an unexpected field ${Math.floor(tag / 8)}`);
+    const number = Math.floor(tag / 8);
+    if (tag === FIRST_FIELD_TAG && name === undefined) {
+      name = decodeText(reader.bytes());
+    } else if (number === 2 && value === undefined) {
+      value = { json: readFieldValue(reader, tag % 8, type, path, depth) };
+    } else {
+      throw damaged(path, `an unexpected field ${number}`);
+    }
   }
-  const missing = type === "bytes" ? "" : emptyValue(type, place, depth);
+
+  const missing = type === "bytes" ? "" : emptyValue(type, path, depth);
   setField(map, name ?? "", value === undefined ? missing : value.json);
 }
 
-/** What the JSON contains for a field that is not stored; undefined for nothing. */
-function missingValue(field: Field, place: string, depth: number): Value | undefined {
-  if (field.name !== "" && (field.shown === "if not empty" || field.shown === "if stored")) {
-    return undefined;
-  }
+/** Returns what the JSON has for a field that is not stored, or undefined if it omits the field. */
+function missingValue(field: Field, path: string, depth: number): FieldValue | undefined {
+  const isOptional = field.shown === "if not empty" || field.shown === "if stored";
+  // An inlined message is never omitted, because it may have fields that are always shown.
+  if (isOptional && field.name !== "") return undefined;
+
   if (field.shape !== "single" || field.shown === "always, null if not stored") {
     return { json: null };
   }
-  return { json: emptyValue(field.type, `${place}.${field.name}`, depth) };
+  return { json: emptyValue(field.type, `${path}.${field.name}`, depth) };
 }
 
-function emptyValue(type: string, place: string, depth: number): Json {
-  return isSimpleType(type) ? EMPTY_VALUES[type] : decodeMessage(NOTHING, type, place, depth + 1);
+/** Returns the JSON of Go's zero value of a type. */
+function emptyValue(type: string, path: string, depth: number): Json {
+  return isSimpleType(type) ? EMPTY_VALUES[type] : decodeMessage(NO_BYTES, type, path, depth + 1);
 }
 
+/** Whether Go's `omitempty` would omit this scalar. */
 function isEmpty(value: Json): boolean {
   return value === null || value === "" || value === 0 || value === false;
 }
 
-/** Says where in the object invalid bytes are. */
-function withPlace<Result>(place: string, read: () => Result): Result {
+/** Runs a decoder, and converts an error of protobuf's wire format into one that names the path. */
+function withErrorPath<Result>(path: string, read: () => Result): Result {
   try {
     return read();
   } catch (error) {
-    if (error instanceof KubernetesError || !(error instanceof WireError)) throw error;
-    throw damaged(place, error.detail);
+    if (!(error instanceof WireError)) throw error;
+    throw damaged(path, error.detail);
   }
 }

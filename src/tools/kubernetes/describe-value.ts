@@ -1,4 +1,4 @@
-/** The readable text of any value in etcd. */
+/** Converts any value in etcd into text that a person can read. */
 import { formatJson } from "./json.ts";
 import { readShownValue, type ShownOptions } from "./shown-value.ts";
 import { formatYaml } from "./yaml.ts";
@@ -8,17 +8,17 @@ export interface DescribeOptions extends ShownOptions {
   readonly hideManagedFields?: boolean;
 }
 
-/** Bytes of binary data that are shown. */
-const HEXADECIMAL_BYTES = 64;
+/** How many bytes of binary data are shown. */
+const SHOWN_BYTES_MAX = 64;
 
 /**
- * Returns the text of a value, which may have several lines; the last one is not ended.
+ * Returns the text of a value. It may have several lines, and no line end is added.
  *
- * An object of Kubernetes is YAML, with credentials masked. Other JSON is indented, text is
- * unchanged, and of other bytes the beginning is shown in hexadecimal. A comment (`#`) takes the
- * place of what cannot be shown: encrypted and damaged objects.
+ * An object of Kubernetes becomes YAML, with its credentials masked. Other JSON is indented, text
+ * stays as it is, and binary data is shown in hexadecimal. An encrypted or damaged object becomes a
+ * comment that says why it cannot be shown.
  *
- * @param key the key of the value in etcd: it says which values are Secrets
+ * @param key the value's key in etcd, which shows whether the value is a Secret
  */
 export function describeValue(
   key: string,
@@ -37,14 +37,14 @@ export function describeValue(
     case "text":
       return shown.text;
     case "bytes":
-      return hexadecimal(value);
+      return hexadecimalText(value);
   }
 }
 
-/** `0x00ff…` and the length. */
-function hexadecimal(value: Uint8Array): string {
-  const head = [...value.subarray(0, HEXADECIMAL_BYTES)]
+/** Returns the bytes as `0x00ff`. A long value is cut, and its length is added. */
+function hexadecimalText(value: Uint8Array): string {
+  const head = [...value.subarray(0, SHOWN_BYTES_MAX)]
     .map((byte) => byte.toString(16).padStart(2, "0"))
     .join("");
-  return value.length > HEXADECIMAL_BYTES ? `0x${head}… (${value.length} bytes)` : `0x${head}`;
+  return value.length > SHOWN_BYTES_MAX ? `0x${head}… (${value.length} bytes)` : `0x${head}`;
 }

@@ -1,14 +1,19 @@
-/** The error of a value that Kubernetes did not write like this. */
+/** The error for a value that looks like an object of Kubernetes, but cannot be decoded. */
 import { CodedError } from "../../base/errors.ts";
 
 export class KubernetesError extends CodedError<"KUBERNETES_DAMAGED"> {
   override readonly name = "KubernetesError";
 }
 
-/** @param place the path of the field, such as `Pod.spec.containers`; @param why what is wrong there */
-export function damaged(place: string, why: string): KubernetesError {
+/**
+ * Returns the error for a damaged object.
+ *
+ * @param path the path of the damaged field, such as `Pod.spec.containers`
+ * @param why what is wrong with that field
+ */
+export function damaged(path: string, why: string): KubernetesError {
   return new KubernetesError(
     "KUBERNETES_DAMAGED",
-    `the stored object cannot be decoded at ${place}: ${why}`,
+    `the stored object cannot be decoded at ${path}: ${why}`,
   );
 }

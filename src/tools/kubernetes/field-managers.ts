@@ -1,73 +1,87 @@
-/** Who changed which fields of an object, and when, from `metadata.managedFields`. */
-import { formatJson, isJsonObject, parseJson, type JsonObject } from "./json.ts";
+/**
+ * Reads `metadata.managedFields`, in which the API server records which client has set which fields
+ * of an object, and when.
+ */
+import {
+  fieldPath,
+  fieldsOf,
+  formatJson,
+  isJsonObject,
+  parseJson,
+  textOf,
+  type JsonObject,
+} from "./json.ts";
 
-/** The fields that a client set last. */
+/** A client, with the fields that it was the last to set. */
 export interface FieldManager {
   /** The client, such as `kubectl`, `helm` or `kube-controller-manager`. */
   readonly manager: string;
   /** `Apply` or `Update`. */
   readonly operation: string;
-  /** When it changed one of the fields last, as in `2026-03-14T09:26:53Z`; empty if unknown. */
+  /** When it last changed one of the fields, such as `2026-03-14T09:26:53Z`. Empty if unknown. */
   readonly time: string;
-  /** The subresource that was changed, such as `status` or `scale`; empty for the object. */
+  /** The subresource that it has changed, such as `status` or `scale`. Empty for the object itself. */
   readonly subresource: string;
   /**
-   * Paths in the order in which they are stored, such as `spec.replicas` and
+   * The paths of the fields in their stored order, such as `spec.replicas` and
    * `spec.template.spec.containers[name="web"].image`.
    */
   readonly fields: readonly string[];
 }
 
-/** The managers of an object, the latest change first. Empty when nothing is known. */
+/** Returns the managers of an object, with the latest change first. */
 export function fieldManagers(object: JsonObject): FieldManager[] {
-  const { metadata } = object;
-  const entries = isJsonObject(metadata) ? metadata["managedFields"] : undefined;
+  const entries = fieldsOf(object["metadata"])["managedFields"];
   if (!Array.isArray(entries)) return [];
-  const managers = entries.filter(isJsonObject).map((entry) => {
-    const text = (name: string): string => (typeof entry[name] === "string" ? entry[name] : "");
-    const fields = isJsonObject(entry["fieldsV1"]) ? [...pathsOf(entry["fieldsV1"], "")] : [];
-    return {
-      manager: text("manager"),
-      operation: text("operation"),
-      time: text("time"),
-      subresource: text("subresource"),
-      fields,
-    };
-  });
-  return managers.sort((a, b) => {
-    if (a.time < b.time) return 1;
-    return a.time > b.time ? -1 : 0;
-  });
+  return entries.filter(isJsonObject).map(managerOf).sort(latestFirst);
+}
+
+function managerOf(entry: JsonObject): FieldManager {
+  return {
+    manager: textOf(entry["manager"]),
+    operation: textOf(entry["operation"]),
+    time: textOf(entry["time"]),
+    subresource: textOf(entry["subresource"]),
+    fields: [...pathsOf(fieldsOf(entry["fieldsV1"]), "")],
+  };
+}
+
+function latestFirst(a: FieldManager, b: FieldManager): number {
+  if (a.time < b.time) return 1;
+  return a.time > b.time ? -1 : 0;
 }
 
 /**
- * A set of fields is a tree. Its names are `f:NAME` for a field, `k:{…}` for the item of a list
- * with these keys, `v:VALUE` for an item with this value, `i:NUMBER` for a position, and `.` for
- * the field itself. A field without others below it belongs to the manager.
+ * Yields the path of each leaf in a tree of Kubernetes' format `FieldsV1`. The manager owns the
+ * leaves. A name in the tree has one of these forms:
+ *
+ * - `f:NAME` is a field.
+ * - `k:{…}` is the item of a list that has these keys.
+ * - `v:VALUE` is the item of a list that has this value.
+ * - `i:NUMBER` is the item of a list at this position.
+ * - `.` is the enclosing field itself, which adds no path.
  */
 function* pathsOf(tree: JsonObject, path: string): Generator<string> {
-  for (const [name, below] of Object.entries(tree)) {
-    if (name === ".") continue; // its fields are listed, too
-    const at = path + stepOf(name, path === "");
-    const fields = isJsonObject(below) ? below : {};
-    if (Object.keys(fields).every((key) => key === ".")) yield at;
-    else yield* pathsOf(fields, at);
+  for (const [name, subtree] of Object.entries(tree)) {
+    if (name === ".") continue;
+    const childPath = extendPath(path, name);
+    const children = fieldsOf(subtree);
+    const isLeaf = Object.keys(children).every((childName) => childName === ".");
+    if (isLeaf) {
+      yield childPath;
+    } else {
+      yield* pathsOf(children, childPath);
+    }
   }
 }
 
-function stepOf(name: string, isFirst: boolean): string {
+/** Appends one name of a `FieldsV1` tree to a path. */
+function extendPath(path: string, name: string): string {
   const rest = name.slice(2);
-  switch (name.slice(0, 2)) {
-    case "f:":
-      return /^[\w-]+$/.test(rest) ? `${isFirst ? "" : "."}${rest}` : `[${JSON.stringify(rest)}]`;
-    case "k:": {
-      const keys = parseJson(rest);
-      if (!isJsonObject(keys)) return `[${rest}]`;
-      return `[${Object.entries(keys)
-        .map(([key, value]) => `${key}=${formatJson(value)}`)
-        .join(",")}]`;
-    }
-    default:
-      return `[${rest}]`; // v: and i:
-  }
+  if (name.startsWith("f:")) return fieldPath(path, rest);
+
+  const keys = name.startsWith("k:") ? parseJson(rest) : undefined;
+  if (!isJsonObject(keys)) return `${path}[${rest}]`;
+  const conditions = Object.entries(keys).map(([key, value]) => `${key}=${formatJson(value)}`);
+  return `${path}[${conditions.join(",")}]`;
 }

@@ -32,16 +32,16 @@ ${tags}}
 });
 
 test("the script reads numbers, types and JSON names, and keeps fields that a newer version has removed", (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "walnut-kubernetes-"));
-  t.after(() => rmSync(folder, { recursive: true }));
-  const out = join(folder, "schema.ts");
+  const directory = mkdtempSync(join(tmpdir(), "walnut-kubernetes-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const out = join(directory, "schema.ts");
   const generate = (version: string, files: Record<string, string>): string => {
     for (const [name, text] of Object.entries(files)) {
-      const path = join(folder, version, name);
+      const path = join(directory, version, name);
       mkdirSync(dirname(path), { recursive: true });
       writeFileSync(path, text);
     }
-    execFileSync(process.execPath, [SCRIPT, join(folder, version), out]);
+    execFileSync(process.execPath, [SCRIPT, join(directory, version), out]);
     return readFileSync(out, "utf8");
   };
   const old = generate(

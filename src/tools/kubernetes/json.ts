@@ -1,9 +1,12 @@
-/** JSON without loss: a number keeps the digits with which it was written. */
+/**
+ * The JSON in which this module holds decoded objects. Unlike JavaScript's own JSON, it loses no
+ * digits: a number is printed as it was written, so an exported object equals the stored object.
+ */
 import { isObject, maybeJson } from "../../base/input/json.ts";
 
 /**
- * A number that JavaScript would print differently, such as `1.10`, `1e400` or one of twenty
- * digits.
+ * A number that JavaScript would print differently than it was written, such as `1.10`, `1e400` or
+ * an integer of twenty digits.
  */
 export class WrittenNumber {
   readonly digits: string;
@@ -17,37 +20,46 @@ export class WrittenNumber {
   }
 }
 
-/** A `bigint` is an integer beyond 2^53 from protobuf or CBOR. */
+/** A JSON value. A `bigint` is an integer from protobuf or CBOR that is too large for a number. */
 export type Json = null | boolean | number | bigint | WrittenNumber | string | Json[] | JsonObject;
 export interface JsonObject {
   [name: string]: Json;
 }
 
 /**
- * Levels of an object that are accepted; far more than any kind has, and few enough for recursive
- * functions.
+ * The most levels that an object may have. That is far more than any kind has, and few enough for
+ * recursive functions.
  */
 export const DEPTH_MAX = 200;
 
 /**
- * Matches each number that is not a small integer. The quote keeps out strings such as
- * `"nginx:1.25"`.
+ * Finds each number in a JSON text that is not a small integer. A colon counts only after a quote,
+ * which keeps out strings such as `"nginx:1.25"`. A false match in a string only costs time.
  */
 const UNUSUAL_NUMBER = /(?:^|"\s*:|[,[])\s*((?:-0|-?\d+[.eE]|-?\d{16})[\d.eE+-]*)/g;
 
-/** Parses a text; undefined if it is not JSON, or has more than `DEPTH_MAX` levels. */
+/** Parses a text. Returns undefined if it is not JSON, or has more than `DEPTH_MAX` levels. */
 export function parseJson(text: string): Json | undefined {
   const value = maybeJson(text) as Json | undefined;
   if (value === undefined || isTooDeep(value, DEPTH_MAX)) return undefined;
-  // A reviver makes the parser several times slower, and most fractions, such as 0.5, print as they
-  // were written.
-  if ([...text.matchAll(UNUSUAL_NUMBER)].every(([, digits]) => !losesDigits(digits!))) return value;
+
+  // A reviver makes the parser several times slower, so it runs only if a number needs it. Most
+  // fractions, such as 0.5, are printed as they were written.
+  const needsReviver = [...text.matchAll(UNUSUAL_NUMBER)].some(([, digits]) =>
+    losesDigits(digits!),
+  );
+  if (!needsReviver) return value;
+
   const reviver = (_: string, item: unknown, { source }: { source?: string }): unknown =>
     typeof item === "number" ? numberOf(source!) : item;
   return JSON.parse(text, reviver) as Json;
 }
 
-/** @param indent spaces for each level; without it, the text is one line */
+/**
+ * Works like `JSON.stringify`, but also prints a `bigint` and a `WrittenNumber`.
+ *
+ * @param indent the number of spaces for each level. Without it, the text is one line.
+ */
 export function formatJson(value: unknown, indent?: number): string {
   const replacer = (_: string, item: unknown): unknown =>
     typeof item === "bigint" || item instanceof WrittenNumber ? JSON.rawJSON(String(item)) : item;
@@ -58,7 +70,10 @@ function numberOf(digits: string): number | WrittenNumber {
   return losesDigits(digits) ? new WrittenNumber(digits) : Number(digits);
 }
 
-/** False for a text that is no number, such as the address in the string `"localhost,127.0.0.1"`. */
+/**
+ * Whether JavaScript would print the number differently. It is false for a text that is no number,
+ * such as the address that `UNUSUAL_NUMBER` finds in the string `"localhost,127.0.0.1"`.
+ */
 function losesDigits(digits: string): boolean {
   const number = Number(digits);
   return !Number.isNaN(number) && String(number) !== digits;
@@ -74,7 +89,26 @@ export function isJsonObject(value: unknown): value is JsonObject {
   return isObject(value) && !(value instanceof WrittenNumber);
 }
 
-/** Sets a field whose name comes from data. `__proto__` is a name like any other. */
+/**
+ * Returns the value if it is an object, and otherwise an empty object. Any client can write any
+ * JSON, so no field can be trusted to have its usual type.
+ */
+export function fieldsOf(json: Json | undefined): JsonObject {
+  return isJsonObject(json) ? json : {};
+}
+
+/** Returns the value if it is a string, and otherwise the empty string. */
+export function textOf(json: Json | undefined): string {
+  return typeof json === "string" ? json : "";
+}
+
+/** Appends a field to a path, as in `spec.replicas` or `data["tls.key"]`. The root's path is empty. */
+export function fieldPath(parentPath: string, name: string): string {
+  if (!/^[\w-]+$/.test(name)) return `${parentPath}[${JSON.stringify(name)}]`;
+  return parentPath === "" ? name : `${parentPath}.${name}`;
+}
+
+/** Sets a field whose name comes from data. The name `__proto__` becomes an ordinary field, too. */
 export function setField(object: JsonObject, name: string, value: Json): void {
   if (name === "__proto__") {
     Object.defineProperty(object, name, {
@@ -83,5 +117,7 @@ export function setField(object: JsonObject, name: string, value: Json): void {
       configurable: true,
       writable: true,
     });
-  } else object[name] = value;
+  } else {
+    object[name] = value;
+  }
 }

@@ -1,24 +1,25 @@
 /**
- * What the key of an object says about it: `/registry/RESOURCE/NAMESPACE/NAME`, with the group
- * before the resource of a custom one.
+ * Derives an object's kind and name from its key in etcd, for a request that has no value to
+ * decode. The key is `/registry/RESOURCE/NAMESPACE/NAME`. An object without a namespace lacks that
+ * part, and a custom resource has its group before the resource.
  */
 import { knownKinds } from "./schema.ts";
 
-/** An object as people name it: `Pod` and `shop/web-1`. */
+/** An object as people name it, such as the kind `Pod` and the name `shop/web-1`. */
 export interface ObjectName {
   readonly kind: string;
   readonly name: string;
 }
 
 /**
- * The default of the API server's `--etcd-prefix`, and those of OpenShift. The resource may have
- * two parts.
+ * Captures the resource and the name of a key. The key begins with the default of the API server's
+ * `--etcd-prefix`, or with a prefix of OpenShift. The resource may have two parts.
  */
-const KEY =
+const OBJECT_KEY =
   /^\/(?:registry|kubernetes\.io|openshift\.io)\/((?:services\/|[^/]*\.[^/]*\/)?[^/]+)\/([^/]+(?:\/[^/]+)?)$/;
 
-/** Kinds that are not stored under their plural. */
-const IRREGULAR: readonly (readonly [resource: string, kind: string])[] = [
+/** The kinds that are not stored under their plain plural. */
+const IRREGULAR_RESOURCES: readonly (readonly [resource: string, kind: string])[] = [
   ["minions", "Node"],
   ["controllers", "ReplicationController"],
   ["ingress", "Ingress"],
@@ -29,23 +30,36 @@ const IRREGULAR: readonly (readonly [resource: string, kind: string])[] = [
   ["apiregistration.k8s.io/apiservices", "APIService"],
 ];
 
-let kinds: ReadonlyMap<string, string> | undefined;
+/** The kind of each built-in resource. It is created when the first key needs it. */
+let kindByResource: ReadonlyMap<string, string> | undefined;
 
 /**
- * Undefined for other keys. A key lacks the kind of a custom resource, which is then named as
- * kubectl accepts it: `widgets.example.com`.
+ * Returns the object that a key belongs to, or undefined if it is no key of Kubernetes. The key of
+ * a custom resource does not show its kind, so that is named as kubectl accepts it:
+ * `widgets.example.com`.
  */
 export function objectAtKey(key: string): ObjectName | undefined {
-  const [, resource, name] = KEY.exec(key) ?? [];
+  const [, resource, name] = OBJECT_KEY.exec(key) ?? [];
   if (resource === undefined || name === undefined) return undefined;
-  kinds ??= new Map([...knownKinds().map((kind) => [pluralOf(kind), kind] as const), ...IRREGULAR]);
-  const [group = "", plural] = resource.split("/");
-  const kind =
-    kinds.get(resource) ??
-    (group.includes(".") && plural !== undefined ? `${plural}.${group}` : undefined);
+
+  kindByResource ??= createKindByResource();
+  const kind = kindByResource.get(resource) ?? maybeCustomKind(resource);
   return kind === undefined ? undefined : { kind, name };
 }
 
+function createKindByResource(): Map<string, string> {
+  const regularResources = knownKinds().map((kind) => [pluralOf(kind), kind] as const);
+  return new Map([...regularResources, ...IRREGULAR_RESOURCES]);
+}
+
+/** Converts `example.com/widgets` to `widgets.example.com`. */
+function maybeCustomKind(resource: string): string | undefined {
+  const [group = "", plural] = resource.split("/");
+  if (!group.includes(".") || plural === undefined) return undefined;
+  return `${plural}.${group}`;
+}
+
+/** Returns the resource of a kind, such as `networkpolicies` for `NetworkPolicy`. */
 function pluralOf(kind: string): string {
   return `${kind.toLowerCase().replace(/s$/, "se").replace(/y$/, "ie")}s`;
 }

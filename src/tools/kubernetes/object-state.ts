@@ -1,50 +1,49 @@
 /**
- * The state of an object in a few words, for a list. It comes from the status and a few other
- * fields, never from the data of the object.
+ * Summarizes the state of an object in a few words, for a list of keys. The words come from the
+ * status and a few other fields. They never come from the object's data, which may be secret.
  */
 import { counted } from "../../base/display/counted.ts";
-import { isJsonObject, type Json, type JsonObject } from "./json.ts";
+import { fieldsOf, textOf, type Json, type JsonObject } from "./json.ts";
 
-/** The conditions that sum an object up, the most telling first. */
-const CONDITIONS = ["Failed", "Complete", "Ready", "Available", "Established"];
+/** The types of conditions that summarize an object. The first type that applies is shown. */
+const SUMMARY_CONDITIONS = ["Failed", "Complete", "Ready", "Available", "Established"];
 
-// Any client can write any JSON, so no field is trusted to have its type.
-const fields = (json: Json | undefined): JsonObject => (isJsonObject(json) ? json : {});
-const items = (json: Json | undefined): JsonObject[] =>
-  Array.isArray(json) ? json.map(fields) : [];
-const text = (json: Json | undefined): string => (typeof json === "string" ? json : "");
-const number = (json: Json | undefined): number => (typeof json === "number" ? json : 0);
-const joined = (...parts: string[]): string => parts.filter((part) => part !== "").join(", ");
-const ready = (count: Json | undefined, all: Json | undefined): string =>
-  `${number(count)} of ${number(all)} ready`;
-
-/** For example `Running, 1 of 2 ready`; empty for an object without a state. */
+/** Returns a text such as `Running, 1 of 2 ready`. It is empty for an object without a state. */
 export function objectState(object: JsonObject): string {
-  if (text(fields(object["metadata"])["deletionTimestamp"]) !== "") return "Terminating";
-  const [spec, status] = [fields(object["spec"]), fields(object["status"])];
-  return stateByKind(object, spec, status) || text(status["phase"]) || conditionOf(status);
+  const isBeingDeleted = textOf(fieldsOf(object["metadata"])["deletionTimestamp"]) !== "";
+  if (isBeingDeleted) return "Terminating";
+
+  const status = fieldsOf(object["status"]);
+  const state = stateByKind(object, fieldsOf(object["spec"]), status);
+  if (state !== "") return state;
+
+  const phase = textOf(status["phase"]);
+  return phase === "" ? conditionText(status) : phase;
 }
 
+/** Returns the state for the kinds that have a summary of their own, and otherwise no text. */
 function stateByKind(object: JsonObject, spec: JsonObject, status: JsonObject): string {
-  switch (text(object["kind"])) {
+  switch (textOf(object["kind"])) {
     case "Pod":
       return podState(status);
     case "Deployment":
     case "ReplicaSet":
     case "StatefulSet":
-      return ready(status["readyReplicas"], spec["replicas"]);
+      return readyText(status["readyReplicas"], spec["replicas"]);
     case "DaemonSet":
-      return ready(status["numberReady"], status["desiredNumberScheduled"]);
+      return readyText(status["numberReady"], status["desiredNumberScheduled"]);
     case "Service":
-      return joined(text(spec["type"]), text(spec["clusterIP"]));
+      return joinParts(textOf(spec["type"]), textOf(spec["clusterIP"]));
     case "Event":
-      return joined(text(object["type"]), text(object["reason"]));
-    case "Lease":
-      return text(spec["holderIdentity"]) && `held by ${text(spec["holderIdentity"])}`;
+      return joinParts(textOf(object["type"]), textOf(object["reason"]));
+    case "Lease": {
+      const holder = textOf(spec["holderIdentity"]);
+      return holder === "" ? "" : `held by ${holder}`;
+    }
     case "ConfigMap":
     case "Secret":
       return counted(
-        Object.keys({ ...fields(object["data"]), ...fields(object["binaryData"]) }).length,
+        Object.keys({ ...fieldsOf(object["data"]), ...fieldsOf(object["binaryData"]) }).length,
         "entry",
         "entries",
       );
@@ -53,28 +52,51 @@ function stateByKind(object: JsonObject, spec: JsonObject, status: JsonObject): 
   }
 }
 
-/** The phase alone would hide a container that keeps crashing: its Pod is `Running`. */
+/**
+ * Returns a Pod's state. The reason why a container waits takes precedence over the phase, because
+ * a Pod whose container keeps crashing is `Running`.
+ */
 function podState(status: JsonObject): string {
-  const containers = items(status["containerStatuses"]);
-  const waiting = [...items(status["initContainerStatuses"]), ...containers]
-    .map(({ state }) => text(fields(fields(state)["waiting"])["reason"]))
+  const containers = itemsOf(status["containerStatuses"]);
+  const waiting = [...itemsOf(status["initContainerStatuses"]), ...containers]
+    .map(({ state }) => textOf(fieldsOf(fieldsOf(state)["waiting"])["reason"]))
     .find((reason) => reason !== "");
-  const restarts = containers.reduce((sum, { restartCount }) => sum + number(restartCount), 0);
-  return joined(
-    text(status["reason"]) || (waiting ?? text(status["phase"])),
-    containers.length === 0
-      ? ""
-      : ready(containers.filter((each) => each["ready"] === true).length, containers.length),
+  const podReason = textOf(status["reason"]);
+  const readyCount = containers.filter((container) => container["ready"] === true).length;
+  const restarts = containers.reduce((sum, { restartCount }) => sum + numberOf(restartCount), 0);
+
+  return joinParts(
+    podReason === "" ? (waiting ?? textOf(status["phase"])) : podReason,
+    containers.length === 0 ? "" : readyText(readyCount, containers.length),
     restarts === 0 ? "" : counted(restarts, "restart"),
   );
 }
 
-function conditionOf(status: JsonObject): string {
-  const conditions = items(status["conditions"]);
-  for (const name of CONDITIONS) {
-    const found = conditions.find(({ type }) => type === name);
-    if (found?.["status"] === "True") return name;
-    if (found !== undefined && name !== "Failed") return `Not ${name.toLowerCase()}`;
+/** Returns a text such as `Ready` or `Not ready`. A condition `Failed` counts only if it is true. */
+function conditionText(status: JsonObject): string {
+  const conditions = itemsOf(status["conditions"]);
+  for (const name of SUMMARY_CONDITIONS) {
+    const condition = conditions.find(({ type }) => type === name);
+    if (condition?.["status"] === "True") return name;
+    if (condition !== undefined && name !== "Failed") return `Not ${name.toLowerCase()}`;
   }
   return "";
+}
+
+function readyText(readyCount: Json | undefined, totalCount: Json | undefined): string {
+  return `${numberOf(readyCount)} of ${numberOf(totalCount)} ready`;
+}
+
+function joinParts(...parts: string[]): string {
+  return parts.filter((part) => part !== "").join(", ");
+}
+
+/** Returns the items of a list of objects, or no items if the value is no list. */
+function itemsOf(json: Json | undefined): JsonObject[] {
+  return Array.isArray(json) ? json.map(fieldsOf) : [];
+}
+
+/** Returns the value if it is a number, and otherwise 0. */
+function numberOf(json: Json | undefined): number {
+  return typeof json === "number" ? json : 0;
 }

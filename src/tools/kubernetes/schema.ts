@@ -1,24 +1,30 @@
 /**
- * The fields of Kubernetes' stored kinds, by their number in protobuf.
+ * Looks up the protobuf fields of Kubernetes' stored kinds in a generated table
+ * (docs/decisions/kubernetes-objects.md). A line of the table is parsed when an object first needs
+ * it.
  *
- * Each line of the generated table is a message: its name, then its fields as `NUMBER NAME MARK :
- * TYPE` without the spaces.
+ * Each line describes a message. It has the message's name, and then its fields, such as
+ * `1metadata!:meta/v1.ObjectMeta`. A field consists of its number, its name in JSON, a mark, a
+ * colon and its type. The mark says when the JSON has the field, as Go's types define it:
  *
- *     mark    when the field is in the JSON object, as Go's types say
+ *     mark    the JSON has the field
  *     (none)  if it is not empty
- *     `!`     always: the empty value, null for a list or a map
- *     `*`     if it is stored, even if it is empty
- *     `*!`    always: null if it is not stored
+ *     !       always; if it is not stored, with its empty value, or null for a list or a map
+ *     -       if it is stored, even if it is empty
+ *     *!      always; if it is not stored, as null
  *
- *     type    `[]` before it means a list, `{}` a map from strings; a capital letter begins the name of a message
+ * Before the type, `[]` means a list, and `{}` a map from strings. The type is a simple type or the
+ * name of a message, which has its package in front unless that is the line's own package.
  *
- * A field without a name has fields that belong to the parent in JSON. A line is parsed when an
- * object needs it.
+ * A field without a name is inlined: in JSON, its fields belong to the parent.
  */
 import { invariant } from "../../base/errors.ts";
 import { MESSAGES, PACKAGES } from "./generated/schema.ts";
 
-/** Types with a JSON form of their own. `strings` is a message with a list of strings. */
+/**
+ * The types that `simple-values.ts` reads: scalars, and messages with a JSON form of their own.
+ * `strings` is a message with a list of strings.
+ */
 const SIMPLE_TYPES = [
   "bool",
   "bytes",
@@ -38,44 +44,46 @@ export type SimpleType = (typeof SIMPLE_TYPES)[number];
 
 export interface Field {
   readonly number: number;
-  /** In JSON; empty when the fields of this message belong to the parent. */
+  /** The name in JSON. It is empty for an inlined message. */
   readonly name: string;
   readonly shape: "single" | "list" | "map";
   /** A simple type, or the full name of a message, such as `core/v1.PodSpec`. */
   readonly type: string;
+  /** When the JSON has the field. */
   readonly shown: "if not empty" | "always" | "if stored" | "always, null if not stored";
 }
 
 export interface Message {
-  /** Without the package. */
+  /** The name without the package, such as `PodSpec`. */
   readonly name: string;
-  /** In the order in which they appear in JSON. */
+  /** The fields in the order in which they appear in JSON. */
   readonly fields: readonly Field[];
   readonly byNumber: ReadonlyMap<number, Field>;
 }
 
-const MARKS = {
+const SHOWN_BY_MARK = {
   "": "if not empty",
   "!": "always",
   "*": "if stored",
   "*!": "always, null if not stored",
 } as const;
 
-/** The metadata of every kind. */
+/** The full name of the message that every kind has as its metadata. */
 export const OBJECT_META = "meta/v1.ObjectMeta";
 
-/** The text of each message by its full name, made when the first object is decoded. */
-let texts: Map<string, string> | undefined;
-const parsed = new Map<string, Message>();
+/** The table's line for each full name of a message. It is created at the first look-up. */
+let lineByName: Map<string, string> | undefined;
+const parsedMessages = new Map<string, Message>();
 
-/** The full name of a kind's message; undefined for kinds that are not in the table. */
+/** Returns the full name of a kind's message, or undefined if the table lacks the kind. */
 export function messageOfKind(apiVersion: string, kind: string): string | undefined {
   if (!Object.hasOwn(PACKAGES, apiVersion)) return undefined;
   const name = `${PACKAGES[apiVersion]}.${kind}`;
-  return textOf(name)?.includes(` 1metadata!:${OBJECT_META}`) === true ? name : undefined;
+  // The table also has the messages inside objects. Only a message with metadata is a kind.
+  return maybeLineOf(name)?.includes(` 1metadata!:${OBJECT_META}`) === true ? name : undefined;
 }
 
-/** The names of the messages that have metadata, such as `Pod`. */
+/** Returns the names of the messages that have metadata, such as `Pod`. */
 export function knownKinds(): string[] {
   return Object.values(MESSAGES).flatMap(
     (lines) => lines.match(/^\w+(?= 1metadata!:meta\/v1\.ObjectMeta)/gm) ?? [],
@@ -86,46 +94,50 @@ export function isSimpleType(type: string): type is SimpleType {
   return (SIMPLE_TYPES as readonly string[]).includes(type);
 }
 
+/** Returns a message by its full name, which must be in the table. */
 export function messageNamed(fullName: string): Message {
-  return parsed.getOrInsertComputed(fullName, parseMessage);
+  return parsedMessages.getOrInsertComputed(fullName, parseMessage);
 }
 
-function textOf(fullName: string): string | undefined {
-  texts ??= new Map(
-    Object.entries(MESSAGES).flatMap(([folder, lines]) =>
-      lines
-        .trim()
-        .split("\n")
-        .map((line) => [`${folder}.${line.split(" ", 1)[0]!}`, line] as const),
-    ),
-  );
-  return texts.get(fullName);
+function maybeLineOf(fullName: string): string | undefined {
+  lineByName ??= indexLines();
+  return lineByName.get(fullName);
+}
+
+function indexLines(): Map<string, string> {
+  const index = new Map<string, string>();
+  for (const [packageName, lines] of Object.entries(MESSAGES)) {
+    for (const line of lines.trim().split("\n")) {
+      index.set(`${packageName}.${line.split(" ", 1)[0]!}`, line);
+    }
+  }
+  return index;
 }
 
 function parseMessage(fullName: string): Message {
-  const text = textOf(fullName);
-  invariant(text !== undefined, () => `the table of Kubernetes' kinds has no ${fullName}`);
-  const folder = fullName.slice(0, fullName.indexOf("."));
-  const [name, ...rows] = text.split(" ");
-  const fields = rows.map((row) => parseField(row, folder));
+  const line = maybeLineOf(fullName);
+  invariant(line !== undefined, () => `the table of Kubernetes' kinds has no ${fullName}`);
+  const packageName = fullName.slice(0, fullName.indexOf("."));
+  const [name, ...fieldTexts] = line.split(" ");
+  const fields = fieldTexts.map((fieldText) => parseField(fieldText, packageName));
   return { name: name!, fields, byNumber: new Map(fields.map((field) => [field.number, field])) };
 }
 
-function parseField(row: string, folder: string): Field {
-  const match = /^(\d+)(\w*)([*!]*):(\[\]|\{\}|)(\S+)$/.exec(row);
-  invariant(match !== null, () => `a field of Kubernetes' kinds has another form: ${row}`);
+function parseField(fieldText: string, packageName: string): Field {
+  const match = /^(\d+)(\w*)([*!]*):(\[\]|\{\}|)(\S+)$/.exec(fieldText);
+  invariant(match !== null, () => `a field of Kubernetes' kinds has another form: ${fieldText}`);
   const [, number, name, mark, shape, type] = match as unknown as string[];
   const isLocal = !isSimpleType(type!) && !type!.includes(".");
   return {
     number: Number(number),
     name: name!,
     shape: shapeOf(shape),
-    type: isLocal ? `${folder}.${type}` : type!,
-    shown: MARKS[mark as keyof typeof MARKS],
+    type: isLocal ? `${packageName}.${type}` : type!,
+    shown: SHOWN_BY_MARK[mark as keyof typeof SHOWN_BY_MARK],
   };
 }
 
-function shapeOf(suffix: string | undefined): "list" | "map" | "single" {
-  if (suffix === "[]") return "list";
-  return suffix === "{}" ? "map" : "single";
+function shapeOf(brackets: string | undefined): "list" | "map" | "single" {
+  if (brackets === "[]") return "list";
+  return brackets === "{}" ? "map" : "single";
 }

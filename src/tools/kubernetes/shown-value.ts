@@ -1,6 +1,9 @@
 /**
- * What may be shown of a value: everything but credentials. Every command that shows values asks
- * here.
+ * Decides what may be shown of a value: everything but credentials. Every command that shows values
+ * asks here, so that no command reveals what another masks.
+ *
+ * `credentials.ts` masks single fields of a decoded object. A value that cannot be decoded has no
+ * fields to mask, so it is masked as a whole if it may be a Secret.
  */
 import { MASK } from "../../base/display/mask.ts";
 import { latin1FromBytes, utf8FromText } from "../../base/binary/text.ts";
@@ -16,23 +19,40 @@ export interface ShownOptions {
   readonly showSecrets?: boolean;
 }
 
-/** `masked` is set if anything was: the paths of fields, such as `data.password`, or `WHOLE_VALUE`. */
-export type ShownValue = StoredValue & { readonly masked?: readonly string[] };
+export type ShownValue = StoredValue & {
+  /**
+   * The paths of the masked fields, such as `data.password`, or only `WHOLE_VALUE`. It is undefined
+   * if nothing was masked.
+   */
+  readonly masked?: readonly string[];
+};
 
-/** In `masked`: the value is no object, and nothing of it is shown. */
+/** The path in `masked` for a value that is no object, and is masked as a whole. */
 const WHOLE_VALUE = "value";
 
 /**
- * In the keys of Kubernetes' Secrets, below any prefix. Their values are masked whatever they
- * contain.
+ * The keys of Kubernetes' Secrets contain this text, whatever their prefix is. The value of such a
+ * key is masked, whatever it contains.
  */
-const SECRETS = "/secrets/";
-/** An object in JSON that is cut off, damaged or nested too deeply: its credentials cannot be found. */
-const BROKEN_OBJECT = /^\s*\{[^]*"(?:apiVersion"\s*:|kind"\s*:\s*"Secret")/;
+const SECRETS_KEY_PART = "/secrets/";
 
 /**
- * Reads a value, with its credentials masked unless they are requested. Callers must not show the
- * bytes of a damaged object either.
+ * Matches the JSON of an object that could not be parsed, because it is cut off, damaged or nested
+ * too deeply. Its credentials cannot be found.
+ */
+const BROKEN_OBJECT = /^\s*\{[^]*"(?:apiVersion"\s*:|kind"\s*:\s*"Secret")/;
+
+const BRACE = 0x7b;
+const SPACE = 0x20;
+
+/** The byte sequences that `mayHaveCredentials` and `mayBeObject` search for. */
+const SECRETS_KEY_PART_BYTES = utf8FromText(SECRETS_KEY_PART);
+const KIND_BYTES = utf8FromText('kind"');
+const API_VERSION_BYTES = utf8FromText('apiVersion"');
+
+/**
+ * Reads a value, and masks its credentials unless they are requested. If the result is `damaged`,
+ * the caller must not show the value's bytes either, because they may contain credentials.
  */
 export function readShownValue(
   key: string,
@@ -41,27 +61,28 @@ export function readShownValue(
 ): ShownValue {
   const stored = readValue(value);
   if (showSecrets || stored.kind === "encrypted" || stored.kind === "damaged") return stored;
-  const hasSecretKey = key.includes(SECRETS);
+
+  const hasSecretKey = key.includes(SECRETS_KEY_PART);
   if (stored.kind === "object") {
     const object = withoutCredentials(stored.object, hasSecretKey);
-    return object === stored.object
-      ? stored
-      : { kind: "object", object, masked: maskedPaths(stored.object, object) };
+    if (object === stored.object) return stored;
+    return { kind: "object", object, masked: maskedPaths(stored.object, object) };
   }
+
   const isMasked = hasSecretKey || looksLikeSecret(stored, value);
   return isMasked ? { kind: "text", text: MASK, masked: [WHOLE_VALUE] } : stored;
 }
 
-/** Whether a value that is no decoded object looks like a Secret, whole or damaged. */
-function looksLikeSecret(stored: ReturnType<typeof readValue>, value: Uint8Array): boolean {
+/** Whether a value that is no decoded object may be a Secret, whole or damaged. */
+function looksLikeSecret(stored: StoredValue, value: Uint8Array): boolean {
   if (stored.kind === "json") return isJsonObject(stored.json) && stored.json["kind"] === "Secret";
   if (stored.kind === "text") return BROKEN_OBJECT.test(stored.text);
-  return BROKEN_OBJECT.test(value[0] === BRACE ? latin1FromBytes(value) : "");
+  return value[0] === BRACE && BROKEN_OBJECT.test(latin1FromBytes(value));
 }
 
 /**
- * For commands that show a value as it is stored, or not at all: whether it has credentials, or is
- * damaged and may have some.
+ * Whether a value has credentials, or is damaged and may have some. This is for commands that show
+ * a value either as it is stored or not at all.
  */
 export function hasCredentials(key: Uint8Array, value: Uint8Array): boolean {
   if (!mayHaveCredentials(key, 0, key.length, value, 0, value.length)) return false;
@@ -69,15 +90,11 @@ export function hasCredentials(key: Uint8Array, value: Uint8Array): boolean {
   return shown.masked !== undefined || shown.kind === "damaged";
 }
 
-const BRACE = 0x7b;
-const SPACE = 0x20;
-const [SECRETS_BYTES, KIND, API_VERSION] = [SECRETS, 'kind"', 'apiVersion"'].map(utf8FromText) as [
-  Uint8Array,
-  Uint8Array,
-  Uint8Array,
-];
-
-/** Decides without decoding or allocating, for the millions of values of a log. False is certain. */
+/**
+ * A fast filter before `hasCredentials`, for the millions of values in a log. It does not decode,
+ * and takes offsets so that callers need no views. False is certain, and true needs the full
+ * check.
+ */
 export function mayHaveCredentials(
   key: Uint8Array,
   keyStart: number,
@@ -86,27 +103,37 @@ export function mayHaveCredentials(
   start: number,
   end: number,
 ): boolean {
-  return mayBeObject(value, start, end) || includes(key, keyStart, keyEnd, SECRETS_BYTES);
+  return (
+    mayBeObject(value, start, end) || containsBytes(key, keyStart, keyEnd, SECRETS_KEY_PART_BYTES)
+  );
 }
 
-/** Whether `value[start, end)` can be an object of Kubernetes in any of its forms. False is certain. */
+/**
+ * Whether `value[start, end)` can be an object of Kubernetes in any of its stored forms. False is
+ * certain, and true needs decoding.
+ */
 export function mayBeObject(value: Uint8Array, start = 0, end = value.length): boolean {
   if (end - start < 4) return false;
   const first = value[start]!;
   if (first === 0 && isCompressionFrame(value, start)) return true;
-  if (first !== BRACE && first > SPACE) {
-    return isProtobufObject(value, start) || isCbor(value, start);
-  }
-  return includes(value, start, end, API_VERSION) || includes(value, start, end, KIND);
+
+  // JSON begins with a brace or with white space.
+  const mayBeJson = first === BRACE || first <= SPACE;
+  if (!mayBeJson) return isProtobufObject(value, start) || isCbor(value, start);
+  return (
+    containsBytes(value, start, end, API_VERSION_BYTES) ||
+    containsBytes(value, start, end, KIND_BYTES)
+  );
 }
 
-function includes(bytes: Uint8Array, start: number, end: number, word: Uint8Array): boolean {
+/** Whether `bytes[start, end)` contains the word. It allocates nothing. */
+function containsBytes(bytes: Uint8Array, start: number, end: number, word: Uint8Array): boolean {
   const first = word[0];
-  for (let at = start; at <= end - word.length; at++) {
-    if (bytes[at] !== first) continue;
-    let same = 1;
-    while (same < word.length && bytes[at + same] === word[same]) same++;
-    if (same === word.length) return true;
+  for (let offset = start; offset <= end - word.length; offset++) {
+    if (bytes[offset] !== first) continue;
+    let matched = 1;
+    while (matched < word.length && bytes[offset + matched] === word[matched]) matched++;
+    if (matched === word.length) return true;
   }
   return false;
 }

@@ -1,16 +1,16 @@
 /**
- * Who may do what: the users and roles of a cluster or of a file, without passwords.
+ * Describes who may do what: the users and roles of a cluster or of a file, without passwords.
  *
- * The user `root` and the role `root` are no part of it. A cluster with authentication must have
- * that user, and the role allows everything whatever is granted to it. So no plan can change them.
- * Other users may have the role.
+ * The user `root` and the role `root` are left out, so no plan can change them. A cluster with
+ * authentication must have that user, and that role allows everything whatever is granted to it.
+ * Other users may still have the role.
  */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 import { hasKey, type KeyRange } from "../../../base/key-ranges.ts";
 
 export const ROOT = "root";
 
-/** The position of each is its number in etcd's protocol. */
+/** The index of each type is its number in etcd's `authpb.Permission.Type`. */
 export const ACCESS_TYPES = ["read", "write", "readwrite"] as const;
 export type AccessType = (typeof ACCESS_TYPES)[number];
 
@@ -18,16 +18,20 @@ export interface Permission extends KeyRange {
   readonly type: AccessType;
 }
 
-/** The permissions of a role, by the IDs of their ranges. */
+/** The permissions of a role, by the `rangeIdOf` their key ranges. */
 export type Permissions = ReadonlyMap<string, Permission>;
 
 export interface Access {
-  /** The names of each user's roles. */
+  /** The names of each user's roles, by the user's name. */
   readonly users: ReadonlyMap<string, ReadonlySet<string>>;
+  /** The permissions of each role, by the role's name. */
   readonly roles: ReadonlyMap<string, Permissions>;
 }
 
-/** Merges the permissions for the same range, which a file and a server may both repeat. */
+/**
+ * Indexes permissions by their range. A file and a server may both list a range twice, and such
+ * permissions are merged.
+ */
 export function permissionsOf(listed: readonly Permission[]): Permissions {
   const permissions = new Map<string, Permission>();
   for (const permission of listed) {
@@ -38,16 +42,20 @@ export function permissionsOf(listed: readonly Permission[]): Permissions {
   return permissions;
 }
 
+/** Returns a string that identifies a key range, for use as the key of a map. */
 export function rangeIdOf({ key, rangeEnd }: KeyRange): string {
   return JSON.stringify([latin1FromBytes(key), latin1FromBytes(rangeEnd)]);
 }
 
-/** The type that allows what either one allows. */
+/** Returns the type that allows everything that `a` or `b` allows. */
 export function unionOf(a: AccessType, b: AccessType): AccessType {
   return a === b ? a : "readwrite";
 }
 
-/** Servers reject other ranges. Old versions of etcd have stored some, and those allow nothing. */
+/**
+ * Whether a range contains at least one key. Servers reject a permission for an empty range. Old
+ * versions of etcd have stored such permissions, and they allow nothing.
+ */
 export function hasAnyKey(range: KeyRange): boolean {
   return range.key.length > 0 && hasKey(range, range.key);
 }

@@ -1,9 +1,9 @@
 /**
- * Carries out the steps of a plan.
+ * Carries out the steps of a plan, and stops if another client changes a user or a role.
  *
  * The Auth service has no conditional writes. But each change increments the auth revision by one,
- * so a revision that differs from the expected one shows that somebody else has changed something.
- * It is checked before each step, and after the last one.
+ * so an unexpected revision shows that somebody else has changed something. The revision is checked
+ * before each step, and after the last step.
  */
 import { concatBytes, equalBytes } from "../../../base/binary/bytes.ts";
 import { hasKey, type KeyRange } from "../../../base/key-ranges.ts";
@@ -18,14 +18,17 @@ import { readAuthRevision, readPermissions } from "./read-cluster.ts";
 const { methods } = AuthDefinition;
 
 export interface ApplyOptions {
+  /** Called after each step. */
   readonly onApplied: () => void;
   /** Stops the work between two steps. */
   readonly signal?: AbortSignal;
 }
 
 /**
- * @param authRevision that of the state from which the steps were planned
- * @throws ImportError if somebody else changes a user or a role; RpcError; the signal's reason
+ * Applies the steps in order. After a failure, the earlier steps stay applied.
+ *
+ * @param authRevision the auth revision of the state from which the steps were planned
+ * @throws ImportError if somebody else changes a user or a role, RpcError, or the signal's reason
  */
 export async function applySteps(
   client: Client,
@@ -43,6 +46,7 @@ export async function applySteps(
   await writer.checkRevision();
 }
 
+/** Changes users and roles, and counts its changes to know which auth revision to expect. */
 class AuthWriter {
   readonly #client: Client;
   /** The revision of the plan, plus the number of changes that this writer has made. */
@@ -53,6 +57,7 @@ class AuthWriter {
     this.#expectedRevision = authRevision;
   }
 
+  /** @throws ImportError if the cluster has changes that this writer has not made */
   async checkRevision(): Promise<void> {
     if ((await readAuthRevision(this.#client)) === this.#expectedRevision) return;
     const finding =
@@ -67,22 +72,22 @@ class AuthWriter {
     switch (step.kind) {
       case "create user": {
         const withoutPassword = { password: "", hashedPassword: "", options: { noPassword: true } };
-        return this.#count(
+        return this.#countChange(
           this.#client.auth(methods.userAdd, { name: step.user, ...withoutPassword }),
         );
       }
       case "delete user":
-        return this.#count(this.#client.auth(methods.userDelete, { name: step.user }));
+        return this.#countChange(this.#client.auth(methods.userDelete, { name: step.user }));
       case "create role":
-        return this.#count(this.#client.auth(methods.roleAdd, { name: step.role }));
+        return this.#countChange(this.#client.auth(methods.roleAdd, { name: step.role }));
       case "delete role":
-        return this.#count(this.#client.auth(methods.roleDelete, { role: step.role }));
+        return this.#countChange(this.#client.auth(methods.roleDelete, { role: step.role }));
       case "grant role":
-        return this.#count(
+        return this.#countChange(
           this.#client.auth(methods.userGrantRole, { user: step.user, role: step.role }),
         );
       case "revoke role":
-        return this.#count(
+        return this.#countChange(
           this.#client.auth(methods.userRevokeRole, { name: step.user, role: step.role }),
         );
       case "grant permission":
@@ -95,21 +100,28 @@ class AuthWriter {
   }
 
   /**
-   * A grant usually replaces the type of its range. But if the role has another range with the same
-   * first key, etcd may add a second entry, and only a revocation removes the wider one. Meanwhile,
-   * other ranges with the same keys keep the role's users from being denied.
+   * Reduces a `readwrite` permission to `read` or `write`. The access that remains is never denied
+   * in between.
    */
   async #reduce(role: string, permission: Permission): Promise<void> {
+    // 1. A grant usually replaces the type of its range, and then nothing more is needed.
     await this.#grant(role, permission);
     const present = await readPermissions(this.#client, role);
     if (present.get(rangeIdOf(permission))?.type === permission.type) return;
 
+    // 2. If the role has another range with the same first key, etcd may have added a second entry
+    //    instead. Only a revocation removes the wider entry, and it removes the new entry, too. So
+    //    first grant substitutes: other ranges with the same keys, unless the role has them
+    //    already.
     const substitutes = substituteRanges(permission).filter((range) => {
       const presentType = present.get(rangeIdOf(range))?.type;
       return presentType !== permission.type && presentType !== "readwrite";
     });
-    if (substitutes.some((range) => present.has(rangeIdOf(range)))) throw cannotReduce(role);
+    // A substitute that the role has with the opposite type would be overwritten by the grant.
+    if (substitutes.some((range) => present.has(rangeIdOf(range)))) throw cannotReduceError(role);
     for (const range of substitutes) await this.#grant(role, { ...range, type: permission.type });
+
+    // 3. Replace both entries by the reduced permission, and remove the substitutes again.
     await this.#revoke(role, permission);
     await this.#grant(role, permission);
     for (const range of substitutes) await this.#revoke(role, range);
@@ -117,29 +129,36 @@ class AuthWriter {
 
   #grant(role: string, { type, key, rangeEnd }: Permission): Promise<void> {
     const perm = { permType: ACCESS_TYPES.indexOf(type) as authpb.Permission_Type, key, rangeEnd };
-    return this.#count(this.#client.auth(methods.roleGrantPermission, { name: role, perm }));
+    return this.#countChange(this.#client.auth(methods.roleGrantPermission, { name: role, perm }));
   }
 
   #revoke(role: string, { key, rangeEnd }: KeyRange): Promise<void> {
-    return this.#count(this.#client.auth(methods.roleRevokePermission, { role, key, rangeEnd }));
+    return this.#countChange(
+      this.#client.auth(methods.roleRevokePermission, { role, key, rangeEnd }),
+    );
   }
 
-  async #count(change: Promise<unknown>): Promise<void> {
+  /** Waits for a request that changes a user or a role, and then expects one more revision. */
+  async #countChange(change: Promise<unknown>): Promise<void> {
     await change;
     this.#expectedRevision++;
   }
 }
 
-/** Ranges that differ from the given one, and together have exactly its keys. */
+/** Returns ranges that differ from the given range, and together have exactly its keys. */
 function substituteRanges(range: KeyRange): KeyRange[] {
   const { key, rangeEnd } = range;
   const nextKey = concatBytes([key, Uint8Array.of(0)]);
+
+  // The range `[key, nextKey)` has a single key, which can also be written without an end.
   if (equalBytes(rangeEnd, nextKey)) return [{ key, rangeEnd: new Uint8Array(0) }];
+
+  // Any other range is split into its first key and the rest, if there is a rest.
   const firstKey = { key, rangeEnd: nextKey };
   return hasKey(range, nextKey) ? [firstKey, { key: nextKey, rangeEnd }] : [firstKey];
 }
 
-function cannotReduce(role: string): ImportError {
+function cannotReduceError(role: string): ImportError {
   const finding = `a permission of the role ${role} cannot be reduced without denying its users for a moment`;
   const advice = "rename the role in the file, and import it with --prune";
   return new ImportError("IMPORT_CONFLICT", { finding, advice });

@@ -1,4 +1,7 @@
-/** Rejects a plan that would lock its administrators out, or revive withdrawn access. No I/O. */
+/**
+ * Rejects a plan of users and roles that would lock the caller out, or would restore access that an
+ * administrator has withdrawn. It does no I/O.
+ */
 import { shellWord } from "../../../base/display/shell-word.ts";
 import { ImportError } from "../errors.ts";
 import { ROOT } from "./access.ts";
@@ -7,8 +10,10 @@ import type { ClusterAccess } from "./read-cluster.ts";
 import type { UsersFile } from "./read-file.ts";
 
 /**
- * @param caller the user of the command's password or certificate, if it has one
- * @throws ImportError
+ * Returns if the steps are safe to apply.
+ *
+ * @param caller the user of the command's password or certificate, if it has either
+ * @throws ImportError `IMPORT_REFUSED`
  */
 export function checkSteps(
   steps: readonly Step[],
@@ -22,6 +27,7 @@ export function checkSteps(
       "add it with `walnut user add root`",
     );
   }
+
   for (const step of steps) {
     if (step.kind === "create user") checkNewUser(step.user, cluster);
     const dropsRootRole =
@@ -33,8 +39,9 @@ export function checkSteps(
 }
 
 /**
- * `walnut user delete` withdraws a certificate, and leaves the role of the same name behind. A job
- * that imports the unchanged file afterwards must not make that certificate work again.
+ * Rejects the creation of a user that may have been deleted on purpose. `walnut user delete`
+ * withdraws a user's certificates, and leaves the role of the same name behind. A job that imports
+ * the unchanged file afterwards must not make those certificates work again.
  */
 function checkNewUser(user: string, { access }: ClusterAccess): void {
   if (!access.roles.has(user)) return;
@@ -44,6 +51,7 @@ function checkNewUser(user: string, { access }: ClusterAccess): void {
   );
 }
 
+/** Rejects taking the role root from a user who is, or may be, the caller. */
 function checkRemovedAdministrator(
   user: string,
   cluster: ClusterAccess,
@@ -55,7 +63,9 @@ function checkRemovedAdministrator(
       `list ${user} with that role in the file, or connect as another administrator`,
     );
   }
-  // A token does not show its user, and a proxy may connect with another certificate.
+
+  // The server may see another user than `caller`: a token does not show its user, and a proxy may
+  // connect with another certificate.
   const isCallerKnown = caller !== undefined && isAdministrator(caller, cluster);
   if (cluster.isAuthEnabled && !isCallerKnown) {
     reject(

@@ -1,19 +1,23 @@
-/** A value in the file of users, with the place that an error about it names. */
+/**
+ * A value in the users file, with its location. Each method reads the value as one type, and throws
+ * a `KeyFileError` that names the location if the value has another type.
+ */
 import { closestWord } from "../../../base/display/closest-word.ts";
-import { KeyFileError } from "../../key-files/file-pair.ts";
+import { KeyFileError } from "../../key-files/errors.ts";
 import { scalarText } from "./write-file.ts";
 
 export class FileValue {
   readonly #content: unknown;
-  readonly place: string;
+  /** The path to the value, such as `users.yaml, in roles, shop, permissions, item 1`. */
+  readonly location: string;
 
-  /** @param content as `JSON.parse` returns it, with numbers as the text that was typed */
-  constructor(content: unknown, place: string) {
+  /** @param content the value as `JSON.parse` returns it, but with each number as its text */
+  constructor(content: unknown, location: string) {
     this.#content = content;
-    this.place = place;
+    this.location = location;
   }
 
-  /** The entries of a map. A value that is left empty has none. */
+  /** Returns the entries of a map. A value that is left empty has no entries. */
   entries(): Map<string, FileValue> {
     const content = this.#content ?? {};
     if (typeof content !== "object" || Array.isArray(content)) {
@@ -25,12 +29,15 @@ export class FileValue {
     return new Map(
       entries.map(([name, value]) => [
         name,
-        new FileValue(value, `${this.place}, ${scalarText(name)}`),
+        new FileValue(value, `${this.location}, ${scalarText(name)}`),
       ]),
     );
   }
 
-  /** The same for a map with fixed names. A misspelled one would otherwise revoke what it lists. */
+  /**
+   * Returns the entries of a map, and rejects unknown names. If a misspelled field were ignored,
+   * the import would revoke everything that the field lists.
+   */
   fields(knownNames: readonly string[]): Map<string, FileValue> {
     const fields = this.entries();
     for (const name of fields.keys()) {
@@ -39,16 +46,16 @@ export class FileValue {
     return fields;
   }
 
-  /** The items of a list. A value that is left empty has none. */
+  /** Returns the items of a list. A value that is left empty has no items. */
   items(): FileValue[] {
     const content = this.#content ?? [];
     if (!Array.isArray(content)) {
       this.reject("expected a list; write it as [a, b], or begin each item with a dash");
     }
-    return content.map((item, index) => new FileValue(item, `${this.place}, item ${index + 1}`));
+    return content.map((item, index) => new FileValue(item, `${this.location}, item ${index + 1}`));
   }
 
-  /** Rejects an empty text, which may come from a variable of a template that is not set. */
+  /** Returns a string. It rejects an empty string, which may be a template's unset variable. */
   text(): string {
     const content = this.#content;
     if (content === null || content === "") {
@@ -63,11 +70,12 @@ export class FileValue {
     return content;
   }
 
-  reject(what: string): never {
-    throw new KeyFileError("KEY_FILE_INVALID", `${this.place}: ${what}`);
+  reject(problem: string): never {
+    throw new KeyFileError("KEY_FILE_INVALID", `${this.location}: ${problem}`);
   }
 }
 
+/** Describes an unknown field, and suggests the known name that was probably meant. */
 export function unknownFieldText(name: string, knownNames: readonly string[]): string {
   if (/^password/i.test(name)) {
     return "the file holds no passwords; set one with `walnut user add NAME`";

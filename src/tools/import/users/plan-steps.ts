@@ -1,19 +1,20 @@
 /**
- * Plans the steps that make the users and roles of a cluster equal to those of a file. No I/O.
+ * Plans the steps that make the users and roles of a cluster equal to those of a file
+ * (docs/operate/users-in-git.md). `walnut auth import` calls `readUsersFile` and `readCluster`
+ * first, and then `planSteps`, `checkSteps` and `applySteps`. Planning does no I/O.
  *
  * The Auth service changes one thing at a time, so clients see each state in between. The order of
  * the steps therefore keeps these invariants:
  *
  * - All grants come before all revocations. What a user may do both before and after the plan, it
- *   may do at every moment.
- * - A user is created before the role of the same name, and deleted before it. A role without its
- *   user marks a withdrawn name (`check-steps.ts`), which an interrupted import must not leave.
- *
- * An import of users (docs/operate/users-in-git.md) calls `readUsersFile` and `readCluster` first,
- * then `planSteps`, `checkSteps` and `applySteps`.
+ *   may do at all times.
+ * - A user is created before the role of the same name, and deleted before that role. A role
+ *   without its user marks a name as withdrawn (`check-steps.ts`), so an import that is interrupted
+ *   while it creates both must not leave only the role.
  */
 import { type Access, type Permission, type Permissions, sortedByName, unionOf } from "./access.ts";
 
+/** One change of a user or a role. */
 export type Step =
   | { readonly kind: "create user" | "delete user"; readonly user: string }
   | { readonly kind: "create role" | "delete role"; readonly role: string }
@@ -25,10 +26,11 @@ export type Step =
       readonly permission: Permission;
     };
 
-/** What happens to the users and roles that the file lacks. */
+/** What happens to the cluster's users and roles that the file does not list. */
 export type Unlisted = "keep" | "prune";
 
-const ORDER: readonly Step["kind"][] = [
+/** The order in which the kinds of steps are applied. */
+const STEP_ORDER: readonly Step["kind"][] = [
   "create user",
   "create role",
   "grant permission",
@@ -40,8 +42,9 @@ const ORDER: readonly Step["kind"][] = [
   "delete role",
 ];
 
+/** Returns the steps from the cluster's access (`present`) to the file's (`listed`), in order. */
 export function planSteps(present: Access, listed: Access, unlisted: Unlisted): Step[] {
-  const wanted = unlisted === "prune" ? withOwnRoles(listed, present) : listed;
+  const wanted = unlisted === "prune" ? withRolesNamedAfterUsers(listed, present) : listed;
   const steps = [
     ...sortedByName(wanted.users).flatMap(([user, roles]) =>
       userSteps(user, present.users.get(user), roles),
@@ -49,16 +52,18 @@ export function planSteps(present: Access, listed: Access, unlisted: Unlisted): 
     ...sortedByName(wanted.roles).flatMap(([role, permissions]) =>
       roleSteps(role, present.roles.get(role), permissions),
     ),
-    ...(unlisted === "prune" ? deletions(present, wanted) : []),
+    ...(unlisted === "prune" ? deletionSteps(present, wanted) : []),
   ];
-  return steps.sort((a, b) => ORDER.indexOf(a.kind) - ORDER.indexOf(b.kind));
+  // The sort is stable, so the steps of each kind stay sorted by name.
+  return steps.sort((a, b) => STEP_ORDER.indexOf(a.kind) - STEP_ORDER.indexOf(b.kind));
 }
 
 /**
- * Keeps the role that has the name of a listed user, but without permissions. `walnut certificate`
- * adds that role, so that it can later mark the name as withdrawn.
+ * Adds each unlisted role of the cluster that has the name of a listed user, without permissions.
+ * Pruning then empties such a role, and does not delete it. `walnut certificate` adds the role so
+ * that it can later mark the user's name as withdrawn.
  */
-function withOwnRoles(listed: Access, present: Access): Access {
+function withRolesNamedAfterUsers(listed: Access, present: Access): Access {
   const roles = new Map(listed.roles);
   for (const user of listed.users.keys()) {
     if (present.roles.has(user) && !roles.has(user)) roles.set(user, new Map());
@@ -66,6 +71,7 @@ function withOwnRoles(listed: Access, present: Access): Access {
   return { users: listed.users, roles };
 }
 
+/** Returns the steps that give a user exactly the wanted roles. A new user has no `present`. */
 function userSteps(
   user: string,
   present: ReadonlySet<string> | undefined,
@@ -82,10 +88,13 @@ function userSteps(
   return steps;
 }
 
+/** Returns the steps that give a role exactly the wanted permissions. A new role has no `present`. */
 function roleSteps(role: string, present: Permissions | undefined, wanted: Permissions): Step[] {
   const steps: Step[] = present === undefined ? [{ kind: "create role", role }] : [];
+
   for (const [id, permission] of sortedByName(wanted)) {
-    // A grant replaces the type of its range. So `read` becomes `write` by way of `readwrite`.
+    // A grant replaces the type of its range, and must take nothing away. So `read` becomes `write`
+    // by way of `readwrite`, which is reduced later.
     const presentType = present?.get(id)?.type;
     const type = unionOf(presentType ?? permission.type, permission.type);
     if (type !== presentType) {
@@ -93,13 +102,15 @@ function roleSteps(role: string, present: Permissions | undefined, wanted: Permi
     }
     if (type !== permission.type) steps.push({ kind: "reduce permission", role, permission });
   }
+
   for (const [id, permission] of sortedByName(present ?? new Map<string, Permission>())) {
     if (!wanted.has(id)) steps.push({ kind: "revoke permission", role, permission });
   }
   return steps;
 }
 
-function deletions(present: Access, wanted: Access): Step[] {
+/** Returns the steps that delete the users and roles that are not wanted. */
+function deletionSteps(present: Access, wanted: Access): Step[] {
   const users = [...present.users.keys()].filter((user) => !wanted.users.has(user)).sort();
   const roles = [...present.roles.keys()].filter((role) => !wanted.roles.has(role)).sort();
   return [

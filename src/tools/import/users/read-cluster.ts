@@ -14,31 +14,34 @@ import {
 
 const { methods } = AuthDefinition;
 
-/** Each read goes through the log, so reads that are sent together share a sync of the disk. */
+/** Each of these reads goes through the raft log, so concurrent reads share one disk sync. */
 const CONCURRENT_READS = 32;
 
+/** The users and roles of a cluster at one auth revision, and what a plan's checks need to know. */
 export interface ClusterAccess {
   readonly access: Access;
   readonly clusterId: bigint;
-  /** Each change of a user or a role increments it. */
+  /** The revision of the auth store. Each change of a user or a role increments it. */
   readonly authRevision: number;
   readonly isAuthEnabled: boolean;
   readonly hasRootUser: boolean;
 }
 
 /**
- * The service has no transactions, so the auth revision shows whether the reads saw one state.
+ * Reads all users and roles. The service has no transactions, so the auth revision is read before
+ * and after, to show that all reads saw the same state.
  *
- * @throws ImportError if they did not, or if the caller is no administrator; RpcError
+ * @throws ImportError if the state has changed or the caller is no administrator, or RpcError
  */
 export async function readCluster(client: Client): Promise<ClusterAccess> {
   try {
     const { header, enabled, authRevision } = await client.auth(methods.authStatus, {});
     const { users: userNames } = await client.auth(methods.userList, {});
     const { roles: roleNames } = await client.auth(methods.roleList, {});
-    const users = await readEach(userNames, (name) => readRolesOfUser(client, name));
-    const roles = await readEach(roleNames, (name) => readPermissions(client, name));
-    if ((await readAuthRevision(client)) !== authRevision) throw changedWhileReading();
+    const users = await readEachExceptRoot(userNames, (name) => readRolesOfUser(client, name));
+    const roles = await readEachExceptRoot(roleNames, (name) => readPermissions(client, name));
+    if ((await readAuthRevision(client)) !== authRevision) throw changedWhileReadingError();
+
     return {
       access: { users, roles },
       clusterId: BigInt.asUintN(64, header!.clusterId),
@@ -59,14 +62,19 @@ export async function readAuthRevision(client: Client): Promise<number> {
   return authRevision;
 }
 
+/** Reads the permissions of a role, without the permissions that allow nothing. */
 export async function readPermissions(client: Client, role: string): Promise<Permissions> {
   const { perm } = await client.auth(methods.roleGet, { role });
-  // The protocol allows other numbers as types, and those allow nothing.
-  const known = perm.filter(
+  // The protocol can carry other numbers than the three types, and such a type allows nothing.
+  const effective = perm.filter(
     (permission) => permission.permType in ACCESS_TYPES && hasAnyKey(permission),
   );
   return permissionsOf(
-    known.map(({ permType, key, rangeEnd }) => ({ type: ACCESS_TYPES[permType], key, rangeEnd })),
+    effective.map(({ permType, key, rangeEnd }) => ({
+      type: ACCESS_TYPES[permType],
+      key,
+      rangeEnd,
+    })),
   );
 }
 
@@ -75,8 +83,8 @@ async function readRolesOfUser(client: Client, name: string): Promise<Set<string
   return new Set(roles);
 }
 
-/** Reads what belongs to each name except root. */
-async function readEach<Value>(
+/** Calls `read` for each name except root, several at a time, and returns the results by name. */
+async function readEachExceptRoot<Value>(
   names: readonly string[],
   read: (name: string) => Promise<Value>,
 ): Promise<Map<string, Value>> {
@@ -89,7 +97,7 @@ async function readEach<Value>(
   return values;
 }
 
-function changedWhileReading(): ImportError {
+function changedWhileReadingError(): ImportError {
   const finding = "somebody has changed the users or roles while they were read";
   return new ImportError("IMPORT_CONFLICT", { finding, advice: "run the command again" });
 }

@@ -1,5 +1,5 @@
 /**
- * Reads the file of users:
+ * Reads the users file, which lists the users and roles that a cluster should have:
  *
  * ```yaml
  * roles:
@@ -11,37 +11,47 @@
  *     roles: [shop]
  * ```
  *
- * The reader of key files decodes and parses it, within its limits. To that reader, it is a map
- * with two keys, whose values it returns as JSON.
+ * The reader of key files parses the file, so the same encodings and limits apply. That reader sees
+ * a map with the keys `roles` and `users`, and returns the value of each section as JSON.
  */
 import { isOpenPrefix } from "../../../base/input/open-prefix.ts";
 import { EVERYTHING_FROM, type KeyRange, prefixEnd } from "../../../base/key-ranges.ts";
-import { bytesOfBase64, type FilePair, placeOf } from "../../key-files/file-pair.ts";
+import { locationOf } from "../../key-files/errors.ts";
+import { bytesOfBase64, type FileKeyValue } from "../../key-files/key-value.ts";
 import {
   type Access,
   ACCESS_TYPES,
   hasAnyKey,
   type Permission,
   type Permissions,
+  permissionsOf,
+  ROOT,
 } from "./access.ts";
-import { permissionsOf, ROOT } from "./access.ts";
 import { FileValue, unknownFieldText } from "./file-value.ts";
 import type { Unlisted } from "./plan-steps.ts";
 import { scalarText } from "./write-file.ts";
 
 const SECTIONS = ["roles", "users"];
+/** A permission has exactly one of these fields, which gives the form of its key range. */
 const RANGE_FIELDS = ["prefix", "open-prefix", "key", "from"];
 const PERMISSION_FIELDS = ["access", ...RANGE_FIELDS, "to", "encoding"];
 
 export interface UsersFile {
   readonly access: Access;
-  /** The file may list root with its role, although no plan changes that user. */
+  /** Whether the file lists the user root. It may do so, although no plan changes that user. */
   readonly listsRootUser: boolean;
 }
 
-/** @throws KeyFileError */
+/**
+ * Reads and checks a users file.
+ *
+ * @param entries the file as `readKeyFile` or `readKeyStream` yields it
+ * @param name the name of the file in errors
+ * @param unlisted with `prune`, the file must have both sections
+ * @throws KeyFileError
+ */
 export async function readUsersFile(
-  entries: AsyncIterable<readonly FilePair[]>,
+  entries: AsyncIterable<readonly FileKeyValue[]>,
   name: string,
   unlisted: Unlisted,
 ): Promise<UsersFile> {
@@ -50,7 +60,8 @@ export async function readUsersFile(
   if (sections.size === 0) {
     file.reject("it has no roles and no users; `walnut auth export` prints an example");
   }
-  // A section that is missing, as in a file that was cut off, must not delete all that it listed.
+
+  // A file that was cut off may lack a section. That must not delete all that the section listed.
   const missing = SECTIONS.find((section) => !sections.has(section));
   if (unlisted === "prune" && missing !== undefined) {
     file.reject(
@@ -67,7 +78,7 @@ export async function readUsersFile(
 }
 
 async function readSections(
-  entries: AsyncIterable<readonly FilePair[]>,
+  entries: AsyncIterable<readonly FileKeyValue[]>,
   name: string,
 ): Promise<Map<string, FileValue>> {
   const sections = new Map<string, FileValue>();
@@ -75,21 +86,23 @@ async function readSections(
     for (const { key, value, line } of batch) {
       const section = Buffer.from(key).toString();
       if (!SECTIONS.includes(section)) {
-        new FileValue(null, placeOf(name, line)).reject(unknownFieldText(section, SECTIONS));
+        new FileValue(null, locationOf(name, line)).reject(unknownFieldText(section, SECTIONS));
       }
-      sections.set(
-        section,
-        new FileValue(contentOf(Buffer.from(value).toString()), `${name}, in ${section}`),
-      );
+      const content = parseSection(Buffer.from(value).toString());
+      sections.set(section, new FileValue(content, `${name}, in ${section}`));
     }
   }
   return sections;
 }
 
-/** Only a map is JSON for certain. A scalar comes as it was typed. */
-function contentOf(text: string): unknown {
+/**
+ * Parses the value of a section. The reader of key files returns a map as JSON, but a scalar as it
+ * was typed. Numbers are kept as their text, because a name or a key may consist of digits.
+ */
+function parseSection(text: string): unknown {
   if (/^(?:|~|null)$/i.test(text)) return null;
   if (!text.startsWith("{")) return text;
+
   const keepDigits = (
     _name: string,
     value: unknown,
@@ -98,11 +111,12 @@ function contentOf(text: string): unknown {
   try {
     return JSON.parse(text, keepDigits);
   } catch {
-    // It is a quoted text, which the caller rejects with its place.
+    // The value is a quoted string that begins with a brace. The caller rejects it as no map.
     return text;
   }
 }
 
+/** Returns the users or the roles of a section by name. A missing section has none. */
 function namedEntries(section: FileValue | undefined): Map<string, FileValue> {
   const entries = section?.entries() ?? new Map<string, FileValue>();
   for (const [name, entry] of entries) {
@@ -115,8 +129,9 @@ function readRoles(entries: ReadonlyMap<string, FileValue>): Map<string, Permiss
   const roles = new Map<string, Permissions>();
   for (const [name, entry] of entries) {
     const items = entry.fields(["permissions"]).get("permissions")?.items() ?? [];
-    if (name !== ROOT) roles.set(name, permissionsOf(items.map(readPermission)));
-    else if (items.length > 0) {
+    if (name !== ROOT) {
+      roles.set(name, permissionsOf(items.map(readPermission)));
+    } else if (items.length > 0) {
       entry.reject("the role root always allows everything; remove it from the file");
     }
   }
@@ -131,8 +146,9 @@ function readUsers(
   for (const [name, entry] of entries) {
     const items = entry.fields(["roles"]).get("roles")?.items() ?? [];
     const roleNames = new Set(items.map((item) => readRoleName(item, roles)));
-    if (name !== ROOT) users.set(name, roleNames);
-    else if (roleNames.size !== 1 || !roleNames.has(ROOT)) {
+    if (name !== ROOT) {
+      users.set(name, roleNames);
+    } else if (roleNames.size !== 1 || !roleNames.has(ROOT)) {
       entry.reject(
         "the user root always has the role root, and needs no other; remove it from the file",
       );
@@ -141,6 +157,7 @@ function readUsers(
   return users;
 }
 
+/** Reads the name of a user's role, which must be root or a role of the file. */
 function readRoleName(item: FileValue, roles: Access["roles"]): string {
   const name = item.text();
   if (name !== ROOT && !roles.has(name)) {
@@ -161,6 +178,7 @@ function readPermission(item: FileValue): Permission {
   return { type, ...range };
 }
 
+/** Reads the key range of a permission. `docs/operate/users-in-git.md` has a table of its forms. */
 function readRange(item: FileValue, fields: ReadonlyMap<string, FileValue>): KeyRange {
   const [form, secondForm] = RANGE_FIELDS.filter((name) => fields.has(name));
   if (form === undefined || secondForm !== undefined) {
@@ -168,16 +186,21 @@ function readRange(item: FileValue, fields: ReadonlyMap<string, FileValue>): Key
   }
   const to = fields.get("to");
   if (to !== undefined && form !== "from") item.reject("`to` needs `from`");
+
   const encoding = fields.get("encoding");
   if (encoding !== undefined && encoding.text() !== "base64") {
     encoding.reject("the only encoding is base64");
   }
   const bytesOf = (field: FileValue): Uint8Array =>
-    encoding === undefined ? Buffer.from(field.text()) : bytesOfBase64(field.text(), field.place);
+    encoding === undefined
+      ? Buffer.from(field.text())
+      : bytesOfBase64(field.text(), field.location);
 
   const key = bytesOf(fields.get(form)!);
   if (form === "key") return { key, rangeEnd: new Uint8Array(0) };
   if (form === "from") return { key, rangeEnd: to === undefined ? EVERYTHING_FROM : bytesOf(to) };
+
+  // The form is `prefix` or `open-prefix`. Only `open-prefix` may end in the middle of a name.
   const prefix = Buffer.from(key).toString();
   if (form === "prefix" && isOpenPrefix(prefix)) {
     item.reject(

@@ -8,10 +8,12 @@ import { type Access, type Permission, sortedByName } from "./access.ts";
 const HEADER =
   "# Users and roles for `walnut auth import`. The user root and all passwords are left out.";
 
-/** Text that needs no quotes, unless some version of YAML takes it for a boolean or for null. */
+/** A string of this form needs no quotes, unless it is a `RESERVED_WORD`. */
 const PLAIN_TEXT = /^[a-z/][\w/.@-]*$/i;
+/** Some version of YAML reads each of these words as a boolean or as null. */
 const RESERVED_WORD = /^(?:true|false|null|yes|no|on|off|y|n)$/i;
 
+/** Returns the whole users file, sorted by name. */
 export function usersFileText({ users, roles }: Access): string {
   const lines = [HEADER, roles.size === 0 ? "roles: {}" : "roles:"];
   for (const [name, permissions] of sortedByName(roles)) {
@@ -23,28 +25,33 @@ export function usersFileText({ users, roles }: Access): string {
       lines.push(`      - ${permissionText(permission)}`);
     }
   }
+
   lines.push(users.size === 0 ? "users: {}" : "users:");
   for (const [name, roleNames] of sortedByName(users)) {
-    lines.push(
-      `  ${scalarText(name)}:`,
-      `    roles: [${[...roleNames].sort().map(scalarText).join(", ")}]`,
-    );
+    const roleList = [...roleNames].sort().map(scalarText).join(", ");
+    lines.push(`  ${scalarText(name)}:`, `    roles: [${roleList}]`);
   }
   return `${lines.join("\n")}\n`;
 }
 
-/** A map on one line, such as `{ access: read, prefix: /shop/ }`. */
+/** Returns a permission as a map on one line, such as `{ access: read, prefix: /shop/ }`. */
 export function permissionText(permission: Permission): string {
   const fields = Object.entries(rangeFields(permission));
   const isText = fields.every(([, bytes]) => isUtf8(bytes));
-  const texts = fields.map(([name, bytes]) => {
+
+  const texts = [`access: ${permission.type}`];
+  for (const [name, bytes] of fields) {
     const value = Buffer.from(bytes).toString(isText ? "utf8" : "base64");
-    return `${name}: ${scalarText(value)}`;
-  });
-  return `{ ${[`access: ${permission.type}`, ...texts, ...(isText ? [] : ["encoding: base64"])].join(", ")} }`;
+    texts.push(`${name}: ${scalarText(value)}`);
+  }
+  if (!isText) texts.push("encoding: base64");
+  return `{ ${texts.join(", ")} }`;
 }
 
-/** Escapes what a reviewer could not see, and what a terminal would act on. */
+/**
+ * Returns a string as a YAML scalar, in quotes if it needs them. It escapes the characters that a
+ * reviewer could not see, or that a terminal would act on.
+ */
 export function scalarText(text: string): string {
   if (PLAIN_TEXT.test(text) && !RESERVED_WORD.test(text)) return text;
   return JSON.stringify(text).replaceAll(/(?! )[\p{C}\p{Z}]/gu, (character) => {
@@ -53,6 +60,7 @@ export function scalarText(text: string): string {
   });
 }
 
+/** Returns the fields with which the file describes a key range. */
 function rangeFields({ key, rangeEnd }: KeyRange): Record<string, Uint8Array> {
   if (rangeEnd.length === 0) return { key };
   if (isOpenEnd(rangeEnd)) return { from: key };

@@ -1,27 +1,29 @@
-/** Files of keys for tests. */
+/** Creates and reads key files in tests. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { TestContext } from "node:test";
-import type { Pair } from "../file-pair.ts";
+import type { KeyAndValue } from "../key-value.ts";
 import { keysOfFile } from "../read-keys.ts";
 
-export const textsOf = (pairs: readonly Pair[]): Record<string, string> =>
+/** Returns the values by key, both as text. */
+export const textsOf = (keyValues: readonly KeyAndValue[]): Record<string, string> =>
   Object.fromEntries(
-    pairs.map(({ key, value }) => [Buffer.from(key).toString(), Buffer.from(value).toString()]),
+    keyValues.map(({ key, value }) => [Buffer.from(key).toString(), Buffer.from(value).toString()]),
   );
 
-export function folderWith(
+/** Creates a temporary directory with these files, which is removed when the test ends. */
+export function directoryWith(
   t: TestContext,
   files: Readonly<Record<string, string | Uint8Array>>,
 ): string {
-  const folder = mkdtempSync(join(tmpdir(), "walnut-keys-"));
-  t.after(() => rmSync(folder, { recursive: true }));
+  const directory = mkdtempSync(join(tmpdir(), "walnut-keys-"));
+  t.after(() => rmSync(directory, { recursive: true }));
   for (const [name, content] of Object.entries(files)) {
-    mkdirSync(dirname(join(folder, name)), { recursive: true });
-    writeFileSync(join(folder, name), content);
+    mkdirSync(dirname(join(directory, name)), { recursive: true });
+    writeFileSync(join(directory, name), content);
   }
-  return folder;
+  return directory;
 }
 
 /** Saves a file, and returns its keys and values as text. */
@@ -30,5 +32,5 @@ export async function read(
   name: string,
   content: string | Uint8Array,
 ): Promise<Record<string, string>> {
-  return textsOf(await keysOfFile(join(folderWith(t, { [name]: content }), name)));
+  return textsOf(await keysOfFile(join(directoryWith(t, { [name]: content }), name)));
 }

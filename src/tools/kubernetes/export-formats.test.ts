@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parse } from "yaml";
 import { describeValue } from "./describe-value.ts";
-import { type ExportedPair, jsonLine, yamlDocument } from "./export-pair.ts";
+import { type ExportedKeyValue, jsonLine, yamlDocument } from "./export-formats.ts";
 import { Omissions } from "./omissions.ts";
 import { readValue } from "./read-value.ts";
 import { storedCbor, storedObject } from "./test-support/stored-object.ts";
@@ -10,7 +10,7 @@ import { formatYaml } from "./yaml.ts";
 
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 const json = (value: unknown): Uint8Array => utf8(JSON.stringify(value));
-const pairOf = (key: string, value: Uint8Array): ExportedPair => {
+const keyValueOf = (key: string, value: Uint8Array): ExportedKeyValue => {
   return { key: utf8(key), value, createRevision: 2, modRevision: 2, version: 1, lease: 0n };
 };
 const omissionsOf = (): Omissions => new Omissions((key) => new TextDecoder().decode(key));
@@ -21,27 +21,27 @@ const database = (spec: object, metadata = {}): object => ({
   spec,
 });
 
-test("a masked object has an annotation that kubectl and the API server refuse; others are unchanged", () => {
-  const pair = pairOf("/k", json(database({ users: [{ password: "hunter2" }] })));
+test("a masked object has an annotation that kubectl and the API server reject; others are unchanged", () => {
+  const keyValue = keyValueOf("/k", json(database({ users: [{ password: "hunter2" }] })));
   const paths = ["spec.users[0].password"];
   const annotations = { "masked by walnut, export with --show-secrets to apply": paths };
   const object = database({ users: [{ password: "***" }] }, { annotations });
-  assert.deepEqual(parse(yamlDocument("/k", pair)), object);
-  const line = JSON.parse(jsonLine(pair)) as Record<string, unknown>;
+  assert.deepEqual(parse(yamlDocument("/k", keyValue)), object);
+  const line = JSON.parse(jsonLine(keyValue)) as Record<string, unknown>;
   assert.deepEqual([line["object"], line["masked"]], [object, paths]);
-  assert.doesNotMatch(yamlDocument("/k", pair, { showSecrets: true }), /masked/);
+  assert.doesNotMatch(yamlDocument("/k", keyValue, { showSecrets: true }), /masked/);
   const reference = database({ from: { kind: "Secret", name: "login", group: "core" } });
-  assert.deepEqual(parse(yamlDocument("/k", pairOf("/k", json(reference)))), reference);
+  assert.deepEqual(parse(yamlDocument("/k", keyValueOf("/k", json(reference)))), reference);
 });
 
 test("the notes name what was masked or left out, and count the rest", () => {
   const omissions = omissionsOf();
-  yamlDocument("", pairOf("/plain", json(database({}))), { omissions });
+  yamlDocument("", keyValueOf("/plain", json(database({}))), { omissions });
   assert.deepEqual(omissions.notes(), []);
-  yamlDocument("", pairOf("/secrets/e", utf8("k8s:enc:aescbc:v1:key1:x")), { omissions });
-  jsonLine(pairOf("/secrets/text", utf8("x")), { omissions });
+  yamlDocument("", keyValueOf("/secrets/e", utf8("k8s:enc:aescbc:v1:key1:x")), { omissions });
+  jsonLine(keyValueOf("/secrets/text", utf8("x")), { omissions });
   for (let i = 0; i < 11; i++) {
-    jsonLine(pairOf(`/${i}`, json(database({ token: "x" }))), { omissions });
+    jsonLine(keyValueOf(`/${i}`, json(database({ token: "x" }))), { omissions });
   }
   assert.deepEqual(
     omissions.notes().map((note) => note.split("\n")),
@@ -87,10 +87,10 @@ test("a credential is masked in each form of an object, also where that is damag
       ...(output.match(/[\w+/]{12,}/g) ?? []).map((word) => Buffer.from(word, "base64").toString()),
     ].some((each) => each.includes("hunter2"));
   for (const [i, value] of values.entries()) {
-    const pair = pairOf("/k", value);
-    const outputs = [jsonLine(pair), yamlDocument("/k", pair), describeValue("/k", value)];
+    const keyValue = keyValueOf("/k", value);
+    const outputs = [jsonLine(keyValue), yamlDocument("/k", keyValue), describeValue("/k", value)];
     assert.deepEqual(outputs.filter(isShown), [], `value ${i}`);
-    assert.ok(isShown(jsonLine(pair, { showSecrets: true })), `value ${i} on request`);
+    assert.ok(isShown(jsonLine(keyValue, { showSecrets: true })), `value ${i} on request`);
   }
 });
 
@@ -130,7 +130,7 @@ test("CBOR is decoded into what the API shows", () => {
   assert.equal(readValue(storedCbor({ other: "program" })).kind, "bytes");
 });
 
-test("texts that kubectl would refuse or change are quoted and escaped", () => {
+test("texts that kubectl would reject or change are quoted and escaped", () => {
   const escaped = {
     "\ta\nb": String.raw`"\ta\nb"`,
     "a\u2028b": String.raw`"a\u2028b"`,

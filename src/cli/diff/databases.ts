@@ -1,0 +1,158 @@
+/**
+ * `walnut diff` of two databases. It first says how their histories relate, and then lists each key
+ * whose value or metadata differs.
+ */
+import {
+  compareTwoMembers,
+  type MemberDifference,
+} from "../../recovery/verdict/members/compare-two-members.ts";
+import type { DatabaseFile } from "../../tools/database-view/database-file.ts";
+import { areUnrelated, diffDatabases } from "../../tools/database-view/diff.ts";
+import { openDatabase } from "../../tools/database-view/open.ts";
+import type { Source } from "../../tools/inspect/source.ts";
+import type { Clients } from "../connection/client-flags.ts";
+import { isOutputLost } from "../output.ts";
+import { note, print, writeSlowly } from "../print/print.ts";
+import { openBar, withBar } from "../print/progress.ts";
+import { keysOf } from "../sources/any-source.ts";
+import type { ReadingPlatform } from "../sources/damage-notes.ts";
+import { withScratch } from "../sources/scratch.ts";
+import { databaseLocation } from "../sources/source.ts";
+import { differenceJson, differenceLine, summaryJson, summaryLines } from "./database-report.ts";
+import { EXIT_DIFFERENT, EXIT_FAILED, totalLines } from "./outcome.ts";
+import { diffValues, type ValueFlags } from "./values.ts";
+
+/** Two databases are sorted at once, so each sorter collects half as many keys as usual. */
+const SORTER_LIMITS = { collectedBytes: 8 * 1024 * 1024, runBytes: 24 * 1024 * 1024 };
+
+/** The output is written whenever this many characters have been collected. */
+const WRITE_CHARACTERS = 64 * 1024;
+
+const DIVERGED_BEFORE_COMPACTION =
+  "The histories have parted before a compaction, which has removed the revision at which they did.";
+
+/**
+ * Compares the databases of two sources, and returns the exit code. If they turn out to be of
+ * unrelated clusters, it compares only their values.
+ */
+export async function diffDatabaseSources(
+  platform: ReadingPlatform,
+  sources: readonly Source[],
+  clients: Clients | undefined,
+  flags: ValueFlags,
+): Promise<number> {
+  const opened: DatabaseFile[] = [];
+  try {
+    for (const source of sources) opened.push(await openSource(platform, source, clients));
+    for (const { name, asDisk } of opened) await platform.checkFile({ path: name }, asDisk);
+    const [a, b] = opened as [DatabaseFile, DatabaseFile];
+
+    if (await areUnrelated(a, b)) {
+      const prefix = Buffer.from(flags.prefix ?? "");
+      return await diffValues(
+        { name: a.name, batches: keysOf(a, prefix) },
+        { name: b.name, batches: keysOf(b, prefix) },
+        flags,
+      );
+    }
+
+    // Members are compared by digests of their whole content, which a prefix cannot limit.
+    const members =
+      flags.prefix === undefined ? await compareAsMembers(platform, sources) : undefined;
+    return await printDifferences(a, b, members, flags);
+  } finally {
+    for (const database of opened) await database.close();
+  }
+}
+
+async function openSource(
+  platform: ReadingPlatform,
+  source: Source,
+  clients: Clients | undefined,
+): Promise<DatabaseFile> {
+  const location = await databaseLocation(platform.disk, source, note, clients);
+  return withBar("Copying", (show) =>
+    openDatabase({ ...platform, sorterLimits: SORTER_LIMITS }, location, show),
+  );
+}
+
+/** Returns undefined unless the sources are the data directories of two diverged members. */
+async function compareAsMembers(
+  platform: ReadingPlatform,
+  sources: readonly Source[],
+): Promise<MemberDifference | undefined> {
+  const paths = sources.flatMap((source) => (source.kind === "directory" ? [source.path] : []));
+  if (paths.length < 2) return undefined;
+
+  const mayBeUnused = true;
+  return withScratch(
+    "Reading the logs",
+    ({ scratch }, onProgress) => compareTwoMembers(platform, paths, { scratch, onProgress }),
+    mayBeUnused,
+  );
+}
+
+/** Prints the summary, the keys that differ and the totals. Returns the exit code. */
+async function printDifferences(
+  a: DatabaseFile,
+  b: DatabaseFile,
+  members: MemberDifference | undefined,
+  { prefix, json }: ValueFlags,
+): Promise<number> {
+  const options = prefix === undefined ? {} : { prefix: Buffer.from(prefix) };
+  let bar = openBar("Comparing");
+  const endBar = (): void => {
+    bar?.close();
+    bar = undefined;
+  };
+
+  try {
+    const { history, keys } = await diffDatabases(a, b, options, (done, total) =>
+      bar?.show(done, total),
+    );
+
+    // The comparison goes on while the keys are read. So the summary waits for the first
+    // difference, and the progress bar stays until then. The bar must not be mixed with the lines.
+    const summary = json
+      ? [summaryJson(a, b, history, members)]
+      : summaryLines(a, b, history, members);
+    let isSummaryPrinted = false;
+    const printSummaryOnce = (): void => {
+      if (isSummaryPrinted) return;
+      isSummaryPrinted = true;
+      endBar();
+      print(...summary);
+    };
+
+    const counts = { "only-a": 0, "only-b": 0, value: 0, metadata: 0 };
+    let partedBeforeCompaction = false;
+    let batch = "";
+    for await (const difference of keys) {
+      printSummaryOnce();
+      counts[difference.kind]++;
+      if (difference.isFromBeforeCompaction) partedBeforeCompaction = true;
+      batch += `${json ? differenceJson(difference) : differenceLine(difference)}\n`;
+      if (batch.length < WRITE_CHARACTERS) continue;
+      await writeSlowly(batch);
+      if (isOutputLost()) return EXIT_FAILED;
+      batch = "";
+    }
+    printSummaryOnce();
+    await writeSlowly(batch);
+
+    const hasDiverged = history.kind === "parted" || members !== undefined;
+    const total = Object.values(counts).reduce((sum, count) => sum + count, 0);
+    if (json) {
+      print(
+        JSON.stringify({ type: "total", differences: total, ...counts, partedBeforeCompaction }),
+      );
+    } else {
+      const lines = totalLines(counts);
+      if (partedBeforeCompaction && !hasDiverged) lines.push(DIVERGED_BEFORE_COMPACTION);
+      print(...lines);
+    }
+    return total > 0 || hasDiverged ? EXIT_DIFFERENT : 0;
+  } finally {
+    endBar();
+  }
+}

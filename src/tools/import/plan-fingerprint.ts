@@ -1,0 +1,29 @@
+/** Decides what goes into the fingerprint of a plan of keys. `fingerprint.ts` explains its use. */
+import { Fingerprint } from "./fingerprint.ts";
+import type { ImportPlan } from "./plan.ts";
+
+/**
+ * Returns a fingerprint of each write: its key, the old and the new value in full length, and the
+ * mod revision that it replaces.
+ *
+ * @param maskValue returns a value without its credentials. It must mask even with
+ *   `--show-secrets`, because the fingerprint may reach a log that the plan does not reach.
+ */
+export function planFingerprint(
+  plan: ImportPlan,
+  maskValue: (key: Uint8Array, value: Uint8Array) => Uint8Array,
+): string {
+  const fingerprint = new Fingerprint("import", plan.start?.clusterId ?? 0n);
+  for (const { kind, key, before, after, modRevision } of plan.changes()) {
+    // The owner of a leased key may write it at any time, and the import leaves it alone.
+    if (kind === "leased") {
+      fingerprint.add(kind, key);
+      continue;
+    }
+    const values = [before, after].map((value) =>
+      value === undefined ? "" : maskValue(key, value),
+    );
+    fingerprint.add(`${kind} ${modRevision}`, key, ...values);
+  }
+  return fingerprint.text();
+}

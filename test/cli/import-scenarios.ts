@@ -169,7 +169,7 @@ export function describeImport(
       const leased = await command("diff", path, usual.url);
       assert.match(
         leased.stdout,
-        /only in a +\/app\/mode\n +safe\n +the other has this key only with a lease/,
+        /only in a +\/app\/mode\n +safe\n +the other side has this key only with a lease/,
       );
       const mistyped = await command("diff", path, usual.url, "--prefix=/ap/p");
       assert.match(mistyped.stderr, /nothing was compared/);
@@ -291,7 +291,7 @@ export function describeImport(
         [
           good + line("/b", "x".repeat(100_001)),
           [],
-          /line 51: the value of "\/b" .* larger than the server takes/,
+          /line 51: the value of "\/b" .* larger than the server accepts/,
         ],
         [line("/b"), ["--prefix=/app/", "--prune"], /has no keys for "\/app\/"/],
         [good, ["--prune"], /--prune needs a --prefix/],

@@ -67,7 +67,7 @@ test(
     assert.equal(changed.code, 1, changed.stderr);
     assert.match(
       changed.stdout,
-      /The histories part at revision 32:\n {2}a {2}put \/registry\/secrets\/token, 17 B\n/,
+      /The histories diverge at revision 32:\n {2}a {2}put \/registry\/secrets\/token, 17 B\n/,
     );
     assert.match(
       changed.stdout,

@@ -27,7 +27,7 @@ export function summaryLines(
     same: `Both are at revision ${revision}.`,
     "a-ahead": `a continues the history of b, with ${revisionsUpTo(a.revision)}.`,
     "b-ahead": `b continues the history of a, with ${revisionsUpTo(b.revision)}.`,
-    parted: `The histories part at revision ${revision}:`,
+    parted: `The histories diverge at revision ${revision}:`,
     unknown: `Whether one continues the other is unknown: revisions after ${revision} were compacted.`,
   };
 
@@ -53,7 +53,7 @@ function memberLines({ index, differences, wrong }: MemberDifference): string[] 
   if (wrong === null) {
     return [
       finding,
-      "Which one is right cannot be told from these two. Give walnut doctor the directories of all members.",
+      "These two members do not show which of them is right. Give walnut doctor the directories of all members.",
     ];
   }
   const right = wrong === "a" ? "b" : "a";

@@ -29,7 +29,7 @@ const SORTER_LIMITS = { collectedBytes: 8 * 1024 * 1024, runBytes: 24 * 1024 * 1
 const WRITE_CHARACTERS = 64 * 1024;
 
 const DIVERGED_BEFORE_COMPACTION =
-  "The histories have parted before a compaction, which has removed the revision at which they did.";
+  "The histories have diverged before a compaction, which has removed the revision at which they did.";
 
 /**
  * Compares the databases of two sources, and returns the exit code. If they turn out to be of

@@ -98,7 +98,7 @@ function differenceLines(
       ? changeTexts(maskKey, a.value, b.value, showSecrets)
       : [valueText(maskKey, (a ?? b)!.value, showSecrets)];
   const hasLeasedSide = a !== match.a || b !== match.b;
-  if (hasLeasedSide) shown.push("the other has this key only with a lease");
+  if (hasLeasedSide) shown.push("the other side has this key only with a lease");
 
   if (!json)
     return linesWith(`${DIFFERENCE_LABELS[kind].padEnd(9)}  ${shownKey(match.key)}`, shown);

@@ -94,7 +94,7 @@ function destinationFault(
 ): string | undefined {
   if (destination === undefined) return undefined;
   if (source.kind !== "keys") {
-    return "only a file or a folder of keys can have its own destination; use --dest-prefix";
+    return "only a file or a directory of keys can have its own destination; use --dest-prefix";
   }
   if (destination === "") return "the destination is missing; give a prefix after the =";
   if (destination.startsWith(clusterPrefix)) return undefined;

@@ -52,7 +52,7 @@ export async function fitRequestBytes(
     if (await isAccepted(client, probeOf(largest.changes))) return;
 
     if (largest.changes.length === 1) {
-      throw tooLargeError(sourceName, largest.changes[0]!, "the server takes");
+      throw tooLargeError(sourceName, largest.changes[0]!, "the server accepts");
     }
     plan.limits = { ...plan.limits, bytes: Math.floor(largest.bytes / 2) };
   }

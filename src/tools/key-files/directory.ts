@@ -99,16 +99,16 @@ class DirectoryReader {
       }
 
       if (!stats.isFile())
-        throw invalidFileError(location, "this is neither a file nor a folder; remove it");
+        throw invalidFileError(location, "this is neither a file nor a directory; remove it");
       if (!hasPrefix(key, prefix)) continue;
       if (isPrivate) {
         throw invalidFileError(
           location,
-          "its folder has the private keys of a cluster or a client; move that folder out of the source",
+          "its directory has the private keys of a cluster or a client; move that directory out of the source",
         );
       }
       if (stats.size > VALUE_BYTES_MAX) {
-        throw invalidFileError(location, "this file is larger than any server takes");
+        throw invalidFileError(location, "this file is larger than any server accepts");
       }
       yield { key, value: readValue(path, location), lease: 0n, line: 0 };
     }
@@ -117,7 +117,7 @@ class DirectoryReader {
   /** Rejects a link that forms a loop, leaves the root, or leads to a hidden name. */
   #checkLink(target: string, ancestors: readonly string[], location: string): void {
     if (ancestors.includes(target)) {
-      throw invalidFileError(location, "the link leads to a folder that contains it; remove it");
+      throw invalidFileError(location, "the link leads to a directory that contains it; remove it");
     }
 
     const inside = withFinalSlash(this.#root);
@@ -142,7 +142,7 @@ class DirectoryReader {
     if (this.#directoryLinkCount > DIRECTORY_LINKS_MAX) {
       throw invalidFileError(
         location,
-        `more than ${DIRECTORY_LINKS_MAX} paths lead through links to folders; remove such links`,
+        `more than ${DIRECTORY_LINKS_MAX} paths lead through links to directories; remove such links`,
       );
     }
   }

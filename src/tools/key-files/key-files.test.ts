@@ -124,7 +124,7 @@ test("the paths of a directory are keys, without hidden names; a link must stay 
   symlinkSync("..", join(directory, "a/up"));
   await assert.rejects(
     keysOfFile(directory),
-    /keys\/a\/up: the link leads to a folder that contains it/,
+    /keys\/a\/up: the link leads to a directory that contains it/,
   );
   await assert.rejects(keysOfFile(join(top, "none")), /none: cannot be read: ENOENT/);
 });

@@ -32,7 +32,7 @@ const JSON_NAME = /\.json$/i;
 const ASSIGNMENT = /^(?:export +)?[\w.-]+ *=/;
 
 const FORMATS_ADVICE =
-  "Keys are read from a YAML or JSON map, from JSON lines, or from a folder of files";
+  "Keys are read from a YAML or JSON map, from JSON lines, or from a directory of files";
 
 /** A batch ends at either of these limits. */
 const BATCH_KEYS_MAX = 1_000;

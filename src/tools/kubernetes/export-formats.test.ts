@@ -51,7 +51,7 @@ test("the notes name what was masked or left out, and count the rest", () => {
         "  /secrets/text: value",
         ...Array.from({ length: 9 }, (_, i) => `  /${i}: spec.token`),
         "  and 2 more",
-        "Masked objects are marked so that kubectl refuses them. Add --show-secrets for the real values.",
+        "Masked objects are marked so that kubectl rejects them. Add --show-secrets for the real values.",
       ],
       [
         "the output lacks the object of 1 key:",

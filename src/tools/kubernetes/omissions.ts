@@ -71,7 +71,7 @@ export class Omissions {
 
   #maskedLines(): string[] {
     const markNote = this.#hasMaskedObjects
-      ? "Masked objects are marked so that kubectl refuses them. "
+      ? "Masked objects are marked so that kubectl rejects them. "
       : "";
     return [
       `credentials were replaced by ${MASK} in ${counted(this.#masked.count, "key")}:`,

@@ -100,8 +100,9 @@ function differenceLines(
   const hasLeasedSide = a !== match.a || b !== match.b;
   if (hasLeasedSide) shown.push("the other side has this key only with a lease");
 
-  if (!json)
+  if (!json) {
     return linesWith(`${DIFFERENCE_LABELS[kind].padEnd(9)}  ${shownKey(match.key)}`, shown);
+  }
   const [sideA, sideB] = [a, b].map(
     (keyValue) => keyValue && { valueBytes: keyValue.value.length },
   );

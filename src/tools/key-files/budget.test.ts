@@ -110,8 +110,9 @@ test("links that multiply a directory are rejected", async (t) => {
     Object.fromEntries(Array.from({ length: 31 }, (_, level) => [`${level}/.keep`, ""])),
   );
   for (let level = 0; level < 30; level++) {
-    for (const name of ["a", "b"])
+    for (const name of ["a", "b"]) {
       symlinkSync(`../${level + 1}`, join(directory, `${level}/${name}`));
+    }
   }
   await assert.rejects(keysOfFile(directory), /more than 10000 paths lead through links/);
 });

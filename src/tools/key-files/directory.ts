@@ -98,8 +98,9 @@ class DirectoryReader {
         continue;
       }
 
-      if (!stats.isFile())
+      if (!stats.isFile()) {
         throw invalidFileError(location, "this is neither a file nor a directory; remove it");
+      }
       if (!hasPrefix(key, prefix)) continue;
       if (isPrivate) {
         throw invalidFileError(

@@ -167,8 +167,9 @@ function maybeFieldBytes(
         `there are both "${name}" and "${name}Base64"; remove one of them`,
       );
     }
-    if (typeof encoded !== "string")
+    if (typeof encoded !== "string") {
       throw invalidFileError(location, `"${name}Base64" must be a string`);
+    }
     return bytesOfBase64(encoded, location);
   }
 

@@ -117,8 +117,9 @@ function nestedJson(opening: string, tokens: JsonTokens, locationOfLine: Locatio
     if (token === ":") {
       const name = parts.at(-1)!;
       const names = openBrackets.at(-1)!;
-      if (names.has(name))
+      if (names.has(name)) {
         throw repeatedKeyError(locationOfLine(tokens.line), Buffer.from(stringOf(name)));
+      }
       names.add(name);
     }
 

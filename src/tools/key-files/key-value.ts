@@ -51,7 +51,8 @@ export function bytesOfText(text: string, location: string): Uint8Array {
 export function bytesOfBase64(text: string, location: string): Uint8Array {
   const digits = text.replaceAll(/\s/g, "");
   const bytes = Buffer.from(digits, "base64");
-  if (bytes.toString("base64") !== digits)
+  if (bytes.toString("base64") !== digits) {
     throw invalidFileError(location, "the base64 is invalid or cut off");
+  }
   return bytes;
 }

@@ -115,8 +115,9 @@ export async function* readKeyStream(
   try {
     yield* readText(textPieces(chunks, name), name, options);
   } catch (error) {
-    if (error instanceof MalformedFileError && !hasKeyFileName(name))
+    if (error instanceof MalformedFileError && !hasKeyFileName(name)) {
       error.addAdvice(FORMATS_ADVICE);
+    }
     throw error;
   }
 }

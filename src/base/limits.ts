@@ -50,7 +50,10 @@ export const SLOW_CALL_MS = 300;
 
 /** One message of a streamed range has about this many bytes of key-values. */
 export const RANGE_STREAM_MESSAGE_BYTES = 512 * 1024;
-/** The number of keys in the first message, for which the size of the key-values is not known yet. */
+/**
+ * The number of keys in the first message of a streamed range. The size of the key-values is not
+ * known yet at that point.
+ */
 export const RANGE_STREAM_FIRST_KEYS = 16;
 
 /**
@@ -115,11 +118,11 @@ export const CATCH_UP_ENTRIES = 5_000;
  * of the machine or the network.
  */
 export const CATCH_UP_BYTES_PER_SECOND = mebibytes(4);
-/** That rate applies once raft sends this many bytes to a learner at once. */
+/** A learner's messages are throttled only if raft sends it this many bytes at once. */
 export const CATCH_UP_THROTTLED_BYTES_MIN = mebibytes(8);
 /**
- * No such message is delayed for longer than this, because the leader keeps its entries in memory
- * meanwhile.
+ * No message to a learner is throttled for longer than this, because the leader keeps its entries
+ * in memory meanwhile.
  */
 export const CATCH_UP_DELAY_MS_MAX = 10_000;
 
@@ -238,15 +241,15 @@ export const PIPELINE_REQUESTS_MAX = 4;
  */
 export const PEER_CALL_CONNECTIONS_MAX = 64;
 /**
- * The same limit if the peer runs etcd or an earlier release of Walnut, where the renewal of an
- * expired lease blocks a connection. The connections of two followers stay within
- * `PEER_CONNECTIONS_MAX`.
+ * This replaces `PEER_CALL_CONNECTIONS_MAX` if the peer runs etcd or an earlier release of Walnut,
+ * where the renewal of an expired lease blocks a connection. The connections of two followers stay
+ * within `PEER_CONNECTIONS_MAX`.
  */
 export const BLOCKING_PEER_CALL_CONNECTIONS_MAX = 224;
 
 /**
  * The maximum size of the entries that are queued for one stream. Beyond it, raft falls back to
- * probing the follower. etcd's only limit is raft's 512 appends of 512 KiB.
+ * probing the follower. etcd's only limit is raft's 512 appends of 1 MiB.
  */
 export const STREAM_BYTES_MAX = mebibytes(64);
 
@@ -266,8 +269,8 @@ export const STREAM_WRITE_BYTES = kibibytes(256);
 export const STREAM_PART_BYTES = kibibytes(128);
 
 /**
- * The maximum number of entries in one message. Raft sends at most 512 KiB of entries, and an entry
- * has at least 6 bytes.
+ * The maximum number of entries in one message. Raft puts at most `MESSAGE_ENTRY_BYTES_MAX` into a
+ * message with several entries, and an entry with a request takes more than 8 bytes.
  */
 export const PEER_MESSAGE_ENTRIES_MAX = 131_072;
 
@@ -323,8 +326,8 @@ export const PEER_REMOTES_MAX = 64;
 export const PEER_URLS_MAX = 16;
 
 /**
- * No cluster reaches this term, so a message with a higher term is an attack. As many terms again
- * are left for elections before 2^53.
+ * No cluster reaches this term, so a message with a higher term is an attack. The limit is half of
+ * 2^53, so that elections cannot raise an accepted term beyond the safe integers.
  */
 export const RAFT_TERM_MAX = 2 ** 52;
 

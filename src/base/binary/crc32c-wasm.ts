@@ -87,7 +87,7 @@ const PAGE_BYTES = 64 * 1024;
 const TABLE_BYTES = 1024;
 const TABLE_COUNT = 16;
 
-/** The area to which the remainder of the input is copied after folding. */
+/** The size of the area to which the remainder of the input is copied after folding. */
 const REMAINDER_VECTORS = 4;
 const REMAINDER_ADDRESS = TABLE_COUNT * TABLE_BYTES + VECTOR_BYTES;
 const REMAINDER_BYTES = REMAINDER_VECTORS * VECTOR_BYTES;

@@ -61,7 +61,7 @@ invariant(
 );
 
 /** A set of keys that never changes, and that can be searched without copying a key. */
-export interface KeySet {
+export interface ImmutableKeySet {
   hasKeyIn(bytes: Uint8Array, start: number, end: number): boolean;
 }
 
@@ -227,7 +227,7 @@ export class ByteHeap {
   }
 
   /** Whether an item is a key of the set. The item is not copied. */
-  isIn(address: number, set: KeySet): boolean {
+  isIn(address: number, set: ImmutableKeySet): boolean {
     const block = this.#blocks[address >>> 16]!;
     const word = address & 0xffff;
     const dataStart = (word + HEADER_WORDS) * 4;

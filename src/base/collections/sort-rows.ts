@@ -123,8 +123,8 @@ class RowSorter {
    */
   readonly #words: Float64Array;
   /**
-   * Scratch space for a small group. Each word is tagged with its position in the group, as `word *
-   * STEP_ROWS + position`, so that the native sort needs no callback.
+   * Scratch space for a small group. It holds `word * STEP_ROWS + position` for each row. The
+   * position in the group then survives the native sort, which needs no callback.
    */
   readonly #taggedWords: Float64Array;
   /** Scratch space for the rows of a small group in their previous order. */

@@ -18,8 +18,8 @@ export function durationInWords(ms: number): string {
 }
 
 /**
- * Formats a duration in up to `unitCountMax` adjacent units, rounded down: `45 s`, `3 min 20 s`, `2
- * h 5 min`.
+ * Formats a duration as `45 s`, `3 min 20 s` or `2 h 5 min`. It uses up to `unitCountMax` adjacent
+ * units, and rounds down.
  */
 export function durationText(ms: number, unitCountMax = 2): string {
   const largestUnit = UNITS.findIndex((candidate) => ms >= candidate.ms);

@@ -87,7 +87,7 @@ class Sorter<Item> {
   readonly #items: Sortable<Item>;
   readonly #less: (a: Item, b: Item) => boolean;
   readonly #customPauseCheck: (() => boolean) | undefined;
-  /** The number of comparisons so far in loops that may be long. */
+  /** The number of calls of `#isPauseDue`, most of which follow one comparison. */
   #comparisonCount = 0;
 
   constructor(
@@ -156,7 +156,7 @@ class Sorter<Item> {
     this.#insertionSort(low, high);
   }
 
-  /** Whether the task should pause. Each loop that may be long calls this once for each comparison. */
+  /** Whether the task should pause. Each loop that may be long calls this once in each iteration. */
   #isPauseDue(): boolean {
     if (this.#customPauseCheck !== undefined) return this.#customPauseCheck();
     this.#comparisonCount++;

@@ -53,7 +53,7 @@ const DISK_EXIT_WORDS = new Map([
   ["DISK_IO", "its disk reported an error. Check the disk with dmesg."],
 ]);
 
-/** Explains the end of a member's run. Without an `end` event, the member has crashed or was killed. */
+/** Explains the end of a member's run. If `end` is undefined, the member has crashed or was killed. */
 export function reasonOfEnd(member: string, end?: MemberEvent<"stop" | "exit">): Reason {
   if (end === undefined) {
     const text = `${member} crashed or was killed. Read its log from before the restart, and look for an out-of-memory kill.`;

@@ -73,8 +73,8 @@ interface EventDetails {
   /** A transfer of the leadership has begun. */
   transfer: { readonly why: TransferReason };
   /**
-   * The member's thread was late, or the member waited for its disk, for at least half an election
-   * timeout.
+   * The member was held up for at least half an election timeout: its thread was late, it waited
+   * for its disk, or it was applying one long entry.
    */
   stall: {
     ms: number;

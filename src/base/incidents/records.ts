@@ -24,8 +24,9 @@ export function isWithin(time: number, { at, ms }: Period): boolean {
 }
 
 /**
- * Returns a sentence on why a leader was replaced that has no record of events, such as an etcd
- * member. `around` is the period around the election.
+ * Explains the replacement of a leader that has no record of events, such as an etcd member. It
+ * returns a sentence, or undefined if it knows nothing. `around` is the period around the
+ * election.
  */
 export type Remark = (memberId: string, around: Period) => string | undefined;
 

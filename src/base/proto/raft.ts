@@ -134,7 +134,10 @@ export interface Message {
   readonly reject: boolean;
   readonly rejectHint: number;
   readonly context: Uint8Array;
-  /** The messages to deliver when a local storage message has been carried out. */
+  /**
+   * The messages to deliver when a local storage message has been carried out. Other messages have
+   * no responses.
+   */
   readonly responses: readonly Message[];
 }
 

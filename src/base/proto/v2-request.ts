@@ -1,5 +1,5 @@
 /**
- * The codec of etcd's v2 request, which is the only proto2 message in raft entries.
+ * The codec of etcd's v2 request, which is the only proto2 message in normal raft entries.
  *
  * etcd 3.5 still writes two kinds of v2 requests to its log, without an enclosing
  * `InternalRaftRequest`. One publishes the attributes of a member (PUT /0/members/ID/attributes),

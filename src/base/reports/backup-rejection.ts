@@ -7,8 +7,8 @@
  * The causes of a rejection:
  *
  * - `other-owner`: the backup belongs to another cluster, or to another history of this cluster.
- * - `old-disk`: as before, but this cluster is at the owner's addresses, and has no client write
- *   that the backup lacks.
+ * - `old-disk`: this cluster is at the owner's addresses, but lacks client writes that the backup
+ *   has. It has no client write of its own.
  * - `other-addresses`: this cluster has everything that the backup has. But it may be a clone whose
  *   original is only switched off.
  * - `left-over`: this cluster was restored. It gets the backup once the last member of the former

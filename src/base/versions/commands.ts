@@ -61,8 +61,8 @@ export interface CommandBehaviour {
   /** Whether `member add --learner` prints `added as learner`. */
   readonly memberAddNamesLearner: boolean;
   /**
-   * Whether `role get root` shows that the role has all keys. In these versions, a range from the
-   * empty key on is also not called a prefix.
+   * Whether `role get root` shows that the role has all keys. If so, `role get` also does not call
+   * a range from the empty key on a prefix.
    */
   readonly roleShowsAllKeys: boolean;
   /** The highest `--rev` with which `make-mirror` copies all keys first. */
@@ -85,8 +85,9 @@ export interface CommandBehaviour {
   /** The newest storage version that `migrate` converts from and to without `--force`. */
   readonly newestStorageVersion: string;
   /**
-   * Whether `elect --listen` prints `more` and `count` as the server has sent them. After a changed
-   * proposal, they describe the candidates.
+   * Whether `elect --listen` prints `more` and `count` as the server has sent them. They come from
+   * the read of all candidates, and appear when the leader changes its proposal. Otherwise both
+   * fields are cleared.
    */
   readonly observerCountsCandidates: boolean;
 }

@@ -12,7 +12,7 @@
  *   revoking the lease deletes them. This holds in a transaction as well (3.5.30).
  */
 import { EMPTY_BYTES } from "../../base/binary/bytes.ts";
-import type { KeySet } from "../../base/collections/byte-heap.ts";
+import type { ImmutableKeySet } from "../../base/collections/byte-heap.ts";
 import { latin1FromBytes } from "../../base/binary/text.ts";
 import {
   Compare_CompareResult,
@@ -30,7 +30,7 @@ import { DeniedError, type Access, type RequiredPermission } from "./errors.ts";
 /** What the checks need to know about the keys that are attached to leases. */
 export interface LeaseKeys {
   /** Returns a key of the lease that is not in `set`. Undefined if there is none, or no such lease. */
-  maybeKeyOutside(lease: bigint, set: KeySet): Uint8Array | undefined;
+  maybeKeyOutside(lease: bigint, set: ImmutableKeySet): Uint8Array | undefined;
 }
 
 type Tables = Pick<AuthTables, "assertPermission" | "isAdmin" | "permittedKeys">;

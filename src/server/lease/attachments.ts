@@ -12,7 +12,7 @@
  * Invariants: a key has at most one row. The rows of a lease form a doubly linked list, in which
  * the key that was attached last comes first.
  */
-import { ByteHeap, type KeySet } from "../../base/collections/byte-heap.ts";
+import { ByteHeap, type ImmutableKeySet } from "../../base/collections/byte-heap.ts";
 import { invariant } from "../../base/errors.ts";
 import { TAG_LEASE_KEYS } from "../../base/proto/fast/lease-keys.ts";
 import { bytesFieldSize, writeVarint } from "../../base/proto/fast/varint.ts";
@@ -52,7 +52,7 @@ export class Attachments {
    * The cached results of `maybeKeyOutside`, by lease and then by set. Each is the row of a key
    * that is not in the set, or `NONE`. `#link` and `#unlink` keep them right.
    */
-  readonly #searchResults = new Map<number, Map<KeySet, number>>();
+  readonly #searchResults = new Map<number, Map<ImmutableKeySet, number>>();
 
   constructor(lists: AttachmentLists) {
     this.#lists = lists;
@@ -145,13 +145,13 @@ export class Attachments {
    * a lease with many keys is cached, by the identity of the set, which must never change its
    * content.
    */
-  maybeKeyOutside(lease: number, set: KeySet): Uint8Array | undefined {
+  maybeKeyOutside(lease: number, set: ImmutableKeySet): Uint8Array | undefined {
     const row = this.#searchResults.get(lease)?.get(set) ?? this.#searchKeyOutside(lease, set);
     return row === NONE ? undefined : this.#keyBytes.copyAt(this.#rows.word(row, KEY_ADDRESS));
   }
 
   /** Returns the first row whose key is not in the set, or `NONE`. It caches a long search. */
-  #searchKeyOutside(lease: number, set: KeySet): number {
+  #searchKeyOutside(lease: number, set: ImmutableKeySet): number {
     let row = this.#lists.firstAttachmentOf(lease);
     let passedCount = 0;
     while (row !== NONE && this.#isKeyInSet(row, set)) {
@@ -166,7 +166,7 @@ export class Attachments {
     return row;
   }
 
-  #isKeyInSet(row: number, set: KeySet): boolean {
+  #isKeyInSet(row: number, set: ImmutableKeySet): boolean {
     return this.#keyBytes.isIn(this.#rows.word(row, KEY_ADDRESS), set);
   }
 

@@ -13,7 +13,7 @@
  * the values of the keys when it is restored, so the leases must be restored before the keys.
  */
 import type { BucketTable } from "../../base/collections/bucket-table.ts";
-import type { KeySet } from "../../base/collections/byte-heap.ts";
+import type { ImmutableKeySet } from "../../base/collections/byte-heap.ts";
 import { CodedError } from "../../base/errors.ts";
 import { NONE } from "./number-rows.ts";
 import { runToCompletion, type CooperativeTask } from "../../base/cooperative-task.ts";
@@ -118,7 +118,7 @@ export class Leases implements LeaseAttacher {
   }
 
   /** Returns a key of the lease that is not in `set`. Undefined if there is none, or no such lease. */
-  maybeKeyOutside(id: bigint, set: KeySet): Uint8Array | undefined {
+  maybeKeyOutside(id: bigint, set: ImmutableKeySet): Uint8Array | undefined {
     const row = this.#rows.find(id);
     return row === NONE ? undefined : this.#attachments.maybeKeyOutside(row, set);
   }

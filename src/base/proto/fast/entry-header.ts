@@ -2,9 +2,9 @@
  * Encodes and decodes the header of a request in a log entry, for the fast codecs of puts and
  * transactions.
  *
- * The header is field 100 of `InternalRaftRequest`, so it comes last in the entry. It has the
- * request's `ID` (field 1). With authentication, it also has the `username` (2) and the
- * `auth_revision` (3) of the caller.
+ * The header is field 100 of `InternalRaftRequest`, so it comes last in the entry of a put or a
+ * transaction. It has the request's `ID` (field 1). With authentication, it also has the `username`
+ * (2) and the `auth_revision` (3) of the caller.
  */
 import type { RequestId } from "../request-id.ts";
 import {

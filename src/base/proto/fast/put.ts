@@ -84,8 +84,8 @@ export function encodePutEntry(id: RequestId, put: PutRequest, caller?: EntryCal
 }
 
 /**
- * Decodes the log entry of a put. Returns undefined for any other kind or form of entry. The key
- * and the value are views of `data`.
+ * Decodes the log entry of a put. Returns undefined for any other kind or form of entry, and for a
+ * put of more than 16,383 bytes. The key and the value are views of `data`.
  */
 export function decodePutEntry(data: Uint8Array): PutEntry | undefined {
   if (data[0] !== TAG_ENTRY_PUT) return undefined;

@@ -1,7 +1,7 @@
 /**
- * Reads all fields of a stored `mvccpb.KeyValue` except its value, without allocating anything. At
- * its start, a member reads millions of key-values to build its key index. An object with views for
- * each would create too much garbage.
+ * Reads all fields of a stored `mvccpb.KeyValue` except its value, usually without allocating
+ * anything. At its start, a member reads millions of key-values to build its key index. An object
+ * with views for each would create too much garbage.
  *
  * Invariant: the result equals that of `decodeKeyValue` for the same bytes. That function is also
  * the fallback for a key-value with a lease, and for a form that is not canonical.

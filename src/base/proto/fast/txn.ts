@@ -2,9 +2,10 @@
  * Encodes and decodes transactions, both as a client's request and as a log entry. `put.ts`
  * explains how these fast codecs relate to the generated codecs.
  *
- * This codec supports transactions in canonical form that are not nested. They may have compares of
- * anything but a lease, puts, deletions, and ranges without a sort order or revision filters. For
- * any other transaction, the decoders return undefined.
+ * This codec supports transactions in canonical form that are not nested. A compare must not be
+ * about a lease. An operation must be a deletion, a put that `decodePut` accepts, or a range
+ * without a sort order or revision filters. For any other transaction, the decoders return
+ * undefined.
  *
  * Encoding such a transaction again would give the same bytes, which a property test checks. So the
  * log entry simply contains the bytes of the client's request.

@@ -128,8 +128,8 @@ export class WatchResponseEncoder {
   readonly #encodedIds: Uint8Array;
 
   /**
-   * The buffer of all heads. Its first `#headBytes` bytes are the header and the watch ID for the
-   * following three values.
+   * The buffer of all heads. Its first `#headBytes` bytes are the header and the watch ID for
+   * `#revision`, `#term` and `#watchId`.
    */
   readonly #head = new Uint8Array(
     2 + HEADER_BYTES_MAX + WATCH_ID_BYTES_MAX + BEFORE_BODY_BYTES_MAX,
@@ -376,8 +376,8 @@ export class WatchResponseEncoder {
 }
 
 /**
- * Returns the length of the longest run of whole events at the start of a block that is smaller
- * than `bytesMax`.
+ * Takes whole events from the start of a block while their total size stays below `bytesMax`, and
+ * returns that size.
  *
  * @param needsFirstEvent Whether the first event is included, however large it is.
  */

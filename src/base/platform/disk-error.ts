@@ -11,8 +11,8 @@ import { CodedError } from "../errors.ts";
  * - `DISK_READ_ONLY`: EROFS.
  * - `DISK_DESCRIPTORS`: EMFILE or ENFILE.
  * - `DISK_LOCKED`: another process holds the lock.
- * - `DISK_UNSUPPORTED`: the path is a mount point, the file system lacks a feature, or the path is
- *   a data directory on Windows.
+ * - `DISK_UNSUPPORTED`: the file system lacks a feature, a rename involves a mount point, Node's
+ *   permission model denies the call, or the path is a data directory on Windows.
  * - `DISK_IO`: any other failure.
  */
 export type DiskErrorCode =

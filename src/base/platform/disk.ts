@@ -5,7 +5,7 @@
  * A caller may rely on the following, and on nothing more:
  *
  * - Once a write has resolved, later reads see it. It is durable only after a sync of the same file
- *   has resolved.
+ *   has resolved. `DiskFile.writeDurably` includes that sync for its own bytes.
  * - `DiskFile.sync` makes a file's contents and size durable, but not its name. `Disk.syncFolder`
  *   makes the names in a directory durable.
  * - Unsynced writes may reach the disk in any order, in part, torn at 512 bytes, or not at all.
@@ -135,8 +135,8 @@ export interface DiskFile {
    */
   allocate?(size: number): Promise<boolean>;
   /**
-   * Returns an offset, at least `from`, after which nothing was ever written, so that the rest of
-   * the file reads as zeros. Returns undefined if that is unknown.
+   * Returns an offset, at least `from`, after which the file has no written data, so that the rest
+   * of it reads as zeros. Returns undefined if that is unknown.
    */
   endOfData?(from: number): number | undefined;
   /**

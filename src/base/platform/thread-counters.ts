@@ -23,7 +23,10 @@ export interface ThreadTimes {
   readonly continues: number;
 }
 
-/** Running totals for the host and the process. They cost more to read than `ThreadTimes`. */
+/**
+ * Running totals for the host and the process. They cost more to read than `ThreadTimes`. A counter
+ * that the system lacks stays 0.
+ */
 export interface HostPressure {
   /** Milliseconds for which a CPU limit has throttled the process's control group. */
   readonly throttledMs: number;

@@ -18,8 +18,8 @@ export const SMALL_RESPONSE_BYTES = kibibytes(64);
 const MEDIUM_REQUEST_BYTES = kibibytes(128);
 
 /**
- * A connection with more waiting bytes than this may use only `HEAVY_CONNECTION_SHARE` of
- * `waitingBytesMax`. Its requests are thus rejected before those of modest connections.
+ * A connection with more waiting bytes than this is heavy. Its requests are rejected first: as soon
+ * as the waiting bytes of all connections reach `HEAVY_CONNECTION_SHARE` of `waitingBytesMax`.
  */
 const MODEST_CONNECTION_BYTES = kibibytes(256);
 const HEAVY_CONNECTION_SHARE = 7 / 8;

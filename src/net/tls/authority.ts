@@ -2,8 +2,8 @@
  * A certificate authority (CA) whose private key is at hand, and the certificates that it issues
  * for members and clients (docs/start/secure-cluster.md).
  *
- * A member that has a CA's key needs no certificate files: it issues its own certificates. The
- * commands that set up a cluster use the same functions. This file does no I/O.
+ * A member that has a CA's key needs no files with certificates for itself, because it issues them.
+ * The commands that set up a cluster use the same functions. This file does no I/O.
  */
 import { createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
 import { isIP } from "node:net";

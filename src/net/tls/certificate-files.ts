@@ -47,10 +47,10 @@ export class CertificateFiles {
   }
 
   /**
-   * Reloads the files in the background, but only if the member issues its own certificates. The
-   * files of a cluster directory may record the removal of a CA, which an idle member must learn.
-   * Other files are reloaded only for a handshake, because a poll could catch a certificate without
-   * its new key.
+   * Checks the files for changes without waiting for a handshake, but only if the member issues its
+   * own certificates. The files of a cluster directory may record the removal of a CA, which an
+   * idle member must learn. Other files are reloaded only for a handshake, because a poll could
+   * catch a certificate without its new key.
    */
   poll(): void {
     if (this.#settings.issuing !== undefined) this.current();

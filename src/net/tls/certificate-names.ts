@@ -1,7 +1,7 @@
 /**
  * Checks the names in the other side's certificate against the allowed names, and against the
- * address that a client connects from. The rules and the error texts are etcd's, so that both
- * accept the same certificates.
+ * address that a client connects from. The rules are etcd's, so that both servers accept the same
+ * certificates.
  */
 import type { X509Certificate } from "node:crypto";
 import { hasName, resolveHost } from "../../base/platform/node/dns/names.ts";

@@ -4,8 +4,8 @@
  *
  * Walnut must accept exactly the certificates that etcd accepts, and OpenSSL's rules differ from
  * Go's in both directions. So OpenSSL only performs the handshake, and its verdict on the other
- * side's certificate is ignored. Each connection is verified by Go's rules (`x509/`) after its
- * handshake, before anything is sent on it.
+ * side's certificate is ignored. Where the settings require a verification, it follows Go's rules
+ * (`x509/`), and runs after the handshake, before anything is sent on the connection.
  *
  * The parts of a port are:
  *

@@ -9,8 +9,9 @@ export type PemSource = { readonly path: string } | { readonly pem: string };
 export type TlsVersion = "TLS1.2" | "TLS1.3";
 
 /**
- * A record of everything that a port has ever seen withdrawn. It only grows. One record holds the
- * serial numbers from the optional revocation lists, and another the fingerprints of removed CAs.
+ * A record of the revoked certificates, or of the removed CAs, that a port has ever learned of. It
+ * only grows. Revoked certificates are recorded by their serial numbers from the optional
+ * revocation lists, and removed CAs by their fingerprints.
  */
 export interface KnownRevocations {
   /** The serial numbers or fingerprints, in hexadecimal. */

@@ -22,14 +22,14 @@ const PIPE_BUF = process.platform === "linux" ? 4096 : 512;
  */
 export type Write = (bytes: Uint8Array) => number;
 
+const maybePwritev2 = optionalLinuxFunction(
+  "long pwritev2(int fd, const void *vectors, int count, long offset, int flags)",
+);
+
 /**
  * Wraps a descriptor if it is a pipe or a socket. Returns undefined for a file or a terminal, on
  * Windows, and without koffi's native part.
  */
-
-const maybePwritev2 = optionalLinuxFunction(
-  "long pwritev2(int fd, const void *vectors, int count, long offset, int flags)",
-);
 export function maybeSharedDescriptor(fd: number): SharedDescriptor | undefined {
   if (process.platform === "win32") return undefined;
   try {

@@ -8,8 +8,8 @@
  *   has once been in such a list stays revoked, so that a copy of an older directory makes no
  *   certificate valid again.
  *
- * While any list is unreadable, every new client is rejected, because the list could contain any
- * certificate.
+ * While any list is unreadable, every new client that needs a certificate is rejected, because the
+ * list could contain any certificate.
  */
 import type { X509Certificate } from "node:crypto";
 import { describeError } from "../../../base/errors.ts";

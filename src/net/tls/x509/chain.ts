@@ -143,7 +143,8 @@ class ChainSearch {
 
   /**
    * Tries to extend a chain to a trusted certificate. Returns undefined if that succeeds. Otherwise
-   * returns the problem of the last issuer that was found, if there was any.
+   * returns why the last issuer that has signed the chain's end led nowhere, or Go's text for an
+   * unknown authority if there is no such issuer.
    *
    * @param chain the path so far, with the leaf first
    */

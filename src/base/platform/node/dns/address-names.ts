@@ -14,7 +14,8 @@ const RESOLVER_OPTIONS = { timeout: 1_000, tries: 3 };
 const LABEL = /^(?!-)[\w-]{1,63}(?<!-)$/;
 
 /**
- * Returns the names of an address from the first source that has any. It needs no thread.
+ * Returns the names of an address from the first source that has any. Malformed names are dropped,
+ * so the result may be empty. The lookup needs no thread.
  *
  * @throws Error if no name is found, if the name servers do not respond, or outside Linux
  */

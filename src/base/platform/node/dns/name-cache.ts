@@ -8,7 +8,7 @@
  * 1. The system's resolver is asked at once.
  * 2. After 250 ms, a direct lookup that needs no thread is started, too.
  * 3. After 750 ms, or if the system's resolver fails, the last known result is used, but only if
- *    the caller allows that.
+ *    the caller allows that. A name that the system reports as nonexistent has no such result.
  *
  * Unlike in a usual cache, a stored result never saves a lookup. Invariants:
  *

@@ -15,7 +15,7 @@ export interface ResolverSettings {
 
 const RESOLVER_FILE = "/etc/resolv.conf";
 /** The default and the maximum of `ndots`. */
-const DOTS_MIN = 1;
+const DOTS_DEFAULT = 1;
 const DOTS_MAX = 15;
 const NAME_LENGTH_MAX = 253;
 
@@ -28,7 +28,7 @@ export function systemSettings(): ResolverSettings {
 export function parseResolverSettings(text: string, ownName: string): ResolverSettings {
   const [, ...ownDomain] = ownName.split(".");
   let search = ownDomain.length === 0 ? [] : [ownDomain.join(".")];
-  let dotsMin = DOTS_MIN;
+  let dotsMin = DOTS_DEFAULT;
 
   for (const line of text.split("\n")) {
     const [keyword, ...words] = line

@@ -20,7 +20,7 @@ const APPEND_BYTES_MAX = kibibytes(128);
  * only for small appends.
  */
 const ZEROED_APPEND_BYTES_MAX = kibibytes(8);
-/** How many zeros are written at a time, behind the end of an append. */
+/** How many zeros are written at a time, after the end of an append. */
 const ZEROS_AHEAD_BYTES = kibibytes(128);
 const BUFFER_BYTES = 2 * BLOCK_BYTES + APPEND_BYTES_MAX + ZEROS_AHEAD_BYTES;
 
@@ -91,7 +91,7 @@ export class AppendBlocks {
       this.#buffer.copyWithin(0, previousBytes - headBytes, previousBytes);
     }
 
-    // 2. Add the new bytes, and clear what remains of the previous append behind them.
+    // 2. Add the new bytes, and clear what remains of the previous append after them.
     this.#buffer.set(bytes, headBytes);
     const dataBytes = headBytes + bytes.length;
     if (previousBytes > dataBytes) this.#buffer.fill(0, dataBytes, previousBytes);

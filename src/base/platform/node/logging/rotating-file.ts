@@ -14,8 +14,8 @@
  *
  * - A line is never split between two files. A line that is larger than the limit gets a file of
  *   its own.
- * - A failure loses lines, but never stops the member. If the rename of a full file fails, the next
- *   line tries again.
+ * - A failure loses lines, but never stops the member. If the rename of a full file fails, the line
+ *   is lost, and the next line tries again.
  * - Only files whose names have the form above are removed.
  */
 import {

@@ -37,8 +37,9 @@ export function clusterPrefixOf({ prefix, destPrefix }: PrefixFlags): string {
 /**
  * Finds out what kind of source each argument names, without reading its keys.
  *
- * @param near whether a directory that is only near a data directory stands for it. A command that
- *   writes must not guess.
+ * @param near what to do with a directory that is no source itself, but contains a data directory
+ *   or is directly inside one. `use` reads that data directory instead. A command that writes must
+ *   not guess, and passes `refuse`.
  * @throws CodedError
  */
 export async function listSources(

@@ -30,7 +30,7 @@ export type Admission =
   /** `reason` is the body of the response. */
   | { readonly kind: "rejected"; readonly status: RejectionStatus; readonly reason: string };
 
-/** The path behind the page's Reload button. No other request changes the state of the server. */
+/** The path behind the page's Reload button. It is the only path that needs a POST. */
 export const RELOAD_PATH = "api/forget";
 
 /**

@@ -1,7 +1,7 @@
 /**
  * The HTTP server of `walnut open`. It serves the page and its views to the browser of this user:
  *
- * - `/SECRET/` is the page, beside its script and its style sheets.
+ * - `/SECRET/` is the page. Its script and its style sheets are in the same directory.
  * - `/SECRET/api/VIEW` is a view (`view-response.ts`).
  * - `/SECRET/api/forget` makes the explorer read the source anew.
  * - `/once-…` redirects one request to the page (`ticket.ts`).
@@ -139,7 +139,10 @@ function redeemTicket(
   }
 }
 
-/** Responds to any request but that for the ticket. The promise rejects only because of a bug. */
+/**
+ * Responds to any request but that for the ticket. The expected errors of a view go to the page.
+ * Any other error is thrown, as is a failure to reload or to read a file of the page.
+ */
 async function route(
   readers: ViewReaders,
   port: number,

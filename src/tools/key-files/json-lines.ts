@@ -31,7 +31,8 @@ const SHORT_LINE_CHARACTERS_MAX = 1_000_000;
  * Whether a file consists of JSON lines. A JSON map that is written on one line looks similar.
  *
  * @param start the beginning of the file, with its first two lines
- * @param hasMapName whether the file has the extension of a map
+ * @param hasMapName whether the file has the extension of a map. A single line then counts as a
+ *   JSON line only if it has the field `revision`, as a line of `export` has.
  */
 export function isJsonLines(start: string, hasMapName: boolean): boolean {
   const [first = "", second] = start.trim().split(/\n+/, 2);

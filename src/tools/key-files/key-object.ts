@@ -1,4 +1,7 @@
-/** Converts a JavaScript object into key-values, as a test gives it to seed a cluster. */
+/**
+ * Converts a JavaScript object into key-values, as a test gives it to seed a cluster. The values
+ * are stored like those of a map in a key file.
+ */
 import { escapeLine } from "../../base/display/control-characters.ts";
 import type { KeyAndValue } from "./key-value.ts";
 

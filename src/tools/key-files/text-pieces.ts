@@ -85,6 +85,7 @@ export function countOf(character: string, text: string): number {
   return count;
 }
 
+/** Rejects a file that git-crypt, Ansible Vault or Git LFS has left in place of the real content. */
 function rejectPlaceholder(firstChunk: Uint8Array, name: string): void {
   const placeholder = maybePlaceholder(firstChunk);
   if (placeholder !== undefined) throw invalidFileError(name, placeholder);

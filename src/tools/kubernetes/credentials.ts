@@ -10,8 +10,8 @@
  *
  * The names of fields always remain.
  *
- * Each function here returns its very argument if it has masked nothing. Callers rely on that: they
- * compare by identity to find out whether, and where, something was masked.
+ * Each masking function returns its very argument if it has masked nothing. Callers rely on that:
+ * they compare by identity to find out whether, and where, something was masked.
  */
 import { MASK } from "../../base/display/mask.ts";
 import {
@@ -102,7 +102,7 @@ function maskAll(value: Json): Json {
   return value === null || value === "" ? value : MASK;
 }
 
-/** Masks the labels and the annotations. The other fields of the metadata remain. */
+/** Masks the credentials in labels and annotations. The other fields of the metadata remain. */
 function maskMetadata(metadata: JsonObject, isSecret: boolean): JsonObject {
   return mapFields(metadata, (value, name) => {
     if (name === "labels") return maskByNameOrForm(value, name);

@@ -1,7 +1,7 @@
 /**
  * Finds out what a value in etcd is: an object of Kubernetes, other JSON, text or other bytes.
  *
- * Most etcd clusters hold the state of Kubernetes, which is unreadable without its API server, and
+ * Many etcd clusters hold the state of Kubernetes, which is unreadable without its API server, and
  * that server does not run when its etcd is broken. So this module decodes the objects itself, into
  * the JSON that the API would show (docs/decisions/kubernetes-objects.md). An object is stored as
  * protobuf (`decode-object.ts`), as JSON or as CBOR (`decode-cbor.ts`), and may be compressed
@@ -48,7 +48,7 @@ export function readValue(value: Uint8Array): StoredValue {
 
 /**
  * The API server compresses only objects. A frame with other content counts as damaged, because its
- * credentials cannot be found, and the bytes of a damaged value are never shown.
+ * credentials cannot be found, and the bytes of a damaged value are shown only on request.
  */
 function readCompressedObject(frame: Uint8Array): StoredValue {
   try {

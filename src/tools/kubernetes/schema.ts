@@ -9,9 +9,9 @@
  *
  *     mark    the JSON has the field
  *     (none)  if it is not empty
- *     !       always; if it is not stored, with its empty value, or null for a list or a map
- *     -       if it is stored, even if it is empty
- *     *!      always; if it is not stored, as null
+ *     `!`     always; if it is not stored, with its empty value, or null for a list or a map
+ *     `*`     if it is stored, even if it is empty
+ *     `*!`    always; if it is not stored, as null
  *
  * Before the type, `[]` means a list, and `{}` a map from strings. The type is a simple type or the
  * name of a message, which has its package in front unless that is the line's own package.

@@ -91,9 +91,9 @@ export function hasCredentials(key: Uint8Array, value: Uint8Array): boolean {
 }
 
 /**
- * A fast filter before `hasCredentials`, for the millions of values in a log. It does not decode,
- * and takes offsets so that callers need no views. False is certain, and true needs the full
- * check.
+ * A fast filter before `hasCredentials`, for the millions of values in a log. It must neither
+ * decode nor allocate, and takes offsets so that callers need no views. False is certain, and true
+ * needs the full check.
  */
 export function mayHaveCredentials(
   key: Uint8Array,

@@ -122,7 +122,7 @@ export class ClusterAccess {
     }
   }
 
-  /** Resolves when a login has been tried at least once. */
+  /** Resolves when a login has been tried at least once, or at once if there is no password. */
   ensureFirstLogin(): Promise<void> {
     return this.#loginEndedAt === undefined ? this.renewToken() : Promise.resolve();
   }

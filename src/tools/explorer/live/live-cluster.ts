@@ -10,8 +10,8 @@
  * - no view waits for a member;
  * - the work ends a few seconds after the last page has stopped asking.
  *
- * The views `search`, `viewer` and `users` are the exceptions. They call the cluster once for each
- * request, and the page does not repeat them.
+ * The views `search`, `viewer` and `users` are the exceptions. Each request for them makes its own
+ * calls to the cluster, so the page does not poll them.
  */
 import type { ClientOptions } from "../../../client/client.ts";
 import type { Connection } from "../../doctor/cluster/command-lines.ts";

@@ -5,7 +5,8 @@
  * No single file says what each request did. The log has the requests with their times and users,
  * but not their results: it does not say how many keys a deletion found. The database has the
  * results since the last compaction, but neither times nor users. `read/reading.ts` joins the two
- * into one table with a row for each request. All views of changes are computed from that table:
+ * into one table with a row for each request. The views `activity` and `range` are computed from
+ * that table. The other two views use what the reading has learned about the log:
  *
  * - `activity` is the chart (`activity-view.ts`).
  * - `range` lists the requests in a range, with the command that undoes them (`range-view.ts`).
@@ -47,7 +48,10 @@ export interface DirectoryPaths {
   readonly walDir: string | undefined;
 }
 
-/** The methods of the `Explorer` that the Timeline calls. Both throw for any other kind of source. */
+/**
+ * The methods of the `Explorer` that the Timeline calls. Both throw unless the source is a data
+ * directory.
+ */
 interface TimelineOwner {
   /** Returns the paths of the data directory. */
   directory(): DirectoryPaths;

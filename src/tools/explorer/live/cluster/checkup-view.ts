@@ -121,7 +121,10 @@ function autopilotRows(facts: ClusterFacts): AutopilotRowView[] {
     .slice(0, AUTOPILOT_ROWS_MAX);
 }
 
-/** Lists the actions and the waits of one member. A wait for a person is a finding, not a row. */
+/**
+ * Lists the actions and the waits of one member. A wait that only a person can end is left out,
+ * because the findings show it.
+ */
 function rowsOfAutopilot(facts: ClusterFacts, autopilot: MemberAutopilot): AutopilotRowView[] {
   const member = autopilotName(autopilot);
   const rowOf = (event: MemberAutopilot["actions"][number], isWait: boolean): AutopilotRowView => {

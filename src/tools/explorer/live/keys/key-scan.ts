@@ -3,9 +3,9 @@
  * with serializable reads, which need no quorum.
  *
  * A server counts all keys in the range of a request, however small its limit is. If each page
- * reached to the end of a million keys, each would cost the server up to a million steps. So only
- * the first page does that. Each later request covers a window: the remaining keys that begin like
- * the next key, in their first `#windowPrefixLength` bytes.
+ * reached to the end of a million keys, each would cost the server up to a million steps. So after
+ * the first page, each request covers only a window: the remaining keys that begin like the next
+ * key, in their first `#windowPrefixLength` bytes.
  *
  * - After a full page, the window's prefix is one byte shorter than the prefix that the keys of
  *   this page share.

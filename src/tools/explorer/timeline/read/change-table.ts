@@ -122,7 +122,10 @@ export class ChangeTable {
     return pageStart + countLeading(rowCount, (row) => page.readColumn(row, column) < value);
   }
 
-  /** Adds up the counts of the positions `[start, end)`. A whole page is not loaded for that. */
+  /**
+   * Adds up the counts of the positions `[start, end)`. A page that is entirely within that range
+   * is not loaded, because its summary has its sums.
+   */
   sum(start: number, end: number): Counts {
     const totals = { creates: 0, updates: 0, deletes: 0 };
     let position = start;

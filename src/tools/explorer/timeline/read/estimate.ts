@@ -31,7 +31,7 @@ import type { LiveKeys } from "./live-keys.ts";
 
 const ANY_POSITIVE_NUMBER = [1, Infinity] as const;
 
-/** All that is known of a key in `LiveKeys`. */
+/** `LiveKeys` knows only that a key exists, so its version and its revisions can be any. */
 const EXISTING_KEY: KeyFacts = {
   exists: true,
   version: ANY_POSITIVE_NUMBER,

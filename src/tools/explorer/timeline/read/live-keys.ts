@@ -20,8 +20,8 @@ const ATTACHMENT_BYTES = 100;
 const LEASE_BYTES = 250;
 
 /**
- * This many deletions of ranges scan all keys. That costs about as much as sorting the keys once,
- * which is done for the next deletion.
+ * The first deletions of ranges scan all keys. This many scans cost about as much as sorting the
+ * keys once, so later deletions use the sorted `#order` instead.
  */
 const FULL_SCANS_MAX = 10;
 
@@ -32,8 +32,8 @@ type OnDeletedKey = (key: Uint8Array) => void;
 
 export class LiveKeys {
   /**
-   * Whether every existing key is here. It becomes false if entries of the log are missing, and if
-   * the memory limit is reached.
+   * Whether every existing key is here. It becomes false if the log begins with a snapshot, if
+   * entries are missing, or if the memory limit is reached.
    */
   isComplete = true;
   /** Whether the set depends on a guess, because the effect of some request is not known. */

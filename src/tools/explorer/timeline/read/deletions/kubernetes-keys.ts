@@ -39,8 +39,8 @@ export function isPrefixOfEvents(prefix: Uint8Array): boolean {
 }
 
 /**
- * Returns whether some keys with this prefix may be objects of the namespace. A prefix that covers
- * the Events of all namespaces does not count.
+ * Returns whether some keys with this prefix may be objects of the namespace. A prefix that has
+ * only Events, and names no namespace, does not count.
  */
 export function mayReachNamespace(prefix: Uint8Array, namespace: string): boolean {
   const text = latin1FromBytes(prefix);

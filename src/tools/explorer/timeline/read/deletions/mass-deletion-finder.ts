@@ -6,7 +6,8 @@
  * request goes to the first of them that takes it, so it belongs to at most one mass deletion:
  *
  * 1. A series of large transactions of one user (`transaction-series.ts`).
- * 2. A single request, such as the deletion of a prefix or the end of a lease.
+ * 2. A single request, such as the deletion of a prefix or the end of a lease. The deletion of a
+ *    range also counts if its size is not known.
  * 3. A burst of small requests below one prefix or in one namespace (`deletion-bursts.ts`).
  *
  * Keys that come and go by design, such as locks and the Events of Kubernetes, do not count.

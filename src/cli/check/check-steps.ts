@@ -1,7 +1,7 @@
 /**
  * The steps that `check perf` and `check datascale` have in common. Both write keys under a prefix
- * that must be empty, and delete these keys position the end, or when they are interrupted. Their
- * loads, limits and output are etcdctl's.
+ * that must be empty, and delete these keys at the end, or when they are interrupted. Their loads,
+ * limits and output are etcdctl's.
  */
 import { quoteBytes } from "../../base/go/go-quote.ts";
 import { shellWord } from "../../base/display/shell-word.ts";
@@ -113,7 +113,7 @@ export async function defragmentEndpoints({ client, globals, io }: CommandContex
   }
 }
 
-/** Returns etcdctl's lines for the failed puts: one for each error text, with its count. */
+/** Returns etcdctl's lines for the failed puts: a heading, and each error text with its count. */
 export function describeErrors(errors: ReadonlyMap<string, number>): string[] {
   if (errors.size === 0) return [];
   return [

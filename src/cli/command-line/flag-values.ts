@@ -268,8 +268,9 @@ export function parseRestorePoint(text: string): Point | "end" {
 }
 
 /**
- * If the point is a time in the future, returns a sentence without its subject that says so, and
- * blames the time zone. Otherwise it returns undefined.
+ * If the point is a time in the future, returns a warning that points to the time zone. The text
+ * begins with "is in the future", and the caller supplies its subject. For any other point, it
+ * returns undefined.
  */
 export function maybeFutureTimeWarning(point: Point | "end"): string | undefined {
   if (point === "end" || point.kind !== "time") return undefined;

@@ -1,6 +1,7 @@
 /**
- * Words the error for an unknown command. It suggests the commands with a similar name. For some
- * words that users are likely to try, such as `restore` or `ls`, it also says what to run instead.
+ * Builds the error message for an unknown command. It suggests the commands with a similar name.
+ * For some words that users are likely to try, such as `restore` or `ls`, it also says what to run
+ * instead.
  */
 import { similarCommands } from "./command-names.ts";
 

@@ -37,8 +37,9 @@ const GO_OPEN_ERRORS: Readonly<Record<string, string>> = {
  * Returns the client's settings for TLS. The files are checked now, so that an invalid file does
  * not show up only as a failed connection.
  *
- * Returns undefined if no flag selects TLS. An `https://` endpoint is then verified against the
- * system's CAs. As in etcdctl, `anyServer` alone does not change that.
+ * Returns undefined if no flag selects TLS and there is no cluster directory. An `https://`
+ * endpoint is then verified against the system's CAs. As in etcdctl, `anyServer` alone does not
+ * change that.
  *
  * @throws CommandFailure if a file cannot be read or is invalid
  */

@@ -7,7 +7,7 @@ import { goUnquote } from "../command-line/go-text.ts";
 
 /**
  * Matches a word in double quotes, in single quotes, or without quotes. Only ASCII white space
- * separates words, because `\s` means no more in Go's patterns.
+ * separates words, because etcdctl uses Go's `\s`, which matches no other white space.
  */
 const WORD = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\t\n\f\r ][^\t\n\f\r ]*[^'"\t\n\f\r ]?/gu;
 

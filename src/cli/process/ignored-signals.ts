@@ -8,10 +8,10 @@
  *
  * - The launcher of the package looks for traces of Node's reset (`start/inherited-signals.ts`),
  *   and passes its result in an environment variable.
- * - If there is no such result, the variable `_` shows `nohup`. In it, bash and zsh name the
- *   program that they start.
- * - In any case on Linux, even under `npx`, standard input shows `nohup`. If it was a terminal,
- *   `nohup` has replaced it by a write-only `/dev/null`.
+ * - If there is no such result, the variable `_` is checked for `nohup`. bash and zsh set that
+ *   variable to the program that they start.
+ * - On Linux, standard input is always checked, too, which works even under `npx`. If standard
+ *   input was a terminal, `nohup` has replaced it by a write-only `/dev/null`.
  */
 import { readFileSync, readlinkSync } from "node:fs";
 import { constants } from "node:os";

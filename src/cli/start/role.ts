@@ -26,8 +26,9 @@ export const NODE_FLAGS: Readonly<Record<Role, readonly string[]>> = {
 const HEAP_FLAGS = ["--heap-growing-percent=200"];
 
 /**
- * Starts V8's fast optimizing compiler, Maglev, earlier, and its slow compiler, TurboFan, later. At
- * a few dozen writes a second, V8 would start Maglev late, and TurboFan before that pays off.
+ * Starts V8's fast optimizing compiler, Maglev, earlier, and its slow compiler, TurboFan, later.
+ * With its default thresholds and a few dozen writes a second, V8 would start Maglev too late, and
+ * would run TurboFan before its cost pays off.
  *
  * The thresholds must not be lower still, and Maglev must have only one thread. Otherwise compiling
  * takes most of a small CPU limit, and the first writes wait for a second.

@@ -1,7 +1,7 @@
 /**
- * The base class of all printers. No format can print every response: `table`, for example, has no
- * form for `get`. A method that a printer does not override therefore reports that the format is
- * not supported, like etcdctl's `printerUnsupported`.
+ * The base class of all printers. Not every format can print every response: `table`, for example,
+ * has no form for `get`. A method that a printer does not override therefore reports that the
+ * format is not supported, like etcdctl's `printerUnsupported`.
  */
 import type { HistoryHash } from "../../../storage/mvcc/hashes/closed-store.ts";
 import type {

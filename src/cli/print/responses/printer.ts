@@ -1,6 +1,6 @@
 /**
  * Scripts parse what etcdctl and etcdutl print, so Walnut's versions of their commands print the
- * same bytes. A command hands its response to a `Printer`, and does not know the format.
+ * same bytes. A command hands its response to a `Printer`, which formats it.
  *
  * `--write-out` selects one of five printers: `simple`, `fields`, `json`, `protobuf` or `table`
  * (`create-printer.ts`). Where the output differs between etcd's versions, a printer follows the

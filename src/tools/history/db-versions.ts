@@ -36,7 +36,7 @@ export interface KnownDbVersions {
   readonly kind: "known";
   /** The last entry that the database has applied. */
   readonly consistentIndex: number;
-  /** The versions, oldest first. A compaction has left only the version that was current then. */
+  /** The versions, oldest first. Of the versions up to the last compaction, only the newest is left. */
   readonly rows: readonly KeyRow[];
   /** Whether older versions were left out to save memory. */
   readonly isCut: boolean;

@@ -402,7 +402,10 @@ class LogPrinter extends IgnoringReceiver {
   }
 }
 
-/** Also removes the outcome, since an entry that another leader can replace has none yet. */
+/**
+ * Marks a JSON line as uncommitted. It also removes the outcome, since an entry that another leader
+ * can replace has none yet.
+ */
 function markJsonAsUncommitted(line: string): string {
   const fields = { outcome: "unknown", error: undefined, succeeded: undefined, uncommitted: true };
   return escapeLine(JSON.stringify({ ...(JSON.parse(line) as object), ...fields }));

@@ -49,9 +49,9 @@ export interface Matches {
 type SurprisesByRowCount = ReadonlyMap<number, number>;
 
 /**
- * A row count is dropped if it needs this many more surprises than the best row count. Otherwise it
- * would always stay possible that thousands of consecutive transactions have failed, and that all
- * rows are older than the log.
+ * A row count is dropped if its surprises exceed those of the best row count by more than this.
+ * Otherwise it would always stay possible that thousands of consecutive transactions have failed,
+ * and that all rows are older than the log.
  */
 const SURPRISES_MAX = 16;
 

@@ -7,7 +7,10 @@
  */
 import type { Problem } from "./finding.ts";
 
-/** Matches the waits of autopilot that explain a missing leader, although no member may be lost. */
+/**
+ * Matches the waits of autopilot that show another cause for a missing leader than the loss of
+ * members.
+ */
 export const BLOCKING_WAITS: string =
   "peer-tls|no-election|unreached|two-clusters|duplicate|other-name|forked|replaced|behind-backup|backup-unread";
 

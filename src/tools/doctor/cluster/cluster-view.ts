@@ -290,7 +290,7 @@ export class ClusterView {
   // What a check could not see.
 
   /**
-   * Returns the gaps of a check that needs a fact from each member, such as `m2 and m3: no answer`.
+   * Returns the gaps of a check that needs a fact from each member, such as `m2: no response`.
    * There is one gap for each reason, and one more if the member list is unknown.
    *
    * @param factOf selects the fact. Without it, only the silent members are missing.

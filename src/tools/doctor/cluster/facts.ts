@@ -242,7 +242,10 @@ export interface MemberState {
   readonly load: Load | Unknown;
   /** Raft's timeouts. They are null for etcd, for an earlier release, and without metrics. */
   readonly timeouts: { readonly electionMs: number; readonly heartbeatMs: number } | null;
-  /** The certificates in the member's metrics. No TLS handshake shows some of them. */
+  /**
+   * The certificates in the member's metrics. They include certificates that no TLS handshake
+   * shows.
+   */
   readonly certificates: readonly OwnCertificate[];
   /**
    * The prefix quotas in the member's metrics. Any user may read the metrics, so they name each
@@ -347,6 +350,7 @@ export interface BackupPage {
     readonly stateAt: number;
     readonly index: number;
   } | null;
+  /** The number of the backup's current timeline, and the last entry that the backup has. */
   readonly timeline: number;
   readonly lastIndex: number;
   /** For how long the backup has lacked writes of the cluster. */

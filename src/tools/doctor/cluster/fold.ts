@@ -1,6 +1,7 @@
 /**
  * Shortens a report for the terminal and for the page of `walnut open`. Each fault is shown once,
- * and what repeats is "folded" into one sentence. The complete report is in the JSON output.
+ * and what repeats is "folded" into one sentence. The JSON output and the output to a pipe have the
+ * complete report.
  */
 import type { Incident } from "../../../base/incidents/incidents.ts";
 import { groupsOf } from "../../../base/majority.ts";

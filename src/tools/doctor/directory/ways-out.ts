@@ -104,7 +104,8 @@ function damageWays(
 ): WayOut[] {
   const { starts, kind, memberCount, conditions } = verdict;
 
-  // Nothing shows which member is right, and replacing that member would lose the right content.
+  // Nothing shows which member has diverged. Replacing the wrong member would lose the right
+  // content.
   if (conditionOf(conditions, "diverged")?.isDecided === false) return [];
 
   const hasQuorum = conditionOf(conditions, "no-quorum") === undefined;

@@ -48,7 +48,10 @@ export interface SeedOptions {
 
 /** Describes the steps from before the log. */
 export interface Seeds {
-  /** For each seeded row, the highest revision up to it. The first element belongs to step 2. */
+  /**
+   * For each seeded row, the highest revision among that row and all rows before it. The first
+   * element belongs to step 2.
+   */
   readonly revisions: readonly number[];
   /** The steps after these rows: deletions between the backup and the log, at unknown revisions. */
   readonly deletions: Steps;

@@ -38,7 +38,10 @@ export interface DeducedOptions {
   /** The directory of the log. Without it, the newest database is only compared with a backup. */
   readonly walDir: string | undefined;
   readonly databases: readonly BaseFile[];
-  /** If the log has gaps, the timeline covers the part with this entry, or else the last part. */
+  /**
+   * If the log has gaps, the timeline covers the part with this entry, or else the next or the last
+   * part.
+   */
   readonly index: number | undefined;
   /** The paths of two scratch files. The caller removes the files. */
   readonly scratch: readonly [string, string];

@@ -36,7 +36,10 @@ export interface PassOptions {
   readonly entryCount: number;
   /** The revision bounds that the previous pass has found. */
   readonly bounds: RevisionBounds;
-  /** After this position, a key without a record is missing, or the database would have had it. */
+  /**
+   * After this position, a key without a record is missing, because the database would have it
+   * otherwise.
+   */
   readonly completeAfter: number;
   /** Whether requests may have been rejected for missing permissions. */
   readonly hasAuth: boolean;

@@ -150,8 +150,8 @@ export class RevisionEvidence {
   }
 
   /**
-   * Turns one effect into `maybe`, from the position `first` to the anchor at `last`. That anchor
-   * keeps its effect if it is known to have made its revision.
+   * Replaces every occurrence of `effect` with `maybe`, from the position `first` to the anchor at
+   * `last`. That anchor keeps its effect if it is known to have made its revision.
    */
   #doubtEffects(effects: Uint8Array, first: number, last: number, effect: Effect): void {
     const code = EFFECT_CODES[effect];

@@ -86,7 +86,8 @@ export function checkBackup(cluster: ClusterView): Outcome {
 
 /**
  * Returns the uploading members that know how current the backup is. If the leader responds, only
- * the leader counts. A member that is cut off stands in for it, but does not see its uploads.
+ * the leader counts. A member that is cut off uploads as a stand-in, but it does not see the
+ * leader's uploads, and so cannot judge the lag.
  */
 export function uploaders(cluster: ClusterView): MemberBackup[] {
   const { leader } = cluster;

@@ -178,7 +178,10 @@ function collectCertificates(cluster: ClusterView, port: Port): CertificateFacts
   return certificates;
 }
 
-/** Describes a certificate from a member's metrics. The client port's own `client` is ignored. */
+/**
+ * Describes a certificate from a member's metrics. Only the peer port connects to other members, so
+ * a certificate with the use `client` is ignored at the client port.
+ */
 function maybeCertificateFromMetrics(
   member: RespondingMember,
   port: Port,

@@ -69,7 +69,10 @@ function maybeShortage(cluster: ClusterView, member: RespondingMember): Problem 
   };
 }
 
-/** Reports a disk that will be full before `db` reaches its quota, and raises the alarm NOSPACE. */
+/**
+ * Reports a disk that will be full before `db` reaches its quota. The member would then stop,
+ * instead of raising the alarm NOSPACE.
+ */
 function maybeDiskBelowQuota(cluster: ClusterView, member: RespondingMember): Problem | undefined {
   const freeBytes = hostOf(member)?.space.find(({ part }) => part === "db")?.freeBytes ?? Infinity;
   const quotaBytes = quotaOf(member.state);

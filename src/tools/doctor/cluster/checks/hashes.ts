@@ -3,7 +3,7 @@
  *
  * It compares the voters' hashes at one revision, as etcd's own corruption check does. A learner
  * does not serve its hash. The check also compares the revisions of idle members at one applied
- * index. It advises replacing a member only if a majority of all voters agrees on other data.
+ * index. It names a member to replace only if a majority of all voters agrees on other data.
  */
 import { counted } from "../../../../base/display/counted.ts";
 import { groupsOf, maybeMajority } from "../../../../base/majority.ts";

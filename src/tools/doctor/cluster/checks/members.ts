@@ -4,7 +4,7 @@
  * (`peer-urls.ts`).
  *
  * The removal of a member is offered only as an alternative to starting it, and never for a member
- * that is known to run.
+ * to which another member is connected.
  */
 import { type ClusterView, nameOf, autopilotName } from "../cluster-view.ts";
 import {
@@ -97,7 +97,10 @@ function silentMemberProblem(cluster: ClusterView, member: MemberFacts): Problem
   return { code: "member-down", ...warning, summary, steps };
 }
 
-/** Returns the client's error for a silent member. Its closing guess is cut if the cause is known. */
+/**
+ * Returns the client's error for a silent member. Such an error ends with a guess at the cause. If
+ * the real cause is known, the guess would contradict it, and is cut off.
+ */
 function reasonOfSilence(cluster: ClusterView, member: MemberFacts): string {
   const { unknown: error } = member.state as Unknown;
   const isCauseKnown =

@@ -87,7 +87,10 @@ function lastCommittedIndex({ facts }: Examined): number {
   );
 }
 
-/** Returns the last entry that a new cluster gets from a member. Only a sound member's log counts. */
+/**
+ * Returns the last entry that a new cluster gets from a member. The member's log counts only if the
+ * member is `sound`: it is running, or can start with all its data.
+ */
 function lastKeptIndex({ sound }: ClusterVerdict, member: Examined): number {
   if (sound.includes(member)) return lastCommittedIndex(member);
   return usableContentOf(member)?.facts.consistentIndex ?? 0;

@@ -9,10 +9,10 @@ import { serveMetrics } from "./serve-metrics.ts";
 import { checkNoPath, parseClusterId } from "../command-line/flag-values.ts";
 import { runCommand } from "../command-line/dispatch.ts";
 import { archiveVerify } from "./verify.ts";
-import { offlinePlatform } from "../sources/source.ts";
+import { offlinePlatform } from "../sources/offline-platform.ts";
 import type { OwnContext } from "../command-line/command.ts";
 
-test("a scratch folder or a metrics address that cannot be used is reported with its flag", async () => {
+test("a scratch directory or a metrics address that cannot be used is reported with its flag", async () => {
   const code = "ARCHIVE_FLAG_UNUSABLE";
   await assert.rejects(
     archiveVerify({ platform: offlinePlatform() } as OwnContext, ["archive"], {
@@ -54,7 +54,7 @@ test("a path for --to is rejected with the URL to give, before a flag of the old
   }
 });
 
-test("no new backup begins in the folder of an older archive, but one that is there continues", async (t) => {
+test("no new backup begins in the directory of an older archive, but an existing backup there continues", async (t) => {
   const path = mkdtempSync(join(tmpdir(), "walnut-older-"));
   t.after(() => rmSync(path, { recursive: true }));
   writeFileSync(join(path, "archive.json"), "{}");

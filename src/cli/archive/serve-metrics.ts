@@ -1,8 +1,12 @@
-/** The archiver's port for metrics. */
+/** The HTTP port on which `walnut archive run` serves its Prometheus metrics. */
 import { createServer, type Server } from "node:http";
 import { ArchiveError } from "../../backup/archive/errors.ts";
 
-/** Serves the page at `/metrics`. @throws ArchiveError `ARCHIVE_FLAG_UNUSABLE` */
+/**
+ * Listens on an address, and serves the text that `page` returns at `/metrics`.
+ *
+ * @throws ArchiveError `ARCHIVE_FLAG_UNUSABLE`
+ */
 export async function serveMetrics(address: string, page: () => string): Promise<Server> {
   try {
     return await listen(address, page);
@@ -23,12 +27,12 @@ async function listen(address: string, page: () => string): Promise<Server> {
     });
     response.end(isPage ? page() : "see /metrics\n");
   });
-  await new Promise<void>((resolve, reject) => {
-    server.once("error", reject);
-    server.listen(
-      { port: Number(url.port || 80), host: url.hostname.replace(/^\[|\]$/g, ""), exclusive: true },
-      resolve,
-    );
-  });
+
+  // A URL has brackets around an IPv6 address, which `listen` does not take.
+  const host = url.hostname.replace(/^\[|\]$/g, "");
+  const listening = Promise.withResolvers<void>();
+  server.once("error", listening.reject);
+  server.listen({ port: Number(url.port || 80), host, exclusive: true }, listening.resolve);
+  await listening.promise;
   return server;
 }

@@ -1,6 +1,9 @@
 /**
- * A running etcd or Walnut as the source of a backup: its log is read from its files, and all else
- * is asked of it.
+ * Makes a running etcd or Walnut the source of a backup. The backup reads the member's log from its
+ * files. It gets everything else, such as the applied index and snapshots, through the client API.
+ *
+ * The files and the responses must be of the same member, or the backup would mix two histories. So
+ * each status is compared with the IDs in the log.
  */
 import { describeError } from "../../base/errors.ts";
 import type { Clock } from "../../base/platform/clock.ts";
@@ -16,17 +19,19 @@ import { SegmentFollower } from "../../storage/wal/follow/segment-follower.ts";
 import { listSegments } from "../../storage/wal/segment-files.ts";
 import { ArchiveError } from "../../backup/archive/errors.ts";
 
-const VOTERS_MS = 5000;
+/** For how long the list of voters is cached. */
+const VOTERS_CACHE_MS = 5000;
 
+/** An endpoint, with a client that talks only to it. */
 export interface SourceServer {
   readonly endpoint: string;
   readonly client: Pick<Client, "status" | "memberList" | "hashKv" | "snapshot">;
 }
 
 export interface ServerSourceOptions extends Pick<BackupSource, "walDir" | "memberDir"> {
-  /** As `ownerOfLog` gives it. */
+  /** The member and the cluster to which the log belongs, as `ownerOfLog` returns them. */
   readonly owner: string;
-  /** One of them must be the member of the log. */
+  /** The servers to ask. One of them must be the owner of the log. */
   readonly servers: readonly SourceServer[];
   readonly clock: Clock;
 }
@@ -34,13 +39,15 @@ export interface ServerSourceOptions extends Pick<BackupSource, "walDir" | "memb
 export class ServerSource implements BackupSource {
   readonly walDir: string;
   readonly memberDir: string;
-  /** Set when all endpoints have answered as other members. */
+  /** Set once all servers have responded, and none is the owner of the log. The command then ends. */
   mismatch: ArchiveError | undefined;
+
   readonly #options: ServerSourceOptions;
-  /** The one that has last answered as the member of the log. */
-  #server: SourceServer | undefined;
+  /** The server that has last responded as the owner of the log. It is asked first. */
+  #ownerServer: SourceServer | undefined;
+  /** The last applied index that was seen, with a term that was read after it. */
   #applied: Pick<SourceStatus, "appliedIndex" | "term"> | undefined;
-  #voters: { readonly at: number; readonly peerUrls: SourceStatus["voters"] } | undefined;
+  #cachedVoters: { readonly readAt: number; readonly peerUrls: SourceStatus["voters"] } | undefined;
 
   constructor(options: ServerSourceOptions) {
     this.walDir = options.walDir;
@@ -49,15 +56,20 @@ export class ServerSource implements BackupSource {
   }
 
   async status(): Promise<SourceStatus> {
-    const { header, raftAppliedIndex: appliedIndex, dbSize } = await this.#ask();
-    // etcd reads the term of a response before its index, so it may be older than that entry.
-    const applied =
-      this.#applied?.appliedIndex === appliedIndex
-        ? this.#applied
-        : (this.#applied = { appliedIndex, term: (await this.#ask()).raftTerm });
+    const { header, raftAppliedIndex: appliedIndex, dbSize } = await this.#readOwnerStatus();
+
+    // etcd reads the term of a status before its index, so the term may be older than that entry.
+    // The term for a new index therefore comes from a second status.
+    if (this.#applied?.appliedIndex !== appliedIndex) {
+      const { raftTerm } = await this.#readOwnerStatus();
+      this.#applied = { appliedIndex, term: raftTerm };
+    }
+    const applied = this.#applied;
+
     const voters = await this.#readVoters();
     return {
       clusterId: hexText(header?.clusterId ?? 0n),
+      // This process does all the work of the backup, whatever the member's role in raft is.
       role: "leader",
       ...applied,
       voters,
@@ -66,86 +78,89 @@ export class ServerSource implements BackupSource {
   }
 
   async *snapshot(): AsyncGenerator<Uint8Array> {
-    const { endpoint, client } = await this.#ownServer();
+    const { endpoint, client } = await this.#findOwnerServer();
     try {
       for await (const { blob } of client.snapshot(endpoint)) yield blob;
     } catch (error) {
-      throw failed("the snapshot", endpoint, error);
+      throw sourceFailure("the snapshot", endpoint, error);
     }
   }
 
   async hash(): Promise<KeysHash> {
-    const { endpoint, client } = await this.#ownServer();
+    const { endpoint, client } = await this.#findOwnerServer();
     try {
       const { hash, hashRevision, compactRevision, header } = await client.hashKv(endpoint, 0);
-      // Only the header before etcd 3.6.
+      // Before etcd 3.6, only the header has the revision.
       return { hash, revision: hashRevision || (header?.revision ?? 0), compactRevision };
     } catch (error) {
-      throw failed("the hash", endpoint, error);
+      throw sourceFailure("the hash", endpoint, error);
     }
   }
 
-  async #ownServer(): Promise<SourceServer> {
-    await this.#ask();
-    return this.#server!;
+  async #findOwnerServer(): Promise<SourceServer> {
+    await this.#readOwnerStatus();
+    return this.#ownerServer!;
   }
 
-  async #ask(): Promise<StatusResponse> {
+  /** Asks one server after the other until the owner of the log responds, and returns its status. */
+  async #readOwnerStatus(): Promise<StatusResponse> {
     const { servers, owner } = this.#options;
-    const others: string[] = [];
-    let failure: BackupError | undefined;
-    for (const server of new Set([this.#server ?? servers[0]!, ...servers])) {
+    const otherMembers: string[] = [];
+    let firstFailure: BackupError | undefined;
+    for (const server of new Set([this.#ownerServer ?? servers[0]!, ...servers])) {
       try {
         const status = await server.client.status(server.endpoint);
-        const found = ownerText(status.header?.memberId ?? 0n, status.header?.clusterId ?? 0n);
-        if (found === owner) {
-          this.#server = server;
+        const responder = ownerText(status.header?.memberId ?? 0n, status.header?.clusterId ?? 0n);
+        if (responder === owner) {
+          this.#ownerServer = server;
           return status;
         }
-        others.push(`${server.endpoint} is ${found}`);
+        otherMembers.push(`${server.endpoint} is ${responder}`);
       } catch (error) {
-        failure ??= failed("the status", server.endpoint, error);
+        firstFailure ??= sourceFailure("the status", server.endpoint, error);
       }
     }
-    if (failure !== undefined) throw failure;
+
+    // A server that has not responded may be the owner, so this is no mismatch yet.
+    if (firstFailure !== undefined) throw firstFailure;
     this.mismatch = new ArchiveError(
       "ARCHIVE_OTHER_LOG",
-      `the log in ${this.walDir} is that of ${owner}, but ${others.join(", and ")}: ` +
+      `the log in ${this.walDir} is that of ${owner}, but ${otherMembers.join(", and ")}: ` +
         "give --endpoints the client URL of that member. If the member was replaced, start this command again",
     );
     throw this.mismatch;
   }
 
+  /** Returns the peer URLs of each voter. */
   async #readVoters(): Promise<SourceStatus["voters"]> {
-    const at = this.#options.clock.now();
-    if (this.#voters !== undefined && at - this.#voters.at < VOTERS_MS) {
-      return this.#voters.peerUrls;
-    }
-    const { endpoint, client } = this.#server!;
+    const now = this.#options.clock.now();
+    const cached = this.#cachedVoters;
+    if (cached !== undefined && now - cached.readAt < VOTERS_CACHE_MS) return cached.peerUrls;
+
+    const { endpoint, client } = this.#ownerServer!;
     const { members } = await client.memberList(false).catch((error: unknown) => {
-      throw failed("the member list", endpoint, error);
+      throw sourceFailure("the member list", endpoint, error);
     });
-    this.#voters = {
-      at,
-      peerUrls: members.flatMap(({ isLearner, peerURLs }) => (isLearner ? [] : [peerURLs])),
-    };
-    return this.#voters.peerUrls;
+    const peerUrls = members.filter(({ isLearner }) => !isLearner).map(({ peerURLs }) => peerURLs);
+    this.#cachedVoters = { readAt: now, peerUrls };
+    return peerUrls;
   }
 }
 
 /**
- * The member and the cluster that a log belongs to. @throws BackupError `BACKUP_SOURCE_FAILED`;
- * DiskError
+ * Returns the member and the cluster to which a log belongs, as `member ID of cluster ID`.
+ *
+ * @throws BackupError `BACKUP_SOURCE_FAILED`, or DiskError
  */
 export async function ownerOfLog(disk: Disk, walDir: string): Promise<string> {
-  // The newest segment is not deleted meanwhile.
-  for (const segment of (await listSegments(disk, walDir)).toReversed()) {
+  // Each segment has the IDs. The newest is read first, because the member does not purge it.
+  const segments = await listSegments(disk, walDir);
+  for (const segment of segments.toReversed()) {
     const file = await disk.open(joinPath(walDir, segment.name), "read");
     try {
-      const follower = new SegmentFollower(file, segment);
-      while (follower.metadata === undefined && (await follower.next()) !== undefined);
-      if (follower.metadata === undefined) continue;
-      const { nodeId, clusterId } = decodeWalMetadata(follower.metadata);
+      const metadata = await maybeReadMetadata(new SegmentFollower(file, segment));
+      if (metadata === undefined) continue;
+      const { nodeId, clusterId } = decodeWalMetadata(metadata);
       return ownerText(nodeId, clusterId);
     } finally {
       await file.close();
@@ -157,10 +172,21 @@ export async function ownerOfLog(disk: Disk, walDir: string): Promise<string> {
   );
 }
 
-const ownerText = (memberId: bigint, clusterId: bigint): string =>
-  `member ${hexText(memberId)} of cluster ${hexText(clusterId)}`;
+/** Reads a segment until its metadata record has appeared, or the segment ends. */
+async function maybeReadMetadata(follower: SegmentFollower): Promise<Uint8Array | undefined> {
+  while (follower.metadata === undefined) {
+    const isAtEnd = (await follower.next()) === undefined;
+    if (isAtEnd) break;
+  }
+  return follower.metadata;
+}
 
-function failed(what: string, endpoint: string, cause: unknown): BackupError {
-  const detail = `${what} of ${endpoint} cannot be read: ${describeError(cause)}`;
+function ownerText(memberId: bigint, clusterId: bigint): string {
+  return `member ${hexText(memberId)} of cluster ${hexText(clusterId)}`;
+}
+
+/** @param subject what was requested, such as `the hash` */
+function sourceFailure(subject: string, endpoint: string, cause: unknown): BackupError {
+  const detail = `${subject} of ${endpoint} cannot be read: ${describeError(cause)}`;
   return new BackupError("BACKUP_SOURCE_FAILED", detail, { cause });
 }

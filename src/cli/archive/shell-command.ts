@@ -1,52 +1,64 @@
-/** Runs the command that downloads a file of an archive, with PostgreSQL's placeholders. */
+/**
+ * Runs the user's `--restore-command`, which downloads one file of an archive. It has the same
+ * placeholders as PostgreSQL's `restore_command`.
+ */
 import { spawn } from "node:child_process";
 import { invariant } from "../../base/errors.ts";
 
-/** Shown of the command's output when it fails. */
+/** An error shows at most this many characters from the end of the command's output. */
 const OUTPUT_CHARS_MAX = 500;
 
 /**
- * A file in the archive's folder or one below, which is the same word inside and outside of quotes,
- * and no flag.
+ * Matches the path of a file in the archive's directory or one level below it. Such a path means
+ * the same to a shell inside and outside of quotes, and cannot be taken for a flag.
  */
 const PLAIN_PATH = /^(?:\w+\/)?\w[\w.-]*$/;
 
 /**
- * Replaces `%p`, `%f` and `%%`. Nothing is quoted, because the command may have quotes of its own
- * around them, or pass them to another shell. So only the archive's own names are allowed.
- */
-function fillIn(command: string, path: string, name: string): string {
-  for (const word of [path, name]) {
-    invariant(PLAIN_PATH.test(word), `${JSON.stringify(word)} is no file of an archive`);
-  }
-  return command.replace(/%([pf%])/g, (_all, what: string) => ({ p: path, f: name })[what] ?? "%");
-}
-
-/**
- * Runs the command for a file. Rejects with its exit code and the end of its output when it fails.
+ * Runs the command for one file. If it fails, the error has its exit code and the end of its
+ * output.
  *
- * @param folder the archive's folder, in which the command runs
+ * @param directory the archive's directory, in which the command runs
+ * @param path the value of `%p`, where the command must write the file
+ * @param name the value of `%f`, the name of the file in the archive
  */
 export function runForFile(
   template: string,
-  folder: string,
+  directory: string,
   path: string,
   name: string,
 ): Promise<void> {
   const command = fillIn(template, path, name);
-  const child = spawn("sh", ["-c", command], { cwd: folder, stdio: ["ignore", "pipe", "pipe"] });
+  const child = spawn("sh", ["-c", command], { cwd: directory, stdio: ["ignore", "pipe", "pipe"] });
   let output = "";
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding("utf8").on("data", (text: string) => {
       output = (output + text).slice(-OUTPUT_CHARS_MAX);
     });
   }
-  return new Promise((resolve, reject) => {
-    child.once("error", reject);
-    child.once("close", (code, signal) => {
-      const how = signal === null ? `exit code ${code}` : `ended by ${signal}`;
-      if (code === 0) resolve();
-      else reject(new Error(`\`${command}\`: ${how}${output === "" ? "" : `: ${output.trim()}`}`));
-    });
+
+  const { promise, resolve, reject } = Promise.withResolvers<void>();
+  child.once("error", reject);
+  child.once("close", (code, signal) => {
+    if (code === 0) {
+      resolve();
+      return;
+    }
+    const ending = signal === null ? `exit code ${code}` : `ended by ${signal}`;
+    const shownOutput = output === "" ? "" : `: ${output.trim()}`;
+    reject(new Error(`\`${command}\`: ${ending}${shownOutput}`));
   });
+  return promise;
+}
+
+/**
+ * Replaces `%p`, `%f` and `%%`. The values are not quoted, because the command may have quotes of
+ * its own around them, or pass them to another shell. So only plain paths are allowed.
+ */
+function fillIn(template: string, path: string, name: string): string {
+  for (const word of [path, name]) {
+    invariant(PLAIN_PATH.test(word), `${JSON.stringify(word)} is no file of an archive`);
+  }
+  const values: Readonly<Record<string, string>> = { "%p": path, "%f": name, "%%": "%" };
+  return template.replace(/%[pf%]/g, (placeholder) => values[placeholder]!);
 }

@@ -18,7 +18,8 @@ import type { AutopilotFacts } from "../../tools/doctor/cluster/facts.ts";
 import { maybeDecision } from "../../tools/doctor/cluster/fold.ts";
 import { judgeCluster } from "../../tools/doctor/cluster/judge-cluster.ts";
 import { sampleFacts, samplePilot } from "../../tools/doctor/cluster/test-support/sample-facts.ts";
-import { decisionText, reportText } from "../doctor/cluster-report.ts";
+import { decisionText } from "../doctor/autopilot-report.ts";
+import { reportText } from "../doctor/cluster-report.ts";
 import { confirmationText } from "./autopilot.ts";
 
 const CLUSTER_ID = "cdf818194e3a8c32";

@@ -20,7 +20,7 @@ import { type Point, understoodTime } from "./flag-values.ts";
 import { outputFileFault } from "./output-file.ts";
 import { addEntry, emptyProgram, emulateOption } from "./parser.ts";
 import { writeError } from "../output.ts";
-import { offlinePlatform } from "../sources/source.ts";
+import { offlinePlatform } from "../sources/offline-platform.ts";
 
 const EXIT_FAILED = 1;
 

@@ -1,7 +1,4 @@
-/**
- * What `doctor` and `db salvage` share: the sources of `--from`, the basis, and the progress of a
- * salvage.
- */
+/** The flags and the progress bars of a salvage, which `doctor` and `db salvage` share. */
 import type { Disk } from "../../base/platform/disk.ts";
 import { releaseMemory } from "../../tools/database-view/buffer-collector.ts";
 import { databaseOf } from "../../tools/inspect/source-parts.ts";
@@ -10,30 +7,7 @@ import type { Basis } from "../../recovery/salvage/report.ts";
 import { withBars } from "../print/progress.ts";
 import { sourceAt } from "../sources/source.ts";
 
-/** The database of each source. @throws SourceError */
-export async function sourceDatabases(
-  disk: Disk,
-  given: readonly string[] = [],
-): Promise<string[]> {
-  const paths: string[] = [];
-  for (const each of given) {
-    paths.push((await databaseOf(disk, await sourceAt(disk, each, "existing"))).path);
-  }
-  return paths;
-}
-
-export interface BasisFlags {
-  readonly keepDb: boolean;
-  readonly allPages: boolean;
-}
-
-/** Undefined leaves the choice to the salvage. The parser rejects both flags together. */
-export function basisOf({ keepDb, allPages }: BasisFlags): Basis | undefined {
-  if (keepDb) return "tree";
-  return allPages ? "pages" : undefined;
-}
-
-const TITLES: Readonly<Record<SalvagePhase, string>> = {
+const PHASE_TITLES: Readonly<Record<SalvagePhase, string>> = {
   walk: "Reading the tree",
   scan: "Scanning other pages",
   sources: "Reading the sources",
@@ -43,14 +17,43 @@ const TITLES: Readonly<Record<SalvagePhase, string>> = {
   write: "Writing",
 };
 
+/** The flags that choose from where a salvage takes its rows. The parser rejects both together. */
+export interface BasisFlags {
+  readonly keepDb: boolean;
+  readonly allPages: boolean;
+}
+
+/** Returns the basis that the flags choose, or undefined to leave the choice to the salvage. */
+export function basisOf({ keepDb, allPages }: BasisFlags): Basis | undefined {
+  if (keepDb) return "tree";
+  return allPages ? "pages" : undefined;
+}
+
 /**
- * Shows a progress bar for each phase while `work` runs. It calls `closeBar` before it shows
- * another one.
+ * Returns the path of the database for each value of `--from`.
+ *
+ * @throws SourceError
+ */
+export async function sourceDatabases(
+  disk: Disk,
+  values: readonly string[] = [],
+): Promise<string[]> {
+  const paths: string[] = [];
+  for (const given of values) {
+    const { path } = await databaseOf(disk, await sourceAt(disk, given, "existing"));
+    paths.push(path);
+  }
+  return paths;
+}
+
+/**
+ * Shows a progress bar for each phase of a salvage while `work` runs. `work` must call `closeBar`
+ * before it shows a bar of its own.
  */
 export function withSalvageBars<Value>(
   work: (onProgress: OnSalvageProgress, closeBar: () => void) => Promise<Value>,
 ): Promise<Value> {
-  // A large salvage is between two readings of the directory, and with --fix there are two. Node
-  // would keep the memory of all these steps.
-  return withBars(TITLES, work, releaseMemory);
+  // Memory is released whenever the phase changes. A large salvage runs between two readings of the
+  // directory, and twice with `--fix`, and Node would otherwise keep the memory of all these steps.
+  return withBars(PHASE_TITLES, work, releaseMemory);
 }

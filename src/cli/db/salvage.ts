@@ -1,11 +1,10 @@
 /**
- * `walnut db salvage`: writes what is left of a damaged snapshot or `db` to a new snapshot file.
- * The source stays as it is.
+ * `walnut db salvage` writes what is left of a damaged snapshot or `db` to a new snapshot file
+ * (docs/recover/salvage.md). The source is never changed.
  *
- * Exit codes: 0 the file was written; 4 it was not, because data is lost and `--accept-loss` is
- * missing; 1 the command failed.
+ * Exit codes: 0 if the file was written; 4 if it was not, because data is lost and `--accept-loss`
+ * is missing; and 1 if the source has no damaged page, or the command has failed.
  */
-import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import { counted } from "../../base/display/counted.ts";
 import { parentPath } from "../../base/platform/paths.ts";
@@ -31,19 +30,38 @@ import { readDatabasePoint } from "../../storage/data-directory/database-facts.t
 import { note, print } from "../print/print.ts";
 import { restoreAdvice } from "../print/restore-advice.ts";
 import { databasePath, sourceAt } from "../sources/source.ts";
+import { withSha256 } from "../sources/with-sha256.ts";
 import { basisOf, type BasisFlags, sourceDatabases, withSalvageBars } from "./salvage-flags.ts";
 
 const EXIT_FAILED = 1;
 const EXIT_LOSSY = 4;
 
+const NOTHING_LOST = [
+  "Nothing is lost.",
+  "Not checked: whether there were later writes, of which neither this file nor its log has a trace; whether the other pages are right, if etcd or an earlier release has written them.",
+];
+const NOT_WRITTEN =
+  "Nothing was written. Add --from with a snapshot file or the directory of another member to lose less, or --accept-loss.";
+
 interface SalvageFlags extends BasisFlags {
   readonly output: string;
+  /** Other copies of the database, from which the salvage fills its gaps. */
   readonly from?: readonly string[];
   readonly walDir?: string;
   readonly acceptLoss: boolean;
   readonly json: boolean;
 }
 
+interface SalvageResult {
+  readonly report: SalvageReport;
+  /** The report for the basis that was not chosen, if there is a choice. */
+  readonly otherReport: SalvageReport | undefined;
+  readonly isWritten: boolean;
+  /** The path of the file that lists the affected keys, or null if none was written. */
+  readonly keyList: string | null;
+}
+
+/** Runs the command, and returns its exit code. */
 export async function dbSalvage(
   { platform }: OwnContext,
   [given]: [string],
@@ -52,79 +70,42 @@ export async function dbSalvage(
   const { disk } = platform;
   const output = resolve(flags.output);
   if ((await disk.stat(output)) !== undefined) {
-    throw new SalvageError(
-      "SALVAGE_OUTPUT_EXISTS",
-      `${output} exists: remove it, or choose another name`,
-    );
+    const detail = `${output} exists: remove it, or choose another name`;
+    throw new SalvageError("SALVAGE_OUTPUT_EXISTS", detail);
   }
+
   const options = {
-    ...(await optionsOf(platform, given, flags)),
+    ...(await sourceOptions(platform, given, flags)),
     sources: await sourceDatabases(disk, flags.from),
+    basis: basisOf(flags),
   };
-  const isAccepted = ({ damage, loss }: SalvageReport): boolean =>
-    damage.length > 0 && (loss === null || flags.acceptLoss);
-  const { report, other, keyList } = await withSalvageBars((onProgress) =>
-    withSalvage(platform, { ...options, basis: basisOf(flags), onProgress }, async (salvage) => ({
-      report: salvage.report,
-      other: salvage.other?.report,
-      keyList: isAccepted(salvage.report)
-        ? await withUnfinishedFile(`${output}.part`, () => write(platform, salvage, output))
-        : null,
-    })),
+  const result = await withSalvageBars((onProgress) =>
+    withSalvage(platform, { ...options, onProgress }, (salvage) =>
+      writeIfAccepted(platform, salvage, output, flags),
+    ),
   );
+
+  const { report, otherReport, isWritten, keyList } = result;
   if (report.damage.length === 0) {
-    // A new checksum would make changed bytes look right.
     note(
       `${options.path} has no damaged page. If its checksum is wrong, a value has changed unnoticed: find it with walnut diff and another backup`,
     );
     return EXIT_FAILED;
   }
-  const isWritten = isAccepted(report);
   if (flags.json) {
-    print(
-      JSON.stringify({ output: isWritten ? output : null, keyList, ...salvageJson(report, other) }),
-    );
+    const written = { output: isWritten ? output : null, keyList };
+    print(JSON.stringify({ ...written, ...salvageJson(report, otherReport) }));
   } else {
-    print(
-      ...damageLines(report),
-      "",
-      ...salvageLines(report),
-      ...(report.loss === null ? NOTHING_LOST : []),
-      ...(other === undefined ? [] : [otherLine(other)]),
-      "",
-      ...(isWritten ? await nextSteps(platform, flags.output, keyList) : NOT_WRITTEN),
-    );
+    print(...(await resultLines(platform, result, flags.output)));
   }
   return isWritten ? 0 : EXIT_LOSSY;
 }
 
-const NOTHING_LOST = [
-  "Nothing is lost.",
-  "Not checked: whether there were later writes, of which neither this file nor its log has a trace; whether the other pages are right, if etcd or an earlier release has written them.",
-];
-const NOT_WRITTEN = [
-  "Nothing was written. Add --from with a snapshot file or the directory of another member to lose less, or --accept-loss.",
-];
-
-function otherLine({ basis, keyCount }: SalvageReport): string {
-  const keys = keyCount === null ? "its keys" : counted(keyCount, "key");
-  return `With ${BASIS_FLAGS[basis!]}, a salvage takes ${keys} ${BASIS_TEXTS[basis!]}.`;
-}
-
-async function nextSteps(
-  platform: NodePlatform,
-  output: string,
-  keyList: string | null,
-): Promise<string[]> {
-  const { revision } = await readDatabasePoint(platform, resolve(output));
-  return [
-    `Wrote ${output}.${keyList === null ? "" : ` All these keys are listed in ${keyList}.`}`,
-    ...restoreAdvice(output, revision, platform.clock),
-  ];
-}
-
-/** A data directory also gives its log, up to the last committed entry. */
-async function optionsOf(
+/**
+ * Returns the options that depend on the source. A data directory also supplies its log, up to the
+ * last committed entry.
+ */
+async function sourceOptions(
   platform: NodePlatform,
   given: string,
   { walDir }: SalvageFlags,
@@ -132,34 +113,86 @@ async function optionsOf(
   const source = await sourceAt(platform.disk, given, "existing");
   const path = await databasePath(platform.disk, source, note);
   if (source.kind !== "directory" || maybeDatabaseFile(source) !== undefined) return { path };
+
   const facts = await readDirectory(platform, source.path, {
     walDir: walDir === undefined ? undefined : resolve(walDir),
   });
   const options = salvageOptionsOf(facts);
   const history = historyOf(facts);
-  // The only voter has committed whatever is in its log.
+  // The only voter of a cluster has committed all entries in its log.
   const isAlone = options.cluster?.members.length === 1 || isOnlyVoter(facts);
   return { ...options, upTo: isAlone ? history?.lastIndex : history?.hardState.commit };
 }
 
-/** Returns the path of the list of keys, if there is one. */
-async function write(
+/** Writes the snapshot if the salvage loses nothing, or the user has accepted the loss. */
+async function writeIfAccepted(
   platform: NodePlatform,
   salvage: Salvage,
   output: string,
+  { acceptLoss }: SalvageFlags,
+): Promise<SalvageResult> {
+  const { report } = salvage;
+  const reports = { report, otherReport: salvage.other?.report };
+
+  // A file without a damaged page is not rewritten. Its new checksum would make changed bytes look
+  // right.
+  const isAccepted = report.damage.length > 0 && (report.loss === null || acceptLoss);
+  if (!isAccepted) return { ...reports, isWritten: false, keyList: null };
+
+  const unfinished = `${output}.part`;
+  const keyList = await withUnfinishedFile(unfinished, () =>
+    writeSnapshot(platform, salvage, unfinished, output),
+  );
+  return { ...reports, isWritten: true, keyList };
+}
+
+/**
+ * Writes the snapshot under a temporary name, and renames it when it is complete. Returns the path
+ * of the list of keys, if there is one.
+ */
+async function writeSnapshot(
+  platform: NodePlatform,
+  salvage: Salvage,
+  unfinished: string,
+  output: string,
 ): Promise<string | null> {
   const { disk } = platform;
-  const unfinished = `${output}.part`;
   try {
     await salvage.write(unfinished);
-    await appendDigest({ ...platform, sha256: () => createHash("sha256") }, unfinished);
+    await appendDigest(withSha256(platform), unfinished);
     const keyList = await salvage.writeKeyList(output);
     await disk.rename(unfinished, output);
     await disk.syncFolder(parentPath(output));
     return keyList;
   } catch (error) {
-    // The first failure is the one to report.
+    // A failure of the removal is ignored, so that the first failure is reported.
     await disk.removeFile(unfinished).catch(() => undefined);
     throw error;
   }
+}
+
+/** @param output the path of the new snapshot, as the user has typed it */
+async function resultLines(
+  platform: NodePlatform,
+  { report, otherReport, isWritten, keyList }: SalvageResult,
+  output: string,
+): Promise<string[]> {
+  const lines = [...damageLines(report), "", ...salvageLines(report)];
+  if (report.loss === null) lines.push(...NOTHING_LOST);
+  if (otherReport !== undefined) lines.push(describeOtherBasis(otherReport));
+  lines.push("");
+  if (!isWritten) return [...lines, NOT_WRITTEN];
+
+  const { revision } = await readDatabasePoint(platform, resolve(output));
+  const keyListHint = keyList === null ? "" : ` All these keys are listed in ${keyList}.`;
+  return [
+    ...lines,
+    `Wrote ${output}.${keyListHint}`,
+    ...restoreAdvice(output, revision, platform.clock),
+  ];
+}
+
+function describeOtherBasis({ basis, keyCount }: SalvageReport): string {
+  const keys = keyCount === null ? "its keys" : counted(keyCount, "key");
+  return `With ${BASIS_FLAGS[basis!]}, a salvage takes ${keys} ${BASIS_TEXTS[basis!]}.`;
 }

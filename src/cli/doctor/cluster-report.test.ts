@@ -6,7 +6,8 @@ import {
   sampleFacts,
   samplePilot,
 } from "../../tools/doctor/cluster/test-support/sample-facts.ts";
-import { briefText, reportText, stepLines } from "./cluster-report.ts";
+import { briefText, reportText } from "./cluster-report.ts";
+import { stepLines } from "./report-parts.ts";
 
 const CONNECTION = { flags: {}, variables: [] };
 
@@ -116,7 +117,7 @@ test("on a terminal, stalls of one cause are one line", () => {
   );
 });
 
-test("on a terminal, a problem of all members is told once", () => {
+test("on a terminal, a problem of all members is reported once", () => {
   const full = { load: { failedWrites: 0, recent: null, files: { open: 9, max: 10 } } };
   assert.match(
     brief(full, full, full).join(" "),
@@ -124,7 +125,7 @@ test("on a terminal, a problem of all members is told once", () => {
   );
 });
 
-test("a member that answers is not to be started, whatever a peer says", () => {
+test("a member that responds is not to be started, whatever a peer says", () => {
   const unreached = { names: "m3", rest: ". Start it" };
   const waits = [
     {

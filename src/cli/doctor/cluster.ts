@@ -1,24 +1,21 @@
 /**
- * `walnut doctor --endpoints`: checks a running cluster, and prints what to do
- * (docs/operate/doctor-endpoints.md).
+ * `walnut doctor --endpoints` gathers the facts of a running cluster, has them judged, and prints
+ * what to do (docs/operate/doctor-endpoints.md).
  */
+import type { ClusterFacts } from "../../tools/doctor/cluster/facts.ts";
+import { maybeDecision } from "../../tools/doctor/cluster/fold.ts";
 import { withClusterDirAdvice } from "../../tools/doctor/cluster/gather/cluster-dir-advice.ts";
 import { gatherFacts } from "../../tools/doctor/cluster/gather/gather.ts";
-import { maybeDecision } from "../../tools/doctor/cluster/fold.ts";
 import { type ClusterVerdict, judgeCluster } from "../../tools/doctor/cluster/judge-cluster.ts";
-import type { CheckName, ClusterFacts } from "../../tools/doctor/cluster/facts.ts";
 import { WAIT_WIDTH } from "../autopilot/wait-text.ts";
 import { FILES, maybeAdministratorDir } from "../cluster-dir/layout.ts";
+import { connectionOf, globalsOf, parseEndpoints } from "../connection/client-flags.ts";
 import { cleanEnvironment } from "../environment.ts";
-import { globalsOf, connectionOf, parseEndpoints } from "../connection/client-flags.ts";
 import { print } from "../print/print.ts";
-import {
-  briefText,
-  decisionText,
-  reportJson,
-  reportText,
-  type TextOptions,
-} from "./cluster-report.ts";
+import { decisionText } from "./autopilot-report.ts";
+import { briefText, reportJson, reportText } from "./cluster-report.ts";
+import type { ClusterFlags } from "./flags.ts";
+import type { TextOptions } from "./report-parts.ts";
 
 /** The exit code for each verdict. */
 export const EXIT_CODES: Readonly<Record<ClusterVerdict, number>> = {
@@ -28,67 +25,73 @@ export const EXIT_CODES: Readonly<Record<ClusterVerdict, number>> = {
   critical: 4,
 };
 
-type Flags = Readonly<Record<string, unknown>>;
+/** The values of all flags on the command line, including the flags for the connection. */
+type GivenFlags = Readonly<Record<string, unknown>>;
 
-/** Returns the exit code. */
+/** Runs the command for a running cluster, and returns its exit code. */
 export async function doctorOfCluster(flags: ClusterFlags): Promise<number> {
+  const given: GivenFlags = { ...flags };
   const endpoints = parseEndpoints(flags.endpoints ?? "");
   const { client } = await globalsOf({ ...flags, endpoints: undefined });
   const facts = withClusterDirAdvice({
     ...(await gatherFacts({ ...client, endpoints }, flags.skip)),
-    folder: await maybeOwnFolder({ ...flags }),
+    folder: await maybeReadClusterDir(given),
   });
-  const report = judgeCluster(facts, connectionOf({ ...flags }));
-  const text = process.stdout.isTTY && !flags.all ? briefText : reportText;
+  const report = judgeCluster(facts, connectionOf(given));
+
   const decision = flags.all ? undefined : maybeDecision(report.findings);
-  const options = textOptions({ ...flags });
-  if (flags.json) print(JSON.stringify(reportJson(facts, report)));
-  else if (decision !== undefined) {
+  const options = textOptions(given);
+  if (flags.json) {
+    print(JSON.stringify(reportJson(facts, report)));
+  } else if (decision !== undefined) {
     print(...decisionText(decision, facts, report, Math.min(options.width, WAIT_WIDTH)));
-  } else print(...text(facts, report, options));
+  } else if (process.stdout.isTTY && !flags.all) {
+    print(...briefText(facts, report, options));
+  } else {
+    print(...reportText(facts, report, options));
+  }
   return EXIT_CODES[report.verdict];
 }
 
-async function maybeOwnFolder(given: Flags): Promise<ClusterFacts["folder"]> {
+/**
+ * Reads the user's copy of the cluster directory, which the checks compare with the members'
+ * copies. Returns undefined if the command has no cluster directory.
+ */
+async function maybeReadClusterDir(given: GivenFlags): Promise<ClusterFacts["folder"]> {
   const path = maybeAdministratorDir(given["clusterDir"], cleanEnvironment());
   if (path === undefined) return undefined;
+
   const { ClusterDir } = await import("../cluster-dir/cluster-dir.ts");
   const { fingerprintsOf } = await import("../cluster-dir/fingerprints.ts");
   const { readableRevocations } = await import("../cluster-dir/issued.ts");
-  const folder = new ClusterDir(path);
-  const files = fingerprintsOf(folder);
-  const hasList = files.some(
+  const clusterDir = new ClusterDir(path);
+  const files = fingerprintsOf(clusterDir);
+  const hasMemberList = files.some(
     ({ name, fingerprint }) => name === FILES.members && fingerprint !== null,
   );
   return {
-    path: folder.path,
+    path: clusterDir.path,
     files,
-    revoked: readableRevocations(folder),
-    members: hasList ? folder.members() : [],
+    revoked: readableRevocations(clusterDir),
+    members: hasMemberList ? clusterDir.members() : [],
   };
 }
 
-/** How to print a report on this terminal, for this command line. */
-export function textOptions(given: Flags): TextOptions {
-  const width =
-    process.stdout.isTTY && process.stdout.columns > 0 ? process.stdout.columns : Infinity;
-  return { width, hint: secretHint(given) };
+/** Returns how to print a report for this command line. Only a terminal gets wrapped lines. */
+export function textOptions(given: GivenFlags): TextOptions {
+  const { isTTY, columns } = process.stdout;
+  return { width: isTTY && columns > 0 ? columns : Infinity, hint: secretHint(given) };
 }
 
-/** How the commands get a secret that was on the command line. */
-function secretHint(given: Flags): string | undefined {
+/**
+ * The printed commands never contain a password or a token. If the command line has one, this
+ * returns a sentence on how those commands get it.
+ */
+function secretHint(given: GivenFlags): string | undefined {
   if (given["authJwtToken"] !== undefined) {
     return "The commands need the token: set ETCDCTL_AUTH_JWT_TOKEN.";
   }
   if (given["user"] === undefined && given["password"] === undefined) return undefined;
   if (cleanEnvironment()["ETCDCTL_PASSWORD"] !== undefined) return undefined;
   return "The commands ask for the password, unless ETCDCTL_PASSWORD is set.";
-}
-
-/** The flags for a running cluster. The parser adds those for the connection. */
-export interface ClusterFlags {
-  readonly endpoints?: string;
-  readonly skip?: readonly CheckName[];
-  readonly all: boolean;
-  readonly json: boolean;
 }

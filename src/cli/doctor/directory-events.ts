@@ -1,28 +1,35 @@
-/** The events that members have left in their data directories, for `walnut doctor DIR`. */
+/**
+ * A member records events such as stalls and elections in its data directory. So `walnut doctor
+ * DIRECTORY` can show what has happened before the member stopped.
+ */
 import { type Incident, incidentsOf, REPORTED_MS } from "../../base/incidents/incidents.ts";
 import type { Disk } from "../../base/platform/disk.ts";
 import type { Examined } from "../../recovery/verdict/clusters.ts";
 import { maybeReadEvents } from "../../storage/data-directory/events-file.ts";
-import { incidentLines } from "./cluster-report.ts";
+import { incidentLines } from "./report-parts.ts";
 
 /**
- * Those of the last hour that the members of one cluster have recorded. Their clocks are taken to
- * agree.
+ * Returns the incidents of the last hour that the members of one cluster have recorded. That hour
+ * ends with the newest record. The members' clocks are assumed to agree.
  */
 export async function readIncidents(disk: Disk, members: readonly Examined[]): Promise<Incident[]> {
-  const found = await Promise.all(members.map(({ facts }) => maybeReadEvents(disk, facts.layout)));
-  const records = found.filter((record) => record !== undefined);
-  return incidentsOf(records, Math.max(...records.map(({ now }) => now)) - REPORTED_MS);
+  const files = await Promise.all(members.map(({ facts }) => maybeReadEvents(disk, facts.layout)));
+  const records = files.filter((record) => record !== undefined);
+  const newestTime = Math.max(...records.map(({ now }) => now));
+  return incidentsOf(records, newestTime - REPORTED_MS);
 }
 
-/** With an empty line before them. Nothing for a member that has only started and stopped. */
-export function pastLines(incidents: readonly Incident[]): string[] {
-  const isRoutine = ({ kind, cause }: Incident): boolean =>
-    (kind === "start" || kind === "stop") && cause === null;
+/**
+ * Returns an empty line, a title and the incidents. Returns no lines if the members have only
+ * started and stopped in an orderly way.
+ */
+export function recordedIncidentLines(incidents: readonly Incident[]): string[] {
   if (incidents.every(isRoutine)) return [];
   const day = new Date(incidents.at(-1)!.time).toISOString().slice(0, 10);
-  return [
-    "",
-    ...incidentLines(`The last hour on record, ending on ${day} (UTC):`, incidents, Infinity),
-  ];
+  const title = `The last hour on record, ending on ${day} (UTC):`;
+  return ["", ...incidentLines(title, incidents, Infinity)];
+}
+
+function isRoutine({ kind, cause }: Incident): boolean {
+  return (kind === "start" || kind === "stop") && cause === null;
 }

@@ -1,23 +1,20 @@
 /**
- * The verdict on several members of a cluster as text and as JSON: which one is the newest, and
- * what to do with the others. Pure.
+ * Formats the verdict on several data directories of one cluster as text and as JSON. It says which
+ * member is the newest, whether a majority starts, and what to do with the other members. Nothing
+ * here does I/O.
  */
 import type { Examined } from "../../recovery/verdict/clusters.ts";
-import { identityOf, ownerOf } from "../../recovery/verdict/rules/membership.ts";
 import {
+  type ClusterVerdict,
   directoriesOf,
   isRunning,
   progressOf,
-  type ClusterVerdict,
 } from "../../recovery/verdict/members/judge-cluster.ts";
+import { identityOf, ownerOf } from "../../recovery/verdict/rules/membership.ts";
 import type { WayOut } from "../../tools/doctor/directory/ways-out.ts";
-import { waysText } from "./directory-report.ts";
+import { labelledLine, waysText } from "./directory-report.ts";
 
-const namesOf = (members: readonly Examined[]): string => directoriesOf(members).join(", ");
-
-const isDiverged = ({ verdict }: Examined): boolean => verdict.kind === "diverged";
-
-/** The field `together` of each of its directories. */
+/** Returns the field `together`, which is in the JSON of each of the cluster's directories. */
 export function clusterJson(cluster: ClusterVerdict, ways: readonly WayOut[]): object {
   const { outlook, memberCount, voterCount, newest, comparison, members } = cluster;
   return {
@@ -31,65 +28,74 @@ export function clusterJson(cluster: ClusterVerdict, ways: readonly WayOut[]): o
   };
 }
 
-/** The same for a person. */
+/** Returns the summary of a cluster, which follows the texts of its directories. */
 export function clusterText(cluster: ClusterVerdict, ways: readonly WayOut[]): string[] {
-  const { id, members, memberCount, sound, newest, unknown, comparison } = cluster;
-  const running = sound.filter(isRunning);
-  const starting = sound.filter((each) => !isRunning(each));
-  const line = (name: string, text: string, remark = ""): string[] =>
-    text === "" ? [] : [`  ${name.padEnd(11)}${text}${remark}`];
-  const isOversupplied = memberCount > 0 && members.length > memberCount;
-  const progress = newest && progressOf(newest);
-  const equal =
-    comparison !== undefined && comparison.right.length > 1 ? comparison.right.join(", ") : "";
   return [
-    `Cluster ${id ?? "with an unknown ID"}: ${members.length} ${isOversupplied ? "directories for" : "of"} ${memberCount} member${isOversupplied && memberCount === 1 ? "" : "s"}`,
-    ...line(
-      "newest",
-      newest?.facts.directory ?? "",
-      `, up to entry ${progress?.index} of term ${progress?.term}`,
-    ),
-    ...line("running", namesOf(running), " (db not checked)"),
-    ...line("start", namesOf(starting) || (running.length === 0 ? "none" : "")),
-    ...line("equal", equal, ` (after entry ${comparison?.index})`),
-    ...line("diverged", namesOf(members.filter(isDiverged))),
-    ...line(
-      "damaged",
-      namesOf(members.filter((each) => !sound.includes(each) && !isDiverged(each))),
-    ),
-    ...line("unknown", unknown.join(", "), " (may belong to this cluster)"),
-    ...(comparison?.omitted ?? []).flatMap(({ directory, reason }) =>
-      line("", `${directory} was not compared: ${reason}`),
-    ),
+    heading(cluster),
+    ...groupLines(cluster),
     "",
-    ...divergence(cluster),
-    ...advice(cluster),
+    ...divergenceLines(cluster),
+    ...adviceLines(cluster),
     ...waysText(ways),
   ];
 }
 
-function divergence({ comparison, members }: ClusterVerdict): string[] {
-  if (comparison?.outcome !== "log" && comparison?.outcome !== "majority") return [];
-  const right = comparison.right.join(" and ");
-  const why =
-    comparison.outcome === "log" ? `the log gives the content of ${right}` : `${right} agree`;
-  return [
-    `Do not start ${namesOf(members.filter(isDiverged))} before it is repaired or replaced as above: ${why}.`,
-  ];
+function heading({ id, members, memberCount }: ClusterVerdict): string {
+  const name = `Cluster ${id ?? "with an unknown ID"}`;
+  const hasTooManyDirectories = memberCount > 0 && members.length > memberCount;
+  if (!hasTooManyDirectories) return `${name}: ${members.length} of ${memberCount} members`;
+  const noun = memberCount === 1 ? "member" : "members";
+  return `${name}: ${members.length} directories for ${memberCount} ${noun}`;
 }
 
-function advice({
-  outlook,
-  members,
-  sound,
-  unknown,
-  majority,
-  voterCount,
-  copies,
-}: ClusterVerdict): string[] {
+/** Lists the directories in groups, such as `running` and `damaged`. Empty groups are left out. */
+function groupLines({ members, sound, newest, unknown, comparison }: ClusterVerdict): string[] {
+  const lines: string[] = [];
+  const addGroup = (label: string, directories: readonly string[], remark = ""): void => {
+    if (directories.length > 0) lines.push(labelledLine(label, directories.join(", ") + remark));
+  };
+
+  if (newest !== undefined) {
+    const progress = progressOf(newest);
+    const remark = `, up to entry ${progress?.index} of term ${progress?.term}`;
+    addGroup("newest", [newest.facts.directory], remark);
+  }
+
+  const stopped = sound.filter((member) => !isRunning(member));
+  addGroup("running", directoriesOf(sound.filter(isRunning)), " (db not checked)");
+  addGroup("start", sound.length === 0 ? ["none"] : directoriesOf(stopped));
+
+  if (comparison !== undefined && comparison.right.length > 1) {
+    addGroup("equal", comparison.right, ` (after entry ${comparison.index})`);
+  }
+
+  const damaged = members.filter((member) => !sound.includes(member) && !isDiverged(member));
+  addGroup("diverged", directoriesOf(members.filter(isDiverged)));
+  addGroup("damaged", directoriesOf(damaged));
+  addGroup("unknown", unknown, " (may belong to this cluster)");
+
+  for (const { directory, reason } of comparison?.omitted ?? []) {
+    lines.push(labelledLine("", `${directory} was not compared: ${reason}`));
+  }
+  return lines;
+}
+
+/** Warns against starting the diverged members, if the comparison has shown which are right. */
+function divergenceLines({ comparison, members }: ClusterVerdict): string[] {
+  if (comparison?.outcome !== "log" && comparison?.outcome !== "majority") return [];
+  const right = comparison.right.join(" and ");
+  const evidence =
+    comparison.outcome === "log" ? `the log gives the content of ${right}` : `${right} agree`;
+  const diverged = directoriesOf(members.filter(isDiverged)).join(", ");
+  return [`Do not start ${diverged} before it is repaired or replaced as above: ${evidence}.`];
+}
+
+/** Says what to do with the cluster as a whole. */
+function adviceLines(cluster: ClusterVerdict): string[] {
+  const { outlook, members, majority, voterCount, copies } = cluster;
   switch (outlook) {
     case "copies":
-      return copiedMember(copies);
+      return copiesAdvice(copies);
     case "undecided":
       return [
         "The members differ, and it cannot be told which one is right: no majority agrees, and no log is complete.",
@@ -97,30 +103,8 @@ function advice({
           ? "Run this command again with the directories of all members."
           : "Compare their keys with walnut diff, start the right one once with --force-new-cluster, and add the others again.",
       ];
-    case "majority": {
-      const isAnyRunning = sound.some(isRunning);
-      if (sound.length < members.length || unknown.length > 0) {
-        const first = isAnyRunning ? "A majority is running or starts" : "A majority starts";
-        return [
-          `${first}. Keep these members and start them first; then repair or replace the others.`,
-        ];
-      }
-      if (members.some(({ facts }) => facts.signs.length > 0)) {
-        return [
-          "These members start, but a db has a sign of damage. Members that are equal may lack the same write, so compare with a backup, too.",
-        ];
-      }
-      if (members.some(({ verdict }) => verdict.kind === "blocked")) {
-        return [
-          "The files of these members are intact. Keep them all, and do what is printed above.",
-        ];
-      }
-      return [
-        isAnyRunning
-          ? "Each of these members is running or starts. Keep them all."
-          : "All of these members start. Keep them all.",
-      ];
-    }
+    case "majority":
+      return [majorityAdvice(cluster)];
     case "after-repair":
       return ["No majority starts. Repair these members as above before you start the cluster."];
     case "elsewhere":
@@ -141,13 +125,40 @@ function advice({
   }
 }
 
-/** Started together, they would break the cluster. */
-function copiedMember(copies: readonly Examined[]): string[] {
+/** Returns the advice for a cluster in which a majority runs or starts. */
+function majorityAdvice({ members, sound, unknown }: ClusterVerdict): string {
+  const isAnyRunning = sound.some(isRunning);
+  const needsRepairs = sound.length < members.length || unknown.length > 0;
+  if (needsRepairs) {
+    const state = isAnyRunning ? "A majority is running or starts" : "A majority starts";
+    return `${state}. Keep these members and start them first; then repair or replace the others.`;
+  }
+  if (members.some(({ facts }) => facts.signs.length > 0)) {
+    return "These members start, but a db has a sign of damage. Members that are equal may lack the same write, so compare with a backup, too.";
+  }
+  if (members.some(({ verdict }) => verdict.kind === "blocked")) {
+    return "The files of these members are intact. Keep them all, and do what is printed above.";
+  }
+  return isAnyRunning
+    ? "Each of these members is running or starts. Keep them all."
+    : "All of these members start. Keep them all.";
+}
+
+/**
+ * Returns the advice for directories that have the log of the same member. If they were started
+ * together, they would break the cluster.
+ */
+function copiesAdvice(copies: readonly Examined[]): string[] {
   const { facts } = copies[0]!;
-  const { member } = identityOf(facts);
+  const { member: id } = identityOf(facts);
   const name = ownerOf(facts)?.name ?? "";
+  const member = name === "" ? id : `${name} (${id})`;
   return [
-    `${directoriesOf(copies).join(" and ")} have the log of the same member, ${name === "" ? member : `${name} (${member})`}.`,
+    `${directoriesOf(copies).join(" and ")} have the log of the same member, ${member}.`,
     "Start only the one that is in its place. Put the log of the other member back from a copy, or replace that member.",
   ];
+}
+
+function isDiverged({ verdict }: Examined): boolean {
+  return verdict.kind === "diverged";
 }

@@ -20,7 +20,8 @@ import { note, writeSlowly, shownKey } from "../print/print.ts";
 import { openBar, withBar } from "../print/progress.ts";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.ts";
 import { databaseLocation, sourceOrEndpoint } from "../sources/source.ts";
-import { checkDatabaseFlags, type DatabaseFlags, withDatabase } from "../sources/sources.ts";
+import { checkDatabaseFlags, type DatabaseFlags } from "../sources/backup-flags.ts";
+import { withDatabase } from "../sources/local-source.ts";
 import { KeyMapWriter } from "./key-map.ts";
 
 const EXIT_FAILED = 1;

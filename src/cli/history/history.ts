@@ -1,27 +1,26 @@
 /**
- * `walnut history`: every version of one key that a data directory still knows, and who made it.
- * Changes nothing in the directory.
+ * `walnut history` prints every version of one key that a source still knows, and who has written
+ * it. The source is never changed.
+ *
+ * The exit code is 1 if the source is damaged or the command has failed, and otherwise 0.
  */
 import { resolve } from "node:path";
 import { utf8FromText } from "../../base/binary/text.ts";
+import { fileTimes } from "../../base/platform/node/file-times.ts";
 import { historyLines } from "../../tools/history/history-lines.ts";
 import { readKeyHistory, readStoredHistory } from "../../tools/history/key-history.ts";
 import { type DbView, logSourceOf } from "../../tools/history/log-source.ts";
 import { logOf, maybeDatabaseFile } from "../../tools/inspect/source-parts.ts";
-import { fileTimes } from "../../base/platform/node/file-times.ts";
-import {
-  type BackupFlags,
-  type Local,
-  maybeSourceAt,
-  openView,
-  sourceAt,
-} from "../sources/source.ts";
-import { withCurrentLog } from "../sources/sources.ts";
+import type { OwnContext } from "../command-line/command.ts";
 import { LOCAL_TIME, noteZoneFault } from "../print/local-time.ts";
 import { note, writeSlowly } from "../print/print.ts";
-import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.ts";
+import type { BackupFlags } from "../sources/backup-flags.ts";
+import { type ReadingPlatform, withDamageNotes } from "../sources/damage-notes.ts";
+import type { LocalSource } from "../sources/fetched-backup.ts";
+import { withCurrentLog } from "../sources/local-source.ts";
+import { openView } from "../sources/open-view.ts";
 import { withoutSyncs, withScratch } from "../sources/scratch.ts";
-import type { OwnContext } from "../command-line/command.ts";
+import { maybeSourceAt, sourceAt } from "../sources/source.ts";
 
 const EXIT_FAILED = 1;
 
@@ -31,62 +30,72 @@ interface HistoryFlags extends BackupFlags {
   readonly showSecrets: boolean;
 }
 
+/** The versions of a key, or the reason why they could not be read. */
+type HistoryResult = Awaited<ReturnType<typeof readKeyHistory | typeof readStoredHistory>>;
+
+/** Runs the command, and returns its exit code. */
 export async function history(
   context: OwnContext,
-  [dir, key]: [string, string],
+  [given, key]: [string, string],
   flags: HistoryFlags,
 ): Promise<number> {
   const platform = withoutSyncs(context.platform);
   if (!flags.json) noteZoneFault();
-  return withCurrentLog(
-    platform,
-    await sourceAt(platform.disk, dir),
-    flags,
-    { kind: "newest", log: "all" },
-    (local) =>
-      withDamageNotes(platform, EXIT_FAILED, (reading) => printHistory(reading, local, key, flags)),
+  const source = await sourceAt(platform.disk, given);
+  return withCurrentLog(platform, source, flags, { kind: "newest", log: "all" }, (local) =>
+    withDamageNotes(platform, EXIT_FAILED, (reading) => printHistory(reading, local, key, flags)),
   );
 }
 
 async function printHistory(
   platform: ReadingPlatform,
-  local: Local,
-  key: string,
+  local: LocalSource,
+  keyText: string,
   flags: HistoryFlags,
 ): Promise<number> {
-  const d = { ...platform, timesOf: fileTimes };
-  const { source, members, shown } = local;
-  const file = maybeDatabaseFile(source);
-  const viewOf = async (path: string): Promise<DbView> => {
-    const view = await openView(d.disk, path, platform);
-    await platform.checkFile({ path, walDir: flags.walDir && resolve(flags.walDir) }, view.disk);
-    return view;
-  };
-  const found =
-    file === undefined
-      ? await withScratch("Reading", async (options) => {
-          const log = await logOf(d.disk, source, await maybeSourceAt(d.disk, flags.walDir));
-          return readKeyHistory(
-            d,
-            { ...(await logSourceOf(d.disk, log)), ...members, viewOf },
-            utf8FromText(key),
-            options,
-          );
-        })
-      : await readStoredHistory(d, { db: file, viewOf }, utf8FromText(key));
-  if ("why" in found) {
-    note(found.why);
+  const key = utf8FromText(keyText);
+  const result = await readHistory(platform, local, key, flags);
+  if ("why" in result) {
+    note(result.why);
     return EXIT_FAILED;
   }
-  const { versions, notes } = found;
-  for (const line of historyLines(versions, LOCAL_TIME, { ...flags, key: utf8FromText(key) })) {
+
+  const { versions, notes } = result;
+  for (const line of historyLines(versions, LOCAL_TIME, { ...flags, key })) {
     await writeSlowly(`${line}\n`);
   }
-  const where = file === undefined ? "neither in the log nor in db" : `not in ${file}`;
-  if (versions.length === 0) note(`${JSON.stringify(key)} is ${where}`);
-  if (versions.length === 0 && key.endsWith("/")) {
-    note("For the requests to all keys below it, use `walnut log --prefix`.");
-  }
-  for (const text of notes) note(shown(text));
+  if (versions.length === 0) noteMissingKey(keyText, local);
+  for (const text of notes) note(local.shown(text));
   return local.hasGap ? EXIT_FAILED : 0;
+}
+
+/** Reads the versions from the log and `db`, or only from a database file if the source is one. */
+function readHistory(
+  platform: ReadingPlatform,
+  { source, members }: LocalSource,
+  key: Uint8Array,
+  { walDir }: HistoryFlags,
+): Promise<HistoryResult> {
+  const { disk } = platform;
+  const dependencies = { ...platform, timesOf: fileTimes };
+  const viewOf = async (path: string): Promise<DbView> => {
+    const view = await openView(disk, path, platform);
+    await platform.checkFile({ path, walDir: walDir && resolve(walDir) }, view.disk);
+    return view;
+  };
+
+  const file = maybeDatabaseFile(source);
+  if (file !== undefined) return readStoredHistory(dependencies, { db: file, viewOf }, key);
+  return withScratch("Reading", async (options) => {
+    const log = await logOf(disk, source, await maybeSourceAt(disk, walDir));
+    const logSource = { ...(await logSourceOf(disk, log)), ...members, viewOf };
+    return readKeyHistory(dependencies, logSource, key, options);
+  });
+}
+
+function noteMissingKey(key: string, { source }: LocalSource): void {
+  const file = maybeDatabaseFile(source);
+  const absence = file === undefined ? "neither in the log nor in db" : `not in ${file}`;
+  note(`${JSON.stringify(key)} is ${absence}`);
+  if (key.endsWith("/")) note("For the requests to all keys below it, use `walnut log --prefix`.");
 }

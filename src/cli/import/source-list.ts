@@ -12,7 +12,7 @@ import type { KeySource } from "../../tools/import/key-source.ts";
 import type { Clients } from "../connection/client-flags.ts";
 import { type AnySource, anySourceAt, withKeys } from "../sources/any-source.ts";
 import type { ReadingPlatform } from "../sources/damage-notes.ts";
-import type { DatabaseFlags } from "../sources/sources.ts";
+import type { DatabaseFlags } from "../sources/backup-flags.ts";
 
 /** One argument of the command. */
 export interface ListedSource {
@@ -45,7 +45,7 @@ export function clusterPrefixOf({ prefix, destPrefix }: PrefixFlags): string {
 export async function listSources(
   disk: Disk,
   words: readonly string[],
-  near: "use" | "refuse",
+  near: "use" | "reject",
   flags: PrefixFlags,
 ): Promise<ListedSource[]> {
   if (words.filter((word) => word === "-").length > 1) {
@@ -55,7 +55,7 @@ export async function listSources(
   const list: ListedSource[] = [];
   for (const word of words) {
     const { path, destination } = splitDestination(word);
-    if (near === "refuse" || path.includes("=")) rejectMissingPath(path);
+    if (near === "reject" || path.includes("=")) rejectMissingPath(path);
     const listed = { source: await anySourceAt(disk, path, near), destination };
     const fault = destinationFault(listed, clusterPrefixOf(flags));
     if (fault !== undefined) throw new ImportError("IMPORT_REFUSED", `${word}: ${fault}`);

@@ -23,13 +23,9 @@ import { cleanEnvironment } from "../environment.ts";
 import type { Source } from "../../tools/inspect/source.ts";
 import { databaseOf, maybeDatabaseOf, maybePartText } from "../../tools/inspect/source-parts.ts";
 import { withTemporaryDirectory } from "../process/temporary-directories.ts";
-import {
-  type BackupFlags,
-  identityFileOf,
-  maybeSourceAt,
-  sourceOrEndpoint,
-} from "../sources/source.ts";
-import { checkBackupFlags, withLog } from "../sources/sources.ts";
+import { type BackupFlags, identityFileOf, checkBackupFlags } from "../sources/backup-flags.ts";
+import { maybeSourceAt, sourceOrEndpoint } from "../sources/source.ts";
+import { withLog } from "../sources/local-source.ts";
 import { globalsOf, parseEndpoints } from "../connection/client-flags.ts";
 import { LOCAL_TIME } from "../print/local-time.ts";
 import { note, print, shownKey, withNoteListener } from "../print/print.ts";
@@ -106,13 +102,13 @@ function openBackup(
   flags: OpenFlags,
 ): Promise<number> {
   const need = { kind: "newest", log: "uncompacted" } as const;
-  return withLog(platform, source, flags, need, async ({ folder, timeline, hasGap }) => {
+  return withLog(platform, source, flags, need, async ({ directory, timeline, hasGap }) => {
     // Checking the older objects here would download everything that the backup retains.
     note(
       `older snapshots and log objects were not read: \`walnut archive verify ${shellWord(source.given)}\` checks them for damage`,
     );
     const backupFlags = backupFlagsToRepeat(flags, identityFileOf(flags), timeline!);
-    const location = { path: folder!, name: source.given, connection, backupFlags };
+    const location = { path: directory!, name: source.given, connection, backupFlags };
     const exitCode = await serve(platform, { location }, flags);
     return hasGap ? EXIT_FAILED : exitCode;
   });

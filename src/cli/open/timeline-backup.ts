@@ -10,7 +10,7 @@ import { ClusterDir } from "../cluster-dir/cluster-dir.ts";
 import { FILES, IDENTITY_VARIABLE, maybeClusterDir } from "../cluster-dir/layout.ts";
 import type { NodePlatform } from "../command-line/command.ts";
 import { cleanEnvironment } from "../environment.ts";
-import type { BackupFlags } from "../sources/source.ts";
+import type { BackupFlags } from "../sources/backup-flags.ts";
 
 /**
  * Returns the function with which the page downloads the backup. Returns undefined unless there is
@@ -35,7 +35,7 @@ export function maybeFetchBackup(
     // The backup's code is loaded only when the page asks for the backup.
     const { mustBackupUrlIn } = await import("../cluster-dir/configuration.ts");
     const { parseBackupUrl } = await import("../../backup/continuous/node/url.ts");
-    const { PHASE_TITLES } = await import("../sources/backup-store.ts");
+    const { PHASE_TITLES } = await import("../sources/backup-storage.ts");
     const { fetchOwnBackup, maybeIdentityIn } = await import("../sources/own-backup.ts");
 
     const { url } = parseBackupUrl(

@@ -1,37 +1,42 @@
 /**
- * `walnut recover`: writes the database as it was at a point of the log, as a snapshot from which a
- * new cluster can be started. The data directory stays as it is. Exit codes: 0; 1 the point cannot
- * be recovered, or the command failed; 4 the file was written, but from a member's `db` that has a
- * sign of damage.
+ * `walnut recover` writes the database as it was at a point of the log, as a snapshot from which a
+ * new cluster can be started (docs/recover/recover.md). The source is never changed.
+ *
+ * Exit codes: 0 if the file was written; 4 if it was written, but from a member's `db` in which
+ * corruption is suspected; and 1 if the point cannot be recovered, or the command has failed.
  */
-import { createHash } from "node:crypto";
-import { resolve, dirname } from "node:path";
+import { dirname, resolve } from "node:path";
+import type { BackupPoint } from "../../backup/continuous/reading/backup-point.ts";
+import { Catalog } from "../../backup/continuous/reading/catalog.ts";
+import { recoverPoint as recoverBackupPoint } from "../../backup/continuous/reading/recover-point.ts";
 import { SNAPSHOT_OF_BACKUP } from "../../base/addresses/url-as-path.ts";
-import type { Source } from "../../tools/inspect/source.ts";
 import { ReplayError } from "../../recovery/replay/errors.ts";
 import { appendDigest, recover, type Recovered } from "../../recovery/replay/recover.ts";
-import type { ReplayProgress, ReplayTarget } from "../../recovery/replay/replay.ts";
-import { Catalog } from "../../backup/continuous/reading/catalog.ts";
-import type { BackupPoint } from "../../backup/continuous/reading/backup-point.ts";
-import { recoverPoint as recoverBackupPoint } from "../../backup/continuous/reading/recover-point.ts";
-import { checkBackupFlags, replaySources, type ReplayFlags } from "../sources/sources.ts";
-import { entryUpTo, revisionInstead } from "../sources/entry-up-to.ts";
-import type { NodePlatform, OwnContext } from "../command-line/command.ts";
-import { describeLaterAccess } from "../print/later-access.ts";
-import { print, note } from "../print/print.ts";
-import { restoreAdvice } from "../print/restore-advice.ts";
-import { withBar } from "../print/progress.ts";
-import { sourceAt } from "../sources/source.ts";
-import { maybeFutureTimeWarning, type Point } from "../command-line/flag-values.ts";
-import { withPhases, withStore } from "../sources/backup-store.ts";
+import type { ReplayTarget } from "../../recovery/replay/replay.ts";
 import type { Findings } from "../../recovery/restore/findings.ts";
+import type { Source } from "../../tools/inspect/source.ts";
+import type { NodePlatform, OwnContext } from "../command-line/command.ts";
+import { maybeFutureTimeWarning, type Point } from "../command-line/flag-values.ts";
+import { describeLaterAccess } from "../print/later-access.ts";
+import { note, print } from "../print/print.ts";
+import { withBar } from "../print/progress.ts";
+import { restoreAdvice } from "../print/restore-advice.ts";
+import { checkBackupFlags } from "../sources/backup-flags.ts";
+import { withBackupStorage, withPhaseBars } from "../sources/backup-storage.ts";
+import { entryUpTo, maybeRevisionForEntry } from "../sources/entry-up-to.ts";
+import { type ReplayFlags, replaySources } from "../sources/local-source.ts";
 import { noteWholeLog } from "../sources/scope-notes.ts";
+import { sourceAt } from "../sources/source.ts";
+import { withSha256 } from "../sources/with-sha256.ts";
 import { withUnfinishedFile } from "../process/temporary-directories.ts";
+import { recoveredLines } from "./report.ts";
 
 const EXIT_DOUBTFUL = 4;
 
 interface RecoverFlags extends ReplayFlags {
+  /** The last entry, revision or time to include. */
   readonly to?: Point | "end";
+  /** The index of the first entry to leave out. */
   readonly before?: number;
   readonly output: string;
   readonly acceptLoss: boolean;
@@ -39,211 +44,179 @@ interface RecoverFlags extends ReplayFlags {
   readonly json: boolean;
 }
 
+/** The point to recover, or undefined for the end of the log. */
+type Target = ReplayTarget | { readonly time: number } | undefined;
+
+/** Runs the command, and returns its exit code. */
 export async function recoverPoint(
   { platform, reject }: OwnContext,
-  [dir]: [string],
+  [given]: [string],
   flags: RecoverFlags,
 ): Promise<number> {
   if ((flags.to === undefined) === (flags.before === undefined)) {
     reject("give the point to recover, with either --to or --before");
   }
-  const source = await sourceAt(platform.disk, dir);
+  const source = await sourceAt(platform.disk, given);
   checkBackupFlags([source], flags, { "--base": flags.base, "--wal-dir": flags.walDir });
   if (flags.base !== undefined && (await platform.disk.stat(flags.base))?.kind === "folder") {
     reject(`--base takes a snapshot, not a folder. ${SNAPSHOT_OF_BACKUP}`);
   }
   noteWholeLog(source);
+
   const output = resolve(flags.output);
-  const { access, ...recovered } = await withUnfinishedFile(`${output}.tmp`, () =>
-    recoverTo(platform, source, output, flags),
+  const target = targetOf(flags);
+  const recovered = await withUnfinishedFile(unfinishedPath(output), () =>
+    source.kind === "backup"
+      ? recoverFromBackup(platform, source.given, target, output, flags)
+      : recoverFromFiles(platform, source, target, output, flags),
   );
-  const later =
-    access === undefined ? { lines: [], commands: [] } : describeLaterAccess(access, "");
-  if (flags.json) print(JSON.stringify({ output, ...recovered, withdrawals: access?.withdrawals }));
-  else {
+  printResult(platform, recovered, output, flags);
+
+  // Suspected corruption of a backup is only a warning, so that the commands after this one in a
+  // script still run.
+  const isFromMember = source.kind === "directory" && flags.base === undefined;
+  return isFromMember && recovered.warnings !== undefined ? EXIT_DOUBTFUL : 0;
+}
+
+function targetOf({ to, before }: RecoverFlags): Target {
+  if (before !== undefined) return { index: before - 1 };
+  if (to === undefined || to === "end") return undefined;
+  return to.kind === "time" ? { time: to.first } : to;
+}
+
+/** Returns the name that the snapshot has until it is complete. */
+function unfinishedPath(output: string): string {
+  return `${output}.tmp`;
+}
+
+function printResult(
+  { clock }: NodePlatform,
+  // `access` has the hashes of passwords, so it must not get into the JSON.
+  { access, ...recovered }: Recovered,
+  output: string,
+  flags: RecoverFlags,
+): void {
+  if (flags.json) {
+    print(JSON.stringify({ output, ...recovered, withdrawals: access?.withdrawals }));
+  } else {
     print(
-      ...describeRecovered(flags.output, recovered),
+      ...recoveredLines(flags.output, recovered),
       "",
-      ...restoreAdvice(flags.output, recovered.revision, platform.clock),
+      ...restoreAdvice(flags.output, recovered.revision, clock),
     );
   }
-  if (later.lines.length > 0) {
-    note([...later.lines, ...later.commands.map((line) => `  ${line}`)].join("\n"));
+
+  if (access !== undefined) {
+    const { lines, commands } = describeLaterAccess(access, "");
+    if (lines.length > 0) note([...lines, ...commands.map((command) => `  ${command}`)].join("\n"));
   }
   const doubt = maybeFutureTimeWarning(flags.to ?? "end");
   if (doubt !== undefined) note(`the time in --to ${doubt} before you restore ${flags.output}`);
-  // A sign in a backup is only a warning, so that the commands after this one still run.
-  const isOfBackup = source.kind !== "directory" || flags.base !== undefined;
-  return recovered.warnings === undefined || isOfBackup ? 0 : EXIT_DOUBTFUL;
 }
 
-async function recoverTo(
+/** Writes the snapshot from a data directory, an archive or a database file. */
+async function recoverFromFiles(
   platform: NodePlatform,
   source: Source,
+  target: Target,
   output: string,
   flags: RecoverFlags,
 ): Promise<Recovered> {
-  const point = flags.to === "end" ? undefined : flags.to;
-  const time = point?.kind === "time" ? point.first : undefined;
-  const position = point?.kind === "time" ? undefined : point;
-  const target = flags.before === undefined ? position : { index: flags.before - 1 };
-  if (source.kind === "backup") {
-    return recoverFromUrl(
-      platform,
-      source.given,
-      flags,
-      time === undefined ? target : { time },
-      output,
-    );
-  }
   const sources = await replaySources(platform.disk, source, flags);
+  const recoverTo = (to: ReplayTarget | undefined): Promise<Recovered> =>
+    withBar("Recovering", (show) =>
+      recover(withSha256(platform), {
+        ...sources,
+        to,
+        output,
+        onProgress: ({ bytesDone, bytesTotal }) => show(bytesDone, bytesTotal),
+        onFindings: noteUnusedDatabase,
+        onPassedOver: (reason) => note(`${reason}; another source is tried`),
+        isOfMember: source.kind !== "archive",
+        acceptLoss: flags.acceptLoss,
+        restoreAccess: flags.restoreAccess,
+      }),
+    );
+  if (target === undefined || !("time" in target)) return recoverTo(target);
+
   const path = source.kind === "archive" ? source.directory : resolve(source.given);
-  const write = (to: ReplayTarget | undefined): Promise<Recovered> =>
-    withBar("Recovering", (show) => {
-      const onProgress = ({ bytesDone, bytesTotal }: ReplayProgress): void =>
-        show(bytesDone, bytesTotal);
-      return recover(
-        { ...platform, sha256: () => createHash("sha256") },
-        {
-          ...sources,
-          to,
-          output,
-          onProgress,
-          onFindings: noteUnused,
-          onPassedOver: (reason) => note(`${reason}; another source is tried`),
-          isOfMember: source.kind !== "archive",
-          acceptLoss: flags.acceptLoss,
-          restoreAccess: flags.restoreAccess,
-        },
-      );
-    });
-  const writeAt = async (ms: number): Promise<Recovered> => {
-    const index = await entryUpTo(platform, path, sources.walDir, ms);
-    try {
-      return await write({ index });
-    } catch (error) {
-      if (!(error instanceof ReplayError) || error.code !== "REPLAY_NOT_REACHED") throw error;
-      const revision = await revisionInstead(platform, source, flags.walDir, index);
-      if (revision === undefined) throw error;
-      return write({ revision });
-    }
-  };
-  return time === undefined ? write(target) : writeAt(time);
-}
+  const index = await entryUpTo(platform, path, sources.walDir, target.time);
+  try {
+    return await recoverTo({ index });
+  } catch (error) {
+    const isOutOfReach = error instanceof ReplayError && error.code === "REPLAY_NOT_REACHED";
+    if (!isOutOfReach) throw error;
 
-/** The signs of the database that is used are a part of the result. */
-function noteUnused(path: string, { wrongSum }: Findings): void {
-  if (wrongSum !== undefined) {
-    note(`${path} is not used: one of its pages is not the one that was written (BOLT_PAGE_SUM)`);
+    // No replay reaches that entry, but the history in `db` may still have its revision.
+    const revision = await maybeRevisionForEntry(platform, source, flags.walDir, index);
+    if (revision === undefined) throw error;
+    return recoverTo({ revision });
   }
 }
 
-function describeRecovered(output: string, recovered: Recovered): string[] {
-  const {
-    revision,
-    index,
-    term,
-    base,
-    keysWithoutLease,
-    logEnd,
-    logFault,
-    damagedEnd,
-    isBaseInDoubt,
-    warnings,
-  } = recovered;
-  // A base from etcd can lack a write without any sign, so only a replay of the whole log is known
-  // to have all entries.
-  const covered =
-    base === undefined ? "Includes all log entries" : `Made from ${base} and the log entries`;
-  let source: string[];
-  if (index === undefined) {
-    source = [
-      `The keys are from the history in ${base}. Users, roles, alarms and leases are the newest ones in that file.`,
-    ];
-  } else if (logEnd !== undefined) {
-    source = [
-      `This is only ${base}: it ends at entry ${index}, and the log before that, at entry ${logEnd}.`,
-      "If the cluster was restored from a backup after that file was saved, all writes since the restore are missing.",
-    ];
-  } else {
-    source = [`${covered} up to index ${index}${term === undefined ? "" : ` (term ${term})`}.`];
-  }
-  const leases = keysWithoutLease === 0 ? [] : [describeKeysWithoutLease(keysWithoutLease)];
-  return [
-    `${output}: the database at revision ${revision}`,
-    ...(warnings ?? []),
-    ...source,
-    ...(isBaseInDoubt === true
-      ? [
-          `Warning: this cluster was restored from a backup, and ${base} has none of the writes that were requested since.`,
-          "If that file is from before the restore, those writes are missing: use a snapshot that was taken after the restore.",
-        ]
-      : []),
-    ...(logFault === undefined ? [] : [`Later entries are left out, because ${logFault}.`]),
-    ...(damagedEnd === undefined ? [] : [`The end of the log is not whole: ${damagedEnd}.`]),
-    ...leases,
-  ];
+/**
+ * Prints a note if a database is passed over for a wrong page checksum. The findings about the
+ * database that is used need no note, because they are part of the result.
+ */
+function noteUnusedDatabase(path: string, { wrongSum }: Findings): void {
+  if (wrongSum === undefined) return;
+  note(`${path} is not used: one of its pages is not the one that was written (BOLT_PAGE_SUM)`);
 }
 
-function describeKeysWithoutLease(count: number): string {
-  return count === 1
-    ? "1 key belongs to a lease that does not exist any more: it stays until it is deleted."
-    : `${count} keys belong to leases that do not exist any more: they stay until they are deleted.`;
-}
-
-/** @throws BackupError, DiskError, ReplayError `REPLAY_OUTPUT_EXISTS` */
-async function recoverFromUrl(
+/**
+ * Writes the snapshot from the continuous backup at a URL.
+ *
+ * @throws BackupError, DiskError, or ReplayError `REPLAY_OUTPUT_EXISTS`
+ */
+async function recoverFromBackup(
   platform: NodePlatform,
   url: string,
-  flags: RecoverFlags,
   point: BackupPoint | undefined,
   output: string,
+  flags: RecoverFlags,
 ): Promise<Recovered & { readonly timeline: number }> {
   const { disk } = platform;
   if ((await disk.stat(output)) !== undefined) {
-    throw new ReplayError(
-      "REPLAY_OUTPUT_EXISTS",
-      `${output} exists: remove it, or choose another name`,
-    );
+    const detail = `${output} exists: remove it, or choose another name`;
+    throw new ReplayError("REPLAY_OUTPUT_EXISTS", detail);
   }
-  const database = `${output}.tmp`;
-  return withStore(platform, url, flags, async (d) => {
-    const catalog = await Catalog.open(d);
+
+  const database = unfinishedPath(output);
+  const { acceptLoss, restoreAccess } = flags;
+  const options = { database, point, timeline: flags.timeline, acceptLoss, restoreAccess };
+  return withBackupStorage(platform, url, flags, async (dependencies) => {
+    const catalog = await Catalog.open(dependencies);
     try {
-      const { acceptLoss, restoreAccess } = flags;
-      const { index, term, revision, compactRevision, timeline, warnings, findings, access } =
-        await withPhases((onProgress) =>
-          recoverBackupPoint(d, catalog, {
-            database,
-            point,
-            timeline: flags.timeline,
-            acceptLoss,
-            restoreAccess,
-            onProgress,
-          }),
-        );
-      await appendDigest(d, database);
+      const rebuilt = await withPhaseBars((onProgress) =>
+        recoverBackupPoint(dependencies, catalog, { ...options, onProgress }),
+      );
+      await appendDigest(dependencies, database);
       await disk.rename(database, output);
       await disk.syncFolder(dirname(output));
-      for (const warning of warnings) if (!findings.includes(warning)) note(warning);
-      if (flags.timeline === undefined && timeline !== catalog.newest.timeline.number) {
-        note(
-          `that time is in timeline ${timeline}; the newest one is ${catalog.newest.timeline.number}`,
-        );
+
+      // The findings are printed with the result, so only the other warnings become notes.
+      const { timeline, findings } = rebuilt;
+      for (const warning of rebuilt.warnings) {
+        if (!findings.includes(warning)) note(warning);
       }
+      const newestTimeline = catalog.newest.timeline.number;
+      if (flags.timeline === undefined && timeline !== newestTimeline) {
+        note(`that time is in timeline ${timeline}; the newest one is ${newestTimeline}`);
+      }
+
       return {
-        index,
-        term: term || undefined,
-        revision,
-        compactRevision,
+        index: rebuilt.index,
+        term: rebuilt.term === 0 ? undefined : rebuilt.term,
+        revision: rebuilt.revision,
+        compactRevision: rebuilt.compactRevision,
         base: url,
         keysWithoutLease: 0,
         timeline,
-        access,
+        access: rebuilt.access,
         ...(findings.length === 0 ? {} : { warnings: findings }),
       };
     } catch (error) {
-      // The first failure is the one to report.
+      // A failure of the removal is ignored, so that the first failure is reported.
       await disk.removeFile(database).catch(() => undefined);
       throw error;
     }

@@ -13,7 +13,7 @@ import {
   whenUnlocked,
   type TimeoutFlag,
 } from "../sources/file-access.ts";
-import { offlinePlatform } from "../sources/source.ts";
+import { offlinePlatform } from "../sources/offline-platform.ts";
 import {
   describeFindings,
   readFindings,

@@ -1,6 +1,6 @@
 /** The flags of `snapshot restore`, and the settings that the command derives from them. */
 import type { RestoreOptions } from "../../recovery/restore/restore.ts";
-import type { BackupFlags } from "../sources/source.ts";
+import type { BackupFlags } from "../sources/backup-flags.ts";
 import type { Point } from "../command-line/flag-values.ts";
 
 /** The flags that say how to read a snapshot or a backup. `autopilot restore` has them, too. */

@@ -1,6 +1,9 @@
 /**
- * The sources of `import` and `diff`: those with a database, and also files of keys and the cluster
- * of a cluster directory.
+ * Resolves and reads the sources of `import` and `diff`. Besides the sources with a database, these
+ * commands accept files and directories of keys, and the running cluster of a cluster directory.
+ *
+ * So almost any path could be read as keys, and the danger is to mistake something else for them: a
+ * damaged data directory, a disk that is not mounted, or a directory with private keys.
  */
 import { existsSync, readdirSync, type Stats } from "node:fs";
 import { stat } from "node:fs/promises";
@@ -10,6 +13,7 @@ import { counted } from "../../base/display/counted.ts";
 import type { Disk } from "../../base/platform/disk.ts";
 import { RpcError } from "../../client/errors.ts";
 import { dataDirsNear } from "../../storage/data-directory/nearby.ts";
+import { holdsDatabase } from "../../tools/database-view/database-content.ts";
 import { DatabaseFile } from "../../tools/database-view/database-file.ts";
 import { openKeyValues } from "../../tools/database-view/open.ts";
 import type { KeyValueSource } from "../../tools/database-view/key-value-source.ts";
@@ -25,124 +29,171 @@ import { type Clients, globalsOf } from "../connection/client-flags.ts";
 import { openClient } from "../connection/global-flags.ts";
 import { note, shownKey } from "../print/print.ts";
 import { openBar, withBar } from "../print/progress.ts";
+import type { DatabaseFlags } from "./backup-flags.ts";
 import type { ReadingPlatform } from "./damage-notes.ts";
-import { holdsDatabase } from "./database-content.ts";
+import { withDatabase } from "./local-source.ts";
 import { databaseLocation, sourceAt, sourceOrServerAt } from "./source.ts";
-import { type DatabaseFlags, withDatabase } from "./sources.ts";
 
 const STANDARD_INPUT = "-";
+
 /**
- * Those of a folder with private keys, which must not become values: of `walnut init`, of the
- * chart, and of `walnut certificate`.
+ * Each row lists the files that together mark a directory with private keys, which must never
+ * become values. The rows are for the directories of `walnut init`, of the Helm chart, and of
+ * `walnut certificate`.
  */
-const CLUSTER_DIR_FILES = [
+const PRIVATE_KEY_MARKERS = [
   [FILES.configuration, FILES.members],
   [FILES.client.keys],
   ["ca.pem", "cert.pem", "key.pem"],
 ];
 
-const hasPrivateKeys = (has: (name: string) => boolean): boolean =>
-  CLUSTER_DIR_FILES.some((names) => names.every(has));
-
 export type AnySource =
   | Source
-  /** A map, JSON lines, a folder or standard input. */
+  /** A YAML or JSON map, JSON lines, a directory with a file for each key, or standard input. */
   | { readonly kind: "keys"; readonly given: string }
+  /** A cluster directory, which stands for its running cluster. */
   | { readonly kind: "cluster"; readonly given: string };
 
+/**
+ * What to do with a path that is no data directory, but has one near it. A command that writes must
+ * not guess, so it rejects the path.
+ */
+type NearbyDataDir = "use" | "reject";
+
+export interface KeysOptions {
+  readonly flags: DatabaseFlags;
+  readonly prefix: Uint8Array;
+  /** Must be given if the source is the URL of a server. */
+  readonly clients: Clients | undefined;
+}
+
+/** Whether it is one of the sources that all other commands know, too. */
 export function hasDatabase(source: AnySource): source is Source {
   return source.kind !== "keys" && source.kind !== "cluster";
 }
 
 /**
- * @param near what to do with a folder that has a data directory near it: a command that writes
- *   must not guess @throws SourceError
+ * Resolves an argument of `import` or `diff` to a source.
+ *
+ * @throws SourceError
  */
 export async function anySourceAt(
   disk: Disk,
   given: string,
-  near: "use" | "refuse",
+  nearby: NearbyDataDir,
 ): Promise<AnySource> {
   if (given === STANDARD_INPUT) return { kind: "keys", given };
-  const found = await stat(given).catch(() => undefined); // the reader of its kind says why
-  if (found !== undefined && !found.isDirectory() && (await isKeyFile(disk, given, found))) {
-    return { kind: "keys", given };
-  }
-  if (found === undefined && hasKeyFileName(given) && !given.includes("://")) {
-    return { kind: "keys", given };
-  }
-  if (found?.isDirectory() !== true) {
-    return near === "use" ? sourceOrServerAt(disk, given) : exactSourceAt(disk, given);
-  }
-  const dataDirs = await dataDirsNear(disk, resolve(given));
+
+  // If the path cannot be examined, the reader for its kind of source explains why.
+  const stats = await stat(given).catch(() => undefined);
+  if (stats?.isDirectory() === true) return directorySourceAt(disk, given, nearby);
+
+  const hasKeys =
+    stats === undefined
+      ? hasKeyFileName(given) && !given.includes("://")
+      : await isKeyFile(disk, given, stats);
+  if (hasKeys) return { kind: "keys", given };
+
+  // An address without its scheme gets the same advice as in other commands.
+  const endsWithPort = /:\d+$/.test(given);
+  if (nearby === "use" || endsWithPort) return sourceOrServerAt(disk, given);
+  return sourceAt(disk, given, "never");
+}
+
+/** Decides what a directory is. The first case that applies decides. */
+async function directorySourceAt(
+  disk: Disk,
+  given: string,
+  nearby: NearbyDataDir,
+): Promise<AnySource> {
+  const path = resolve(given);
+  const dataDirs = await dataDirsNear(disk, path);
   const has = (name: string): boolean => existsSync(resolve(given, name));
-  // A data directory inside a cluster directory may be an old one: the cluster knows better.
-  const isCluster =
+
+  // A data directory inside a cluster directory may be outdated, so the cluster is preferred.
+  const isClusterDir =
     dataDirs.length === 0
       ? hasPrivateKeys(has)
-      : has(FILES.client.keys) && !dataDirs.includes(resolve(given));
-  if (isCluster) return { kind: "cluster", given };
-  if (near === "use" && dataDirs.length > 0) return sourceAt(disk, given);
+      : has(FILES.client.keys) && !dataDirs.includes(path);
+  if (isClusterDir) return { kind: "cluster", given };
+  if (nearby === "use" && dataDirs.length > 0) return sourceAt(disk, given);
+
   const source = await sourceAt(disk, given, "never");
   if (await holdsDatabase(disk, source)) return source;
-  // A damaged data directory must not pass for a folder of keys.
+
+  // A damaged data directory must not pass for a directory of keys.
   if (source.kind === "directory" && dataDirs.includes(source.layout.dataDir)) return source;
-  // An empty folder is more likely a disk that is not mounted than a list of no keys.
-  if (dataDirs.length === 0) {
-    return readdirSync(given).length === 0 ? source : { kind: "keys", given };
+  if (dataDirs.length > 0) {
+    const detail = `${given} is no data directory, but one is near it: name a folder with only keys, or one of ${dataDirs.join(", ")}`;
+    throw new SourceError("DIRECTORY_NOT_FOUND", detail);
   }
-  const detail = `${given} is no data directory, but one is near it: name a folder with only keys, or one of ${dataDirs.join(", ")}`;
-  throw new SourceError("DIRECTORY_NOT_FOUND", detail);
+
+  // An empty directory is more likely a disk that is not mounted than an empty set of keys.
+  const isEmpty = readdirSync(given).length === 0;
+  return isEmpty ? source : { kind: "keys", given };
 }
 
-/** An address without its scheme gets the advice of other commands. */
-function exactSourceAt(disk: Disk, given: string): Promise<Source> {
-  return /:\d+$/.test(given) ? sourceOrServerAt(disk, given) : sourceAt(disk, given, "never");
+/** @param has whether the directory has a file with this name */
+function hasPrivateKeys(has: (name: string) => boolean): boolean {
+  return PRIVATE_KEY_MARKERS.some((names) => names.every(has));
 }
 
-/** A pipe, or any file that is no database and no part of a data directory. */
-async function isKeyFile(disk: Disk, given: string, found: Stats): Promise<boolean> {
-  return (
-    !found.isFile() || !(await holdsDatabase(disk, await findSource(disk, given, resolve(given))))
-  );
+/** Whether a path is a pipe, or a file that is neither a database nor part of a data directory. */
+async function isKeyFile(disk: Disk, given: string, stats: Stats): Promise<boolean> {
+  if (!stats.isFile()) return true;
+  const source = await findSource(disk, given, resolve(given));
+  return !(await holdsDatabase(disk, source));
 }
 
-export interface KeysOptions {
-  readonly flags: DatabaseFlags;
-  readonly prefix: Uint8Array;
-  /** For a source that is the URL of a server. */
-  readonly clients: Clients | undefined;
-}
-
-/** Runs `work` with the keys of the source that begin with the prefix. */
+/** Runs `work` with those keys of the source that begin with the prefix, in their order. */
 export async function withKeys<Value>(
   platform: ReadingPlatform,
   source: AnySource,
+  options: KeysOptions,
+  work: (keys: KeySource) => Promise<Value>,
+): Promise<Value> {
+  const { prefix } = options;
+  if (source.kind === "keys") return work(keysOfFile(platform.disk, source.given, prefix));
+  if (source.kind === "cluster") return withClusterKeys(platform, source.given, prefix, work);
+  return withDatabaseKeys(platform, source, options, work);
+}
+
+async function withClusterKeys<Value>(
+  platform: ReadingPlatform,
+  clusterDir: string,
+  prefix: Uint8Array,
+  work: (keys: KeySource) => Promise<Value>,
+): Promise<Value> {
+  const globals = await globalsOf({ clusterDir });
+  const endpoint = globals.endpoints.join(",");
+  const client = openClient(globals);
+  try {
+    const opened = await openKeyValues(platform, { client, endpoint }, { prefix });
+    return await work({ name: clusterDir, batches: keysOf(opened, prefix) });
+  } finally {
+    client.close();
+  }
+}
+
+function withDatabaseKeys<Value>(
+  platform: ReadingPlatform,
+  source: Source,
   { flags, prefix, clients }: KeysOptions,
   work: (keys: KeySource) => Promise<Value>,
 ): Promise<Value> {
-  if (source.kind === "keys") return work(keysOfFile(platform.disk, source.given, prefix));
-  if (source.kind === "cluster") {
-    const globals = await globalsOf({ clusterDir: source.given });
-    const endpoint = globals.endpoints.join(",");
-    const client = openClient(globals);
-    try {
-      const opened = await openKeyValues(platform, { client, endpoint }, { prefix });
-      return await work({ name: source.given, batches: keysOf(opened, prefix) });
-    } finally {
-      client.close();
-    }
-  }
+  const explainDenial = (cause: unknown): never => {
+    const isDenied = cause instanceof RpcError && cause.text.endsWith("permission denied");
+    if (!isDenied) throw cause;
+    const selection = prefix.length === 0 ? "" : ` that begin with ${shownKey(prefix)}`;
+    const detail = `this user may not read all keys of ${source.given}${selection}: give the prefix of its permission as --prefix`;
+    throw new SourceError("INSPECT_NOT_FOUND", detail, { cause });
+  };
+
   return withDatabase(platform, source, flags, async (local) => {
-    const place = await databaseLocation(platform.disk, local, note, clients);
+    const location = await databaseLocation(platform.disk, local, note, clients);
     const opened = await withBar("Copying", (show) =>
-      openKeyValues(platform, place, { prefix }, show),
-    ).catch((cause: unknown) => {
-      if (!(cause instanceof RpcError) || !cause.text.endsWith("permission denied")) throw cause;
-      const which = prefix.length === 0 ? "" : ` that begin with ${shownKey(prefix)}`;
-      const detail = `this user may not read all keys of ${source.given}${which}: give the prefix of its permission as --prefix`;
-      throw new SourceError("INSPECT_NOT_FOUND", detail, { cause });
-    });
+      openKeyValues(platform, location, { prefix }, show),
+    ).catch(explainDenial);
     try {
       if (opened instanceof DatabaseFile) {
         await platform.checkFile({ path: opened.name }, opened.asDisk);
@@ -155,8 +206,9 @@ export async function withKeys<Value>(
 }
 
 /**
- * The keys of an open database or server. @throws SourceError if a server compacts the revision
- * that is read
+ * Yields the key-values of an open database or server in batches.
+ *
+ * @throws SourceError if a server compacts the revision that is being read
  */
 export async function* keysOf(
   source: KeyValueSource,
@@ -165,42 +217,49 @@ export async function* keysOf(
   try {
     yield* source.keyValues({ prefix });
   } catch (cause) {
-    if (!(cause instanceof Error) || !cause.message.endsWith("has been compacted")) throw cause;
+    const isCompacted = cause instanceof Error && cause.message.endsWith("has been compacted");
+    if (!isCompacted) throw cause;
     const detail = `${source.name} has compacted revision ${source.revision} while its keys were read: run the command again`;
     throw new SourceError("INSPECT_NOT_FOUND", detail, { cause });
   }
 }
 
+/** Reads a source of the kind `keys`, and sorts it with the help of temporary files. */
 function keysOfFile(disk: Disk, given: string, prefix: Uint8Array): KeySource {
-  const name = given === STANDARD_INPUT ? "standard input" : given;
+  const isStandardInput = given === STANDARD_INPUT;
+  const name = isStandardInput ? "standard input" : given;
   const hiddenPaths = new HiddenPaths();
-  async function* read(): ReturnType<typeof readKeyFile> {
-    const outside = { count: 0, first: "" };
-    const onOutside = (key: Uint8Array, line: number): void => {
-      if (outside.count++ === 0) outside.first = `${shownKey(key)} in line ${line}`;
-    };
-    const bar = given === STANDARD_INPUT ? undefined : openBar("Reading");
+
+  async function* readUnsorted(): ReturnType<typeof readKeyFile> {
+    const outsidePrefix = { count: 0, first: "" };
+    const bar = isStandardInput ? undefined : openBar("Reading");
     const options = {
       prefix,
-      onOutside,
+      onOutside: (key: Uint8Array, line: number) => {
+        if (outsidePrefix.count === 0) outsidePrefix.first = `${shownKey(key)} in line ${line}`;
+        outsidePrefix.count++;
+      },
       hasPrivateKeys,
       onHidden: (path: Uint8Array) => hiddenPaths.add(path),
       onProgress: (done: number, total: number) => bar?.show(done, total),
     };
     try {
-      yield* given === STANDARD_INPUT
-        ? readKeyStream(processIo().stdin(), name, options)
-        : readKeyFile(given, options);
+      if (isStandardInput) yield* readKeyStream(processIo().stdin(), name, options);
+      else yield* readKeyFile(given, options);
     } finally {
       bar?.close();
     }
-    // People type the keys of a map, and a misspelt one would count as deleted.
-    if (outside.count > 0) {
+
+    // People type the keys of a map by hand. A key with a misspelt prefix is left out, and so the
+    // key that was meant would count as deleted.
+    const { count, first } = outsidePrefix;
+    if (count > 0) {
       note(
-        `left out of ${name}, because of --prefix: ${counted(outside.count, "key")}, beginning with ${outside.first}`,
+        `left out of ${name}, because of --prefix: ${counted(count, "key")}, beginning with ${first}`,
       );
     }
   }
-  const batches = sortKeyValues({ disk, directory: tmpdir() }, name, read());
+
+  const batches = sortKeyValues({ disk, directory: tmpdir() }, name, readUnsorted());
   return { name, batches, isLeftOut: (key) => hiddenPaths.covers(key) };
 }

@@ -1,53 +1,65 @@
 /**
- * Asks the members of a cluster directory how far their log reaches. A backup is also read after
- * its cluster is gone, so no failure is an error.
+ * Asks the members of a cluster directory how far they have applied their log, so that a backup can
+ * be compared with them. A backup is also read after its cluster is gone, so it is no error if the
+ * members cannot be reached.
  */
 import { CodedError } from "../../base/errors.ts";
 import { seconds } from "../../base/units.ts";
 import type { ClientOptions } from "../../client/client.ts";
+import type { ClusterTip } from "../../tools/doctor/cluster/backup-reach.ts";
 import { isKnown } from "../../tools/doctor/cluster/facts.ts";
 import { EndpointProbe } from "../../tools/doctor/cluster/gather/endpoint-probe.ts";
-import { CommandFailure } from "../command-line/failure.ts";
 import { processIo } from "../command-line/command-io.ts";
+import { CommandFailure } from "../command-line/failure.ts";
 import { resolveGlobals } from "../connection/global-flags.ts";
-import type { ClusterTip } from "./backup-reach.ts";
 
-const ANSWER_MS = seconds(3);
+const CALL_TIMEOUT_MS = seconds(3);
 
-/** Root's connection to the listed members; undefined if the folder has only what opens the backup. */
+/**
+ * Returns the options with which root connects to the members that a cluster directory lists.
+ * Returns undefined if the directory lacks the files for that, as when it has only the backup's URL
+ * and key.
+ */
 export async function maybeRootOptions(clusterDir: string): Promise<ClientOptions | undefined> {
-  process.noDeprecation = true; // Node warns of every TLS connection to an IP address
+  // Node would print a deprecation warning for every TLS connection to an IP address.
+  process.noDeprecation = true;
   try {
-    return (await resolveGlobals({ clusterDir }, processIo())).client;
+    const { client } = await resolveGlobals({ clusterDir }, processIo());
+    return client;
   } catch (error) {
     if (error instanceof CodedError || error instanceof CommandFailure) return undefined;
     throw error;
   }
 }
 
-/** The leader's answer as soon as it is there, or else that of the member that has applied most. */
+/**
+ * Asks all members at once. Returns the leader's response as soon as it arrives. Without a leader,
+ * it returns the response of the member that has applied most, or undefined if none responds.
+ */
 export async function maybeClusterTip(
   options: ClientOptions | undefined,
 ): Promise<ClusterTip | undefined> {
   if (options === undefined) return undefined;
   const probes = options.endpoints.map(
-    (each) => new EndpointProbe(each, { ...options, callTimeoutMs: ANSWER_MS }),
+    (endpoint) => new EndpointProbe(endpoint, { ...options, callTimeoutMs: CALL_TIMEOUT_MS }),
   );
   try {
-    return await new Promise((resolve, reject) => {
-      const answers = probes.map(async (probe) => {
-        const tip = await maybeTipOf(probe);
-        if (tip?.isLeader === true) resolve(tip);
-        return tip ?? [];
-      });
-      Promise.all(answers).then(
-        (tips) => resolve(tips.flat().sort((a, b) => b.index - a.index)[0]),
-        reject,
-      );
+    const leaderTip = Promise.withResolvers<ClusterTip>();
+    const responses = probes.map(async (probe) => {
+      const tip = await maybeTipOf(probe);
+      if (tip?.isLeader === true) leaderTip.resolve(tip);
+      return tip;
     });
+    const newestTip = Promise.all(responses).then(maybeNewest);
+    return await Promise.race([leaderTip.promise, newestTip]);
   } finally {
     for (const probe of probes) probe.close();
   }
+}
+
+function maybeNewest(responses: readonly (ClusterTip | undefined)[]): ClusterTip | undefined {
+  const tips = responses.filter((tip) => tip !== undefined);
+  return tips.sort((a, b) => b.index - a.index)[0];
 }
 
 async function maybeTipOf(probe: EndpointProbe): Promise<ClusterTip | undefined> {
@@ -55,15 +67,15 @@ async function maybeTipOf(probe: EndpointProbe): Promise<ClusterTip | undefined>
   if (isUnreachable) return undefined;
   const sample = await probe.sample();
   if (!isKnown(sample)) return undefined;
-  const page = await probe.backup();
+
+  const backupPage = await probe.backup();
+  const members = isKnown(list) ? list.members : [];
   return {
     endpoint: probe.endpoint,
     isLeader: sample.isLeader,
     clusterId: sample.clusterId === null ? undefined : BigInt(`0x${sample.clusterId}`),
     index: sample.appliedIndex,
-    members: isKnown(list)
-      ? list.members.map(({ ID, name }) => ({ id: BigInt.asUintN(64, ID), name }))
-      : [],
-    backup: page !== null && isKnown(page) ? page : undefined,
+    members: members.map(({ ID, name }) => ({ id: BigInt.asUintN(64, ID), name })),
+    backup: backupPage !== null && isKnown(backupPage) ? backupPage : undefined,
   };
 }

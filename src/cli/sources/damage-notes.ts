@@ -1,82 +1,93 @@
 /**
- * For commands that read a damaged database as far as that is possible: they name the damage, and
- * do not exit with 0.
+ * Commands such as `export` and `history` read as much of a damaged database as they can. Their
+ * output must then not pass for complete, so they name the damage in a note, and do not exit with 0.
  */
-import type { OnDamage } from "../../tools/database-view/salvaged-file.ts";
-import { damageLines, lossLines } from "../../recovery/salvage/report-text.ts";
-import type { NodePlatform } from "../command-line/command.ts";
-import { note } from "../print/print.ts";
+import type { Disk } from "../../base/platform/disk.ts";
 import {
   describeFindings,
-  readFindings,
   type FileLocation,
   type Findings,
+  readFindings,
 } from "../../recovery/restore/findings.ts";
-import type { Disk } from "../../base/platform/disk.ts";
+import { damageLines, lossLines } from "../../recovery/salvage/report-text.ts";
+import type { SalvageReport } from "../../recovery/salvage/report.ts";
+import type { OnDamage } from "../../tools/database-view/salvaged-file.ts";
+import type { NodePlatform } from "../command-line/command.ts";
+import { note } from "../print/print.ts";
 import { withSha256 } from "./with-sha256.ts";
 
-/** A platform with which damage is no error. */
+/** A platform with which a damaged database is reported and salvaged, instead of being an error. */
 export type ReadingPlatform = NodePlatform & {
+  /** Called with the report of a salvage, when a reader has met damage. */
   readonly onDamage?: OnDamage;
   /**
-   * Reports a lost write, which reading alone does not notice. @param view a disk that has the file
-   * under its name
+   * Checks a database for a lost write, which reading alone does not notice, and reports it.
+   *
+   * @param view a disk on which the file can be read under its path
    */
   readonly checkFile: (file: FileLocation, view: Disk) => Promise<void>;
   /**
-   * Each file is checked and reported once. Call this before files are read anew, since they may
-   * have been replaced.
+   * Forgets which files were checked and reported, which otherwise happens once for each file. Call
+   * it before the files are read anew, since they may have been replaced.
    */
   readonly forgetChecks: () => void;
 };
 
-/** Prints a line for each finding, and returns whether there was one. */
+/** Prints a note for each finding about a database, and returns whether there was any. */
 export function noteFindings(name: string, findings: Findings): boolean {
   const lines = describeFindings(name, findings);
   for (const line of lines) note(line);
   return lines.length > 0;
 }
 
-/** @param exitDamaged the exit code if `work` has read a damaged database */
+/**
+ * Runs `work` with a `ReadingPlatform`. Returns `exitDamaged` if `work` has read a damaged
+ * database, and otherwise the exit code of `work`.
+ */
 export async function withDamageNotes(
   platform: NodePlatform,
   exitDamaged: number,
   work: (platform: ReadingPlatform) => Promise<number>,
 ): Promise<number> {
   let hasFoundDamage = false;
-  const damaged = new Set<string>();
+  const salvagedFiles = new Set<string>();
+  const checkedFiles = new Set<string>();
+
   const onDamage: OnDamage = (name, report) => {
-    if (damaged.has(name)) return;
-    damaged.add(name);
+    if (salvagedFiles.has(name)) return;
+    salvagedFiles.add(name);
     hasFoundDamage = true;
-    const loss =
-      report.loss === null
-        ? ["All keys were found."]
-        : lossLines({ ...report.loss, opensAccess: false, tables: [], compactedAt: null });
-    if (report.loss?.isUnbounded) loss.push("Any other key may be missing or out of date, too.");
-    const lines = [...damageLines(report), ...loss].map((line) => `  ${line}`);
-    note(
-      [`${name} is damaged. This output is of what can still be read in it.`, ...lines].join("\n"),
-    );
+    note(describeDamage(name, report));
   };
-  const checked = new Set<string>();
   const checkFile = async (file: FileLocation, view: Disk): Promise<void> => {
     const { path } = file;
-    if (damaged.has(path) || checked.has(path)) return;
-    checked.add(path);
-    if (
-      noteFindings(
-        path,
-        await readFindings(withSha256(platform), { ...file, copy: { disk: view, path } }),
-      )
-    ) {
-      hasFoundDamage = true;
-    }
+    if (salvagedFiles.has(path) || checkedFiles.has(path)) return;
+    checkedFiles.add(path);
+
+    const copy = { disk: view, path };
+    const findings = await readFindings(withSha256(platform), { ...file, copy });
+    const hasFindings = noteFindings(path, findings);
+    if (hasFindings) hasFoundDamage = true;
   };
   const forgetChecks = (): void => {
-    damaged.clear();
-    checked.clear();
+    salvagedFiles.clear();
+    checkedFiles.clear();
   };
-  const code = await work({ ...platform, onDamage, checkFile, forgetChecks });
-  return hasFoundDamage ? exitDamaged : code;
+
+  const exitCode = await work({ ...platform, onDamage, checkFile, forgetChecks });
+  return hasFoundDamage ? exitDamaged : exitCode;
+}
+
+/** Describes the damage and the lost keys. Other losses, such as those of users, are left out. */
+function describeDamage(name: string, report: SalvageReport): string {
+  const { loss } = report;
+  const details = [...damageLines(report)];
+  if (loss === null) {
+    details.push("All keys were found.");
+  } else {
+    details.push(...lossLines({ ...loss, opensAccess: false, tables: [], compactedAt: null }));
+    if (loss.isUnbounded) details.push("Any other key may be missing or out of date, too.");
+  }
+  const heading = `${name} is damaged. This output is of what can still be read in it.`;
+  return [heading, ...details.map((line) => `  ${line}`)].join("\n");
 }

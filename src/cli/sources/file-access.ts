@@ -1,24 +1,36 @@
 /**
- * What the commands of etcdutl share: finding their files, waiting for a `db` that is in use, and
- * errors in etcdutl's form.
+ * Helpers for the commands that Walnut shares with etcdutl. They find the files, wait for a `db`
+ * that is in use, and report errors in etcdutl's form.
  */
 import { escapeLines } from "../../base/display/control-characters.ts";
 import { CodedError } from "../../base/errors.ts";
-import { maybeDataDirAround } from "../../storage/data-directory/locate.ts";
-import { directoryPathOf } from "../../tools/inspect/source-parts.ts";
 import type { Disk } from "../../base/platform/disk.ts";
 import { RestoreError } from "../../recovery/restore/errors.ts";
+import { maybeDataDirAround } from "../../storage/data-directory/locate.ts";
+import { directoryPathOf } from "../../tools/inspect/source-parts.ts";
 import type { CommandIo } from "../command-line/command-io.ts";
 import { CommandFailure, ExitCode } from "../command-line/failure.ts";
 import { keysPath, sourceAt } from "./source.ts";
 
+/** The pause between two attempts to open a locked database. */
 const RETRY_MS = 100;
-/** Attempts after which the user is told what the command waits for. */
-const ATTEMPTS_SILENT = 10;
+/** After this many attempts, the command says what it is waiting for. */
+const SILENT_ATTEMPTS = 10;
+
+/** etcd's texts for the errors that the calculation of a hash can have, by Walnut's codes. */
+const ETCD_TEXTS: Readonly<Record<string, string>> = {
+  MVCC_COMPACTED: "mvcc: required revision has been compacted",
+  MVCC_FUTURE_REVISION: "mvcc: required revision is a future revision",
+};
+
+export interface TimeoutFlag {
+  /** How long to wait for a locked database, in milliseconds. 0 means no limit. */
+  readonly timeout?: number;
+}
 
 /**
- * The database of any source with one. A path that does not exist is returned, so that the command
- * fails in etcdutl's words.
+ * Returns the path of the database of any source that has one. A path that does not exist is
+ * returned unchecked, so that the command fails with etcdutl's message.
  */
 export async function findDatabaseFile(
   disk: Disk,
@@ -31,8 +43,10 @@ export async function findDatabaseFile(
 }
 
 /**
- * The data directory of which `given` is a part. Any other folder is returned, likewise. @throws
- * SourceError for other kinds of source
+ * Returns the data directory of which `given` is a part. Any other directory is returned unchecked,
+ * so that the command fails with etcdutl's message.
+ *
+ * @throws SourceError for other kinds of source
  */
 export async function findDataDir(disk: Disk, given: string): Promise<string> {
   const path = directoryPathOf(await sourceAt(disk, given, "existing"));
@@ -40,9 +54,10 @@ export async function findDataDir(disk: Disk, given: string): Promise<string> {
 }
 
 /**
- * Repeats `open` while another process has the database open.
+ * Repeats `open` for as long as another process has locked the database.
  *
- * @param timeoutMs 0 waits without a limit, undefined not at all
+ * @param timeoutMs 0 waits without a limit, and undefined does not wait at all
+ * @param onLongWait called once, after about a second
  * @throws CommandFailure after the timeout, with the exit code of etcdutl 3.7
  */
 export async function whenUnlocked<Value>(
@@ -55,23 +70,21 @@ export async function whenUnlocked<Value>(
     try {
       return await open();
     } catch (cause) {
-      if (!(cause instanceof CodedError) || cause.code !== "BOLT_LOCKED") throw cause;
+      const isLocked = cause instanceof CodedError && cause.code === "BOLT_LOCKED";
+      if (!isLocked) throw cause;
       if (performance.now() >= deadline) {
         throw new CommandFailure(ExitCode.badConnection, cause.message, { cause });
       }
     }
-    if (attempts === ATTEMPTS_SILENT) onLongWait();
-    await new Promise((wake) => setTimeout(wake, RETRY_MS));
+    if (attempts === SILENT_ATTEMPTS) onLongWait();
+    await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
   }
 }
 
-/** etcd's texts for the errors of a hash. */
-const ETCD_TEXTS: Readonly<Record<string, string>> = {
-  MVCC_COMPACTED: "mvcc: required revision has been compacted",
-  MVCC_FUTURE_REVISION: "mvcc: required revision is a future revision",
-};
-
-/** Reports errors in etcdutl's words, without the error code. */
+/**
+ * Turns a coded error of `work` into a failure of the command. The errors that etcdutl has, too,
+ * get etcdutl's text, without Walnut's error code.
+ */
 export async function withPlainErrors<Value>(work: Promise<Value>): Promise<Value> {
   try {
     return await work;
@@ -83,9 +96,4 @@ export async function withPlainErrors<Value>(work: Promise<Value>): Promise<Valu
         : (ETCD_TEXTS[cause.code as string] ?? cause.message);
     throw new CommandFailure(ExitCode.error, text, { cause });
   }
-}
-
-export interface TimeoutFlag {
-  /** In milliseconds; 0 for no limit. */
-  readonly timeout?: number;
 }

@@ -1,4 +1,4 @@
-/** Notes for an answer that covers more or less than the path that was given suggests. */
+/** Notes that warn the user when the output covers more or less than the given path suggests. */
 import { counted } from "../../base/display/counted.ts";
 import { CodedError, describeError } from "../../base/errors.ts";
 import type { Disk } from "../../base/platform/disk.ts";
@@ -12,7 +12,7 @@ import {
 import type { Source } from "../../tools/inspect/source.ts";
 import { note } from "../print/print.ts";
 
-/** For a command that reads a whole log, whichever of its files was named. */
+/** Prints a note if the user has named only one file of a log, but the command reads all of it. */
 export function noteWholeLog(source: Source): void {
   const part = maybePartText(source);
   if (part === undefined || !("layout" in source)) return;
@@ -22,34 +22,37 @@ export function noteWholeLog(source: Source): void {
 }
 
 /**
- * For a command that answers for a data directory from its `db` alone: says how far that is behind
- * the log.
+ * Passes a note to `onNote` if the user has named a data directory whose log has writes that `db`
+ * lacks, as after a crash. It is for commands that read only `db`.
  *
- * @param separate what `--wal-dir` names
+ * @param separateLog the source that `--wal-dir` names
  */
 export async function noteUnapplied(
   disk: Disk,
   source: Source,
-  tell: (text: string) => void,
-  separate?: Source,
+  onNote: (text: string) => void,
+  separateLog?: Source,
 ): Promise<void> {
   if (source.kind !== "directory" || maybeDatabaseFile(source) !== undefined) return;
   if ((await disk.stat(source.layout.dbPath)) === undefined) return;
-  const text = await maybeLagText(disk, source, separate);
-  if (text !== undefined) tell(text);
+  const text = await maybeLagText(disk, source, separateLog);
+  if (text !== undefined) onNote(text);
 }
 
+/** Says how far `db` is behind its log, or why that is unknown. Returns undefined if it is not. */
 async function maybeLagText(
   disk: Disk,
   source: Extract<Source, { layout: unknown }>,
-  separate: Source | undefined,
+  separateLog: Source | undefined,
 ): Promise<string | undefined> {
   const { maybeUnapplied } = await import("../../recovery/restore/unapplied.ts");
   const { dbPath } = source.layout;
   try {
-    const log = await maybeLogOf(disk, source, separate);
-    const unapplied = log && (await maybeUnapplied({ disk, clock: new NodeClock() }, log.layout));
+    const log = await maybeLogOf(disk, source, separateLog);
+    if (log === undefined) return undefined;
+    const unapplied = await maybeUnapplied({ disk, clock: new NodeClock() }, log.layout);
     if (unapplied === undefined) return undefined;
+
     const { consistentIndex, count, lastIndex } = unapplied;
     return (
       `${dbPath} is behind its log, as after a crash: it ends with entry ${consistentIndex}, and the log has ` +

@@ -1,21 +1,23 @@
-/** A scratch file for commands that replay a log. */
+/** Provides the scratch database into which a command replays a log. */
 import { randomUUID } from "node:crypto";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { UnsyncedDisk } from "../../base/platform/node/disk.ts";
 import type { HistoryOptions } from "../../tools/history/key-history.ts";
 import type { NodePlatform } from "../command-line/command.ts";
+import { withBar } from "../print/progress.ts";
 import {
   createTemporaryDirectory,
   withTemporaryDirectory,
 } from "../process/temporary-directories.ts";
-import { withBar } from "../print/progress.ts";
 
 /**
- * Runs `work` with a progress bar and the path of a scratch file, which is removed afterwards. It
- * is in `TMPDIR`, not in the data directory.
+ * Runs `work` with a progress bar and the path of a scratch file, which is removed afterwards. The
+ * file is in `TMPDIR`, and never in the data directory. `work` gets the bar twice: as
+ * `options.onProgress` for the functions of `tools/history`, and as `show` for all others.
  *
- * @param mayBeUnused an unusable `TMPDIR` is then no error until `work` creates the file
+ * @param mayBeUnused says that `work` may not need the file. An unusable `TMPDIR` is then no error
+ *   until `work` creates it.
  */
 export async function withScratch<Value>(
   title: string,
@@ -25,26 +27,28 @@ export async function withScratch<Value>(
   ) => Promise<Value>,
   mayBeUnused = false,
 ): Promise<Value> {
-  const run = (scratch: string): Promise<Value> =>
+  const runWithFile = (scratch: string): Promise<Value> =>
     withBar(title, (show) =>
       work({ scratch, onProgress: (_step, done, total) => show(done, total) }, show),
     );
-  let folder: string;
+
+  let directory: string;
   try {
-    folder = createTemporaryDirectory();
+    directory = createTemporaryDirectory();
   } catch (error) {
     if (!mayBeUnused) throw error;
-    return withTemporaryDirectory(run, () => join(tmpdir(), `walnut-${randomUUID()}.db`));
+    // The file itself takes the place of the directory, so it is still removed if it is created.
+    return withTemporaryDirectory(runWithFile, () => join(tmpdir(), `walnut-${randomUUID()}.db`));
   }
   return withTemporaryDirectory(
-    () => run(join(folder, "db")),
-    () => folder,
+    () => runWithFile(join(directory, "db")),
+    () => directory,
   );
 }
 
 /**
- * For a command that writes only temporary files. They are removed at its end, so waiting until the
- * disk has them would be wasted time.
+ * Returns the platform with a disk that never syncs, for a command that writes only temporary
+ * files. They are removed at its end, so waiting until they are durable would be wasted time.
  */
 export function withoutSyncs(platform: NodePlatform): NodePlatform {
   return { ...platform, disk: new UnsyncedDisk() };

@@ -1,40 +1,43 @@
 /**
- * The argument that says what a command reads. `tools/inspect/source.ts` finds its kind; here is
- * what only a command line has.
+ * A source is the argument that says what a command reads: a data directory, a database file, an
+ * archive, a backup URL or a server. All commands resolve it here, so that they accept the same
+ * paths and give the same advice.
+ *
+ * `tools/inspect/source.ts` finds the kind of a source. This file adds what a command line needs:
+ * it looks for a data directory near a wrong path, explains typical mistakes, and prints a note
+ * when it reads something other than what was typed. `local-source.ts` then provides the files.
  */
-import { tmpdir } from "node:os";
+import { existsSync } from "node:fs";
 import { extname, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { existsSync } from "node:fs";
+import { isBackupUrl, urlAsPathFault } from "../../base/addresses/url-as-path.ts";
+import type { Disk } from "../../base/platform/disk.ts";
 import { dataDirsNear } from "../../storage/data-directory/nearby.ts";
 import type { DatabaseLocation } from "../../tools/database-view/open.ts";
-import type { DbView, LogSource } from "../../tools/history/log-source.ts";
 import { databaseOf, snapshotAdvice, SourceError } from "../../tools/inspect/source-parts.ts";
 import { findSource, type Source } from "../../tools/inspect/source.ts";
-import type { Disk, DiskFile } from "../../base/platform/disk.ts";
-import { isBackupUrl, urlAsPathFault } from "../../base/addresses/url-as-path.ts";
-import { nodePlatform } from "../../base/platform/node/node-platform.ts";
-import { openLargeMemory, openReplayMemory, ownLimitBytes } from "../process/large-memory.ts";
-import { note } from "../print/print.ts";
+import { FILES } from "../cluster-dir/layout.ts";
 import type { Clients } from "../connection/client-flags.ts";
-import type { ReadingPlatform } from "./damage-notes.ts";
-import { FILES, maybeAdministratorDir, IDENTITY_VARIABLE } from "../cluster-dir/layout.ts";
-import { cleanEnvironment } from "../environment.ts";
-import type { NodePlatform } from "../command-line/command.ts";
+import { note } from "../print/print.ts";
 import { noteUnapplied } from "./scope-notes.ts";
 
 const HOST_AND_PORT = /^[^/]+:\d+$/;
 
 /**
- * Whether a path that is no data directory stands for the one a level above or below it. `existing`
- * is for commands that change a member, or whose argument is usually a file: a mistyped name must
- * not select the directory around it.
+ * When a path that is no data directory stands for a data directory one level above or below it.
+ *
+ * - `always`: even if the path does not exist, unless it looks like a file name or an address.
+ * - `existing`: only if the path exists. This is for commands that change a member, or whose
+ *   argument is usually a file: a mistyped name must not select the directory around it.
+ * - `never`: the path is taken as it is.
  */
 export type Search = "always" | "existing" | "never";
 
 /**
- * The data directory that is meant by a path that is none, which the user is told. @throws
- * SourceError if there are several
+ * Returns the data directory near a path that is none itself, and names it in a note.
+ *
+ * @param isWanted selects among the data directories that are found
+ * @throws SourceError if there are several
  */
 export async function maybeDataDirNear(
   disk: Disk,
@@ -42,22 +45,28 @@ export async function maybeDataDirNear(
   search: Search,
   isWanted?: (dataDir: string) => Promise<boolean>,
 ): Promise<string | undefined> {
-  const path = resolve(given);
   if (search === "never") return undefined;
-  const mayBeMistyped = search === "existing" || extname(path) !== "" || HOST_AND_PORT.test(given);
-  if (mayBeMistyped && (await disk.stat(path)) === undefined) return undefined;
-  const found = await dataDirsNear(disk, path, isWanted);
-  if (found.length > 1) {
-    const detail = `${given} is no data directory, and there are several near it: name one of ${found.join(", ")}`;
+  const path = resolve(given);
+  const mustExist = search === "existing" || extname(path) !== "" || HOST_AND_PORT.test(given);
+  if (mustExist && (await disk.stat(path)) === undefined) return undefined;
+
+  const dataDirs = await dataDirsNear(disk, path, isWanted);
+  if (dataDirs.length > 1) {
+    const detail = `${given} is no data directory, and there are several near it: name one of ${dataDirs.join(", ")}`;
     throw new SourceError("DIRECTORY_NOT_FOUND", detail);
   }
-  if (found[0] !== undefined) note(`${given} is no data directory: using ${found[0]}`);
-  return found[0];
+  const [dataDir] = dataDirs;
+  if (dataDir !== undefined) note(`${given} is no data directory: using ${dataDir}`);
+  return dataDir;
 }
 
 /**
- * @param given an argument as it was typed @throws SourceError for a URL that is not that of a
- *   server or a backup; BackupError for an invalid one
+ * Resolves an argument to a source.
+ *
+ * @param given the argument as it was typed
+ * @throws SourceError for a URL that names neither a server nor a backup, and for the path of a
+ *   backup or of a cluster directory
+ * @throws BackupError for an invalid backup URL
  */
 export async function sourceAt(
   disk: Disk,
@@ -66,30 +75,32 @@ export async function sourceAt(
 ): Promise<Source> {
   const source = await findSource(disk, given, resolve(given));
   if (source.kind === "backup") {
+    // The URL is parsed at once, so that no later message can print a URL with credentials.
     const { parseBackupUrl } = await import("../../backup/continuous/node/url.ts");
-    return { ...source, given: parseBackupUrl(given).url }; // one with credentials is never printed
+    return { ...source, given: parseBackupUrl(given).url };
   }
-  const wayOut =
-    "copy the files to this machine first; for an archive, with `walnut archive fetch`";
-  const fault = source.kind === "server" ? undefined : urlAsPathFault(given, wayOut);
-  if (fault !== undefined) throw new SourceError("INSPECT_NOT_FOUND", fault);
-  if (await isFolderOfBackup(disk, given)) {
-    throw new SourceError(
-      "INSPECT_NOT_FOUND",
-      `${given} is a backup: give its URL, ${pathToFileURL(given).href}`,
-    );
+
+  if (source.kind !== "server") {
+    const wayOut =
+      "copy the files to this machine first; for an archive, with `walnut archive fetch`";
+    const fault = urlAsPathFault(given, wayOut);
+    if (fault !== undefined) throw new SourceError("INSPECT_NOT_FOUND", fault);
   }
-  if (source.kind === "unknown" && (await isOnlyClusterDir(disk, resolve(given)))) {
-    throw new SourceError(
-      "INSPECT_NOT_FOUND",
-      `${given} is a cluster directory: give it with --cluster-dir, or name a data directory`,
-    );
+  if (await isBackupDirectory(disk, given)) {
+    const detail = `${given} is a backup: give its URL, ${pathToFileURL(given).href}`;
+    throw new SourceError("INSPECT_NOT_FOUND", detail);
   }
-  const near = source.kind === "unknown" ? await maybeDataDirNear(disk, given, search) : undefined;
-  return near === undefined ? source : findSource(disk, near);
+  if (source.kind !== "unknown") return source;
+
+  if (await isOnlyClusterDir(disk, resolve(given))) {
+    const detail = `${given} is a cluster directory: give it with --cluster-dir, or name a data directory`;
+    throw new SourceError("INSPECT_NOT_FOUND", detail);
+  }
+  const dataDir = await maybeDataDirNear(disk, given, search);
+  return dataDir === undefined ? source : findSource(disk, dataDir);
 }
 
-/** False if it has a data directory near it, which may be meant. */
+/** Whether a path is a cluster directory, and has no data directory near it that may be meant. */
 async function isOnlyClusterDir(disk: Disk, path: string): Promise<boolean> {
   const isClusterDir = [FILES.configuration, FILES.members].every((name) =>
     existsSync(resolve(path, name)),
@@ -97,18 +108,15 @@ async function isOnlyClusterDir(disk: Disk, path: string): Promise<boolean> {
   return isClusterDir && (await dataDirsNear(disk, path)).length === 0;
 }
 
-async function isFolderOfBackup(disk: Disk, path: string): Promise<boolean> {
-  // A file, or no path at all.
-  const names = (await disk.list(resolve(path)).catch(() => [])).map(({ name }) => name);
-  return (
-    names.includes("timelines") &&
-    names.includes("snapshots") &&
-    !names.includes("wal") &&
-    !names.includes("member")
-  );
+/** Whether a path is the directory of a continuous backup, which must be named by its URL. */
+async function isBackupDirectory(disk: Disk, path: string): Promise<boolean> {
+  // The listing fails for a file, and for an argument that is no path. Neither is a backup.
+  const entries = await disk.list(resolve(path)).catch(() => []);
+  const has = (name: string): boolean => entries.some((entry) => entry.name === name);
+  return has("timelines") && has("snapshots") && !has("wal") && !has("member");
 }
 
-/** The same for a flag that may be missing, such as `--wal-dir`. */
+/** Resolves the value of an optional flag, such as `--wal-dir`, without a search near it. */
 export async function maybeSourceAt(
   disk: Disk,
   given: string | undefined,
@@ -116,46 +124,54 @@ export async function maybeSourceAt(
   return given === undefined ? undefined : sourceAt(disk, given, "never");
 }
 
-/** For a command that also reads a server. @throws SourceError for an address without its scheme */
+/**
+ * Resolves the argument of a command that can also read a server.
+ *
+ * @throws SourceError also for an address without its scheme, such as `localhost:2379`
+ */
 export async function sourceOrServerAt(disk: Disk, given: string): Promise<Source> {
   const source = await sourceAt(disk, given);
-  if (source.kind !== "unknown" || source.exists || !HOST_AND_PORT.test(given)) return source;
+  const isBareAddress = source.kind === "unknown" && !source.exists && HOST_AND_PORT.test(given);
+  if (!isBareAddress) return source;
   const detail = `no db at ${given}: for a running server, write http://${given} (https:// with TLS)`;
   throw new SourceError("INSPECT_NOT_FOUND", detail);
 }
 
 /**
- * For a command with an optional argument and `--endpoints`. @throws SourceError unless exactly one
- * of them is given
+ * Resolves the source of a command that takes either an argument or `--endpoints`.
+ *
+ * @throws SourceError unless exactly one of the two is given
  */
 export async function sourceOrEndpoint(
   disk: Disk,
   given: string | undefined,
   endpoints = "",
 ): Promise<Source> {
-  if ((given === undefined) === (endpoints === "")) {
+  const hasArgument = given !== undefined;
+  const hasEndpoints = endpoints !== "";
+  if (hasArgument === hasEndpoints) {
     const detail =
       "name either a data directory, a database file, a snapshot or an archive, or a running cluster with --endpoints URL or --cluster-dir";
     throw new SourceError("INSPECT_NOT_FOUND", detail);
   }
-  return given === undefined ? { kind: "server", given: endpoints } : sourceOrServerAt(disk, given);
+  return hasArgument ? sourceOrServerAt(disk, given) : { kind: "server", given: endpoints };
 }
 
 /**
- * The path of the source's database.
+ * Returns the path of the source's database.
  *
- * @param tell is told when that is a snapshot in an archive, which may be older than the end of its
- *   log
+ * @param onNote gets a note if the database is a snapshot in an archive, since that may be older
+ *   than the end of the archive's log
  * @throws SourceError
  */
 export async function databasePath(
   disk: Disk,
   source: Source,
-  tell: (text: string) => void,
+  onNote: (text: string) => void,
 ): Promise<string> {
   const { path, archived } = await databaseOf(disk, source);
   if (archived !== undefined) {
-    tell(
+    onNote(
       `${source.given} is an archive: reading its newest snapshot, of revision ${archived.revision}. ` +
         `For the changes after it, ${snapshotAdvice(source)}`,
     );
@@ -163,113 +179,37 @@ export async function databasePath(
   return path;
 }
 
-/** The same for a command that shows its keys. `tell` also learns if the log has later writes. */
+/**
+ * Returns the path of the source's database, for a command that shows its keys. Unlike with
+ * `databasePath`, `onNote` also gets a note if the log has writes that the database lacks.
+ */
 export async function keysPath(
   disk: Disk,
   source: Source,
-  tell: (text: string) => void,
+  onNote: (text: string) => void,
 ): Promise<string> {
-  const path = await databasePath(disk, source, tell);
-  await noteUnapplied(disk, source, tell);
+  const path = await databasePath(disk, source, onNote);
+  await noteUnapplied(disk, source, onNote);
   return path;
 }
 
-/** The same for a command that also reads a server. @param clients must be given for a server */
+/**
+ * Returns where the keys of a source are read: in a file, as `keysPath` finds it, or from a server.
+ *
+ * @param clients must be given if the source is a server
+ */
 export async function databaseLocation(
   disk: Disk,
   source: Source,
-  tell: (text: string) => void,
+  onNote: (text: string) => void,
   clients: Clients | undefined,
 ): Promise<DatabaseLocation> {
-  if (source.kind === "file" && isBackupUrl(source.given)) {
-    return { path: source.path, name: source.given };
+  if (source.kind === "server") {
+    const client = clients!.open(source.given);
+    return { client, endpoint: await clients!.currentOf(source.given) };
   }
-  if (source.kind !== "server") return { path: await keysPath(disk, source, tell) };
-  return { client: clients!.open(source.given), endpoint: await clients!.currentOf(source.given) };
-}
-
-/**
- * Opens a database that a running member may have locked: the `viewOf` of a `DbSource`.
- *
- * @param reading for a command that goes on with what is left of a damaged one
- */
-export async function openView(
-  disk: Disk,
-  path: string,
-  reading?: ReadingPlatform,
-): Promise<DbView> {
-  const { cloneFile, openStable } = await import("../../tools/database-view/stable-file.ts");
-  const { oneFileDisk } = await import("../../tools/database-view/one-file-disk.ts");
-  const { file } = await openStable(path, { disk, temporaryDirectory: tmpdir(), clone: cloneFile });
-  const viewOfFile = (opened: DiskFile): DbView => ({
-    disk: oneFileDisk(opened),
-    close: () => opened.close(),
-  });
-  const salvage = async (error: unknown): Promise<DbView | undefined> => {
-    const { isDamage, maybeSalvage } = await import("../../tools/database-view/salvaged-file.ts");
-    const copy =
-      reading &&
-      isDamage(error) &&
-      (await maybeSalvage({ ...reading, temporaryDirectory: tmpdir() }, path, file));
-    return copy ? viewOfFile(copy) : undefined;
-  };
-  return { ...viewOfFile(file), salvage };
-}
-
-export interface BackupFlags {
-  readonly backupIdentityFile?: string;
-  readonly clusterDir?: string | undefined;
-  readonly timeline?: number;
-  /**
-   * No flag: set if the source is the backup of the cluster directory, because it was left out or
-   * is `backup:`.
-   */
-  readonly ownBackup?: "implied" | "named";
-}
-
-/** The file of the flag, of the variable or of the cluster directory. */
-export function identityFileOf({
-  backupIdentityFile,
-  clusterDir,
-}: BackupFlags): string | undefined {
-  const environment = cleanEnvironment();
-  if (backupIdentityFile !== undefined) return backupIdentityFile || undefined;
-  const folder = maybeAdministratorDir(clusterDir, environment);
-  const inFolder = folder === undefined ? undefined : resolve(folder, FILES.backupKey);
-  // The folder of the chart's variable has only the authorities.
-  if (inFolder !== undefined && (clusterDir !== undefined || existsSync(inFolder))) return inFolder;
-  return environment[IDENTITY_VARIABLE] || undefined;
-}
-
-/**
- * A source on this machine. For a backup it is an archive whose `given` is the URL, and the
- * optional fields are set.
- */
-export interface Local {
-  readonly source: Source;
-  readonly folder?: string;
-  readonly timeline?: number;
-  /** See `FetchResult`. */
-  readonly isExcerpt?: boolean;
-  /** For the backup of the cluster directory: a member that has answered. */
-  readonly endpoint?: string | undefined;
-  /** A part of a `LogSource`. */
-  readonly members?: Pick<LogSource, "membersDb" | "knownMembers">;
-  /** Whether damage has kept entries out of the log. A note has said so. */
-  readonly hasGap: boolean;
-  /** Replaces the paths of temporary files in a message. */
-  readonly shown: (text: string) => string;
-}
-
-/**
- * The real environment, for a process that should take little memory whatever the size of a
- * directory.
- */
-export function offlinePlatform(): NodePlatform {
-  return {
-    ...nodePlatform({ log: { level: "warn" } }),
-    openFileMemory: openReplayMemory,
-    openLargeMemory,
-    memoryLimitBytes: ownLimitBytes,
-  };
+  // A database that was fetched from a backup is a temporary file, so messages name its URL.
+  const isFetched = source.kind === "file" && isBackupUrl(source.given);
+  if (isFetched) return { path: source.path, name: source.given };
+  return { path: await keysPath(disk, source, onNote) };
 }

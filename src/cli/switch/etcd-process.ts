@@ -5,82 +5,112 @@ import { basename, resolve } from "node:path";
 import { CommandFailure, ExitCode } from "../command-line/failure.ts";
 import { maybeRead } from "../server/memory/limit.ts";
 
-/** A process. Its paths are those that it sees itself. */
+/** Linux counts both the start of a process and the uptime in ticks of this length. */
+const TICK_MS = 10;
+
+/** A running etcd. Its paths are as it sees them itself, which may be inside a container. */
 export interface EtcdProcess {
   readonly pid: number;
   readonly parentPid: number;
   readonly uid: number;
+  /** The path of its executable. */
   readonly program: string;
+  /** Its arguments, without the name of the program. */
   readonly args: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
-  readonly folder: string;
-  /** In milliseconds since 1970, rounded up. */
+  readonly workingDirectory: string;
+  /** When it was started, in milliseconds since 1970, rounded up. */
   readonly startedAt: number;
 }
 
-/** @throws CommandFailure unless the flags select exactly one process that this user may read */
-export function findEtcd({ pid, unit }: SwitchFlags): EtcdProcess {
+/** The flags that choose among several processes. */
+export interface ProcessFlags {
+  readonly unit?: string;
+  readonly pid?: number;
+}
+
+/**
+ * Returns the process with the given ID, or else the only process named etcd on this machine or in
+ * the given unit.
+ *
+ * @throws CommandFailure unless the flags select exactly one process that this user may read
+ */
+export function findEtcd({ pid, unit }: ProcessFlags): EtcdProcess {
   if (process.platform !== "linux") {
     fail("check switch reads the process of etcd from /proc, which only Linux has");
   }
   if (pid !== undefined) return readProcess(pid);
+
   const service = unit?.replace(/(\.service)?$/, ".service");
-  const found = readdirSync("/proc")
+  const pids = readdirSync("/proc")
     .map(Number)
-    .filter((each) => each > 0 && isNamedEtcd(each))
-    .filter((each) => service === undefined || maybeUnitOf(each) === service);
-  if (found.length > 1) {
-    fail(`several processes are named etcd (${found.join(", ")}): choose one with --pid or --unit`);
+    .filter((candidate) => candidate > 0 && isEtcd(candidate))
+    .filter((candidate) => service === undefined || maybeUnitOf(candidate) === service);
+  if (pids.length > 1) {
+    fail(`several processes are named etcd (${pids.join(", ")}): choose one with --pid or --unit`);
   }
-  if (found.length === 1) return readProcess(found[0]!);
-  const where = service === undefined ? "on this machine" : `in ${service}`;
-  return fail(
-    `no process named etcd runs ${where}: run this command beside a running etcd, or name it with --pid. After the switch, use \`walnut doctor --endpoints\``,
-  );
+  if (pids.length === 0) {
+    const scope = service === undefined ? "on this machine" : `in ${service}`;
+    fail(
+      `no process named etcd runs ${scope}: run this command beside a running etcd, or name it with --pid. After the switch, use \`walnut doctor --endpoints\``,
+    );
+  }
+  return readProcess(pids[0]!);
 }
 
 /**
- * Walnut, this command too, has that name if it was started through a link. But unlike Go, it has
- * threads with other names.
+ * Whether a process and all its threads are named etcd.
+ *
+ * Walnut, including this command, also has that name if it was started through a link. But unlike a
+ * Go program, it has threads with other names.
  */
-function isNamedEtcd(pid: number): boolean {
+function isEtcd(pid: number): boolean {
   if (maybeRead(`/proc/${pid}/comm`) !== "etcd\n") return false;
   try {
-    const names = readdirSync(`/proc/${pid}/task`).flatMap(
+    const threadNames = readdirSync(`/proc/${pid}/task`).flatMap(
       (id) => maybeRead(`/proc/${pid}/task/${id}/comm`) ?? [],
     );
-    return names.every((name) => name === "etcd\n");
+    return threadNames.every((name) => name === "etcd\n");
   } catch {
-    return false; // it has ended meanwhile
+    // The process has ended meanwhile.
+    return false;
   }
 }
 
-/** The service in whose control group a process is. */
+/** Returns the name of the systemd service in whose control group a process is. */
 export function maybeUnitOf(pid: number): string | undefined {
-  return /\/([^/\n]+\.service)$/m.exec(maybeRead(`/proc/${pid}/cgroup`) ?? "")?.[1];
+  const cgroups = maybeRead(`/proc/${pid}/cgroup`) ?? "";
+  return /\/([^/\n]+\.service)$/m.exec(cgroups)?.[1];
 }
 
-/** The path at which this process finds a file of etcd, which may be in a container. */
-export function pathOutside({ pid, folder }: EtcdProcess, path: string): string {
-  const inside = resolve(folder, path);
+/**
+ * Converts a path of etcd to a path at which this process finds the same file. If etcd sees other
+ * files, as in a container, the result goes through `/proc`.
+ */
+export function pathOutside({ pid, workingDirectory }: EtcdProcess, path: string): string {
+  const inside = resolve(workingDirectory, path);
   const throughProc = `/proc/${pid}/root${inside}`;
   return maybeFileId(inside) === maybeFileId(throughProc) ? inside : throughProc;
 }
 
-/** Paths in `/proc` of the files that the process has open, by the names of those files. */
+/** Maps the base name of each file that a process has open to its descriptor's path in `/proc`. */
 export function openFiles(pid: number): Map<string, string> {
   const files = new Map<string, string>();
-  for (const path of readdirSync(`/proc/${pid}/fd`).map((fd) => `/proc/${pid}/fd/${fd}`)) {
+  for (const descriptor of readdirSync(`/proc/${pid}/fd`)) {
+    const path = `/proc/${pid}/fd/${descriptor}`;
     try {
       files.set(basename(readlinkSync(path)), path);
     } catch {
-      // It was closed meanwhile.
+      // The file was closed meanwhile.
     }
   }
   return files;
 }
 
-/** Equal for two paths of one file; undefined if the path leads to none. */
+/**
+ * Returns the device and the inode of a file, which are equal for all paths of that file. Returns
+ * undefined if the path leads to no file that this process can examine.
+ */
 export function maybeFileId(path: string): string | undefined {
   try {
     const { dev, ino } = statSync(path, { bigint: true });
@@ -90,12 +120,18 @@ export function maybeFileId(path: string): string | undefined {
   }
 }
 
-/** The first number of a line in a file such as `/proc/meminfo`; NaN if there is none. */
+/**
+ * Returns the first number in the line `NAME: …` of a file such as `/proc/meminfo`, or NaN if there
+ * is no such line.
+ *
+ * @param file the path below `/proc`
+ */
 export function procNumber(file: string, name: string): number {
-  return Number(new RegExp(`^${name}:\\s+(\\d+)`, "m").exec(maybeRead(`/proc/${file}`) ?? "")?.[1]);
+  const text = maybeRead(`/proc/${file}`) ?? "";
+  return Number(new RegExp(`^${name}:\\s+(\\d+)`, "m").exec(text)?.[1]);
 }
 
-/** The values of texts in the form `NAME=VALUE`, by their names. */
+/** Parses texts of the form `NAME=VALUE` into a record. */
 export function assignmentsIn(texts: readonly string[]): Record<string, string> {
   return Object.fromEntries(
     texts.map((text) => [text.replace(/=.*/s, ""), text.slice(text.indexOf("=") + 1)]),
@@ -103,20 +139,20 @@ export function assignmentsIn(texts: readonly string[]): Record<string, string> 
 }
 
 function readProcess(pid: number): EtcdProcess {
-  const list = (name: string): string[] =>
+  const readList = (name: string): string[] =>
     readFileSync(`/proc/${pid}/${name}`, "utf8").split("\0").slice(0, -1);
-  const link = (name: string): string =>
+  const readLink = (name: string): string =>
     readlinkSync(`/proc/${pid}/${name}`).replace(/ \(deleted\)$/, "");
   try {
     return {
       pid,
       parentPid: procNumber(`${pid}/status`, "PPid"),
       uid: procNumber(`${pid}/status`, "Uid"),
-      program: link("exe"),
-      args: list("cmdline").slice(1),
-      environment: assignmentsIn(list("environ")),
-      folder: link("cwd"),
-      startedAt: startOf(pid),
+      program: readLink("exe"),
+      args: readList("cmdline").slice(1),
+      environment: assignmentsIn(readList("environ")),
+      workingDirectory: readLink("cwd"),
+      startedAt: startTimeOf(pid),
     };
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
@@ -127,23 +163,17 @@ function readProcess(pid: number): EtcdProcess {
   }
 }
 
-/** Linux counts both the start and the uptime in ticks of 10 ms. */
-function startOf(pid: number): number {
-  const ticks = Number(
-    readFileSync(`/proc/${pid}/stat`, "utf8").replace(/.*\) /s, "").split(" ")[19],
-  );
-  return (ticks + 2) * 10 - uptime() * 1000 + Date.now();
+function startTimeOf(pid: number): number {
+  // The second field of `stat` is the name in parentheses, which may contain spaces. The start is
+  // the 22nd field, and counts the ticks since the boot.
+  const fieldsAfterName = readFileSync(`/proc/${pid}/stat`, "utf8").replace(/.*\) /s, "");
+  const startTicks = Number(fieldsAfterName.split(" ")[19]);
+
+  // Two ticks are added, since both the start and the uptime are only exact to one tick.
+  return (startTicks + 2) * TICK_MS - uptime() * 1000 + Date.now();
 }
 
-/** Ends the command with exit code 1. */
+/** Ends the command with an error message and exit code 1. */
 export function fail(sentence: string): never {
   throw new CommandFailure(ExitCode.error, sentence);
-}
-
-/** The flags of `check switch`. */
-export interface SwitchFlags {
-  readonly unit?: string;
-  readonly pid?: number;
-  readonly base?: string;
-  readonly json: boolean;
 }

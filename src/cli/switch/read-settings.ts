@@ -34,62 +34,87 @@ import {
   procNumber,
 } from "./etcd-process.ts";
 
-/** Settings that Walnut accepts. Their paths are valid in this process. */
+/** The settings of etcd, which Walnut accepts. Their paths are valid in this process. */
 export interface AcceptedSettings {
   readonly server: ServerSettings;
   readonly layout: Layout;
+  /** The warnings that Walnut would log about the settings. */
   readonly warnings: readonly Warning[];
-  /** Whether the configuration file is newer than the process. */
+  /** Whether the configuration file was modified after etcd started. */
   readonly isFileChanged: boolean;
-  /** The limit of etcd, or else what the machine has left without etcd. */
+  /** The lower of etcd's memory limit and the memory that the machine would have without etcd. */
   readonly memory: MemoryLimit;
 }
 
-/** @throws the CodedError with which a start would end */
+/**
+ * Reads and checks the settings of a running etcd.
+ *
+ * @throws the CodedError with which a start of Walnut would end, or an ArgumentError if the
+ *   settings do not lead to the files that etcd has open
+ */
 export async function readSettings(
   platform: Platform,
   etcd: EtcdProcess,
 ): Promise<AcceptedSettings> {
   const flags = new Map(parseArguments(etcd.args).given);
-  const file =
+  const configFile =
     flags.get("config-file") ?? cleanEnvironment(etcd.environment)[variableOf("config-file")] ?? "";
-  if (file !== "") flags.set("config-file", pathOutside(etcd, file));
+  const configPath = configFile === "" ? undefined : pathOutside(etcd, configFile);
+  if (configPath !== undefined) flags.set("config-file", configPath);
+
   const { given, warnings } = await gatherFlags(flags, etcd.environment);
   const server = settingsOf(withPathsOutside(etcd, given));
   await checkAsStart({ ...platform, log: silentLog }, server);
   rejectMisnamedDirectories(server.member);
+
   const layout = layoutOf(server.member.dataDir, server.member.walDir);
-  if (maybeFileId(layout.dbPath) !== maybeFileId(openFiles(etcd.pid).get("db") ?? "")) {
+  checkOpenFiles(etcd, layout);
+
+  const isFileChanged = configPath !== undefined && statSync(configPath).mtimeMs > etcd.startedAt;
+  return { server, layout, isFileChanged, warnings, memory: availableMemory(etcd, given) };
+}
+
+/**
+ * Checks that the settings lead to the `db` and the log that etcd has open. They may have been
+ * edited since etcd started, and Walnut would then start without the member's data.
+ */
+function checkOpenFiles({ pid }: EtcdProcess, layout: Layout): void {
+  const files = openFiles(pid);
+  if (maybeFileId(layout.dbPath) !== maybeFileId(files.get("db") ?? "")) {
     const detail = `--data-dir is now ${layout.dataDir}, but etcd runs on another directory, so a restart would not find its data`;
     throw new ArgumentError("FLAG_INVALID", detail);
   }
-  const segments = [...openFiles(etcd.pid)].filter(([name]) => name.endsWith(".wal"));
-  if (
-    segments.length > 0 &&
-    !segments.some(([name, path]) => maybeFileId(`${layout.walDir}/${name}`) === maybeFileId(path))
-  ) {
+
+  const segments = [...files].filter(([name]) => name.endsWith(".wal"));
+  const isAnyInWalDir = segments.some(
+    ([name, path]) => maybeFileId(`${layout.walDir}/${name}`) === maybeFileId(path),
+  );
+  if (segments.length > 0 && !isAnyInWalDir) {
     const detail = `the log would now be in ${layout.walDir}, but etcd writes it elsewhere, so a restart would not find it: check --wal-dir`;
     throw new ArgumentError("FLAG_INVALID", detail);
   }
-  const isFileChanged = file !== "" && statSync(pathOutside(etcd, file)).mtimeMs > etcd.startedAt;
-  return { server, layout, isFileChanged, warnings, memory: memoryOf(etcd, given) };
 }
 
+/**
+ * Converts all paths in the flags to paths of this process. The default data directory is made
+ * explicit first, because it is relative to etcd's working directory.
+ */
 function withPathsOutside(etcd: EtcdProcess, given: GivenFlags): GivenFlags {
-  const outside = (path: string): string => path && pathOutside(etcd, path);
-  const dataDir =
-    given.get("data-dir") || `${given.get("name") || flagDescription("name").default}.etcd`;
+  const convert = (path: string): string => (path === "" ? "" : pathOutside(etcd, path));
+  const memberName = given.get("name") || flagDescription("name").default;
+  const dataDir = given.get("data-dir") || `${memberName}.etcd`;
+
   const flags = new Map<FlagName, string>([...given, ["data-dir", dataDir]]);
   for (const [name, value] of flags) {
-    if (/-(dir|file)$/.test(name)) flags.set(name, outside(value));
+    if (/-(dir|file)$/.test(name)) flags.set(name, convert(value));
     if (name === "auth-token") {
-      flags.set(name, value.replaceAll(/(?<=,(?:pub|priv)-key=)[^,]*/g, outside));
+      flags.set(name, value.replaceAll(/(?<=,(?:pub|priv)-key=)[^,]*/g, convert));
     }
   }
   return flags;
 }
 
-/** The checks of a start that bind no port and write no file. */
+/** Makes those checks of a start that bind no port and write no file. */
 async function checkAsStart(platform: Platform, server: ServerSettings): Promise<void> {
   const { member, listenClientUrls, listenClientHttpUrls, listenMetricsUrls } = server;
   checkOptions(member);
@@ -99,29 +124,32 @@ async function checkAsStart(platform: Platform, server: ServerSettings): Promise
     servesPeers: true,
   });
   checkPeerPort(server);
-  // Each of them has a flag with a default.
+  // The options are complete, because each of them comes from a flag with a default.
   await openCredentials(platform, server.auth as CredentialsOptions);
-  const servesTls = [...listenClientUrls, ...listenClientHttpUrls, ...listenMetricsUrls].some(
-    (url) => /^\w+s:/.test(url),
-  );
+
+  const clientUrls = [...listenClientUrls, ...listenClientHttpUrls, ...listenMetricsUrls];
+  const servesTls = clientUrls.some((url) => /^\w+s:/.test(url));
   for (const [port, tls] of [
     ["client", servesTls ? server.clientTls : undefined],
     ["peer", server.peerTls],
   ] as const) {
     if (tls?.certFile === undefined) continue;
-    const own = { dataDir: member.dataDir, port, hosts: [], advertiseUrls: undefined };
-    loadTls(await tlsSettings(tls, own, platform), platform.log);
+    const listener = { dataDir: member.dataDir, port, hosts: [], advertiseUrls: undefined };
+    loadTls(await tlsSettings(tls, listener, platform), platform.log);
   }
 }
 
-function memoryOf({ pid }: EtcdProcess, given: GivenFlags): MemoryLimit {
+/** Returns the memory that Walnut could use in place of etcd. */
+function availableMemory({ pid }: EtcdProcess, given: GivenFlags): MemoryLimit {
+  // The limit is read from etcd's control group, and not from that of this process.
   const limit = memoryLimitOf(given, (path) =>
     maybeRead(path.replace("/self/cgroup", `/${pid}/cgroup`)),
   );
-  const bytes =
-    kibibytes(procNumber("meminfo", "MemAvailable") + procNumber(`${pid}/status`, "RssAnon")) ||
-    totalmem();
-  return limit !== undefined && limit.bytes < bytes
-    ? limit
-    : { bytes, source: "the free memory of this machine" };
+
+  // etcd's own memory becomes free. If `/proc` lacks a figure, all of the machine's memory counts.
+  const freeKibibytes =
+    procNumber("meminfo", "MemAvailable") + procNumber(`${pid}/status`, "RssAnon");
+  const freeBytes = kibibytes(freeKibibytes) || totalmem();
+  if (limit !== undefined && limit.bytes < freeBytes) return limit;
+  return { bytes: freeBytes, source: "the free memory of this machine" };
 }

@@ -1,30 +1,30 @@
-/** The report of `check switch` as text and as JSON. Pure. */
+/** Formats the report of `check switch` as text and as JSON. Nothing here does I/O. */
 import { escapeLine } from "../../base/display/control-characters.ts";
-import type { Step } from "../../tools/doctor/cluster/finding.ts";
 import { isKnown } from "../../tools/doctor/cluster/facts.ts";
+import type { Step } from "../../tools/doctor/cluster/finding.ts";
 import type { ClusterReport } from "../../tools/doctor/cluster/judge-cluster.ts";
 import {
   checkLines,
   findingLines,
-  gapLines,
   joinParts,
   problemCounts,
   stepLines,
   type TextOptions,
-} from "../doctor/cluster-report.ts";
-import type { SwitchFacts } from "./judge-switch.ts";
+  uncheckedLines,
+} from "../doctor/report-parts.ts";
+import type { SwitchFacts } from "./facts.ts";
 import type { Plan } from "./plan.ts";
 
-/** What `--json` prints. */
+/** The report, as `--json` prints it. */
 export interface SwitchReport extends Plan, Omit<ClusterReport<string>, "verdict"> {
   readonly verdict: "ready" | "incomplete" | "warning" | "critical";
   readonly pid: number;
   readonly service: SwitchFacts["service"]["kind"];
-  /** Null if the member has not answered. */
+  /** Null if the member has not responded, or was not asked because its settings are rejected. */
   readonly member: { readonly name: string; readonly id: string; readonly version: string } | null;
 }
 
-/** Joins the judgement and the commands. */
+/** Combines the results of the checks with the plan. */
 export function switchReport(
   { etcd, service, member }: SwitchFacts,
   judged: ClusterReport<string>,
@@ -41,36 +41,43 @@ export function switchReport(
   };
 }
 
-/** The same for a person. */
+/** Returns the report as lines of text. The verdict is the last line. */
 export function switchText(report: SwitchReport, { width, hint }: TextOptions): string[] {
-  const { pid, member, checks, findings, verdict } = report;
+  const { checks, findings, verdict } = report;
   const section = (title: string, steps: readonly Step[]): string[] =>
     steps.length === 0 ? [] : [title, ...stepLines(steps, width)];
-  const conclusions = {
-    ready: "Ready.",
-    incomplete: "No problem was found, but not everything could be checked.",
-    warning: `Ready only when you have dealt with ${problemCounts(findings)}.`,
-    critical: `Not ready: ${problemCounts(findings)}.`,
-  };
+  const switchTitle =
+    verdict === "ready"
+      ? "To switch this member:"
+      : "To switch this member, after you have dealt with the above:";
+  const showsHint = hint !== undefined && report.switch.length > 0;
+
   return joinParts([
-    [
-      escapeLine(
-        member === null
-          ? `Process ${pid}`
-          : `Member ${member.name || member.id}, etcd ${member.version}, process ${pid}`,
-      ),
-    ],
+    [escapeLine(heading(report))],
     checkLines(checks),
     ...findings.map((finding) => findingLines(finding, width)),
-    gapLines(checks, width),
-    section(
-      verdict === "ready"
-        ? "To switch this member:"
-        : "To switch this member, after you have dealt with the above:",
-      report.switch,
-    ),
+    uncheckedLines(checks, width),
+    section(switchTitle, report.switch),
     section("To go back:", report.goBack),
-    hint === undefined || report.switch.length === 0 ? [] : [hint],
-    [conclusions[verdict]],
+    showsHint ? [hint] : [],
+    [conclusion(report)],
   ]);
+}
+
+function heading({ pid, member }: SwitchReport): string {
+  if (member === null) return `Process ${pid}`;
+  return `Member ${member.name || member.id}, etcd ${member.version}, process ${pid}`;
+}
+
+function conclusion({ verdict, findings }: SwitchReport): string {
+  switch (verdict) {
+    case "ready":
+      return "Ready.";
+    case "incomplete":
+      return "No problem was found, but not everything could be checked.";
+    case "warning":
+      return `Ready only when you have dealt with ${problemCounts(findings)}.`;
+    case "critical":
+      return `Not ready: ${problemCounts(findings)}.`;
+  }
 }

@@ -1,45 +1,63 @@
 /**
- * `walnut check switch`: whether Walnut can take the place of a running etcd, and with which
+ * `walnut check switch` says whether Walnut can take the place of a running etcd, and with which
  * commands (docs/start/migrating.md).
  *
- * Invariant: it writes only to a temporary folder. A login is the one request that etcd writes to
- * its log.
+ * A switch stops etcd and starts Walnut on the same data directory. Anything that Walnut rejects
+ * would show only then, while the member is down. So this command finds it out beforehand:
+ *
+ * 1. It reads how etcd's process was started, what starts it, and under which limits it runs.
+ * 2. It reads etcd's settings as a start of Walnut would.
+ * 3. It asks the cluster for its health, and makes a dry run on a copy of the data
+ *    (`tools/switch/dry-run.ts`).
+ * 4. It judges these facts (`judge-switch.ts`), and writes the commands (`plan.ts`).
+ *
+ * It never switches anything itself, and writes only to a temporary directory. Of its requests,
+ * only a login is written to etcd's log.
  */
 import { existsSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import { CodedError, describeError } from "../../base/errors.ts";
+import type { ClientOptions } from "../../client/client.ts";
 import { usesGeneratedCertificate } from "../../host/ports/tls.ts";
 import { ClusterView } from "../../tools/doctor/cluster/cluster-view.ts";
+import type { Connection } from "../../tools/doctor/cluster/command-lines.ts";
+import { isKnown, type Unknown } from "../../tools/doctor/cluster/facts.ts";
 import { singleClient } from "../../tools/doctor/cluster/gather/endpoint-probe.ts";
 import { gatherFacts } from "../../tools/doctor/cluster/gather/gather.ts";
 import { isDowngrade, withoutUser } from "../../tools/doctor/cluster/gather/log-in.ts";
-import type { Connection } from "../../tools/doctor/cluster/command-lines.ts";
-import { isKnown } from "../../tools/doctor/cluster/facts.ts";
 import { judgeCluster } from "../../tools/doctor/cluster/judge-cluster.ts";
-import type { ClientOptions } from "../../client/client.ts";
+import { maybeMemberId, type RunningMember, runOnCopy } from "../../tools/switch/dry-run.ts";
+import type { CommandContext, NodePlatform, Run } from "../command-line/command.ts";
+import { CommandFailure, ExitCode, failureLines, localPath } from "../command-line/failure.ts";
 import { connectionOf } from "../connection/client-flags.ts";
-import { EXIT_CODES, textOptions } from "../doctor/cluster.ts";
-import type { CommandContext, Run, NodePlatform } from "../command-line/command.ts";
-import { CommandFailure, ExitCode, localPath, failureLines } from "../command-line/failure.ts";
 import { readTls } from "../connection/tls-files.ts";
+import { EXIT_CODES, textOptions } from "../doctor/cluster.ts";
+import { withBar } from "../print/progress.ts";
 import type { ServerSettings } from "../server/settings.ts";
+import { offlinePlatform } from "../sources/offline-platform.ts";
+import { withoutSyncs } from "../sources/scratch.ts";
+import { withTemporaryDirectory } from "../process/temporary-directories.ts";
 import { conditionsOf } from "./conditions.ts";
-import { fail, findEtcd, openFiles, type SwitchFlags } from "./etcd-process.ts";
-import { judgeSwitch, type MemberReading, type SwitchFacts } from "./judge-switch.ts";
+import { type EtcdProcess, fail, findEtcd, openFiles, type ProcessFlags } from "./etcd-process.ts";
+import type { MemberReading, SwitchFacts } from "./facts.ts";
+import { judgeSwitch } from "./judge-switch.ts";
 import { planSwitch } from "./plan.ts";
 import { type AcceptedSettings, readSettings } from "./read-settings.ts";
-import { maybeMemberId, runOnCopy } from "./dry-run.ts";
 import { switchReport, switchText } from "./report.ts";
 import { serviceOf, walnutProgram } from "./service.ts";
-import { withoutSyncs } from "../sources/scratch.ts";
-import { offlinePlatform } from "../sources/source.ts";
 
-/** etcd reads its whole database for a hash. */
+/** The default time limit of the dry run's calls. etcd reads its whole database for a hash. */
 const HASH_TIMEOUT_MS = 600_000;
 
-/** `check switch` */
+interface SwitchFlags extends ProcessFlags {
+  /** An earlier snapshot, from which the dry run replays more of the log. */
+  readonly base?: string;
+  readonly json: boolean;
+}
+
+/** Runs the command. Its exit codes are those of `doctor --endpoints`, and 1 for any error. */
 export const checkSwitch: Run<SwitchFlags> = async (context, words, flags) => {
-  // The exit codes of etcdctl's errors would look like verdicts.
+  // An error is reported here, because etcdctl's exit codes for errors would look like verdicts.
   const exitCode = await printReport(context, words, flags).catch((error: unknown) => {
     for (const line of failureLines(error).lines) context.io.err(`${line}\n`);
     return ExitCode.error;
@@ -47,7 +65,7 @@ export const checkSwitch: Run<SwitchFlags> = async (context, words, flags) => {
   if (exitCode !== 0) throw new CommandFailure(exitCode, "", { isReported: true });
 };
 
-/** Returns the exit code of the verdict. */
+/** Makes the check, prints its report, and returns the exit code of the verdict. */
 async function printReport(
   context: CommandContext,
   words: readonly string[],
@@ -57,13 +75,15 @@ async function printReport(
   if (flags.base !== undefined && !existsSync(localPath("--base", flags.base))) {
     fail(`--base: there is no file ${flags.base}`);
   }
+
   const facts = await readFacts(context, flags);
   const judged = judgeSwitch(facts);
-  const report = switchReport(facts, judged, planSwitch(facts, judged, process.getuid!()));
+  const plan = planSwitch(facts, judged, process.getuid!());
+  const report = switchReport(facts, judged, plan);
+
   const isJson = flags.json || context.globals.writeOut === "json";
-  context.io.out(
-    `${isJson ? JSON.stringify(report) : switchText(report, textOptions({ ...flags })).join("\n")}\n`,
-  );
+  const lines = isJson ? [JSON.stringify(report)] : switchText(report, textOptions({ ...flags }));
+  context.io.out(`${lines.join("\n")}\n`);
   return EXIT_CODES[judged.verdict];
 }
 
@@ -75,24 +95,39 @@ async function readFacts(context: CommandContext, flags: SwitchFlags): Promise<S
   if (/^(node|walnut)/.test(basename(etcd.program))) {
     fail(`process ${etcd.pid} is Walnut already: check it with \`walnut doctor --endpoints\``);
   }
+
+  // Walnut would get the variables that a unit has now, and not those with which etcd started.
   const service = serviceOf(etcd);
-  const platform = withoutSyncs(offlinePlatform());
   const { environment } = service.kind === "systemd" ? service : etcd;
-  const settings = await readSettings(platform, { ...etcd, environment }).catch(
-    (error: unknown) => {
-      if (!(error instanceof CodedError)) throw error;
-      return { unknown: describeError(error) };
-    },
-  );
+  const restarted = { ...etcd, environment };
+
+  const platform = withoutSyncs(offlinePlatform());
+  const settings = await readSettingsOrError(platform, restarted);
   const program = walnutProgram();
-  const dataDir = isKnown<AcceptedSettings>(settings) ? settings.layout.dataDir : undefined;
-  const conditions = conditionsOf({ ...etcd, environment }, program, dataDir);
-  const member = isKnown<AcceptedSettings>(settings)
-    ? await readMember(platform, settings, context, flags)
-    : settings;
+  if (!isKnown<AcceptedSettings>(settings)) {
+    const conditions = conditionsOf(restarted, program, undefined);
+    return { etcd, service, program, conditions, member: settings };
+  }
+
+  const conditions = conditionsOf(restarted, program, settings.layout.dataDir);
+  const member = await readMember(platform, settings, context, flags);
   return { etcd, service, program, conditions, member };
 }
 
+/** Returns the settings, or the error with which Walnut would reject them. */
+async function readSettingsOrError(
+  platform: NodePlatform,
+  etcd: EtcdProcess,
+): Promise<AcceptedSettings | Unknown> {
+  try {
+    return await readSettings(platform, etcd);
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    return { unknown: describeError(error) };
+  }
+}
+
+/** Asks the cluster for its facts, and makes the dry run. */
 async function readMember(
   platform: NodePlatform,
   settings: AcceptedSettings,
@@ -100,40 +135,52 @@ async function readMember(
   flags: SwitchFlags,
 ): Promise<MemberReading> {
   const { layout, server } = settings;
-  const { options, connection } = await connect(server, context, flags);
-  // Versions have their own check here, and the switch affects neither the disks nor the
-  // reclaimable space.
+  const { options, connection } = await chooseConnection(server, context, flags);
+
+  // Three checks of `doctor` are skipped. The versions have their own check here, and the switch
+  // affects neither the disks nor the reclaimable space.
   const facts = await gatherFacts(options, ["versions", "disks", "reclaimable"]);
   const cluster = new ClusterView(facts, connection);
-  const id = await maybeMemberId(platform, layout.walDir);
-  const own = cluster.responding.find((member) => member.id === id);
-  const endpoint = own?.state.endpoint ?? "";
-  const callTimeoutMs = context.globals.commandTimeoutGiven
-    ? options.callTimeoutMs
-    : HASH_TIMEOUT_MS;
-  const client =
-    own &&
-    singleClient(endpoint, {
-      ...(isDowngrade(endpoint, options) ? withoutUser(options) : options),
-      callTimeoutMs,
-    });
+  const ownId = await maybeMemberId(platform, layout.walDir);
+  const own = cluster.responding.find(({ id }) => id === ownId);
+
+  const ownConnection = connectToMember(own?.state.endpoint, options, context);
   try {
-    const source = {
-      layout,
-      connection: client ? { client, endpoint } : { unknown: "the member does not answer" },
-    };
-    const dryRun = await runOnCopy(platform, source, flags.base && resolve(flags.base));
-    return { settings, cluster, health: judgeCluster(facts, connection), own, dryRun };
+    const dryRun = await runOnCopy(
+      { ...platform, withScratchDirectory: withTemporaryDirectory, withProgress: withBar },
+      { layout, connection: ownConnection },
+      flags.base && resolve(flags.base),
+    );
+    const health = judgeCluster(facts, connection);
+    return { settings, dataDir: layout.dataDir, cluster, health, own, dryRun };
   } finally {
-    client?.close();
+    if (isKnown(ownConnection)) ownConnection.client.close();
   }
 }
 
 /**
- * Takes the endpoint and the certificates from the member's settings, unless the user has given
- * them.
+ * Opens the client for the dry run, which the caller must close.
+ *
+ * @param endpoint undefined if the member has not responded
  */
-async function connect(
+function connectToMember(
+  endpoint: string | undefined,
+  options: ClientOptions,
+  { globals }: CommandContext,
+): RunningMember["connection"] {
+  if (endpoint === undefined) return { unknown: "the member does not answer" };
+
+  // A user who has named only endpoints with TLS must not be logged in over plain text.
+  const safeOptions = isDowngrade(endpoint, options) ? withoutUser(options) : options;
+  const callTimeoutMs = globals.commandTimeoutGiven ? options.callTimeoutMs : HASH_TIMEOUT_MS;
+  return { client: singleClient(endpoint, { ...safeOptions, callTimeoutMs }), endpoint };
+}
+
+/**
+ * Returns the client's options, and the same connection as the printed commands show it. The
+ * endpoint and the certificates are taken from the member's settings, unless the user gives them.
+ */
+async function chooseConnection(
   { member, clientTls = {} }: ServerSettings,
   { globals }: CommandContext,
   flags: SwitchFlags,
@@ -142,24 +189,23 @@ async function connect(
   const hasEndpoints = "endpoints" in flags || given.variables.includes("endpoints");
   const endpoints = hasEndpoints ? globals.endpoints : member.advertiseClientUrls.slice(0, 1);
   const options = { ...globals.client, endpoints };
-  if (options.tls !== undefined || !endpoints.some((url) => /^(https|unixs):/.test(url))) {
-    return { options, connection: given };
-  }
-  const {
-    trustedCaFile: cacert = "",
-    certFile = "",
-    keyFile = "",
-    clientCertFile: cert = certFile,
-    clientKeyFile: key = keyFile,
-  } = clientTls;
-  // Nobody can verify a generated certificate. The user must still ask for that, because a password
-  // may be sent.
+
+  const needsMemberCertificates =
+    options.tls === undefined && endpoints.some((url) => /^(https|unixs):/.test(url));
+  if (!needsMemberCertificates) return { options, connection: given };
+
+  // Nobody can verify a generated certificate. But the user must ask to skip the verification,
+  // because a password may be sent.
   if (usesGeneratedCertificate(clientTls)) {
     fail(
       "etcd has a self-signed certificate: add --insecure-transport=false --insecure-skip-tls-verify",
     );
   }
-  const files = { cacert, cert, key };
+  const files = {
+    cacert: clientTls.trustedCaFile ?? "",
+    cert: clientTls.clientCertFile ?? clientTls.certFile ?? "",
+    key: clientTls.clientKeyFile ?? clientTls.keyFile ?? "",
+  };
   const tls = await readTls({ files, isOffByDefault: false, anyServer: false, serverName: "" });
   return { options: { ...options, tls: tls! }, connection: connectionOf({ ...flags, ...files }) };
 }

@@ -1,4 +1,7 @@
-/** Finds out what starts etcd, since the switch is made there. */
+/**
+ * Finds out what starts etcd, since that is where the switch is made: a systemd unit, kubeadm's
+ * static pod, another container, or nothing known.
+ */
 import { spawnSync } from "node:child_process";
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { basename } from "node:path";
@@ -12,140 +15,183 @@ import {
   splitStartLine,
 } from "./unit-text.ts";
 
-/** A unit of systemd. */
+/** The systemd unit that starts etcd. */
 export interface Unit {
   readonly kind: "systemd";
   readonly name: string;
-  /** Its `ExecStart` before and after the path of etcd; undefined if a script starts etcd. */
+  /** Its `ExecStart` before and after the path of etcd, or undefined if a script starts etcd. */
   readonly startLine: readonly [before: string, after: string] | undefined;
+  /** Whether it has `MemoryDenyWriteExecute=yes`, which forbids Node to compile code. */
   readonly deniesWriteExecute: boolean;
   /** The system calls of Node for which its `SystemCallFilter` would kill the process. */
   readonly fatalCalls: readonly string[];
   /**
-   * What was edited after etcd was started, so that a restart may run another command than the one
-   * that was checked.
+   * What was edited after etcd was started, as paths or in words. A restart may then run another
+   * command than the command that was checked.
    */
   readonly edits: readonly string[];
   /**
-   * Whether all flags and variables of the next start are known: no shell or script is in between,
-   * and each file was read.
+   * Whether all flags and variables of the next start are known. That is so if systemd starts etcd
+   * without a shell or a script in between, and each `EnvironmentFile` could be read.
    */
   readonly isDirect: boolean;
-  /** The path for a drop-in that overrides all others. */
+  /** The path for a new drop-in that overrides all others. */
   readonly dropIn: string;
-  /** The variables of the next start. */
+  /** The variables of the next start. Unless `isDirect`, they are those of the running process. */
   readonly environment: EtcdProcess["environment"];
 }
 
-/** The static pod of kubeadm. */
+/** The static pod in which kubeadm runs etcd. */
 export interface StaticPod {
   readonly kind: "static-pod";
+  /** The path of the pod's manifest. */
   readonly manifest: string;
+  /** The image that the manifest names. */
   readonly image: string;
   /** The content of `/proc/PID/cgroup`, which names the container runtime. */
   readonly cgroups: string;
 }
 
-/** What starts etcd. */
+/** What starts etcd. A `process` has no unit of its own, and is in no container. */
 export type Service = Unit | StaticPod | { readonly kind: "container" | "process" };
+
+/** The properties of a unit, as `systemctl show` prints them. */
+type Properties = Readonly<Record<string, string>>;
 
 const KUBEADM_MANIFEST = "/etc/kubernetes/manifests/etcd.yaml";
 
-/** Asks systemd, and reads kubeadm's manifest. */
+/** Finds the service by asking systemd, or by reading kubeadm's manifest. */
 export function serviceOf(etcd: EtcdProcess): Service {
-  if (maybeFileId(`/proc/${etcd.pid}/root/`) === maybeFileId("/")) {
-    return maybeUnit(etcd) ?? { kind: "process" };
-  }
+  const hasSameRoot = maybeFileId(`/proc/${etcd.pid}/root/`) === maybeFileId("/");
+  if (hasSameRoot) return maybeUnit(etcd) ?? { kind: "process" };
+  return maybeStaticPod(etcd) ?? { kind: "container" };
+}
+
+/**
+ * Returns the words that start this Walnut without a `PATH`: the path of the executable, or the
+ * paths of Node and the script.
+ */
+export function walnutProgram(): string[] {
+  const isExecutable = process.getBuiltinModule("node:sea").isSea();
+  if (isExecutable) return [process.execPath];
+  return [process.execPath, realpathSync(process.argv[1] ?? "")];
+}
+
+/** Returns kubeadm's pod if its manifest has all arguments of the process. */
+function maybeStaticPod({ pid, args }: EtcdProcess): StaticPod | undefined {
   const text = maybeRead(KUBEADM_MANIFEST) ?? "";
   const image = /^[ -]*image: *["']?([\w./:@-]+)/m.exec(text)?.[1];
-  const isOfManifest =
-    image !== undefined && etcd.args.length > 0 && etcd.args.every((word) => text.includes(word));
-  const cgroups = maybeRead(`/proc/${etcd.pid}/cgroup`) ?? "";
-  return isOfManifest
-    ? { kind: "static-pod", manifest: KUBEADM_MANIFEST, image, cgroups }
-    : { kind: "container" };
+  const hasArguments = args.length > 0 && args.every((word) => text.includes(word));
+  if (image === undefined || !hasArguments) return undefined;
+
+  const cgroups = maybeRead(`/proc/${pid}/cgroup`) ?? "";
+  return { kind: "static-pod", manifest: KUBEADM_MANIFEST, image, cgroups };
 }
 
-/** The words that start this Walnut without a `PATH`: the executable, or Node and the script. */
-export function walnutProgram(): string[] {
-  const script = process.argv[1] ?? "";
-  const isExecutable = process.getBuiltinModule("node:sea").isSea();
-  return isExecutable ? [process.execPath] : [process.execPath, realpathSync(script)];
-}
-
+/** Returns the unit whose main process is etcd or the parent of etcd. */
 function maybeUnit(etcd: EtcdProcess): Unit | undefined {
   const name = maybeUnitOf(etcd.pid);
   if (name === undefined) return undefined;
   const shown = systemctl("show", name);
   const properties = assignmentsIn(shown.split("\n"));
+
   // A process that was started by hand can be in the group of another service, such as that of SSH.
-  if (![etcd.pid, etcd.parentPid].includes(Number(properties["MainPID"]))) return undefined;
-  const isEtcd = (path: string): boolean =>
-    [etcd.program, basename(etcd.program)].includes(path) ||
-    maybeFileId(path) === maybeFileId(`/proc/${etcd.pid}/exe`);
-  const startLine = splitStartLine(systemctl("cat", name), isEtcd);
-  const paths = [...shown.matchAll(/^EnvironmentFiles=(.*) \(/gm)].map(([, path]) => path!);
-  const files = paths.map((path) =>
-    existsSync(path) || path.includes("*") ? maybeRead(path) : "",
-  );
-  // A shell in between may set any variable.
+  const mainPid = Number(properties["MainPID"]);
+  if (mainPid !== etcd.pid && mainPid !== etcd.parentPid) return undefined;
+
+  // 1. Find out whether the next start can be predicted. Before the path of etcd, only systemd's
+  //    own prefixes may stand, because a shell in between may set any variable.
+  const startLine = splitStartLine(systemctl("cat", name), (path) => isProgramOf(etcd, path));
+  const variableFiles = [...shown.matchAll(/^EnvironmentFiles=(.*) \(/gm)].map(([, path]) => path!);
+  const variableTexts = variableFiles.map(maybeReadVariableFile);
   const isDirect =
     startLine !== undefined &&
     /^[-+!]*$/.test(startLine[0]) &&
-    files.every((text) => text !== undefined);
-  const ofUnit = `${
-    systemctl("show-environment")
-      .match(/^ETCD_.*/gm)
-      ?.join(" ") ?? ""
-  } ${properties["Environment"] ?? ""}`;
+    variableTexts.every((text) => text !== undefined);
+
+  // 2. Find the variables of the next start.
   const command = /argv\[]=(.*) ; ignore_errors/.exec(properties["ExecStart"] ?? "")?.[1] ?? "";
   const environment = isDirect
-    ? nextEnvironment(etcd.environment, ofUnit, files.join("\n"), command)
+    ? nextEnvironment(
+        etcd.environment,
+        unitVariables(properties),
+        variableTexts.join("\n"),
+        command,
+      )
     : etcd.environment;
-  const folder = `/etc/systemd/system/${name}.d`;
+
+  // 3. Find what was edited since etcd started. If the next start cannot be predicted, any change
+  //    to a file of variables or to a script counts.
+  const dropInDirectory = `/etc/systemd/system/${name}.d`;
   const dropIns = (properties["DropInPaths"] ?? "").split(" ");
-  const unread = isDirect ? [] : [...paths, ...command.split(" ", 2).filter(isScript)];
-  const edits = [properties["FragmentPath"] ?? "", folder, ...dropIns, ...unread].filter(
-    // `systemctl set-property` changes only resources, and at once.
-    (path) =>
-      existsSync(path) &&
-      !path.includes("/system.control/") &&
-      statSync(path).ctimeMs > etcd.startedAt,
-  );
-  if (isDirect && !givesArguments(command, environment, etcd.args)) edits.push("its flags");
-  const nextFolder = properties["WorkingDirectory"]
-    ?.replace(/^[-!]/, "")
-    .replace(/^~$/, etcd.environment["HOME"] ?? "");
-  if (
-    isDirect &&
-    maybeFileId(`/proc/${etcd.pid}/root${nextFolder ?? ""}/`) !==
-      maybeFileId(`/proc/${etcd.pid}/cwd/`)
-  ) {
-    edits.push("its working directory");
+  const unitFiles = [properties["FragmentPath"] ?? "", dropInDirectory, ...dropIns];
+  const opaqueFiles = isDirect ? [] : [...variableFiles, ...command.split(" ", 2).filter(isScript)];
+  const edits = [...unitFiles, ...opaqueFiles].filter((path) => wasEdited(path, etcd.startedAt));
+  if (isDirect) {
+    if (!givesArguments(command, environment, etcd.args)) edits.push("its flags");
+    if (!keepsWorkingDirectory(etcd, properties)) edits.push("its working directory");
   }
   if (edits.length === 0 && properties["NeedDaemonReload"] === "yes") {
     edits.push("files that systemd has not reloaded");
   }
-  const deniesWriteExecute = properties["MemoryDenyWriteExecute"] === "yes";
+
   return {
     kind: "systemd",
     name,
     startLine,
-    deniesWriteExecute,
+    deniesWriteExecute: properties["MemoryDenyWriteExecute"] === "yes",
     fatalCalls: fatalCalls(
       properties["SystemCallFilter"] ?? "",
       properties["SystemCallErrorNumber"] ?? "",
     ),
     edits,
     isDirect,
-    dropIn: `${folder}/${lastDropIn(dropIns)}`,
+    dropIn: `${dropInDirectory}/${lastDropIn(dropIns)}`,
     environment,
   };
 }
 
-const isScript = (path: string): boolean => maybeRead(path)?.includes("\0") === false;
+/** Whether a word of a command names the executable of the process. */
+function isProgramOf({ pid, program }: EtcdProcess, path: string): boolean {
+  if (path === program || path === basename(program)) return true;
+  return maybeFileId(path) === maybeFileId(`/proc/${pid}/exe`);
+}
 
-/** Empty if systemd does not answer. */
+/**
+ * Returns the text of an `EnvironmentFile`. A missing file counts as empty. Returns undefined for a
+ * file that cannot be read, and for a pattern, which is not expanded here.
+ */
+function maybeReadVariableFile(path: string): string | undefined {
+  const isMissing = !existsSync(path) && !path.includes("*");
+  return isMissing ? "" : maybeRead(path);
+}
+
+/** Returns the assignments that systemd makes: its global `ETCD_` variables, then the unit's own. */
+function unitVariables(properties: Properties): string {
+  const globalVariables = systemctl("show-environment").match(/^ETCD_.*/gm) ?? [];
+  return `${globalVariables.join(" ")} ${properties["Environment"] ?? ""}`;
+}
+
+function wasEdited(path: string, since: number): boolean {
+  // `systemctl set-property` writes to `system.control`. It changes only resources, and at once.
+  if (path.includes("/system.control/")) return false;
+  return existsSync(path) && statSync(path).ctimeMs > since;
+}
+
+/** Whether the unit's next start has the same working directory as the running process. */
+function keepsWorkingDirectory({ pid, environment }: EtcdProcess, properties: Properties): boolean {
+  const next = (properties["WorkingDirectory"] ?? "")
+    .replace(/^[-!]/, "")
+    .replace(/^~$/, environment["HOME"] ?? "");
+  return maybeFileId(`/proc/${pid}/root${next}/`) === maybeFileId(`/proc/${pid}/cwd/`);
+}
+
+/** Whether a path is a readable text file. A binary has zero bytes. */
+function isScript(path: string): boolean {
+  return maybeRead(path)?.includes("\0") === false;
+}
+
+/** Returns the output of `systemctl`, or an empty string if it fails. */
 function systemctl(verb: string, ...units: string[]): string {
   const { status, stdout } = spawnSync("systemctl", [verb, "--", ...units], { encoding: "utf8" });
   return status === 0 ? stdout : "";

@@ -49,7 +49,7 @@ test("Walnut's drop-in is read last, and replaces none", () => {
   assert.equal(lastDropIn(["/x/walnut.conf"]), "walnut_walnut.conf");
 });
 
-test("a filter is fatal only for the calls of Node that it answers by killing", () => {
+test("a filter is fatal only for the calls of Node for which it kills the process", () => {
   const kills = "2147483646";
   assert.deepEqual(fatalCalls("~", kills), []);
   assert.deepEqual(fatalCalls("~io_setup io_uring_setup statx:EPERM", kills), ["io_uring_setup"]);

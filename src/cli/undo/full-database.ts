@@ -8,12 +8,14 @@ import { RpcError } from "../../client/errors.ts";
 import { withRewrittenAdvice } from "../command-line/failure.ts";
 
 /**
- * Returns the error, with that advice if it is about the alarm NOSPACE.
+ * Gives an error about the alarm NOSPACE that advice. Any other error is returned as it is.
  *
- * @param firstRevision the first one to undo; undefined if it is not known
+ * @param firstRevision the first revision to undo, or undefined if it is not known
  */
 export function withHistoryKept(error: unknown, firstRevision: number | undefined): unknown {
-  if (!(error instanceof RpcError) || !error.text.endsWith("database space exceeded")) return error;
+  const isFull = error instanceof RpcError && error.text.endsWith("database space exceeded");
+  if (!isFull) return error;
+
   const compaction =
     firstRevision === undefined
       ? "Do not compact, because `undo` needs the history. Run"

@@ -1,43 +1,39 @@
-/** Keeps `undo` from writing the old values of one cluster into another. */
+/** Keeps `undo` from writing the old values of one cluster into another cluster. */
 import { memberIdText } from "../../storage/membership/member.ts";
+import type { UndoPlan } from "../../tools/undo/plan.ts";
 import type { PutBackServer } from "../../tools/undo/put-back.ts";
 import { compareHistories, type HistoryVerdict } from "../../tools/undo/same-history.ts";
 import { CommandFailure, ExitCode } from "../command-line/failure.ts";
 import { shownKey } from "../print/print.ts";
-import type { UndoPlan } from "./report.ts";
 
-/** @throws CommandFailure if both IDs are known, and differ */
-export function checkCluster(
-  endpoint: string,
-  found: bigint | undefined,
-  source: string,
-  expected: bigint | undefined,
-): void {
-  if (
-    found === undefined ||
-    expected === undefined ||
-    BigInt.asUintN(64, found) === BigInt.asUintN(64, expected)
-  ) {
-    return;
-  }
+/** One side of the comparison of cluster IDs. */
+interface ClusterOrigin {
+  /** How the error names it: an endpoint, or `the log`. */
+  readonly name: string;
+  readonly clusterId: bigint | undefined;
+}
+
+/**
+ * Checks that the server to write to has the cluster ID of the source of the old values.
+ *
+ * @throws CommandFailure if both IDs are known, and differ
+ */
+export function checkClusterId(server: ClusterOrigin, source: ClusterOrigin): void {
+  if (server.clusterId === undefined || source.clusterId === undefined) return;
+  if (BigInt.asUintN(64, server.clusterId) === BigInt.asUintN(64, source.clusterId)) return;
   throw new CommandFailure(
     ExitCode.error,
-    `${endpoint} is a member of cluster ${memberIdText(found)}, but ${source} is from cluster ${memberIdText(expected)}: nothing was written`,
+    `${server.name} is a member of cluster ${memberIdText(server.clusterId)}, but ${source.name} is from cluster ${memberIdText(source.clusterId)}: nothing was written`,
   );
 }
 
 /**
- * Two clusters can have the same ID, so their keys are compared, too.
+ * Compares some keys of the server with the plan's source, because two clusters can have the same
+ * ID.
  *
  * @throws CommandFailure unless the cluster has the history of the plan
  */
-export async function checkHistory(
-  server: PutBackServer,
-  plan: UndoPlan,
-  { skipHistoryCheck }: { readonly skipHistoryCheck: boolean },
-): Promise<void> {
-  // A restored cluster also differs from its earlier directory, so a person may overrule the check.
-  if (skipHistoryCheck) return;
+export async function checkHistory(server: PutBackServer, plan: UndoPlan): Promise<void> {
   const verdict = await compareHistories(server, plan);
   if (verdict.kind === "same") return;
   throw new CommandFailure(
@@ -52,9 +48,12 @@ export async function checkHistory(
 }
 
 function evidenceOf(verdict: Exclude<HistoryVerdict, { kind: "same" }>): string {
-  if (verdict.kind === "unproven") return "nothing is left that this user could compare with it";
-  if (verdict.kind === "behind") {
-    return `the cluster has not reached its revision ${verdict.revision}`;
+  switch (verdict.kind) {
+    case "unproven":
+      return "nothing is left that this user could compare with it";
+    case "behind":
+      return `the cluster has not reached its revision ${verdict.revision}`;
+    case "different":
+      return `they differ in the key ${shownKey(verdict.key)} at revision ${verdict.revision}`;
   }
-  return `they differ in the key ${shownKey(verdict.key)} at revision ${verdict.revision}`;
 }

@@ -6,7 +6,7 @@ import { utf8FromText } from "../../base/binary/text.ts";
 import type { ExceptedRange, Exceptions } from "../../tools/undo/exceptions.ts";
 import type { Point } from "../command-line/flag-values.ts";
 
-/** The values as they were typed. */
+/** The values of those flags, as they were typed. */
 export interface SelectionFlags {
   readonly except?: string | undefined;
   readonly prefix?: string | undefined;
@@ -14,34 +14,42 @@ export interface SelectionFlags {
   readonly onlyKeyHex?: string | undefined;
 }
 
+/** The same flags after they were parsed. */
 export interface Selection {
+  /** The requests of the range that are not undone. */
   readonly exceptions: Exceptions | undefined;
-  /** Empty for all keys. */
+  /** The prefix of the keys to undo. It is empty for all keys. */
   readonly prefix: Uint8Array;
   /** Whether `prefix` is a whole key, so that longer keys are left out. */
   readonly isWholeKey: boolean;
 }
 
+/** Ends the command with an error about its arguments. */
 type Reject = (detail: string) => never;
 
+/** Matches a value of `--except`, such as `14,20-23` or `rev:14,20-23`. */
 const EXCEPTIONS = /^(rev:)?(\d{1,15}(?:-\d{1,15})?(?:,\d{1,15}(?:-\d{1,15})?)*)$/;
 
-/** @param from the value of `--from` */
+/**
+ * Parses and checks the flags.
+ *
+ * @param from the value of `--from`, whose unit `--except` must share
+ */
 export function selectionOf(
   flags: SelectionFlags,
   from: Point | undefined,
   reject: Reject,
 ): Selection {
   const { except, prefix, onlyKey, onlyKeyHex } = flags;
-  if ([prefix, onlyKey, onlyKeyHex].filter((value) => value !== undefined).length > 1) {
-    reject("give only one of --prefix, --only-key and --only-key-hex");
-  }
+  const keyFlagCount = [prefix, onlyKey, onlyKeyHex].filter((value) => value !== undefined).length;
+  if (keyFlagCount > 1) reject("give only one of --prefix, --only-key and --only-key-hex");
   if (onlyKey === "") {
     reject("--only-key is empty: give a key, or leave the flag out to undo all keys");
   }
   if (onlyKeyHex !== undefined && !/^(?:[\da-f]{2})+$/i.test(onlyKeyHex)) {
     reject("--only-key-hex needs two hexadecimal digits for each byte of the key, such as 6b6579");
   }
+
   return {
     exceptions: except === undefined ? undefined : exceptionsOf(except, from, reject),
     prefix:
@@ -61,18 +69,21 @@ function exceptionsOf(text: string, from: Point | undefined, reject: Reject): Ex
     return reject("--except needs indexes such as 14,20-23, or revisions such as rev:14,20-23");
   }
 
-  const unit = revisionMark === undefined ? "index" : "revision";
-  if ((unit === "revision") !== (from.kind === "revision")) {
+  const exceptsRevisions = revisionMark !== undefined;
+  const startsAtRevision = from.kind === "revision";
+  if (exceptsRevisions !== startsAtRevision) {
     reject("--except and --from must both name revisions, with rev: before each, or else neither");
   }
+
   const ranges = list.split(",").map(rangeOf);
   const isAscending = ranges.every(
-    ({ first, last }, at) => first <= last && first > (ranges[at - 1]?.last ?? -1),
+    ({ first, last }, position) => first <= last && first > (ranges[position - 1]?.last ?? -1),
   );
   if (!isAscending) reject("--except needs its numbers in ascending order, without overlaps");
-  return { unit, ranges };
+  return { unit: exceptsRevisions ? "revision" : "index", ranges };
 }
 
+/** Parses `20-23`, or a single number. */
 function rangeOf(text: string): ExceptedRange {
   const numbers = text.split("-").map(Number);
   return { first: numbers[0]!, last: numbers.at(-1)! };

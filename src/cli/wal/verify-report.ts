@@ -1,4 +1,7 @@
-/** The output of `walnut wal verify`, as text and as JSON. */
+/**
+ * Formats the report of `walnut wal verify` as text and as JSON. Besides the verdict, it explains
+ * the role of each file, and what the next start does with the log. Nothing here does I/O.
+ */
 import { counted } from "../../base/display/counted.ts";
 import { columnsTable } from "../../base/display/columns.ts";
 import { humanBytes } from "../../base/display/human-bytes.ts";
@@ -19,6 +22,7 @@ import {
 } from "../../tools/doctor/directory/file-roles.ts";
 import type { LogVerdict, PlannedStart } from "../../tools/doctor/directory/log-verdict.ts";
 
+/** All that `wal verify` has found out about a log and the files beside it. */
 export interface LogReport extends RoleFacts {
   readonly walDir: string;
   readonly verdict: LogVerdict;
@@ -26,10 +30,28 @@ export interface LogReport extends RoleFacts {
   readonly snapshotFiles: readonly SnapshotFile[];
 }
 
-/** Rows at each end of a long table. */
+/** A long table shows this many rows at each end, unless `--all` is given. */
 const END_ROWS = 6;
+const LABEL_WIDTH = 12;
 
-/** @param showsAll whether long tables are printed whole */
+/** The roles of the segments that no purge may remove before the next snapshot. */
+const NEEDED_ROLES: readonly FileRole[] = ["replayed", "opened", "held"];
+
+const SNAPSHOT_ROLE_TEXTS: Readonly<Record<SnapshotRole, string>> = {
+  used: "used: a start loads it",
+  older: "older: stays until --max-snapshots is exceeded",
+  unusable: "not used: db is older, or the log lacks entries after it",
+  unrecorded: "not used: the log has no committed record of it",
+  damaged: "damaged: a start sets it aside",
+  unused: "not used: a database that a leader sent",
+  unknown: "unknown: see the verdict",
+};
+
+/**
+ * Returns the report as lines of text.
+ *
+ * @param showsAll whether long tables are printed in full
+ */
 export function reportLines(report: LogReport, showsAll: boolean): string[] {
   const { log, files, snapshotFiles } = report;
   const { nodeId, clusterId } = decodeWalMetadata(log.metadata);
@@ -55,10 +77,10 @@ export function reportLines(report: LogReport, showsAll: boolean): string[] {
 
 /** Explains why the log has more segments than `--max-wals` allows: only a snapshot releases them. */
 function nextSnapshotLines({ files, start, segmentsKept }: LogReport): string[] {
-  const neededCount = files.filter(({ role }) =>
-    ["replayed", "opened", "held"].includes(role),
-  ).length;
-  if (start === undefined || segmentsKept === 0 || neededCount <= segmentsKept) return [];
+  const neededCount = files.filter(({ role }) => NEEDED_ROLES.includes(role)).length;
+  const exceedsLimit = segmentsKept !== 0 && neededCount > segmentsKept;
+  if (start === undefined || !exceedsLimit) return [];
+
   const version = serverVersionOf(undefined, start.plan.db?.membership?.clusterVersion);
   const dueIndex = replayedAfter(start) + SERVERS[version].snapshotCount + 1;
   return [
@@ -68,33 +90,39 @@ function nextSnapshotLines({ files, start, segmentsKept }: LogReport): string[] 
   ];
 }
 
+/** Puts a label before the first line, and indents the other lines to match. */
 function labelled(label: string, lines: readonly string[]): string[] {
-  return lines.map((line, i) => `${(i === 0 ? label : "").padEnd(12)}${line}`);
+  return lines.map(
+    (line, position) => `${(position === 0 ? label : "").padEnd(LABEL_WIDTH)}${line}`,
+  );
 }
 
 /**
- * Returns `125, 1 to 57, 1077 to 1144`. Entries between two ranges are only contained in a
- * snapshot.
+ * Returns the number of entries and their ranges, such as `125, 1 to 57, 1077 to 1144`. Only a
+ * snapshot has the entries between two ranges.
  */
 function describeEntries({ log: { counts, ranges }, files }: LogReport): string {
-  const overwritten = files.reduce(
-    (sum, { content }) => sum + (content === undefined ? 0 : countOverwritten(content)),
-    0,
-  );
+  const overwritten = files.reduce((total, file) => total + countOverwritten(file), 0);
   const count = `${counts.entries}${overwrittenText(overwritten)}`;
   return [count, ...ranges.map(({ low, high }) => `${low} to ${high}`)].join(", ");
 }
 
-const overwrittenText = (count: number): string => (count === 0 ? "" : ` (${count} overwritten)`);
+function overwrittenText(count: number): string {
+  return count === 0 ? "" : ` (${count} overwritten)`;
+}
 
 function describeSnapshotRecords({ log, files }: LogReport): string {
   const records = `${counted(log.counts.snapshots, "record")} in the log`;
-  const hasFirst = files.some(({ content }) => content?.snapshots.includes(0) === true);
-  return hasFirst
+  const hasInitialRecord = files.some(({ content }) => content?.snapshots.includes(0) === true);
+  return hasInitialRecord
     ? `${records}; the one at index 0 only marks the beginning, and has no file`
     : records;
 }
 
+/**
+ * Returns an empty line and a table of files, or no lines if there are no files. Unless `showsAll`
+ * is set, one line that counts their roles replaces the rows in the middle of a long table.
+ */
 function table<Item extends { readonly role: string }>(
   heading: readonly string[],
   items: readonly Item[],
@@ -105,13 +133,17 @@ function table<Item extends { readonly role: string }>(
   if (showsAll || items.length <= 2 * END_ROWS + 1) {
     return ["", ...columnsTable([heading, ...items.map(rowOf)])];
   }
-  const ends = [...items.slice(0, END_ROWS), ...items.slice(-END_ROWS)];
-  const roles = items.slice(END_ROWS, -END_ROWS).map(({ role }) => role);
-  const counts = [...new Set(roles)].map(
-    (role) => `${roles.filter((each) => each === role).length} ${role}`,
+
+  const hiddenRoles = items.slice(END_ROWS, -END_ROWS).map(({ role }) => role);
+  const counts = Array.from(
+    Map.groupBy(hiddenRoles, (role) => role),
+    ([role, group]) => `${group.length} ${role}`,
   );
-  const omitted = `  ... ${roles.length} more files (${counts.join(", ")}); --all shows them`;
-  return ["", ...columnsTable([heading, ...ends.map(rowOf)]).toSpliced(1 + END_ROWS, 0, omitted)];
+  const omission = `  ... ${hiddenRoles.length} more files (${counts.join(", ")}); --all shows them`;
+
+  const shownItems = [...items.slice(0, END_ROWS), ...items.slice(-END_ROWS)];
+  const lines = columnsTable([heading, ...shownItems.map(rowOf)]);
+  return ["", ...lines.toSpliced(1 + END_ROWS, 0, omission)];
 }
 
 function rangeText(range: IndexRange | undefined): string {
@@ -119,14 +151,21 @@ function rangeText(range: IndexRange | undefined): string {
   return range.low === range.high ? String(range.low) : `${range.low} to ${range.high}`;
 }
 
-const entriesText = (range: IndexRange): string =>
-  `${range.low === range.high ? "entry" : "entries"} ${rangeText(range)}`;
-
-function countOverwritten({ entryCount, valid }: NonNullable<LogFile["content"]>): number {
-  return valid.reduce((rest, { low, high }) => rest - (high - low + 1), entryCount);
+function entriesText(range: IndexRange): string {
+  return `${range.low === range.high ? "entry" : "entries"} ${rangeText(range)}`;
 }
 
-/** The bytes that hold nothing yet are reserved. A file that was not read counts as used. */
+/** Counts the entries of a file that later entries with the same indexes have replaced. */
+function countOverwritten({ content }: LogFile): number {
+  if (content === undefined) return 0;
+  const validCount = content.valid.reduce((total, { low, high }) => total + (high - low + 1), 0);
+  return content.entryCount - validCount;
+}
+
+/**
+ * Splits the size of a file into its used bytes and its preallocated bytes. A file that was not
+ * read counts as used, unless it is the preallocated next segment.
+ */
 function bytesOf({ role, bytes, content }: LogFile): { usedBytes: number; reservedBytes: number } {
   const usedBytes = role === "reserved" ? 0 : (content?.usedBytes ?? bytes);
   return { usedBytes, reservedBytes: Math.max(0, bytes - usedBytes) };
@@ -134,121 +173,146 @@ function bytesOf({ role, bytes, content }: LogFile): { usedBytes: number; reserv
 
 function fileRow(file: LogFile, report: LogReport): string[] {
   const { name, content } = file;
-  const overwritten = content === undefined ? 0 : countOverwritten(content);
-  const snapshots = content?.snapshots ?? [];
   const { usedBytes, reservedBytes } = bytesOf(file);
-  const isBeforeGap = content === undefined && parseSegmentName(name) !== undefined;
+
+  // The segments before a gap in the log are not read.
+  const isUnreadSegment = content === undefined && parseSegmentName(name) !== undefined;
+  const entries = isUnreadSegment
+    ? "not read"
+    : `${rangeText(content?.indexes)}${overwrittenText(countOverwritten(file))}`;
   return [
     name,
-    isBeforeGap ? "not read" : `${rangeText(content?.indexes)}${overwrittenText(overwritten)}`,
+    entries,
     rangeText(content?.terms),
-    (snapshots.length > 3 ? [snapshots[0], "...", snapshots.at(-1)] : snapshots).join(", ") || "-",
+    snapshotIndexesText(content?.snapshots ?? []),
     humanBytes(usedBytes),
     humanBytes(reservedBytes),
     roleText(file, report),
   ];
 }
 
-function roleText({ name, role, replayed }: LogFile, { segmentsKept, start }: LogReport): string {
-  const after = start === undefined ? 0 : replayedAfter(start);
-  const hasSnapshot = after > 0 && (parseSegmentName(name)?.index ?? Infinity) <= after;
-  const texts: Record<FileRole, string> = {
-    replayed: `replayed: ${replayed && entriesText(replayed)}`,
-    opened: hasSnapshot
-      ? `opened: a start begins to read here, at the snapshot's entry ${after}, but replays none of its entries`
-      : "opened: a start reads on to the end of the log, but finds no entry to replay here",
-    held: "held: the running member releases it with its next snapshot",
-    kept: `kept: not replayed, but --max-wals=${segmentsKept} keeps ${segmentsKept === 0 ? "all" : `the newest ${segmentsKept}`}`,
-    purgeable: `purgeable: with --max-wals=${segmentsKept}, the next purge removes it`,
-    unknown: "unknown: see the verdict",
-    reserved: "reserved: becomes the next segment",
-    broken: "copy from before a repair: no start reads or removes it",
-    other: "no file of the log",
-  };
-  return texts[role];
+function snapshotIndexesText(indexes: readonly number[]): string {
+  if (indexes.length === 0) return "-";
+  if (indexes.length > 3) return `${indexes[0]}, ..., ${indexes.at(-1)}`;
+  return indexes.join(", ");
 }
 
-const SNAPSHOT_TEXTS: Readonly<Record<SnapshotRole, string>> = {
-  used: "used: a start loads it",
-  older: "older: stays until --max-snapshots is exceeded",
-  unusable: "not used: db is older, or the log lacks entries after it",
-  unrecorded: "not used: the log has no committed record of it",
-  damaged: "damaged: a start sets it aside",
-  unused: "not used: a database that a leader sent",
-  unknown: "unknown: see the verdict",
-};
+function roleText(file: LogFile, report: LogReport): string {
+  const { role, replayed } = file;
+  const { segmentsKept } = report;
+  switch (role) {
+    case "replayed":
+      return `replayed: ${replayed && entriesText(replayed)}`;
+    case "opened":
+      return openedText(file, report);
+    case "held":
+      return "held: the running member releases it with its next snapshot";
+    case "kept":
+      return `kept: not replayed, but --max-wals=${segmentsKept} keeps ${segmentsKept === 0 ? "all" : `the newest ${segmentsKept}`}`;
+    case "purgeable":
+      return `purgeable: with --max-wals=${segmentsKept}, the next purge removes it`;
+    case "unknown":
+      return "unknown: see the verdict";
+    case "reserved":
+      return "reserved: becomes the next segment";
+    case "broken":
+      return "copy from before a repair: no start reads or removes it";
+    case "other":
+      return "no file of the log";
+  }
+}
+
+/** Says why a start opens a segment although it replays none of the segment's entries. */
+function openedText({ name }: LogFile, { start }: LogReport): string {
+  const snapshotIndex = start === undefined ? 0 : replayedAfter(start);
+  const firstIndex = parseSegmentName(name)?.index ?? Infinity;
+  const hasSnapshotEntry = snapshotIndex > 0 && firstIndex <= snapshotIndex;
+  return hasSnapshotEntry
+    ? `opened: a start begins to read here, at the snapshot's entry ${snapshotIndex}, but replays none of its entries`
+    : "opened: a start reads on to the end of the log, but finds no entry to replay here";
+}
 
 function snapshotRow({ name, index, term, role }: SnapshotFile): string[] {
-  return [name, String(index), String(term ?? "-"), SNAPSHOT_TEXTS[role]];
+  return [name, String(index), String(term ?? "-"), SNAPSHOT_ROLE_TEXTS[role]];
 }
 
 function databaseLines({ verdict: { consistentIndex }, isRunning }: LogReport): string[] {
   if (consistentIndex === undefined) return [];
-  return [
-    `has applied the entries up to ${consistentIndex}${isRunning ? "; a running member has it open" : ""}`,
-  ];
+  const usage = isRunning ? "; a running member has it open" : "";
+  return [`has applied the entries up to ${consistentIndex}${usage}`];
 }
 
-/** The steps of a start, in their order. */
+/** Lists the steps of a start in their order. A step without any entries is left out. */
 function startLines({ log, files }: LogReport, start: PlannedStart): string[] {
-  const after = replayedAfter(start);
-  const applied = start.plan.db?.consistentIndex ?? 0;
-  const { commit } = log.hardState;
-  const { lastIndex } = log;
-  const segments = counted(files.filter(({ role }) => role === "replayed").length, "segment");
-  const base =
-    after === 0 ? "has no snapshot to begin at" : `begins after the snapshot at entry ${after}`;
-  const step = (low: number, high: number, text: (entries: string) => string): string[] =>
-    low > high ? [] : [text(entriesText({ low, high }))];
-  return [
-    `checks ${counted(log.segments.length, "segment")} for damage, and ${base}`,
-    ...step(after + 1, lastIndex, (entries) => `replays ${entries} from ${segments}`),
-    ...step(applied + 1, Math.min(commit, lastIndex), (entries) => `applies ${entries} to db`),
-    ...step(
-      Math.max(applied, commit) + 1,
-      lastIndex,
-      (entries) => `leaves it to the next leader to commit ${entries}`,
-    ),
-  ];
+  const { lastIndex, hardState } = log;
+  const snapshotIndex = replayedAfter(start);
+  const appliedIndex = start.plan.db?.consistentIndex ?? 0;
+  const beginning =
+    snapshotIndex === 0
+      ? "has no snapshot to begin at"
+      : `begins after the snapshot at entry ${snapshotIndex}`;
+  const lines = [`checks ${counted(log.segments.length, "segment")} for damage, and ${beginning}`];
+
+  const replayed = { low: snapshotIndex + 1, high: lastIndex };
+  if (replayed.low <= replayed.high) {
+    const segmentCount = files.filter(({ role }) => role === "replayed").length;
+    lines.push(`replays ${entriesText(replayed)} from ${counted(segmentCount, "segment")}`);
+  }
+
+  const unapplied = { low: appliedIndex + 1, high: Math.min(hardState.commit, lastIndex) };
+  if (unapplied.low <= unapplied.high) lines.push(`applies ${entriesText(unapplied)} to db`);
+
+  const uncommitted = { low: Math.max(appliedIndex, hardState.commit) + 1, high: lastIndex };
+  if (uncommitted.low <= uncommitted.high) {
+    lines.push(`leaves it to the next leader to commit ${entriesText(uncommitted)}`);
+  }
+  return lines;
 }
 
-/** What the next start will do with the end of the log. */
-export function verdictLines(
-  { damagedTail: tail, lastIndex }: LogHistory,
-  verdict: LogVerdict,
-): string[] {
-  const found = tail === undefined ? [] : [tail.summary];
-  const compared =
-    verdict.notCompared === undefined ? [] : [`not compared with db: ${verdict.notCompared}`];
-  const comparison = `db contains entries up to ${verdict.consistentIndex}, the log ends at ${lastIndex}`;
-  const { refusal } = verdict;
-  const isDbAhead = refusal?.code === "LOG_BEHIND_DB" && (verdict.consistentIndex ?? 0) > lastIndex;
-  const repair =
-    tail?.kind === "short-file"
-      ? "the next start accepts it; there is nothing to cut off"
-      : "the next start repairs it; so does `walnut wal repair`";
-  const lines = {
-    whole: ["whole", ...compared],
-    repaired: [
-      `repaired: the torn end after entry ${lastIndex} was cut off, and the next start continues there`,
-      ...compared,
-    ],
-    torn: [...found, repair, ...compared],
-    fetch: [
-      ...found,
-      comparison,
-      "the next start succeeds, and the leader sends the missing entries again",
-    ],
-    refused: [
-      ...found,
-      isDbAhead ? comparison : (refusal?.detail ?? ""),
-      `the next start fails (${refusal?.code}): \`${verdict.doctor}\` shows the commands that repair it`,
-    ],
-  }[verdict.end];
-  return labelled("verdict", lines);
+/** Says, under the label `verdict`, what the next start will do with the end of the log. */
+export function verdictLines(log: LogHistory, verdict: LogVerdict): string[] {
+  return labelled("verdict", describeVerdict(log, verdict));
 }
 
-/** docs/reference/json.md describes the fields. */
+function describeVerdict({ damagedTail, lastIndex }: LogHistory, verdict: LogVerdict): string[] {
+  const { refusal, consistentIndex, notCompared } = verdict;
+  const damageLines = damagedTail === undefined ? [] : [damagedTail.summary];
+  const caveats = notCompared === undefined ? [] : [`not compared with db: ${notCompared}`];
+  const comparison = `db contains entries up to ${consistentIndex}, the log ends at ${lastIndex}`;
+
+  switch (verdict.end) {
+    case "whole":
+      return ["whole", ...caveats];
+    case "repaired":
+      return [
+        `repaired: the torn end after entry ${lastIndex} was cut off, and the next start continues there`,
+        ...caveats,
+      ];
+    case "torn": {
+      const repair =
+        damagedTail?.kind === "short-file"
+          ? "the next start accepts it; there is nothing to cut off"
+          : "the next start repairs it; so does `walnut wal repair`";
+      return [...damageLines, repair, ...caveats];
+    }
+    case "fetch":
+      return [
+        ...damageLines,
+        comparison,
+        "the next start succeeds, and the leader sends the missing entries again",
+      ];
+    case "refused": {
+      const isDbAhead = refusal?.code === "LOG_BEHIND_DB" && (consistentIndex ?? 0) > lastIndex;
+      return [
+        ...damageLines,
+        isDbAhead ? comparison : (refusal?.detail ?? ""),
+        `the next start fails (${refusal?.code}): \`${verdict.doctor}\` shows the commands that repair it`,
+      ];
+    }
+  }
+}
+
+/** Returns the report as one JSON object (docs/reference/json.md). */
 export function reportJson({
   walDir,
   log,
@@ -270,7 +334,7 @@ export function reportJson({
       role: file.role,
       entries: file.content?.indexes ?? null,
       terms: file.content?.terms ?? null,
-      overwritten: file.content === undefined ? 0 : countOverwritten(file.content),
+      overwritten: countOverwritten(file),
       snapshots: file.content?.snapshots ?? [],
       ...bytesOf(file),
       replayed: file.replayed ?? null,

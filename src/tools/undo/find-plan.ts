@@ -25,7 +25,7 @@
  * Finding a plan changes neither the source nor the cluster. `same-history.ts` then checks that the
  * cluster has the source's history, and `put-back.ts` writes the old values with ordinary
  * transactions. An undo without any files reads a running cluster's own history instead, and does
- * not use this file (`cli/undo/server-plan.ts`).
+ * not use this file (`server/server-plan.ts`).
  */
 import { latin1FromBytes } from "../../base/binary/text.ts";
 import { describeError } from "../../base/errors.ts";

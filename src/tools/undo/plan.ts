@@ -53,6 +53,9 @@ export interface Warning {
   readonly key: Uint8Array;
 }
 
+/** The public part of a `Plan`. A plan from the history of a server has this shape, too. */
+export type UndoPlan = Pick<Plan, keyof Plan>;
+
 /** A plan is valid for as long as its timeline is open. */
 export class Plan {
   /** The first and the last request that is undone. */

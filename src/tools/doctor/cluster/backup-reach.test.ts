@@ -24,7 +24,7 @@ test("a backup that is ahead of the leader has another history, but a follower m
   assert.equal(judgeReach(BACKUP, { ...CLUSTER, index: 9, isLeader: false }).kind, "unchecked");
 });
 
-test("the members' problem tells a backup that lags from one with another history", () => {
+test("the members' problem distinguishes a backup that lags from one with another history", () => {
   assert.equal(judgeReach(BACKUP, reporting("BACKUP_OTHER_CLUSTER")).kind, "foreign");
   assert.match(
     judgeReach(BACKUP, reporting("BACKUP_FULL")).text,

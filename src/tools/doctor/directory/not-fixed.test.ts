@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SimDisk } from "../../../sim/disk.ts";
-import { judge } from "../../recovery/verdict/judge.ts";
-import { readDirectory } from "../../recovery/verdict/read-directory.ts";
+import { SimDisk } from "../../../../sim/disk.ts";
+import { judge } from "../../../recovery/verdict/judge.ts";
+import { readDirectory } from "../../../recovery/verdict/read-directory.ts";
 import {
   DATA_DIR,
   machineOf,
@@ -11,8 +11,8 @@ import {
   stopMember,
   timePassesUntil,
   tinyOptions,
-} from "../../server/member/test-support/fixture.ts";
-import { whyNotFixed } from "./fix.ts";
+} from "../../../server/member/test-support/fixture.ts";
+import { whyNotFixed } from "./not-fixed.ts";
 
 test("--fix gives a reason for each directory that it leaves, except a healthy one", async () => {
   const running = await startMember(machineOf(new SimDisk()));

@@ -1,0 +1,54 @@
+/** Counts the changes of an undo's plan as they stream past, since they may not fit into memory. */
+import type { ChangeOutline, Doubt } from "../../tools/undo/timeline.ts";
+import { TransactionSizes } from "../../tools/undo/transaction-sizes.ts";
+import { type ChangeKind, kindOf } from "./key-lines.ts";
+
+export class PlanCounts {
+  readonly byKind: Record<ChangeKind, number> = { deleted: 0, overwritten: 0, created: 0 };
+  /** The uncertain old values, by the reason for the doubt. */
+  readonly byDoubt: Record<Doubt, number> = { backup: 0, request: 0 };
+  /** The keys that were changed again after the requests. */
+  changedLater = 0;
+  /** The keys whose old value is unknown. */
+  unknown = 0;
+  /** The keys whose old value has a lease. */
+  leased = 0;
+  /** The keys that the plan would write or delete. */
+  writes = 0;
+  /** An estimate of the number of transactions that those writes take. */
+  transactions = 0;
+
+  readonly #deletesCreated: boolean;
+  readonly #sizes = new TransactionSizes();
+
+  /** @param deletesCreated whether the undo deletes the keys that the requests have created */
+  constructor(deletesCreated: boolean) {
+    this.#deletesCreated = deletesCreated;
+  }
+
+  get total(): number {
+    return this.byKind.deleted + this.byKind.overwritten + this.byKind.created;
+  }
+
+  add(change: ChangeOutline): void {
+    const { key, before, isChangedLater } = change;
+    this.byKind[kindOf(change)]++;
+    if (isChangedLater) this.changedLater++;
+
+    if (before === "unknown") {
+      this.unknown++;
+    } else if (before === "missing") {
+      if (this.#deletesCreated) this.#addWrite(key.length, 0);
+    } else {
+      this.#addWrite(key.length, before.valueBytes);
+      if (before.lease !== 0n) this.leased++;
+      if (before.doubt !== undefined) this.byDoubt[before.doubt]++;
+    }
+  }
+
+  #addWrite(keyBytes: number, valueBytes: number): void {
+    this.writes++;
+    const beginsTransaction = this.#sizes.beginsNext(keyBytes, valueBytes);
+    if (beginsTransaction) this.transactions++;
+  }
+}

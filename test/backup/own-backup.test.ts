@@ -200,8 +200,8 @@ test("with a cluster directory alone, the commands and the Timeline read the bac
     await site.stop("m1");
     assert.match(
       await site.must("walnut history /shop/size --cluster-dir prod 2>&1"),
-      /No member answers[^]*deleted/,
+      /No member responds[^]*deleted/,
     );
-    assert.match(await site.must("walnut archive verify --cluster-dir prod"), /No member answers/);
+    assert.match(await site.must("walnut archive verify --cluster-dir prod"), /No member responds/);
   });
 });

@@ -52,7 +52,7 @@ function textLines(archive: string, report: ArchiveReport): string[] {
   if (!isComplete) {
     lines.push(
       "",
-      "Moments in the missing or damaged parts cannot be recovered. Later ones need only a newer snapshot.",
+      "Points in time in the missing or damaged parts cannot be recovered. Later ones need only a newer snapshot.",
     );
   }
   return lines;

@@ -50,7 +50,7 @@ function archiveDirectoryOf(source: Source): string {
   if (source.kind === "unknown" || hasOnlyLog) return source.path;
 
   const wayOut =
-    "give the URL that `walnut archive` was given with --to, or the folder of an archive in the older format";
+    "give the URL that `walnut archive` was given with --to, or the directory of an archive in the older format";
   throw new ArchiveError("ARCHIVE_NOT_FOUND", describeWrongKind(source, "an archive", wayOut));
 }
 
@@ -59,7 +59,7 @@ function makeScratchIn(parent: string): string {
     return mkdtempSync(join(parent, "walnut-verify-"));
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    const detail = `cannot create a folder in ${parent} (${code}): name a writable folder with --scratch`;
+    const detail = `cannot create a directory in ${parent} (${code}): name a writable directory with --scratch`;
     throw new ArchiveError("ARCHIVE_FLAG_UNUSABLE", detail);
   }
 }

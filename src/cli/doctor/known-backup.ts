@@ -60,7 +60,7 @@ export async function findBackups(
     if (signal.aborted) void whilePending(new Promise(() => undefined));
 
     const reason = signal.aborted
-      ? `its store has not responded within ${STORAGE_TIMEOUT_SECONDS} s`
+      ? `its storage has not responded within ${STORAGE_TIMEOUT_SECONDS} s`
       : describeError(error);
     note(`the backup is not considered, although it may have what is lost: ${reason}`);
   }

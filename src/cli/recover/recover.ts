@@ -59,7 +59,7 @@ export async function recoverPoint(
   const source = await sourceAt(platform.disk, given);
   checkBackupFlags([source], flags, { "--base": flags.base, "--wal-dir": flags.walDir });
   if (flags.base !== undefined && (await platform.disk.stat(flags.base))?.kind === "folder") {
-    reject(`--base takes a snapshot, not a folder. ${SNAPSHOT_OF_BACKUP}`);
+    reject(`--base takes a snapshot, not a directory. ${SNAPSHOT_OF_BACKUP}`);
   }
   noteWholeLog(source);
 

@@ -124,7 +124,7 @@ async function directorySourceAt(
   // A damaged data directory must not pass for a directory of keys.
   if (source.kind === "directory" && dataDirs.includes(source.layout.dataDir)) return source;
   if (dataDirs.length > 0) {
-    const detail = `${given} is no data directory, but one is near it: name a folder with only keys, or one of ${dataDirs.join(", ")}`;
+    const detail = `${given} is no data directory, but one is near it: name a directory with only keys, or one of ${dataDirs.join(", ")}`;
     throw new SourceError("DIRECTORY_NOT_FOUND", detail);
   }
 

@@ -41,7 +41,7 @@ export async function withBackupStorage<Value>(
   if (signal?.aborted === true) close();
 
   const waitForStorage = (ms: number, { detail }: { readonly detail: string }): Promise<void> => {
-    note(`waiting ${formatDuration(ms)} for a busy store: ${detail}`);
+    note(`waiting ${formatDuration(ms)} for the busy backup storage: ${detail}`);
     return new Promise((resolve) => void platform.clock.after(ms, resolve, "process"));
   };
   try {

@@ -140,7 +140,9 @@ function withHiddenDirectory<Value>(
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
       if (error.code === "DISK_FULL") {
-        error.addAdvice("Set TMPDIR to a folder with room for the database and the log");
+        error.addAdvice(
+          "Set TMPDIR to a directory with enough free space for the database and the log",
+        );
       } else if (!String(error.code).startsWith("DISK_")) {
         Object.assign(error, {
           detail: replacePaths(error.detail, directory, url),

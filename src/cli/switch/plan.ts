@@ -32,7 +32,7 @@ const IMAGE = `localhost/walnut:${VERSION}`;
 const DIRECTORY_VARIABLES = ["TMPDIR", "TMP", "TEMP", "RUNTIME_DIRECTORY", "HOME"];
 
 const STOP_CLIENTS =
-  "Stop all clients that lack the role root. Then add WALNUT_ALLOW_ETCD_DIFFERENCES=true to the variables of this member, or Walnut refuses to start";
+  "Stop all clients that lack the role root. Then add WALNUT_ALLOW_ETCD_DIFFERENCES=true to the variables of this member, or Walnut does not start";
 
 /**
  * Returns the whole plan: save a snapshot, restart the member with Walnut, and verify the result.
@@ -65,7 +65,7 @@ export function planSwitch(
 
   const verify = (preposition: "with" | "without"): Step =>
     step(
-      `Repeat this until it lists ${nameOf(own)} ${preposition} a version of Walnut, and all members answer`,
+      `Repeat this until it lists ${nameOf(own)} ${preposition} a version of Walnut, and all members respond`,
       cluster.command(["doctor"], contact, { flags: userFlags }),
     );
 
@@ -160,7 +160,7 @@ export function planStaticPod({ manifest, image, cgroups }: StaticPod): Plan {
     ? "podman load --input"
     : "ctr --namespace k8s.io images import";
   const importImage = step(
-    "As root, import Walnut's image from the folder that has its file",
+    "As root, import Walnut's image from the directory that has its file",
     `${importCommand} walnut-${VERSION}-image.tar`,
   );
   const keepImage = step(

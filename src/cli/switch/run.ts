@@ -168,7 +168,7 @@ function connectToMember(
   options: ClientOptions,
   { globals }: CommandContext,
 ): RunningMember["connection"] {
-  if (endpoint === undefined) return { unknown: "the member does not answer" };
+  if (endpoint === undefined) return { unknown: "the member does not respond" };
 
   // A user who has named only endpoints with TLS must not be logged in over plain text.
   const safeOptions = isDowngrade(endpoint, options) ? withoutUser(options) : options;

@@ -83,9 +83,9 @@ function programProblems({
     findings.push(problem("critical", "program-out-of-reach", summary, advice));
   }
   if (directories !== undefined) {
-    const summary = `The executable needs a folder for its native library, but for etcd each of these is mounted with noexec or not writable: ${directories.join(", ")}.`;
+    const summary = `The executable needs a directory for its native library, but for etcd each of these is mounted with noexec or not writable: ${directories.join(", ")}.`;
     const advice =
-      "Set TMPDIR for etcd to a writable folder without noexec, restart etcd, and check again. The Debian package needs no such folder";
+      "Set TMPDIR for etcd to a writable directory without noexec, restart etcd, and check again. The Debian package needs no such directory";
     findings.push(problem("critical", "no-folder-for-library", summary, advice));
   }
   if (nodeOptions !== "") {

@@ -292,7 +292,7 @@ function asUnknown(error: unknown): Unknown {
 
   const isDiskFull = error instanceof CodedError && error.code === "DISK_FULL";
   const advice = isDiskFull
-    ? "; set TMPDIR to a folder with room for the log and twice the database"
+    ? "; set TMPDIR to a directory with enough free space for the log and twice the database"
     : "";
   return { unknown: reasonOf(error) + advice };
 }

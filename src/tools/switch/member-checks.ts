@@ -75,7 +75,7 @@ export function checkCluster({ cluster, health, own }: SwitchedMember): Outcome 
   const lacksQuorum = otherVoterCount < majority;
   const mayHaveQuorum = otherVoterCount + doubtfulVoters.length >= majority;
   if (own === undefined) {
-    const summary = "The member of this process does not answer.";
+    const summary = "The member of this process does not respond.";
     const advice =
       "Name its client URL with --endpoints, and give --cacert, --cert and --key if it needs them";
     findings.push(problem("critical", "member-not-reached", summary, advice));
@@ -90,7 +90,7 @@ export function checkCluster({ cluster, health, own }: SwitchedMember): Outcome 
     findings.push(problem(severity, "restart-interrupts", summary));
   }
 
-  const seen = `${cluster.responding.length} of ${counted(cluster.facts.members.length, "member")} answering`;
+  const seen = `${cluster.responding.length} of ${counted(cluster.facts.members.length, "member")} responding`;
   return { seen, findings, gaps, limits };
 }
 

@@ -54,7 +54,7 @@ export interface Reach {
 export function judgeReach(backup: BackupTip, cluster: ClusterTip | undefined): Reach {
   const end = `the backup ${backup.url} ends with entry ${backup.index} (${backup.time})`;
   if (cluster === undefined) {
-    const text = `${end}. No member answers, so the cluster may have later entries`;
+    const text = `${end}. No member responds, so the cluster may have later entries`;
     return { kind: "unchecked", text };
   }
 
@@ -68,7 +68,7 @@ export function judgeReach(backup: BackupTip, cluster: ClusterTip | undefined): 
     return { kind: "behind", text };
   }
   if (!cluster.isLeader) {
-    const text = `${end}. No leader answers, so the cluster may have later entries`;
+    const text = `${end}. No leader responds, so the cluster may have later entries`;
     return { kind: "unchecked", text };
   }
   return { kind: "current", text: `${end}, and is up to date` };

@@ -16,7 +16,7 @@ export interface SalvageWishes {
 }
 
 const BASIS_IGNORED =
-  "--fix changed nothing: --keep-db and --all-pages are for a single member that needs a salvage, because the sum of its pages is wrong. Run the command without that flag.";
+  "--fix changed nothing: --keep-db and --all-pages are for a single member that needs a salvage, because its page checksum is wrong. Run the command without that flag.";
 
 const SOURCES_IGNORED =
   "--fix changed nothing: this repair loses data, or may, and cannot use --from. Take a way below that uses your backup, or leave out --from.";
@@ -69,7 +69,7 @@ function reasonOf({ facts, verdict }: Examined): string | null {
   if (conditionOf(conditions, "elsewhere")) {
     return "only you can know whether the files nearby belong to this member";
   }
-  if (conditionOf(conditions, "disk-full")) return "it cannot make room on the disk";
+  if (conditionOf(conditions, "disk-full")) return "it cannot free space on the disk";
   if (conditionOf(conditions, "owner")) {
     return "only root can change the owner of files, and --fix does so only for those of root";
   }

@@ -14,9 +14,15 @@ import { hasPrefix, type ReadOptions } from "./key-value-source.ts";
 export interface HistoryComparison {
   /** The first revision at which the databases did different things. Undefined if there is none. */
   readonly divergedAt: number | undefined;
-  /** Whether both databases store exactly the same versions, including the older versions. */
+  /**
+   * Whether both databases store exactly the same versions of the selected keys, including the
+   * older versions.
+   */
   readonly isIdentical: boolean;
-  /** Whether both databases have reached this revision, and the comparison found no conflict at it. */
+  /**
+   * Whether both databases have this revision, and the comparison has reached it and found no
+   * conflict at it.
+   */
   isSameAt(revision: number): boolean;
 }
 

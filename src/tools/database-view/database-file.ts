@@ -1,8 +1,8 @@
 /**
  * A read-only view of an etcd database file. It can be read in two orders:
  *
- * - `rows` and `versions` yield every stored change in the order of the revisions, which is the
- *   order of the file.
+ * - `rows` and `versions` yield every stored change in the order of the revisions, which is how the
+ *   file indexes them.
  * - `histories` and `keyValues` yield each key once, in the order of the keys. A server gets that
  *   order from its key index, which needs memory for every key. The view instead scans the file and
  *   sorts the keys externally (`key-sorter.ts`).
@@ -47,7 +47,7 @@ export interface Version extends VersionRevision {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly createRevision: number;
-  /** The number of changes since the key was created, or 0 for a deletion. */
+  /** Counts the puts of the key, from 1 for the put that has created it. It is 0 for a deletion. */
   readonly version: number;
   /** The ID of the key's lease, or 0 if it has none. */
   readonly lease: bigint;
@@ -120,7 +120,10 @@ export class DatabaseFile implements KeyValueSource {
   readonly #dependencies: DatabaseFileDependencies;
   readonly #collector: BufferCollector;
   readonly #original: OpenBoltFile;
-  /** The readable rest of `#original`, once a read has found damage. It then serves all reads. */
+  /**
+   * A copy of the readable rows of `#original`, made when a read finds damage. It serves all later
+   * reads.
+   */
   #salvagedCopy: OpenBoltFile | undefined;
   /** The one attempt to make that copy. It resolves to whether there is a copy. */
   #salvageAttempt: Promise<boolean> | undefined;
@@ -349,7 +352,10 @@ export class DatabaseFile implements KeyValueSource {
     );
   }
 
-  /** Feeds all selected versions into a sorter, pausing between the parts, and yields its keys. */
+  /**
+   * Feeds all selected versions into a sorter, and yields the sorted keys. The scan runs in bounded
+   * steps, and lets the event loop run between them.
+   */
   async *#scanAndSort(
     options: ReadOptions,
     lastRevision: number,

@@ -61,8 +61,11 @@ export const BATCH_BYTES_MAX: number = mebibytes(1);
 const SCAN_ROWS_MAX = 20_000;
 const SCAN_BYTES_MAX = mebibytes(16);
 
-/** Looking up a single row reads a whole page, which has at least this size. */
-const PAGE_BYTES_MIN = 4096;
+/**
+ * Looking up a single row reads a whole page. The `BufferCollector` counts this usual page size for
+ * it.
+ */
+const PAGE_BYTES_USUAL = 4096;
 
 export class KeyBucket {
   readonly #source: KeyBucketSource;
@@ -173,7 +176,7 @@ export class KeyBucket {
   /** Looks up the version that was put at a revision. */
   maybeReadVersion(main: number, sub: number): KeyValue | undefined {
     const row = this.#source.transaction.bucket(KEY_BUCKET)?.getNear(revisionBytes(main, sub));
-    this.#collector.countBytesRead(PAGE_BYTES_MIN + (row?.length ?? 0));
+    this.#collector.countBytesRead(PAGE_BYTES_USUAL + (row?.length ?? 0));
     return row === undefined ? undefined : decodeKeyValue(row);
   }
 

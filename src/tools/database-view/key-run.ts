@@ -113,8 +113,8 @@ export class KeyRun {
 
 /**
  * A cursor on a run. Call `next` to move on, and `load` whenever `next` returns false. So only the
- * step to another block needs a promise. Each step overwrites `key` and `facts`, and allocates
- * nothing.
+ * step to another block needs a promise. Each step overwrites `key` and `facts`, to avoid an
+ * allocation for each key.
  */
 export class KeyRunReader {
   /** The position of the run among all runs. A run with a higher number has later versions. */

@@ -51,7 +51,10 @@ const CHILDREN_KEPT = 200;
 
 /** A prefix with a smaller share of the bytes that were added so far forgets its children. */
 const PARENT_SHARE_MIN = 0.002;
-/** With a fixed depth, small prefixes keep their children until there were this many prefixes. */
+/**
+ * If the caller asks for a fixed depth, small prefixes forget their children only after more than
+ * this many prefixes have been seen.
+ */
 const DETAILED_PREFIXES_MAX = 100_000;
 
 /** A prefix needs this share of all bytes to get a part of its own. */

@@ -82,7 +82,10 @@ function rangesCovering(rows: readonly LocatedRow[]): FileRange[] {
   return ranges;
 }
 
-/** Returns the offset after a row. `newestBytes` includes the row's entry in the page header. */
+/**
+ * Returns the offset after a row. `newestBytes` also counts the row's element header, which bbolt
+ * stores apart from the row, at the start of the page.
+ */
 function endOf({ offset, newestBytes }: LocatedRow): number {
   return offset + newestBytes - ELEMENT_BYTES;
 }

@@ -3,8 +3,8 @@
  * credentials of Kubernetes. People often share a dump of the log, so the commands show secrets
  * only on request.
  *
- * The entry is encoded again with the mask in it. So every form of output is safe, even the raw
- * bytes in JSON.
+ * The entry is encoded again with the mask in it. So the secrets are missing from every form of
+ * output, even from the raw bytes in JSON. An entry that cannot be decoded is not masked.
  */
 import { MASK } from "../../base/display/mask.ts";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";

@@ -23,8 +23,8 @@ import { baseName, joinPath, parentPath } from "../../base/platform/paths.ts";
 import { isBackupUrl } from "../../base/addresses/url-as-path.ts";
 
 /**
- * A classified argument. In every kind, `given` is the argument as the user typed it, for messages,
- * and `path` is its absolute path.
+ * A classified argument. `given` is the argument as the user typed it, for messages. A source that
+ * is not a URL also has `path`, its absolute path.
  */
 export type Source =
   /** A data directory, or a file or subdirectory of one. `layout` locates the member's files. */

@@ -1,10 +1,10 @@
 /**
  * Makes the output of `walnut wal dump`: one line for each record of a log, as text or as JSON.
  *
- * A log also holds entries that never took effect, because a new leader has overwritten them, a
- * snapshot has replaced them, or they are not committed. Only later records show that. So the dump
- * scans the log twice: first to find these entries, and then to print all records with their marks.
- * Memory use does not grow with the log.
+ * A log also holds entries that do not count as committed: a new leader has overwritten them, a
+ * leader's snapshot has replaced them, or no commit index in this log covers them. Only later
+ * records reveal that. So the dump scans the log twice: first to find these entries, and then to
+ * print all records with their marks. Memory use does not grow with the log.
  */
 import { columnsLine } from "../../base/display/columns.ts";
 import { describeError } from "../../base/errors.ts";
@@ -95,7 +95,7 @@ export async function* dumpWal(
 }
 
 /**
- * Does the first scan, which finds the entries that did not take effect.
+ * Does the first scan, which finds the entries that do not count as committed.
  *
  * It reads the whole log even if only one segment is shown, because later segments can overwrite or
  * commit that segment's entries. A `.broken` copy is not part of the log, so it is scanned alone.

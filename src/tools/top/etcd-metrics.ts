@@ -17,9 +17,9 @@ export interface Scrape {
 }
 
 const RECEIVED_MESSAGES = "grpc_server_msg_received_total";
-/** etcd counts all calls that have ended here. A `Scrape` keeps only the calls that have failed. */
+/** This metric counts the finished calls by their status. A `Scrape` keeps only the failed calls. */
 const HANDLED_CALLS = "grpc_server_handled_total";
-/** A `Scrape` keeps only the time of unary calls. */
+/** This metric adds up the durations of the calls. A `Scrape` keeps only the unary calls. */
 const HANDLING_SECONDS = "grpc_server_handling_seconds_sum";
 const RECEIVED_BYTES = "etcd_network_client_grpc_received_bytes_total";
 const SENT_BYTES = "etcd_network_client_grpc_sent_bytes_total";

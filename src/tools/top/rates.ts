@@ -113,8 +113,9 @@ export function sumOfLoads(loads: readonly Load[]): Load {
 }
 
 /**
- * Adds up the rows that have the same name and user. The field `mostly` cannot be added, so a
- * merged row takes it from the heaviest of its rows.
+ * Adds up the rows that have the same name and user. The field `mostly` names the method and the
+ * prefix that cause most of the load. It cannot be added, so a merged row takes it from the
+ * heaviest of its rows.
  */
 function mergeRows(rows: readonly RateRow[]): RateRow[] {
   const mergedRows = new Map<string, RateRow>();

@@ -139,7 +139,10 @@ export class TopReader {
     return notes;
   }
 
-  /** Reads an endpoint's usage report, or its metrics if it has no report. It never rejects. */
+  /**
+   * Reads an endpoint's usage report, or its metrics if it has no report. A failed request becomes
+   * the `problem` of the result.
+   */
   async #poll(endpoint: string, options: ClientOptions): Promise<Reading> {
     const response = await readReport(endpoint, options, this.#seconds);
     switch (response.kind) {

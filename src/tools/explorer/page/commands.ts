@@ -19,7 +19,7 @@ export function commandsSection({ title, loses, commands }: CommandsView): HTMLE
   return section;
 }
 
-/** Creates such a section for one command that loses nothing. */
+/** Creates a `commandsSection` for one command that loses nothing. */
 export function singleCommandSection(title: string, command: string): HTMLElement {
   return commandsSection({ title, loses: null, commands: [command] });
 }

@@ -98,7 +98,7 @@ function keyTiles({ keys, prefix, total }: KeysView): Tile[] {
 
 function partTable(parts: readonly PartView[], viewPrefix: Name): HTMLElement {
   const rows = parts.map((part) => {
-    // Such a name is only words, so it is not styled as a key.
+    // A name such as "keys without a further /" contains no prefix, so it is not styled as a key.
     const isNamedInWords = part.kind !== "all" && part.prefix.id === viewPrefix.id;
     const attributes = { href: partAddress(part), class: isNamedInWords ? "text" : undefined };
     return sizeRow(element("a", attributes, partName(part, viewPrefix)), [], part, part.keys);

@@ -25,7 +25,7 @@ import { Router } from "./router.ts";
 import { isLive, keyListViewOf, type Session, showTabs } from "./session.ts";
 import { closeValue } from "./value-panel.ts";
 
-/** It has these values until `start` has asked `walnut open`. */
+/** The session has these placeholder values until `start` has asked `walnut open`. */
 const session: Session = { source: { name: "", kind: "directory" }, limitedUser: null };
 const router = new Router(session);
 
@@ -44,8 +44,8 @@ function connectControls(): void {
 
 /**
  * Opens what the user has typed into the search field. A text that ends with a slash is a prefix.
- * Any other text is opened as a key, and the parameter `find` turns that into a search if there is
- * none.
+ * Any other text is opened as a key, and the parameter `find` turns that into a search if the key
+ * does not exist.
  */
 function findKey(text: string): void {
   if (text === "") return;

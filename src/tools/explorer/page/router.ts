@@ -101,7 +101,10 @@ export class Router {
   }
 }
 
-/** Runs the code of a view. A name that the source has no view for leads to the sizes of the keys. */
+/**
+ * Runs the code of a view. An unknown name leads to the sizes of the keys, and so does a view that
+ * needs a running server if the source is not one.
+ */
 function showView(view: string, context: ViewContext, session: Session): Promise<void> {
   if (view === "timeline") return showTimeline(context, isLive(session));
   if (view === "search") return showSearch(context, session);

@@ -20,7 +20,7 @@ export interface Tab {
   readonly title: string;
 }
 
-/** The other views need the role root. */
+/** A user without the role root gets only these tabs, because the other views need that role. */
 const LIMITED_USER_TABS: readonly Tab[] = [
   { view: "browse", title: "Keys" },
   { view: "cluster", title: "Cluster" },

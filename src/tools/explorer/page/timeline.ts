@@ -140,7 +140,10 @@ class TimelinePage {
     return activity;
   }
 
-  /** Shows the range and the point in time of the address. Call it when the whole source is read. */
+  /**
+   * Shows the range and the point in time that the address names, and offers `walnut recover` where
+   * it applies. Call it when the whole source is read.
+   */
   async showChoiceOfAddress(): Promise<void> {
     await this.#readRange(undefined, "stay");
 

@@ -15,8 +15,8 @@ import { POLL_INTERVAL_MS, waitForNextPoll } from "./live/polling.ts";
 import { valueDetails } from "./value-details.ts";
 
 /**
- * Such a window has no space beside the list, so a key opens as a view of its own there. `live.css`
- * has the same limit.
+ * In a window that matches this media query, the panel has no space beside the list. A key then
+ * opens as a view of its own. `live.css` has the same limit.
  */
 const NARROW_WINDOW = "(max-width: 56rem)";
 

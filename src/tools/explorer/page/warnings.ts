@@ -8,7 +8,10 @@ import { byId, element, type MaybeElement } from "./dom.ts";
 import { timeText } from "./format.ts";
 import { morph } from "./live/morph.ts";
 
-/** Further lines are folded away. They list keys, and would push the view out of the window. */
+/**
+ * A warning shows this many lines, and folds the rest away. Those lines list keys, and would push
+ * the view out of the window.
+ */
 const VISIBLE_LINES_MAX = 3;
 
 let shownVersion = 0;

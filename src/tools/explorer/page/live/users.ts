@@ -80,7 +80,7 @@ function disabledAuthWarning(): HTMLElement {
   return element("p", { class: "caution" }, text);
 }
 
-/** The table has a column of certificates only if a cluster directory has recorded them. */
+/** The table has a column of certificates only if `--cluster-dir` was given, which has their record. */
 function userTable({ users, hasRecord }: UsersView): HTMLElement {
   const columns: Column[] = [["User"], ["Permissions"]];
   if (hasRecord) columns.push(["Certificates"]);

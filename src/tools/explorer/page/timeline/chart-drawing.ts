@@ -17,7 +17,10 @@ import { cssPercent, numberText } from "../format.ts";
 import { type BarRange, endsOf, maybeBarsOfRequests } from "./bar-range.ts";
 import { deletionTitle } from "./summary.ts";
 
-/** The height above the zero line, as a multiple of the height below it. `timeline.css` agrees. */
+/**
+ * The height above the zero line, as a multiple of the height below it. `timeline.css` must use the
+ * same ratio.
+ */
 const UPPER_HEIGHT_RATIO = 1.5;
 
 /** The flags of two deletions are at least this share of the chart's width apart. */
@@ -157,8 +160,8 @@ function barSegment(className: string, heightShare: number): MaybeElement {
 
 /**
  * Creates the label of a deletion whose band reaches from `left` to `right`, as shares of the
- * width. The label stands on the side with more free space. It always gets half of the chart, so it
- * reaches into a band that leaves less.
+ * width. The label stands on the side with more free space. It gets at least half of the width, so
+ * it overlaps a band that leaves less.
  */
 function callout(deletion: DeletionView, left: number, right: number): HTMLElement {
   const label = element(

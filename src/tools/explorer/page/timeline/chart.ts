@@ -29,7 +29,10 @@ const FEW_TICKS_MAX = 4;
 
 /** What the chart reports to its page. */
 export interface ChartActions {
-  /** Gets undefined if the user has cleared the selection, or selected only bars without requests. */
+  /**
+   * Called when the user has changed the selection. `range` is undefined if the user has cleared
+   * the selection, or selected only bars without requests.
+   */
   chooseRange(range: Range | undefined): void;
   /** Called when the user clicks on the flag of a mass deletion. */
   chooseDeletion(choice: Choice): void;

@@ -1,4 +1,4 @@
-/** Labels a request that did not simply do what it says. */
+/** Labels the outcome of a request, where the text of the request alone would mislead. */
 import type { OutcomeView } from "../../views.ts";
 import { element, type MaybeElement } from "../dom.ts";
 

@@ -67,7 +67,7 @@ function dotToneOf({ role }: MemberView): Tone {
 }
 
 function writesFigure({ writes, revision }: ClusterView): Figure {
-  // Without a revision no member responds, so the last rate is out of date.
+  // The revision is null if no member responds. The last rate is then out of date.
   const currentRate = revision === null ? undefined : writes.at(-1);
   return {
     value: currentRate === undefined ? UNKNOWN_VALUE : numberText(currentRate),

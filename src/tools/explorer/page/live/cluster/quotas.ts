@@ -13,7 +13,8 @@ const PREFIX_COLUMNS: readonly Column[] = [["Prefix"], ["Used", "size"], ["Share
 
 /**
  * Draws the bytes in use against a member's quota, and faintly the size of the whole file. The
- * file's size decides the colour. Returns undefined if the member has no known quota.
+ * file's size decides the colour, unless the alarm NOSPACE is active. Returns undefined if the
+ * member has no known quota.
  */
 export function databaseMeter(state: MemberStateView): MaybeElement {
   const { dbBytes, dbBytesInUse, quotaBytes, alarms } = state;

@@ -130,7 +130,7 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/storage/wal/writing/segment-appender.ts",
-        'await this.#callDisk("FSYNC_FAILED", "sync of the folder", () => disk.syncFolder(directory)); this.#isCutting = false;',
+        'await this.#callDisk("FSYNC_FAILED", "sync of the directory", () => disk.syncFolder(directory)); this.#isCutting = false;',
         "this.#isCutting = false;",
       ),
     ],

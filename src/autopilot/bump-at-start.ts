@@ -24,7 +24,7 @@ export async function bumpRevisionAtStart(
   });
   if (raise === undefined) return;
   platform.log.warn(
-    "raised the revision, because writes may be lost: watchers read their keys again. Save a snapshot, because the log cannot continue an earlier db",
+    "bumped the revision, because writes may be lost: watchers read their keys again. Save a snapshot, because the log cannot continue an earlier db",
     { ...raise },
   );
 }

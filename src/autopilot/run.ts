@@ -184,7 +184,7 @@ export class Run implements AbortSignalLike {
     const { platform, journal } = this.context;
     const began = platform.clock.now();
     const notices = platform.clock.every(STORE_NOTICE_INTERVAL_MS, () => {
-      journal.onWait(part, waitFor("backup-unreachable", `${subject} is slow or does not answer`));
+      journal.onWait(part, waitFor("backup-unreachable", `${subject} is slow or does not respond`));
       this.#askPersonIfOverdue(part, began);
     });
     return request.finally(() => notices.cancel());

@@ -120,7 +120,7 @@ test("a waiting member is alive, not ready, says why, and sends clients on; the 
   });
   try {
     await until(
-      async () => (await page(`${url}/readyz`).catch(String)).includes("no answer from b."),
+      async () => (await page(`${url}/readyz`).catch(String)).includes("no response from b."),
       "it waits",
     );
     for (const base of [url, metricsUrl]) {
@@ -139,7 +139,7 @@ test("a waiting member is alive, not ready, says why, and sends clients on; the 
       );
       assert.match(
         await page(`${base}/walnut/autopilot`),
-        /^200 \{"name":"a",.*"isServing":false.*no answer from b/,
+        /^200 \{"name":"a",.*"isServing":false.*no response from b/,
       );
     }
     const range = (agent: string): Promise<Response> =>
@@ -148,13 +148,13 @@ test("a waiting member is alive, not ready, says why, and sends clients on; the 
     const refusal = await range("curl/7.88.1");
     assert.match(
       `${refusal.status} ${await refusal.text()}`,
-      /^503 \{"code":14,.*no answer from b/,
+      /^503 \{"code":14,.*no response from b/,
     );
     assert.match(await page(`${url}/version`), /^503 /);
     const etcd3 = new Etcd3({ hosts: [url, ...other.clientUrls] });
     t.after(() => etcd3.close());
     for (const key of ["a", "b", "c"]) await etcd3.put(key).value("1");
-    await assert.rejects(client.status(url), { status: 14, text: /no answer from b/ });
+    await assert.rejects(client.status(url), { status: 14, text: /no response from b/ });
     for (const key of ["1", "2"]) await client.put(PutRequest.create({ key: bytes(key) }));
     assert.doesNotMatch(await page(`${other.clientUrls[0]}/metrics`), /autopilot/);
     assert.match(await page(`${other.clientUrls[0]}/walnut/autopilot`), /^404/);

@@ -61,7 +61,7 @@ test("continue waits for the owner's answer, however slow the store is", async (
     }
     return send(request, process, effect);
   };
-  assert.match(await orderToContinue(), /its cluster has a leader, which has answered/);
+  assert.match(await orderToContinue(), /its cluster has a leader, which has responded/);
 });
 
 test("a request that times out is no silence, and only a repeated order goes on without an answer", async () => {

@@ -145,7 +145,10 @@ export class BackupCheck {
     // because of the last result.
     if (maybeAwaitedIndex(this.#lastFacts) !== undefined) return this.#lastFacts!;
 
-    const failure = { code: "BACKUP_UNREACHABLE", detail: "the store has not answered in time" };
+    const failure = {
+      code: "BACKUP_UNREACHABLE",
+      detail: "the backup storage has not responded in time",
+    };
     const isSlow = this.#lastFacts?.failure === undefined;
     const isReached = this.#service.state.isConditional !== undefined;
     return { ...this.#unknownFacts(failure), isSlow, isReached };

@@ -101,8 +101,7 @@ const BEFORE_CONTINUE = "First stop any members that have the backup's data";
  * A warning for clusters of several voters, because a member can bump the revision only if it is
  * the sole voter.
  */
-const NO_REVISION_BUMP =
-  "Several voters go on without a raise of the revision, so restart the clients";
+const NO_REVISION_BUMP = "Several voters go on without a revision bump, so restart the clients";
 const HAND_OVER_AGAIN =
   "If the leader then reports that the cluster is not backed up, run the hand-over that it prints";
 
@@ -319,7 +318,7 @@ function maybeRepairAdvice({ failure, lacksKey, counts }: BackupFacts): string |
     return "Nothing is lost if you bring the key: copy the newest cluster directory to this machine, or add the key to --backup-identity-file";
   }
   if (failure?.code === "BACKUP_UNREACHABLE" || failure?.code === "BACKUP_DENIED") {
-    return "Nothing is lost if you repair the access to the store: this member then catches up by itself";
+    return "Nothing is lost if you repair the access to the backup storage: this member then catches up by itself";
   }
   return undefined;
 }

@@ -75,14 +75,14 @@ export function wrongAddressWait({ members, responses, timing }: ClusterFacts): 
     if (member?.response?.cluster !== undefined && !sharesUrl(member.response, address)) {
       return waitForPerson(
         "wrong-address",
-        `${address.name} serves at ${member.response.peerUrls.join(",")}, but this member's list has ${listed} for it, where nothing answers. If that ` +
+        `${address.name} serves at ${member.response.peerUrls.join(",")}, but this member's list has ${listed} for it, where nothing responds. If that ` +
           `address is mistyped, correct the list on all machines before ${address.name} restarts. If ${address.name} is to move, stop it and start it there`,
       );
     }
     if ((member?.unreachedMs ?? 0) >= timing.givenUpMs) {
       return waitForPerson(
         "wrong-address",
-        `${address.name} follows the leader, but does not answer at ${listed}, its address on the list. Do not start it a second time. Compare its own ` +
+        `${address.name} follows the leader, but does not respond at ${listed}, its address on the list. Do not start it a second time. Compare its own ` +
           "list and peer URLs with that address, and restart it if they are mistyped. Otherwise check the firewall",
       );
     }

@@ -89,7 +89,7 @@ export function conflictWait(
     condition: "If they need this member's",
     lostWrites: other?.count,
     loses: lossText(other?.count, `the side of ${name} has`),
-    more: `${name} and the other members of its side move their files to folders that are never deleted, and join this member. That may not happen if the opposite is chosen on another member`,
+    more: `${name} and the other members of its side move their files to directories that are never deleted, and join this member. That may not happen if the opposite is chosen on another member`,
   });
   const choices = [
     { ...join, does: `${join.does}. The other members of this side do the same` },

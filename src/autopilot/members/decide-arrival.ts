@@ -218,8 +218,8 @@ function decideBootstrap(facts: ArrivalFacts, others: readonly SurveyResponse[])
   if (facts.nearbyDirectory !== undefined) {
     return waitForPerson(
       "files-nearby",
-      `the data directory is empty, but ${facts.nearbyDirectory} has the files of a member. To use them, give --data-dir the folder that ` +
-        'contains the folder "member". To go on without them, move them away',
+      `the data directory is empty, but ${facts.nearbyDirectory} has the files of a member. To use them, give --data-dir the directory that ` +
+        'contains the directory "member". To go on without them, move them away',
     );
   }
 

@@ -32,7 +32,7 @@ export const BACKUP_UNREAD = "backup-unread";
 /** The wait in which the rest of the cluster gets a last chance to respond before a forced start. */
 export const BEFORE_FORCE = waitFor(
   "before-force",
-  "this member soon becomes the only voter, unless its cluster answers",
+  "this member soon becomes the only voter, unless its cluster responds",
 );
 
 const AWAITS_NEWER = waitFor(
@@ -62,7 +62,7 @@ export function decideByBackup(facts: ReturnFacts): ReturnDecision | undefined {
       // Before a forced start, the member has asked through the store whether its cluster still
       // runs. `rejected` means that the cluster has responded.
       if (backup.owner !== "rejected" || facts.force === undefined) return undefined;
-      return skipForceAsCutOff(`has answered through the backup at ${backup.url}`);
+      return skipForceAsCutOff(`has responded through the backup at ${backup.url}`);
     case "unrelated":
       // The member serves without a backup, and reports that.
       return undefined;
@@ -105,7 +105,7 @@ function unreadBackupWait(facts: ReturnFacts, backup: BackupFacts): Wait | undef
   const deservesLongWait = isSlow && (wouldForce || isReached);
   const timeoutMs = deservesLongWait ? OVERDUE_MS : STORE_TIMEOUT_MS;
   if (facts.waitedMs < timeoutMs) {
-    return waitFor("backup-unreachable", `the backup at ${url} does not answer yet`);
+    return waitFor("backup-unreachable", `the backup at ${url} does not respond yet`);
   }
 
   const { awaitedIndex } = facts;
@@ -123,12 +123,13 @@ function unreadBackupWait(facts: ReturnFacts, backup: BackupFacts): Wait | undef
   const brief = {
     finding: `the backup at ${url} ${finding}`,
     sides: [],
-    advice: "It is safest to wait for the store or to repair it: the member then goes on by itself",
+    advice:
+      "It is safest to wait for the backup storage or to repair it: the member then goes on by itself",
   };
 
   const condition = isRead
     ? "If you are sure that the other members do not run"
-    : "If the store will not come back in time";
+    : "If the backup storage will not come back in time";
   const plainChoice = continueChoice({
     condition,
     loses: "any newer writes in the backup",
@@ -138,7 +139,7 @@ function unreadBackupWait(facts: ReturnFacts, backup: BackupFacts): Wait | undef
   const choice = {
     ...baseChoice,
     when: plainChoice.when,
-    does: `does not wait for the backup store. It ${baseChoice.does}`,
+    does: `does not wait for the backup storage. It ${baseChoice.does}`,
     loses:
       wouldForce && !isRead ? `${baseChoice.loses}, and ${plainChoice.loses}` : baseChoice.loses,
   };

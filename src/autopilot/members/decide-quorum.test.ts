@@ -90,6 +90,6 @@ test("a voter's old disk from before a forced start makes no majority, so the me
   assert.equal(outcomeOf(wait), "wait no-quorum! continue");
   assert.match(
     wait.reason,
-    /m1 does not answer it at \S+; there is another history of this cluster at m2\./,
+    /m1 does not respond to it at \S+; there is another history of this cluster at m2\./,
   );
 });

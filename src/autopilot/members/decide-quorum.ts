@@ -153,7 +153,7 @@ function describeLostQuorum(facts: QuorumFacts): string {
     "this member finds no leader",
     ...silent.map(
       ({ name, peerUrls }) =>
-        `${name || "a new member"} does not answer it at ${peerUrls.join(",")}`,
+        `${name || "a new member"} does not respond to it at ${peerUrls.join(",")}`,
     ),
   ];
   if (apart.length > 0) {

@@ -37,12 +37,12 @@ import { decideReturn } from "./decide-return.ts";
 import type { ReturnFacts } from "./return-facts.ts";
 
 const CLUSTER_ALIVE =
-  "this member does not continue, because its cluster has a leader, which has answered through the backup. Repair the network between them or, if that is a clone, stop it first";
+  "this member does not continue, because its cluster has a leader, which has responded through the backup. Repair the network between them or, if that is a clone, stop it first";
 const SUCCESSOR_ALIVE =
-  "this member does not continue, because the cluster that has replaced it runs, and has answered through the backup. Stop this member or, to keep its data, stop that cluster first";
+  "this member does not continue, because the cluster that has replaced it runs, and has responded through the backup. Stop this member or, to keep its data, stop that cluster first";
 
 const UNHEARD =
-  "this member does not continue, because it could not hear whether the backup's cluster still runs. Repair the store, or make sure that this cluster is gone, and run the command again: the member then goes on even without an answer";
+  "this member does not continue, because it could not hear whether the backup's cluster still runs. Repair the backup storage, or make sure that this cluster is gone, and run the command again: the member then goes on even without a response";
 
 /**
  * The errors of a store that would reject the question to the backup's owner each time. They must
@@ -333,7 +333,7 @@ async function noteBackup(
   }
   if (backupFacts.relation !== "unknown") return notes.save();
   run.context.platform.log.warn(
-    "starting without an answer from the backup; the member compares its data with the backup when the store responds again",
+    "starting without a response from the backup; the member compares its data with the backup when the backup storage responds again",
     { error: backupFacts.failure?.detail },
   );
   await notes.save({ uncheckedAfter: notes.content.uncheckedAfter ?? aloneAfter });
@@ -375,9 +375,12 @@ async function handOver(
   await notes.save({ conflict: backupFacts.tenure, awaitedIndex: undefined });
   const attempt = backup!.handOver(clusterId, backupFacts).catch((error: unknown) => {
     if (!(error instanceof BackupError)) throw error;
-    platform.log.warn("the backup is handed over to this cluster when the store accepts it", {
-      error: error.detail,
-    });
+    platform.log.warn(
+      "the backup is handed over to this cluster when the backup storage accepts it",
+      {
+        error: error.detail,
+      },
+    );
   });
   await run.within(STORE_TIMEOUT_MS, attempt);
 }
@@ -411,7 +414,7 @@ export async function mayForceUnread(run: Run): Promise<boolean> {
       "members",
       waitFor(
         "before-force",
-        "this member forces a new cluster with itself as the only voter, unless the other members answer",
+        "this member forces a new cluster with itself as the only voter, unless the other members respond",
       ),
     );
   }

@@ -39,7 +39,7 @@ export function tlsWait(responses: readonly SurveyResponse[]): Wait | undefined 
   const cause = failed[0]!.tlsFailure!.replace(/current time \S+/, "the current time");
   const situation = `the connections to ${namesOf(failed)} fail because of a peer certificate (${cause}). No data is lost`;
   const advice =
-    "Check the clocks. With --cluster-dir, all machines need a current copy of the folder of one `walnut init`. " +
+    "Check the clocks. With --cluster-dir, all machines need a current copy of the cluster directory of one `walnut init`. " +
     "Without it, renew or correct the files of --peer-cert-file, --peer-key-file and --peer-trusted-ca-file on both sides";
   return { ...waitForPerson("peer-tls", `${situation}. ${advice}`), situation };
 }
@@ -51,7 +51,10 @@ export function tlsWait(responses: readonly SurveyResponse[]): Wait | undefined 
  */
 export function noAnswerWait(silent: readonly SurveyResponse[], rest: string): Wait {
   const names = namesOf(silent);
-  return { ...waitFor("no-answer", `no answer from ${names}${rest}`), unreached: { names, rest } };
+  return {
+    ...waitFor("no-answer", `no response from ${names}${rest}`),
+    unreached: { names, rest },
+  };
 }
 
 /** Returns a wait if the URL of this member leads to another process. */
@@ -62,7 +65,7 @@ export function duplicateWait(self: Self, responses: readonly SurveyResponse[]):
   if (!hasResponded || own.report?.process === self.process) return undefined;
   return waitForPerson(
     "duplicate",
-    `another process answers at ${own.peerUrls.join(",")}, the URL of ${self.name}. Stop one of the two, or give this one its own name and URL`,
+    `another process responds at ${own.peerUrls.join(",")}, the URL of ${self.name}. Stop one of the two, or give this one its own name and URL`,
   );
 }
 

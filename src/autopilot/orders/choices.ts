@@ -175,7 +175,7 @@ export function setAsideChoice({
   return {
     kind: "set-aside",
     when: `${condition}, ${aim ?? usualAim}`,
-    does: `moves this member's files to a folder that is never deleted, and the member then ${result}`,
+    does: `moves this member's files to a directory that is never deleted, and the member then ${result}`,
     loses: loses ?? lossText(lostWrites, "this member has"),
     promise: {
       member,
@@ -210,7 +210,7 @@ export function continueChoice(terms: ContinueTerms): Proposal {
   } = terms;
   const serves = `serves this member's data${backup === "continued" ? ", and continues the backup from that data" : ""}`;
   const unless =
-    "It does nothing if the backup's cluster still runs, and answers through the store. If the store times out, the member asks you again";
+    "It does nothing if the backup's cluster still runs, and responds through the backup storage. If the storage times out, the member asks you again";
   const majority = needsMajority
     ? "It serves only once a majority of the members runs with it"
     : undefined;

@@ -32,7 +32,7 @@ export function backupSettingsWait(responses: readonly SurveyResponse[]): Wait |
     return waitForPerson(
       "backups-differ",
       `all listed members are empty, and their ${what} differ: ${groups.join("; ")}. Nothing is restored or bootstrapped until they agree. ` +
-        `With --cluster-dir, copy the newest folder to all machines. Without it, ${wayOut}. Then restart the members whose settings have changed`,
+        `With --cluster-dir, copy the newest cluster directory to all machines. Without it, ${wayOut}. Then restart the members whose settings have changed`,
     );
   };
 
@@ -85,7 +85,7 @@ export function backupContentsWait(
     return waitForPerson(
       "backups-differ",
       `all listed members are empty, and they find different backups at the same URL: ${groups.join("; ")}. Nothing is restored or ` +
-        "bootstrapped until they agree. Keep all of them, and let the URL lead to the newest one on all machines: a folder must be shared",
+        "bootstrapped until they agree. Keep all of them, and let the URL lead to the newest one on all machines: a directory must be shared",
     );
   }
 

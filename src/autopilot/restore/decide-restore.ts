@@ -150,7 +150,7 @@ function unusableBackupWait(url: string, failure: Extract<BackupView, { kind: "f
     failure.code,
   );
   if (!mayBeReadable) return wait;
-  const byHand = `If the store only rejects writes and the backup's cluster is gone, a restore by hand loses nothing: stop one member, run ${restoreCommand(url, "", "alone")}, and start it again`;
+  const byHand = `If the backup storage only rejects writes and the backup's cluster is gone, a restore by hand loses nothing: stop one member, run ${restoreCommand(url, "", "alone")}, and start it again`;
   return { ...wait, reason: `${wait.reason}. ${byHand}` };
 }
 

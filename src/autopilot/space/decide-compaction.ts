@@ -101,7 +101,7 @@ function describeCompaction(facts: CompactionFacts, revision: number, isHarmless
   const oldest = Math.max(1, compactRevision);
   const size = humanBytes(limitBytes);
   const limit = facts.isLimitOfDisk
-    ? `the ${size} for which the disk has room`
+    ? `the ${size} for which the disk has space`
     : `a quota of ${size}`;
   return (
     `the data takes ${humanBytes(history.usedBytes)} of ${limit}: ` +

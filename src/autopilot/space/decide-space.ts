@@ -201,7 +201,7 @@ function decideDefragmentation(facts: SpaceFacts): SpaceDecision | undefined {
   if (facts.diskBytes < COPY_FACTOR * packedBytes) {
     return waitForPerson(
       "disk-full",
-      "the database should be defragmented, but the disk has no room for the copy. Free or add disk space",
+      "the database should be defragmented, but the disk has no space for the copy. Free or add disk space",
     );
   }
 
@@ -262,7 +262,7 @@ function explainAlarm(facts: SpaceFacts): SpaceDecision | undefined {
   if (alarmedPeers.length === 0) return { kind: "busy" };
   return waitFor(
     "foreign-alarm",
-    `autopilot on ${namesOf(alarmedPeers)} clears its NOSPACE alarm once there is room`,
+    `autopilot on ${namesOf(alarmedPeers)} clears its NOSPACE alarm once there is free space`,
   );
 }
 

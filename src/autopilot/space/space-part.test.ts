@@ -262,7 +262,7 @@ for (const [title, quotaBytes] of [
     assert.ok(space.revision - space.compactRevision > 20, "too little history is left");
     assert.match(
       pilot.journal.content().actions[0]!.reason,
-      /of the 500 kB for which the disk has room/,
+      /of the 500 kB for which the disk has space/,
     );
   });
 }

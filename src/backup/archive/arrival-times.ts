@@ -102,7 +102,7 @@ export async function entryAt(
   throw new ArchiveError(
     "ARCHIVE_NOT_FOUND",
     hasTimes
-      ? `${archive} has no entries from before that time: \`walnut archive verify\` shows which moments can be recovered`
+      ? `${archive} has no entries from before that time: \`walnut archive verify\` shows which points in time can be recovered`
       : `${archive} is not an archive: only \`walnut archive\` notes when entries arrive. Give an index or a revision instead of a time`,
   );
 }

@@ -42,7 +42,7 @@ export async function readState(disk: Disk, archive: string): Promise<ArchiveSta
   if (state?.format === 1 && Array.isArray(state.gaps)) return state;
   throw new ArchiveError(
     "ARCHIVE_NOT_FOUND",
-    `${path} is not the state of an archive: name the archive's folder`,
+    `${path} is not the state of an archive: name the archive's directory`,
   );
 }
 

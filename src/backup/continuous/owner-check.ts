@@ -209,7 +209,7 @@ export class OwnerResponder {
     // failure is only logged for debugging, because the writer reports a failing bucket.
     this.#timer = dependencies.clock.every(OWNER_POLL_MS, () => {
       this.#poll().catch((error: unknown) =>
-        dependencies.log.debug("cannot answer questions to the backup's owner", {
+        dependencies.log.debug("cannot respond to questions to the backup's owner", {
           error: describeError(error),
         }),
       );
@@ -265,7 +265,7 @@ function explainDeniedQuestion(error: unknown): never {
   if (!(error instanceof BackupError) || error.code !== "BACKUP_DENIED") throw error;
   throw new BackupError(
     error.code,
-    `the store cannot carry the question whether the backup's owner still runs: ${error.detail}. ` +
+    `the backup storage cannot carry the question whether the backup's owner still runs: ${error.detail}. ` +
       "If the bucket has a lock or a retention policy, remove it: a backup must replace and delete objects",
   );
 }

@@ -144,7 +144,7 @@ export class TwoPhaseRestore {
   }
 
   async #waitForBusyStore(pauseMs: number, { detail }: BackupError): Promise<void> {
-    this.#dependencies.log.warn("the restore waits for a busy store", {
+    this.#dependencies.log.warn("the restore waits for a busy backup storage", {
       error: detail,
       pause: formatDuration(pauseMs),
     });

@@ -40,9 +40,12 @@ export async function checkNoBackup(dependencies: BootstrapCheckDependencies): P
   const { clock, log, backup } = dependencies;
   const deadline = clock.now() + UNREACHABLE_MS_MAX;
   const warningTimer = clock.every(WARNING_INTERVAL_MS, () =>
-    log.warn("the member has no data, and waits for the store to say whether there is a backup", {
-      url: backup.url,
-    }),
+    log.warn(
+      "the member has no data, and waits for the backup storage to say whether there is a backup",
+      {
+        url: backup.url,
+      },
+    ),
   );
   try {
     for (;;) {
@@ -95,7 +98,7 @@ function bootstrapRejection(
     return new MemberError("DATA_DIR_EMPTY", {
       finding: `this member has no data, and the backup at ${url} cannot be read and may hold data, ${noCluster} (${result.error.detail})`,
       advice:
-        "repair the store, or for a new cluster create its bucket or folder. To begin an empty cluster without asking the store, start once without --backup-url",
+        "repair the backup storage, or for a new cluster create its bucket or directory. To begin an empty cluster without asking the storage, start once without --backup-url",
     });
   }
   return new MemberError("DATA_DIR_EMPTY", {

@@ -54,7 +54,7 @@ export const BACKUP_METRICS = {
   },
   walnut_backup_conditional_writes: {
     kind: "gauge",
-    help: "Whether the store has conditional writes: 1, or 0; NaN until it has answered.",
+    help: "Whether the backup storage has conditional writes: 1, or 0; NaN until it has responded.",
   },
 } as const;
 

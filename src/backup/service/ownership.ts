@@ -310,7 +310,7 @@ export const RULES: { readonly [Kind in keyof Events]: readonly Rule<Events[Kind
 
   start: [
     {
-      when: "The backup has not moved on, or does not answer.",
+      when: "The backup has not moved on, or does not respond.",
       applies: (start) => !["behind", "forked", "replaced"].includes(start.relation),
     },
     {
@@ -320,7 +320,7 @@ export const RULES: { readonly [Kind in keyof Events]: readonly Rule<Events[Kind
       effects: ["release"],
     },
     {
-      when: "The log has parted, so it lacks no request.",
+      when: "The log has diverged, so it lacks no request.",
       applies: (start) => start.isParted === true,
       phase: "cleared",
       effects: ["release"],

@@ -66,7 +66,10 @@ test("no new backup begins in the directory of an older archive, but an existing
   t.after(() => store.close());
   const write = (): Promise<boolean> =>
     store.create("log/000001/000000000000001", Uint8Array.of(1));
-  await assert.rejects(write(), { code: "BACKUP_SETTING_INVALID", message: /a new, empty folder/ });
+  await assert.rejects(write(), {
+    code: "BACKUP_SETTING_INVALID",
+    message: /a new, empty directory/,
+  });
   assert.deepEqual(readdirSync(path), ["archive.json"]);
   mkdirSync(join(path, "timelines"));
   assert.equal(await write(), true);

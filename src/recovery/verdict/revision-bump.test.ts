@@ -155,7 +155,7 @@ test("without free space for the copy of db, a repair changes nothing, and a bum
   const [examined, before] = [await examine(disk), disk.tree()];
   const refusal = {
     code: "DATA_DIR_UNUSABLE",
-    message: /copy of db, which needs .* Make room there/,
+    message: /copy of db, which needs .* Free some space there/,
   };
   leaveFree(disk, disk.readAll(layout.dbPath).length - 1);
   await assert.rejects(fix(disk, examined, true), refusal);

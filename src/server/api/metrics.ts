@@ -227,12 +227,12 @@ function addScrapeMetrics(registry: Registry): ScrapeMetrics {
   const inFlight = registry.samples({
     name: "promhttp_metric_handler_requests_in_flight",
     kind: "gauge",
-    help: "Scrapes that are being answered.",
+    help: "Scrapes that are being served.",
   });
   const ended = registry.samples({
     name: "promhttp_metric_handler_requests_total",
     kind: "counter",
-    help: "Scrapes that were answered, by HTTP status.",
+    help: "Scrapes that were served, by HTTP status.",
     labels: ["code"],
   });
   // Go's client has this series for too many concurrent scrapes. Walnut has no such limit, so the

@@ -98,7 +98,7 @@ export const METRICS = {
   },
   walnut_replication_stuck_seconds: {
     kind: "gauge",
-    help: "How long this leader's entries have not reached members that answer its heartbeats.",
+    help: "How long this leader's entries have not reached members that respond to its heartbeats.",
   },
   walnut_replication_step_down_timestamp_seconds: {
     kind: "gauge",
@@ -118,7 +118,7 @@ export const METRICS = {
   },
   etcd_server_request_duration_seconds: {
     kind: "histogram",
-    help: "Time from the start of a request to its answer, by type.",
+    help: "Time from the start of a request to its response, by type.",
     labels: ["type", "success"],
     buckets: exponential(0.001, 2, 14),
   },
@@ -142,7 +142,7 @@ export const METRICS = {
   },
   etcd_server_slow_read_indexes_total: {
     kind: "counter",
-    help: "Read index answers that arrived too late.",
+    help: "Read index responses that arrived too late.",
   },
   etcd_server_read_indexes_failed_total: {
     kind: "counter",

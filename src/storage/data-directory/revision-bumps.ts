@@ -108,8 +108,8 @@ export async function maybeLackOfSpace(
   const freeBytes = space?.freeBytes ?? Infinity;
   if (freeBytes >= neededBytes) return undefined;
   return (
-    `the revision must be raised in a copy of db, which needs ${humanBytes(neededBytes)} ` +
-    `in ${snapDir}, and ${humanBytes(freeBytes)} are free. Make room there, and try again`
+    `the revision must be bumped in a copy of db, which needs ${humanBytes(neededBytes)} ` +
+    `in ${snapDir}, and ${humanBytes(freeBytes)} are free. Free some space there, and try again`
   );
 }
 

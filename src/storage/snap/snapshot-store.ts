@@ -253,7 +253,7 @@ export class SnapshotStore {
       .filter(({ kind, name }) => kind === "file" && isTemporaryName(name))
       .map(({ name }) => name);
     for (const name of names) {
-      this.#log.info("found orphaned file in the snapshot folder; removing", { path: name });
+      this.#log.info("found orphaned file in the snapshot directory; removing", { path: name });
     }
     return this.#removeFiles(names);
   }

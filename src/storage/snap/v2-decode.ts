@@ -29,7 +29,7 @@ export function decodeStoreJson(bytes: Uint8Array): { tree: V2Tree; history: V2H
   }
 
   const root = decodeNode(document["Root"], "Root");
-  if (root.children === undefined) throw malformedStoreError("Root", "not a folder");
+  if (root.children === undefined) throw malformedStoreError("Root", "not a directory");
   const tree = new V2Tree(root, asCount(document["CurrentIndex"], "CurrentIndex"));
 
   const history: V2History = {

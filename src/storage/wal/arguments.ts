@@ -37,7 +37,7 @@ export function checkLogArguments(
   requireFields(`${caller}: the platform`, dependencies, requiredFields);
   if (typeof directory !== "string") {
     throw new TypeError(
-      `${caller}: the second argument must be the path of the log's folder, found ${typeof directory}`,
+      `${caller}: the second argument must be the path of the log's directory, found ${typeof directory}`,
     );
   }
 }

@@ -149,7 +149,10 @@ function requireAsCreated(directory: string, found: WalContents, metadata: Uint8
   const isUnused = found.entries.length === 0 && found.hardState.term === 0;
   if (isUnused && equalBytes(found.metadata, metadata)) return;
   const finding = `another process has written to ${directory} while it was created`;
-  throw new WalError("WAL_EXISTS", { finding, advice: "open that log, or move the folder away" });
+  throw new WalError("WAL_EXISTS", {
+    finding,
+    advice: "open that log, or move the directory away",
+  });
 }
 
 /** Throws if the temporary directory has a file that no earlier attempt can have left. */
@@ -158,7 +161,7 @@ async function requireOnlyLeftovers(disk: Disk, temporaryDirectory: string): Pro
   const foreign = files.find(({ name }) => !/\.(wal|tmp)$/.test(name));
   if (foreign === undefined) return;
   const finding = `a log is created in ${temporaryDirectory}, which contains ${foreign.name}`;
-  throw new WalError("WAL_EXISTS", { finding, advice: "move that folder away" });
+  throw new WalError("WAL_EXISTS", { finding, advice: "move that directory away" });
 }
 
 /**
@@ -170,14 +173,14 @@ async function requireFree(disk: Disk, directory: string): Promise<void> {
   if ((await disk.stat(directory)) === undefined) return;
   if ((await disk.isMountPoint?.(directory)) === true) {
     const inside = joinPath(directory, "wal");
-    const detail = `cannot create a log in ${directory}: it is a mount point, and a log is created and repaired by renaming its folder; use a folder inside the volume, such as --wal-dir ${inside}`;
+    const detail = `cannot create a log in ${directory}: it is a mount point, and a log is created and repaired by renaming its directory; use a directory inside the volume, such as --wal-dir ${inside}`;
     throw new DiskError("DISK_UNSUPPORTED", directory, detail);
   }
   if (!(await walExists(disk, directory))) await removeStalePipelineFiles(disk, directory);
   const [occupant] = await disk.list(directory);
   if (occupant === undefined) return;
   const finding = `cannot create a log in ${directory}: it contains ${occupant.name}`;
-  const advice = "open that log, or move the folder away";
+  const advice = "open that log, or move the directory away";
   throw new WalError("WAL_EXISTS", { finding, advice });
 }
 

@@ -38,7 +38,7 @@ export async function listSegments(disk: Disk, directory: string): Promise<Segme
 async function rejectSpecialFile(disk: Disk, directory: string, name: string): Promise<void> {
   const path = joinPath(directory, name);
   if ((await disk.stat(path))?.kind !== "other") return;
-  const detail = `${path} has the name of a segment, but is a pipe, a socket or a device; move it out of the folder`;
+  const detail = `${path} has the name of a segment, but is a pipe, a socket or a device; move it out of the directory`;
   throw new WalError("WAL_READ_IO", detail, { segment: name });
 }
 

@@ -45,7 +45,7 @@ test("a directory that is not there, or no longer, is not empty and is not made"
     await fails(
       operation(),
       "BACKUP_DENIED",
-      /no folder at file:\/\/\/gone: .*Create the folder only if/,
+      /no directory at file:\/\/\/gone: .*Create the directory only if/,
     );
   }
   for (const operation of operationsOf(late)) {
@@ -161,7 +161,7 @@ test("a full disk and a lack of permission are told apart", async (t) => {
   await fails(
     create(store, "1"),
     "BACKUP_FULL",
-    /^cannot write file:\/\/\/errors\/1 \(ENOSPC: as the test wants\): make room/,
+    /^cannot write file:\/\/\/errors\/1 \(ENOSPC: as the test wants\): free some space/,
   );
   assert.deepEqual(readdirSync(join(top, "errors"), { recursive: true }), [".unfinished"]);
   t.mock.method(fs, "open", failing("EACCES"));
@@ -183,7 +183,7 @@ test("a share that hangs gets one call, from all stores, and is used again when 
     await Promise.all(
       stores
         .flatMap(operationsOf)
-        .map((run) => fails(run(), "BACKUP_UNREACHABLE", /has not answered/)),
+        .map((run) => fails(run(), "BACKUP_UNREACHABLE", /has not responded/)),
     );
   }
   assert.equal(stat.mock.callCount(), 1);

@@ -216,7 +216,7 @@ test("a profile's addressing_style decides where the bucket is named, unless the
       "path",
       undefined,
       "BACKUP_UNREACHABLE",
-      /looked up store\.invalid.*store in AWS_ENDPOINT_URL_S3/,
+      /looked up store\.invalid.*storage service in AWS_ENDPOINT_URL_S3/,
     ],
     [
       "host",

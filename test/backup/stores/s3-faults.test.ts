@@ -131,7 +131,7 @@ test("a full store and a used-up quota are neither an outage nor a lack of permi
     await fails(
       create((await mockStore(t, () => answer)).store, "a/1"),
       "BACKUP_FULL",
-      /make room in the store/,
+      /free some space in the backup storage/,
     );
   }
 });

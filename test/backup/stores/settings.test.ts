@@ -74,7 +74,7 @@ test("a bad URL is rejected with the way out, and without its secret", async () 
     "s3://bucket/prod\r": /prod\\r" has a control character/,
     [`s3://bucket/${"ü".repeat(400)}`]: /more than 768 bytes/,
     "file://mnt/backup": /three slashes/,
-    "file:///": /names no folder/,
+    "file:///": /names no directory/,
     "file:///100%": /write %25/,
   };
   for (const [url, detail] of Object.entries(cases)) await assertRejected({ url }, detail);

@@ -42,26 +42,26 @@ export function chooseScratchDirectory(settings: ScratchSettings): string {
     const enclosing = serverDirectories.find((directory) => isInside(location.path, directory));
     if (enclosing !== undefined) {
       rejectSetting(
-        `the backup at ${location.url} would be inside ${enclosing}, and be lost with it: choose another folder`,
+        `the backup at ${location.url} would be inside ${enclosing}, and be lost with it: choose another directory`,
       );
     }
     protectedPaths.push(location.path);
   }
   if (identityFile !== undefined) protectedPaths.push(identityFile);
 
-  const advice = "choose another scratch folder";
+  const advice = "choose another scratch directory";
   for (const path of protectedPaths) {
     if (isInside(path, scratch)) {
       rejectSetting(`${path} is inside ${scratch}, which the backup empties: ${advice}`);
     }
     if (isInside(scratch, path)) {
-      rejectSetting(`the backup's scratch folder ${scratch} is inside ${path}: ${advice}`);
+      rejectSetting(`the backup's scratch directory ${scratch} is inside ${path}: ${advice}`);
     }
   }
 
   if (owner !== undefined && !isWritableDirectory(nearestExisting(resolve(parent)))) {
     rejectSetting(
-      `the backup cannot create a folder in ${parent}: check its owner and mode, or ${advice}`,
+      `the backup cannot create a directory in ${parent}: check its owner and mode, or ${advice}`,
     );
   }
   return scratch;

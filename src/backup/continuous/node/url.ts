@@ -41,7 +41,7 @@ export function parseBackupUrl(text: string): BackupLocation {
   }
   if (/[?#]/.test(text)) {
     throw invalid(
-      "the backup URL has a ? or #: give the settings of a store in variables such as AWS_ENDPOINT_URL and AWS_REGION; in file://, write %3F or %23",
+      "the backup URL has a ? or #: give the settings of a storage service in variables such as AWS_ENDPOINT_URL and AWS_REGION; in file://, write %3F or %23",
     );
   }
   if (text === "") throw invalid(`the backup URL is empty: ${FORMS}`);
@@ -57,7 +57,9 @@ export function parseBackupUrl(text: string): BackupLocation {
 
   if (text.startsWith("/")) throw invalidUrl(text, "is a path: put file:// before it");
   const advice =
-    scheme === "" ? "" : "; for another store than AWS, set AWS_ENDPOINT_URL to its address";
+    scheme === ""
+      ? ""
+      : "; for another storage service than AWS, set AWS_ENDPOINT_URL to its address";
   throw invalidUrl(text, `is not supported: ${FORMS}${advice}`);
 }
 
@@ -75,7 +77,7 @@ function bucketLocation(url: string, bucket: string, prefix: string): BackupLoca
   if (prefix !== "" && hasEmptyOrDotPart) {
     throw invalidUrl(
       url,
-      'has "//", "." or ".." in its prefix, which stores treat differently: remove it',
+      'has "//", "." or ".." in its prefix, which storage services treat differently: remove it',
     );
   }
   if (Buffer.byteLength(prefix) > PREFIX_BYTES_MAX) {
@@ -100,7 +102,7 @@ function directoryLocation(url: string, host: string): BackupLocation {
     throw invalidUrl(url, "has a % or \\ that is no part of a valid path: write %25 for %");
   }
   if (path === "/" || path.includes("\0")) {
-    throw invalidUrl(url, "names no folder: use file:///path");
+    throw invalidUrl(url, "names no directory: use file:///path");
   }
   return { kind: "file", url, path };
 }

@@ -85,7 +85,7 @@ export async function preferIntactSnapshots<Value>(
     if (skippedCount === 0 || !isUnreadable(error)) throw error;
     if (acceptLoss) return work({ acceptsMismatch: true, onSkipped });
     error.addAdvice(
-      "A snapshot with a wrong sum was passed over, because any key, lease, user or role in it may be missing or out of date. " +
+      "A snapshot with a wrong page checksum was skipped, because any key, lease, user or role in it may be missing or out of date. " +
         `If nothing else is left, add --accept-loss to use it, as in ${restoreCommand(store.url, "--accept-loss")}`,
     );
     throw error;
@@ -124,7 +124,7 @@ export async function downloadBase(
       }
 
       const mismatch = damaged(
-        `${name} in ${url} has a wrong sum (BOLT_PAGE_SUM): the disk of a member has lost a write`,
+        `${name} in ${url} has a wrong page checksum (BOLT_PAGE_SUM): the disk of a member has lost a write`,
       );
       policy.onSkipped();
       options.onChecksumMismatch?.(mismatch);

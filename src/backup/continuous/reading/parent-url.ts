@@ -26,7 +26,7 @@ export async function rejectParentOfBackup(store: ObjectStore): Promise<void> {
       if (name !== undefined && maybeTimelineOf(name) !== undefined) {
         throw new BackupError(
           "BACKUP_SETTING_INVALID",
-          `there is no backup at ${store.url}, but there is one at ${store.url}/${prefix}. Give --backup-url that URL or, for a new cluster, a folder beside it`,
+          `there is no backup at ${store.url}, but there is one at ${store.url}/${prefix}. Give --backup-url that URL or, for a new cluster, a directory beside it`,
         );
       }
       keyCount++;

@@ -127,7 +127,7 @@ for (const [lost, keysOf] of Object.entries(LOSSES)) {
     for (const key of keysOf(fixture)) fixture.store.objects.delete(key);
     await assert.rejects(restore(fixture), {
       code: "BACKUP_DAMAGED",
-      message: /wrong sum.*--accept-loss/,
+      message: /wrong page checksum.*--accept-loss/,
     });
     const { warnings, index } = await restore(fixture, { acceptLoss: true });
     assert.match(warnings.join(), /Damaged: .*BOLT_PAGE_SUM/);

@@ -543,7 +543,7 @@ export async function mustHaveTimeline(dependencies: TimelineDependencies): Prom
 /** Returns the error for a URL at which there is no backup. */
 export function noBackupError(url: string): BackupError {
   const fileHint = /^file:/i.test(url)
-    ? "; for a data directory or the folder of an archive, leave out file://"
+    ? "; for a data directory or the directory of an archive, leave out file://"
     : "";
   return new BackupError(
     "BACKUP_NOT_FOUND",

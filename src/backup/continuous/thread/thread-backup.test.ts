@@ -147,10 +147,10 @@ test("the scratch directory is a subdirectory for each owner, with nothing of va
     [{ identityFile: `${folder}/link/key` }, /which the backup empties/],
     [{ url: `file://${scratch}/store` }, /which the backup empties/],
     [{ serverDirectories: [scratch] }, /which the backup empties/],
-    [{ parent: `${folder}/data/member/snap` }, /scratch folder .* is inside/],
-    [{ parent: `${folder}/store` }, /scratch folder .* is inside/],
+    [{ parent: `${folder}/data/member/snap` }, /scratch directory .* is inside/],
+    [{ parent: `${folder}/store` }, /scratch directory .* is inside/],
     [{ url: `file://${folder}/data/member/backup` }, /be lost with it/],
-    [{ parent: `${folder}/file/below` }, /cannot create a folder/],
+    [{ parent: `${folder}/file/below` }, /cannot create a directory/],
   ] as const) {
     assert.throws(() => chooseScratchDirectory({ ...settings, ...change }), {
       code: "BACKUP_SETTING_INVALID",

@@ -135,7 +135,7 @@ export class CheckedStore implements ObjectStore {
     if (this.isConditional === false) return;
     this.isConditional = false;
     this.#log.warn(
-      "the store has no conditional writes: two clusters that write to this URL in the same second can damage the backup, and a change of leaders can delay it",
+      "the backup storage has no conditional writes: two clusters that write to this URL in the same second can damage the backup, and a change of leaders can delay it",
       { url: this.url },
     );
   }

@@ -44,7 +44,7 @@ export class ScratchSpace {
     if (freeBytes < neededBytes) {
       throw new BackupError(
         "BACKUP_SOURCE_FAILED",
-        `a copy of db needs ${humanBytes(neededBytes)} in ${this.#directory}, and ${humanBytes(freeBytes)} are free: make room, or choose another scratch folder`,
+        `a copy of db needs ${humanBytes(neededBytes)} in ${this.#directory}, and ${humanBytes(freeBytes)} are free: free some space, or choose another scratch directory`,
       );
     }
 

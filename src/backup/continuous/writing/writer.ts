@@ -147,7 +147,7 @@ export class Writer implements LogWriter {
 
   #isStopping = false;
   /** What `stop` reports if its time runs out now. Undefined once nothing is left to upload. */
-  #stopProblem: string | undefined = "the store has not answered in time";
+  #stopProblem: string | undefined = "the backup storage has not responded in time";
 
   /** Begins to poll the member at once. */
   constructor(dependencies: WriterDependencies) {
@@ -452,8 +452,8 @@ export class Writer implements LogWriter {
 
     this.onGap();
     const lostTimes = wasBackupDeleted
-      ? "the store has lost the backup, so earlier moments"
-      : "the moments since the end of the last one";
+      ? "the backup storage has lost the backup, so earlier points in time"
+      : "the points in time since the end of the last one";
     log.warn(`began a new timeline of the backup: ${lostTimes} cannot be restored`, {
       ...fields,
       cause,

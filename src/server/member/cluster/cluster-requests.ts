@@ -317,6 +317,6 @@ function promotionTimeoutError(leader: ClusterMember | undefined): RequestError 
   }
   return new RequestError(
     "SERVER_TIMEOUT",
-    `the leader ${memberIdText(leader.id)} does not answer`,
+    `the leader ${memberIdText(leader.id)} does not respond`,
   );
 }

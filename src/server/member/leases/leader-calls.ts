@@ -81,12 +81,12 @@ export class LeaderCalls {
     if (!leadership.hasLeader) {
       return new RequestError(
         "SERVER_NO_LEADER",
-        "there is no leader to answer requests for the lease",
+        "there is no leader to serve requests for the lease",
       );
     }
     return new RequestError(
       "SERVER_TIMEOUT",
-      `the leader ${memberIdText(leadership.leader)} does not answer requests for the lease`,
+      `the leader ${memberIdText(leadership.leader)} does not respond to requests for the lease`,
     );
   }
 

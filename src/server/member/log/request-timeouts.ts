@@ -34,7 +34,7 @@ export class RequestTimeouts {
    * @param requestedAt when the request was made, on the monotonic clock
    */
   error(requestedAt: number): RequestError {
-    const detail = `no answer within ${this.ms} ms; it may still be applied`;
+    const detail = `no response within ${this.ms} ms; it may still be applied`;
     if (this.#wasLeaderFailing(requestedAt)) {
       return new RequestError(
         "SERVER_TIMEOUT_LEADER_FAILED",

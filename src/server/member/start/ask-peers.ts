@@ -86,7 +86,7 @@ export async function findCluster(
   if (remotes.length === 0) {
     throw new MemberError(
       "CLUSTER_UNREACHABLE",
-      `cannot fetch cluster info from peer urls: none of ${urls.join(", ") || "no other members"} answers. ` +
+      `cannot fetch cluster info from peer urls: none of ${urls.join(", ") || "no other members"} responds. ` +
         "--initial-cluster must list the running members with their advertised peer URLs",
     );
   }

@@ -30,7 +30,7 @@ const SLICE_BYTES = mebibytes(1);
 const TOTAL_WORK_FACTOR = 2;
 
 const LOST_WRITE =
-  "the disk has lost a write to db, so keys may be missing or out of date, and the next start will be refused: " +
+  "the disk has lost a write to db, so keys may be missing or out of date, and the next start will be rejected: " +
   "move the leadership away from this member, stop it, and run `walnut doctor` on its data directory";
 
 /** Options of `compactBolt`. */

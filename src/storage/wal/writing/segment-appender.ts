@@ -209,7 +209,7 @@ export class SegmentAppender {
     //    name, and with it all saves that are acknowledged from now on.
     const path = joinPath(directory, name);
     await this.#callDisk("WAL_WRITE_FAILED", "rename", () => disk.rename(temporaryPath, path));
-    await this.#callDisk("FSYNC_FAILED", "sync of the folder", () => disk.syncFolder(directory));
+    await this.#callDisk("FSYNC_FAILED", "sync of the directory", () => disk.syncFolder(directory));
     this.#isCutting = false;
     log.info("created a new WAL segment", { path });
   }

@@ -11,7 +11,7 @@ test("a row is a sentence about its member, also without a reason and with an un
       reason: "",
       unreached: { names: "m1.example, m2", rest: ". Start them" },
     }),
-    waitSentence("m3", { name: "no-answer", reason: "no answer from m1" }),
+    waitSentence("m3", { name: "no-answer", reason: "no response from m1" }),
     waitSentence("m3", { name: "of-a-later-release", reason: "it rains" }),
     waitSentence("m3", { name: "no-answer", reason: null }),
   ];
@@ -21,7 +21,7 @@ test("a row is a sentence about its member, also without a reason and with an un
       "m3 bootstrapped a new cluster: all listed members are empty.",
       'm3 took the action "constructor".',
       "m3 cannot reach m1.example, m2. Start them.",
-      "m3 waits for another member to respond: no answer from m1.",
+      "m3 waits for another member to respond: no response from m1.",
       'm3 waits because of "of-a-later-release": it rains.',
       "m3 waits for another member to respond.",
     ],

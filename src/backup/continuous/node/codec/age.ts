@@ -200,7 +200,7 @@ export class AgeKeys {
     );
     if (!bringsKeyBack) return;
     throw invalid(
-      `${printable(this.identityFile!)} is outdated, because it has a key that was replaced: copy the current folder to this machine`,
+      `${printable(this.identityFile!)} is outdated, because it has a key that was replaced: copy the current cluster directory to this machine`,
     );
   }
 
@@ -277,7 +277,7 @@ async function checkRecipient(recipient: string, name: string): Promise<void> {
   }
   if (!/^age1[a-z\d]*$/.test(recipient)) {
     throw invalid(
-      `${name} is not of the form age1…: \`age-keygen\` makes a pair of keys; SSH keys and files are not supported`,
+      `${name} is not of the form age1…: \`age-keygen\` makes a key pair; SSH keys and files are not supported`,
     );
   }
   try {

@@ -95,7 +95,7 @@ class NodeCodec implements Codec {
     if (keys.encryptsForFormerKeys) {
       this.keyFault = newKeyFault(
         "replaced",
-        `the identity file ${printable(keys.identityFile!)} has none of its former keys, so it does not open the earlier moments of the ` +
+        `the identity file ${printable(keys.identityFile!)} has none of its former keys, so it does not open the earlier points in time of the ` +
           "backup. Put the former file back. If it is lost, restart the member, which until then encrypts for the former and the new keys",
       );
     }

@@ -121,6 +121,6 @@ export class CallQueue {
   }
 
   #hungError(): HungCallError {
-    return new HungCallError(`the file system has not answered for ${this.#stallMs / 1000} s`);
+    return new HungCallError(`the file system has not responded for ${this.#stallMs / 1000} s`);
   }
 }

@@ -337,7 +337,7 @@ export class DirectoryStore implements ObjectStore {
     if ((await this.#files.stat(resolve(this.#root, TIMELINES_PREFIX))) !== undefined) return;
     throw new BackupError(
       "BACKUP_SETTING_INVALID",
-      `${this.url} has an archive in the older format: give the URL of a new, empty folder, and keep this one for recoveries`,
+      `${this.url} has an archive in the older format: give the URL of a new, empty directory, and keep this one for recoveries`,
     );
   }
 
@@ -372,9 +372,9 @@ export class DirectoryStore implements ObjectStore {
     if (stats?.isDirectory() !== true) {
       const advice =
         this.#rootDevice === undefined
-          ? "check the URL, and mount its share. Create the folder only if this is a new backup"
+          ? "check the URL, and mount its share. Create the directory only if this is a new backup"
           : "mount its share again";
-      throw new BackupError("BACKUP_DENIED", `there is no folder at ${this.url}: ${advice}`);
+      throw new BackupError("BACKUP_DENIED", `there is no directory at ${this.url}: ${advice}`);
     }
 
     // When a share is unmounted, its mount point is left: an empty directory on another device.
@@ -384,7 +384,7 @@ export class DirectoryStore implements ObjectStore {
       if (entries.length === 0) {
         throw new BackupError(
           "BACKUP_UNREACHABLE",
-          `${this.url} is now an empty folder on another file system: mount its share again`,
+          `${this.url} is now an empty directory on another file system: mount its share again`,
         );
       }
     }
@@ -454,11 +454,11 @@ export class DirectoryStore implements ObjectStore {
     if (NOT_ALLOWED_CODES.includes(code)) {
       return new BackupError(
         "BACKUP_DENIED",
-        `${finding}: check the folder's owner and mode, and how it is mounted; all files of the backup must belong to the user of the members`,
+        `${finding}: check the directory's owner and mode, and how it is mounted; all files of the backup must belong to the user of the members`,
       );
     }
     if (code === "ENOSPC" || code === "EDQUOT") {
-      return new BackupError("BACKUP_FULL", `${finding}: make room there`);
+      return new BackupError("BACKUP_FULL", `${finding}: free some space there`);
     }
     return new BackupError("BACKUP_UNREACHABLE", `${finding}: check the disk or share`);
   }

@@ -111,7 +111,7 @@ export function checkEndpoint(text: string | undefined, name: string): void {
   const isValid = /^https?:\/\/[^@?#\s]+$/i.test(text) && URL.canParse(text);
   if (!isValid) {
     throw invalid(
-      `${name} is no address of a store: use the form https://host:port, without credentials or a query`,
+      `${name} is not the address of a storage service: use the form https://host:port, without credentials or a query`,
     );
   }
 }

@@ -88,14 +88,14 @@ function diagnose(failure: Failure, permission: string, sources: SettingSources)
 
   if (BAD_CERTIFICATE_CODE.test(code)) {
     return unreachable(
-      `check the store's certificate, and ${authoritiesClause(sources)}${bucketUrlHint(sources)}`,
+      `check the storage service's certificate, and ${authoritiesClause(sources)}${bucketUrlHint(sources)}`,
     );
   }
   if (BAD_CREDENTIALS_CODE.test(code)) {
     return denied(`renew or correct the credentials from ${credentials}${endpointHint(sources)}`);
   }
   if (proxy !== undefined && (code === "ERR_PROXY_TUNNEL" || status === 407)) {
-    return unreachable(`check the proxy in ${proxy}, or add the store to NO_PROXY`);
+    return unreachable(`check the proxy in ${proxy}, or add the storage service to NO_PROXY`);
   }
 
   if (status === undefined) return diagnoseMissingResponse(failure, sources);
@@ -123,7 +123,9 @@ function diagnoseMissingResponse({ code, message }: Failure, sources: SettingSou
   const { endpoint, proxy } = sources;
   const andProxy = proxy === undefined ? "" : `, and the proxy in ${proxy}`;
   if (endpoint === undefined) {
-    return unreachable(`check the network and the store${andProxy}${endpointHint(sources)}`);
+    return unreachable(
+      `check the network and the storage service${andProxy}${endpointHint(sources)}`,
+    );
   }
 
   if (NO_TLS_MESSAGE.test(message)) {
@@ -138,7 +140,7 @@ function diagnoseMissingResponse({ code, message }: Failure, sources: SettingSou
     ? "; if its buckets have no host names, set AWS_S3_FORCE_PATH_STYLE=true"
     : "";
   return unreachable(
-    `check the network and the store in ${endpoint.setting}${andProxy}${pathStyleHint}`,
+    `check the network and the storage service in ${endpoint.setting}${andProxy}${pathStyleHint}`,
   );
 }
 
@@ -152,11 +154,14 @@ function diagnoseResponse(
   const { endpoint, credentials } = sources;
 
   if (status === 507 || /QuotaExceeded$|StorageFull$/.test(code)) {
-    return { code: "BACKUP_FULL", advice: "make room in the store, or raise the bucket's quota" };
+    return {
+      code: "BACKUP_FULL",
+      advice: "free some space in the backup storage, or raise the bucket's quota",
+    };
   }
   if (code === "RequestTimeTooSkewed") return unreachable("set the clock of this machine");
   if (status === 429 || code === "SlowDown") {
-    return unreachable("the store limits the rate of requests; try again later");
+    return unreachable("the storage service limits the rate of requests; try again later");
   }
   if (isTransient(failure) || code === "NoSuchUpload") return unreachable("try again later");
 
@@ -181,7 +186,7 @@ function diagnoseResponse(
   // The endpoint may not be an S3 API at all. A server whose port expects TLS responds to plain
   // HTTP with the status 400, and without a document of S3.
   const mayExpectTls = status === 400 && code === "" && endpoint?.origin.startsWith("http:");
-  const tlsHint = mayExpectTls === true ? "; the store may need https://" : "";
+  const tlsHint = mayExpectTls === true ? "; the storage service may need https://" : "";
   const advice = `check that the endpoint in ${endpointSetting} is that of an S3 API, and the settings of the bucket${bucketUrlHint(sources)}${tlsHint}`;
   return status === 404 ? denied(advice) : unreachable(advice);
 }
@@ -194,7 +199,9 @@ function diagnoseForbidden(
 ): Diagnosis {
   // Storages also respond with 403 for an archived object, or for a cap on the stored bytes.
   const blamesPermissions = BLAMES_PERMISSIONS.test(code) && BLAMES_PERMISSIONS.test(message);
-  if (!blamesPermissions) return denied("the store refuses the request, and gives this reason");
+  if (!blamesPermissions) {
+    return denied("the storage service rejects the request, and gives this reason");
+  }
 
   // A policy that demands server-side encryption rejects a write without saying why.
   const encryptionHint =
@@ -218,7 +225,9 @@ function authoritiesClause({ authorities }: SettingSources): string {
 
 /** Returns a hint if the requests go to AWS, which the user may not have meant. */
 function endpointHint({ endpoint }: SettingSources): string {
-  return endpoint === undefined ? "; for another store than AWS, set AWS_ENDPOINT_URL" : "";
+  return endpoint === undefined
+    ? "; for another storage service than AWS, set AWS_ENDPOINT_URL"
+    : "";
 }
 
 /** Returns a hint if the endpoint looks like the URL of the bucket. */

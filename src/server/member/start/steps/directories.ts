@@ -49,7 +49,7 @@ export async function makeDirectoryWithParents(disk: Disk, path: string): Promis
   if (existing !== undefined) {
     throw new MemberError(
       "DATA_DIR_UNUSABLE",
-      `${path} is a ${existing.kind}, not a folder: move it away or choose another --data-dir`,
+      `${path} is a ${existing.kind}, not a directory: move it away or choose another --data-dir`,
     );
   }
 

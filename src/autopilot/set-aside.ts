@@ -88,8 +88,8 @@ export async function setAside(disk: Disk, layout: Layout, suffix: string): Prom
 }
 
 /**
- * Moves one file of `snap`, or the log, to where it would be after a move of all files. The folder
- * `member.SUFFIX` must exist.
+ * Moves one file of `snap`, or the log, to where it would be after a move of all files. The
+ * directory `member.SUFFIX` must exist.
  */
 export async function moveOneAside(
   disk: Disk,

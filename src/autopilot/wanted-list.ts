@@ -28,8 +28,10 @@ export function wantedList(
   const addresses = [...urlsByName.keys()]
     .sort()
     .map((name) => ({ name, peerUrls: urlsByName.get(name)!.toSorted() }));
-  const pairs = addresses.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`));
-  return { addresses, token, text: `${pairs.join(",")} (token ${token})` };
+  const listItems = addresses.flatMap(({ name, peerUrls }) =>
+    peerUrls.map((url) => `${name}=${url}`),
+  );
+  return { addresses, token, text: `${listItems.join(",")} (token ${token})` };
 }
 
 /**

@@ -15,7 +15,7 @@ export interface HostControl extends StartControl {
    */
   readonly checkMember?: ((member: Member) => void) | undefined;
   /** Lists the current files of the cluster directory, for the page `/walnut/security`. */
-  readonly describeFolder?: DescribeClusterDir | undefined;
+  readonly describeClusterDir?: DescribeClusterDir | undefined;
   /**
    * Called directly before a member begins to serve. With autopilot, it is also called with
    * undefined when that member stops.

@@ -201,7 +201,7 @@ export class PilotedServer {
     control.onMember?.(member);
     const ports = resources.serve(member, {
       monitoringEndpoints,
-      describeFolder: control.describeFolder,
+      describeClusterDir: control.describeClusterDir,
     });
     void this.#stopStandIn();
     return ports;

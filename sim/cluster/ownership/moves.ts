@@ -201,8 +201,8 @@ export class Actor {
       c.log = backup.log;
       return this.#mayStart(isForced);
     }
-    const isParted = viewOf(factsOf(this.#rules, world, c)).finding === "parted";
-    const event = { kind: "start", relation, isKnown: c.conflict === tenure, isParted } as const;
+    const hasDiverged = viewOf(factsOf(this.#rules, world, c)).finding === "parted";
+    const event = { kind: "start", relation, isKnown: c.conflict === tenure, hasDiverged } as const;
     return this.#rules.step(AT_START, event).state.phase !== "rejected";
   }
 

@@ -30,13 +30,13 @@ export function differingListsWait(facts: ClusterFacts): Wait | undefined {
 export function unlistedWait(facts: ClusterFacts): Wait | undefined {
   const unlisted = facts.members.filter((member) => !isListed(facts.list, member));
   if (unlisted.length === 0) return undefined;
-  const pairs = facts.members.flatMap(({ name, peerUrls }) =>
+  const listItems = facts.members.flatMap(({ name, peerUrls }) =>
     peerUrls.map((url) => `${name || "NAME"}=${url}`),
   );
   return waitForPerson(
     "list-incomplete",
     `not on this member's list: ${unlisted.map(nameAndId).join(", ")}. If they should stay, give all members the list ` +
-      `${pairs.sort().join(",")}. If they should go, use \`member remove\`; for a member that was taken off the list, it is ` +
+      `${listItems.sort().join(",")}. If they should go, use \`member remove\`; for a member that was taken off the list, it is ` +
       `enough to give the voters the new list. ${OTHER_TOOL_ADVICE}`,
   );
 }

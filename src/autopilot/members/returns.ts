@@ -350,13 +350,15 @@ function mayStartDespiteBackup(
   backupFacts?: BackupFacts,
 ): boolean {
   if (backupFacts?.tenure === undefined) return false;
-  const { relation, tenure, isParted } = backupFacts;
+  const { relation, tenure, hasDiverged } = backupFacts;
   const others = responses.flatMap((response) =>
     isOnlyVoter || hasOtherHistory(own, response) ? [] : (maybeHistoryOf(response) ?? []),
   );
   const noted = [notes.content, ...others.filter(({ clusterId }) => clusterId === own.clusterId)];
   const isKnown = noted.some(({ conflict }) => conflict === tenure);
-  return step(AT_START, { kind: "start", relation, isKnown, isParted }).effects.includes("release");
+  return step(AT_START, { kind: "start", relation, isKnown, hasDiverged }).effects.includes(
+    "release",
+  );
 }
 
 /**

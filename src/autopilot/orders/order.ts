@@ -45,7 +45,7 @@ export interface Promised {
   readonly backup?: "restored" | "continued" | undefined;
   /** The clients' writes since the fork that were counted in the history that is given up. */
   readonly lostWrites?: number | undefined;
-  /** Whether nothing is served or restored if the backup's cluster answers through the store. */
+  /** Whether nothing is served or restored if the backup's cluster responds through the storage. */
   readonly unlessOwnerRuns: boolean;
 }
 

@@ -321,7 +321,7 @@ export interface BackupComparison {
    */
   readonly state?: string;
   /** Whether the member's log has the backup's last request, and has diverged only after it. */
-  readonly isParted?: boolean;
+  readonly hasDiverged?: boolean;
   /** The ID of the owner's tenure, which is the timelines that it has written in a row. */
   readonly tenure?: string;
   /** Whether the member's log continues the newest timeline, or may do so after some elections. */

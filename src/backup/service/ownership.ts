@@ -127,7 +127,7 @@ interface Events {
     /** Whether the cluster has already served during the backup's tenure, or was ordered to. */
     readonly isKnown: boolean;
     /** Whether the log has the backup's last request, and has diverged only after it. */
-    readonly isParted?: boolean | undefined;
+    readonly hasDiverged?: boolean | undefined;
   };
 }
 
@@ -321,7 +321,7 @@ export const RULES: { readonly [Kind in keyof Events]: readonly Rule<Events[Kind
     },
     {
       when: "The log has diverged, so it lacks no request.",
-      applies: (start) => start.isParted === true,
+      applies: (start) => start.hasDiverged === true,
       phase: "cleared",
       effects: ["release"],
     },

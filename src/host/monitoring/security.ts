@@ -56,16 +56,16 @@ export function warnIfUnprotected(kind: PortKind, port: ListeningPort, log: Log)
   );
 }
 
-/** @param describeFolder undefined unless the member was started with a cluster directory */
+/** @param describeClusterDir undefined unless the member was started with a cluster directory */
 export function securityEndpoint(
   member: MemberServices,
   listeningPorts: () => ListeningPorts,
-  describeFolder: DescribeClusterDir | undefined,
+  describeClusterDir: DescribeClusterDir | undefined,
 ): [path: string, PageHandler] {
   const handler = onlyGet(async (request, isStranger: boolean) => {
     const rejection = await rejectionUnlessRoot(member.access, request, isStranger);
     if (rejection !== undefined) return rejection;
-    const body = JSON.stringify(await pageContent(member, listeningPorts(), describeFolder));
+    const body = JSON.stringify(await pageContent(member, listeningPorts(), describeClusterDir));
     return { status: 200, headers: { "content-type": "application/json" }, body };
   });
   return [SECURITY_PATH, handler];
@@ -74,7 +74,7 @@ export function securityEndpoint(
 async function pageContent(
   { access, auth }: MemberServices,
   { client, peer }: ListeningPorts,
-  describeFolder: DescribeClusterDir | undefined,
+  describeClusterDir: DescribeClusterDir | undefined,
 ): Promise<SecurityPage> {
   const rootHasOtherPassword = async (password: string): Promise<boolean> =>
     (await auth.hasOtherPassword?.("root", password)) === true;
@@ -89,7 +89,7 @@ async function pageContent(
     },
     peer: { ...certificatesOf(peer), openUrls: unprotectedUrls(peer) },
     denied: access.denied?.recent(),
-    folder: await describeFolder?.(rootHasOtherPassword),
+    folder: await describeClusterDir?.(rootHasOtherPassword),
   };
 }
 

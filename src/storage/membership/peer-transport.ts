@@ -280,7 +280,7 @@ export interface PeerReceiver {
    *
    * @throws CodedError if the request is malformed
    */
-  answerTokens?(question: string): string;
+  handleTokenRequest?(question: string): string;
 
   /** Renews a lease, and returns its TTL in seconds. The request is meant for the leader. */
   renewLease(id: bigint): Promise<number>;

@@ -177,7 +177,7 @@ async function restore(
   const store = new MemoryStore(objects);
   const d = dependenciesOf(machine, store, codec);
   const work = async (): Promise<Outcome> => {
-    const { timeline, index, warnings, revision, raisedBy } = await restoreBackup(
+    const { timeline, index, warnings, revision, revisionBump } = await restoreBackup(
       d,
       await Catalog.open(d),
       {
@@ -194,7 +194,7 @@ async function restore(
     const point = `${timeline}/${index}`;
     machine.disk.writeAll("/copy.db", machine.disk.readAll(layoutOf(DATA_DIR).dbPath));
     await assertKeys(d, "/copy.db", point, revision);
-    assert.ok(raisedBy >= REVISION_BUMP);
+    assert.ok(revisionBump >= REVISION_BUMP);
     return { point, warnings, revision, machine };
   };
   const outcome = await timePassesUntil(machine, work()).catch((error: unknown) => {

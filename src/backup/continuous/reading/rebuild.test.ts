@@ -97,7 +97,7 @@ test("several members that are restored at different times get the same revision
   const second = await restore(fixture, { initialCluster });
   assert.equal(second.revision, first.revision);
   const bumped = await restore(fixture, { initialCluster, bumpRevisionMin: 6e12 });
-  assert.equal(bumped.raisedBy, 6e12);
+  assert.equal(bumped.revisionBump, 6e12);
   await fixture.stop();
 });
 

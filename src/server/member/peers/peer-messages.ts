@@ -186,7 +186,7 @@ export class PeerMessages implements PeerReceiver {
     return members;
   }
 
-  answerTokens(question: string): string {
+  handleTokenRequest(question: string): string {
     return this.#dependencies.tokenSharing.respond(question);
   }
 

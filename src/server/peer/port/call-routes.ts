@@ -133,7 +133,7 @@ export class CallRoutes {
     this.#checks.checkHistory(request);
 
     const question = textFromUtf8(await readBody(request));
-    const response = this.#context.receiver.answerTokens?.(question);
+    const response = this.#context.receiver.handleTokenRequest?.(question);
     if (response === undefined) throw new NegativeResponse(404, "404 page not found");
     return jsonResponse(response);
   }

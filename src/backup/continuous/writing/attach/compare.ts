@@ -67,7 +67,7 @@ export async function compareMember(
     },
     tenure: tenureOf(newest),
     state: stateOf(newest),
-    isParted: comparison === "parted" && isOpenTimeline(newest),
+    hasDiverged: comparison === "parted" && isOpenTimeline(newest),
     mayContinue: mayContinue(facts),
   };
 }

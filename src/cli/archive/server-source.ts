@@ -58,8 +58,8 @@ export class ServerSource implements BackupSource {
   async status(): Promise<SourceStatus> {
     const { header, raftAppliedIndex: appliedIndex, dbSize } = await this.#readOwnerStatus();
 
-    // etcd reads the term of a status before its index, so the term may be older than that entry.
-    // The term for a new index therefore comes from a second status.
+    // etcd updates its applied index before its term, so the term in a status may be older than
+    // the applied entry. The term for a new index therefore comes from a second status.
     if (this.#applied?.appliedIndex !== appliedIndex) {
       const { raftTerm } = await this.#readOwnerStatus();
       this.#applied = { appliedIndex, term: raftTerm };

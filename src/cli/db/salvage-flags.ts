@@ -17,7 +17,10 @@ const PHASE_TITLES: Readonly<Record<SalvagePhase, string>> = {
   write: "Writing",
 };
 
-/** The flags that choose from where a salvage takes its rows. The parser rejects both together. */
+/**
+ * The flags that choose the basis of a salvage: whether it takes its rows from the tree or from all
+ * pages. The parser rejects both together.
+ */
 export interface BasisFlags {
   readonly keepDb: boolean;
   readonly allPages: boolean;

@@ -87,7 +87,10 @@ function consequencesText(symptoms: readonly Problem[], { checks }: JudgedCluste
   return clauses.length === 0 ? "" : `As a result, ${clauses.join(", and ")}. `;
 }
 
-/** Returns a finding that has a `brief`, as the full report shows it. */
+/**
+ * Returns the finding for a wait that may offer choices, as the full report shows it. Only such a
+ * finding has the field `brief`.
+ */
 export function fullWaitLines(wait: Problem, width: number): string[] {
   return joinParts([
     paragraph("", `${SEVERITY_LABELS[wait.severity]}: ${wait.brief!.finding}.`, width),

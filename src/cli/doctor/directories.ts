@@ -93,7 +93,10 @@ class Examination {
   /** Each readable directory with its own verdict, in the order of the arguments. */
   readonly #examined: Examined[] = [];
   readonly #unreadable: TogetherOptions["unreadable"][number][] = [];
-  /** The same directories in the same order, with their verdicts after the latest comparison. */
+  /**
+   * The directories of `#examined` in the same order, with their verdicts after the latest
+   * comparison.
+   */
   #judged: JudgedTogether = { examined: this.#examined, clusters: [] };
   readonly #fixes: FixResults = { changes: new Map(), salvages: new Map(), hasFailed: false };
 
@@ -206,7 +209,8 @@ class Examination {
 
   /**
    * Repairs one directory as far as the flags allow, and returns it as it is afterwards. Returns
-   * the same object if nothing was changed. A failure is printed and recorded.
+   * the same object if nothing was changed. A failure is printed and recorded, and the directory is
+   * then read again, since the repair may have changed a part of it.
    */
   async #fix(before: Examined): Promise<Examined> {
     const { sources, basis } = this.#reading;
@@ -241,6 +245,7 @@ class Examination {
   }
 }
 
+/** Whether the directory's repair copies the `db` of another member. */
 function copiesMember({ verdict }: Examined): boolean {
   return verdict.recovery?.from === "member";
 }

@@ -68,8 +68,8 @@ export function findingLines({ severity, summary, steps }: Problem, width: numbe
 }
 
 /**
- * Returns the steps with their commands. Several steps are numbered. An alternative has no number,
- * and the steps that belong to it are indented.
+ * Returns the steps with their commands. The steps are numbered if there are several. An
+ * alternative has no number, and the steps that belong to it are indented.
  */
 export function stepLines(steps: readonly Step[], width: number): string[] {
   return steps.flatMap(({ title, loses, template = [], commands }, position) => {

@@ -36,7 +36,8 @@ export type EntryUse = "point in time" | "range start" | "range end";
 
 /**
  * Returns the index of the last entry that is known to have been written by a time. A note names
- * the entries after it that may have been written by then, too.
+ * the entries after it that may have been written by then, too. For a `range end`, the result is
+ * the last of those uncertain entries instead.
  *
  * @param path a data directory or an archive
  * @param walDir the directory of its log, or undefined if it has none

@@ -39,7 +39,10 @@ export async function noteUnapplied(
   if (text !== undefined) onNote(text);
 }
 
-/** Says how far `db` is behind its log, or why that is unknown. Returns undefined if it is not. */
+/**
+ * Says how far `db` is behind its log, or why that is unknown. Returns undefined if `db` is not
+ * behind, or has no log.
+ */
 async function maybeLagText(
   disk: Disk,
   source: Extract<Source, { layout: unknown }>,

@@ -24,7 +24,8 @@ import { noteUnapplied } from "./scope-notes.ts";
 const HOST_AND_PORT = /^[^/]+:\d+$/;
 
 /**
- * When a path that is no data directory stands for a data directory one level above or below it.
+ * A path that is no data directory may stand for a data directory one level above or below it. This
+ * type says in which cases it does.
  *
  * - `always`: even if the path does not exist, unless it looks like a file name or an address.
  * - `existing`: only if the path exists. This is for commands that change a member, or whose

@@ -26,7 +26,10 @@ export interface Conditions {
    * is usable. It is undefined if the library can be loaded.
    */
   readonly unusableLibraryDirectories: readonly string[] | undefined;
-  /** The limit of threads, if one matters. It counts as free what is left for the thread pool. */
+  /**
+   * The limit of threads, or undefined if it is ample or unknown. Its `availableThreads` are the
+   * threads that would be left for Node's thread pool.
+   */
   readonly threads: ThreadLimit | undefined;
   /** The value of `NODE_OPTIONS`. It is empty for the executable, which ignores the variable. */
   readonly nodeOptions: string;

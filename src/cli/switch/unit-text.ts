@@ -56,7 +56,8 @@ export function splitStartLine(
  * Returns the variables that a restart would give to a process. They may differ from its current
  * variables, since the unit's files may have been edited while it ran.
  *
- * @param unitVariables the value of the property `Environment`
+ * @param unitVariables the assignments of systemd and the unit, in the form of the property
+ *   `Environment`
  * @param fileTexts the texts of all `EnvironmentFile`s, joined by newlines
  * @param command the unit's command. The variables that it uses as words are assumed to come only
  *   from the unit and its files, as are all `ETCD_` variables.

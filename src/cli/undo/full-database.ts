@@ -8,7 +8,7 @@ import { RpcError } from "../../client/errors.ts";
 import { withRewrittenAdvice } from "../command-line/failure.ts";
 
 /**
- * Gives an error about the alarm NOSPACE that advice. Any other error is returned as it is.
+ * Replaces the advice of an error about the alarm NOSPACE. Any other error is returned as it is.
  *
  * @param firstRevision the first revision to undo, or undefined if it is not known
  */

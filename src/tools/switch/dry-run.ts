@@ -197,7 +197,10 @@ async function replayCopy(
   };
 }
 
-/** Makes the second replay. Returns undefined if there is no base, and entry 1 is no start. */
+/**
+ * Makes the second replay. Returns undefined if no base is given and the log cannot be replayed
+ * from entry 1.
+ */
 async function replayHistory(
   dependencies: DryRunDependencies,
   copy: Layout,

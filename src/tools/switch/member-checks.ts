@@ -94,7 +94,7 @@ export function checkCluster({ cluster, health, own }: SwitchedMember): Outcome 
   return { seen, findings, gaps, limits };
 }
 
-/** Checks that no etcd is too old, and that the remaining etcd members apply entries as Walnut. */
+/** Checks that no etcd is too old, and that the other etcd members apply entries as Walnut does. */
 export function checkVersions(member: SwitchedMember): Outcome {
   const { cluster, own } = member;
   const versions = [...new Set(cluster.responding.map(({ state }) => state.version))];

@@ -22,7 +22,8 @@ const SOURCES_IGNORED =
   "--fix changed nothing: this repair loses data, or may, and cannot use --from. Take a way below that uses your backup, or leave out --from.";
 
 /**
- * Returns the explanation for a directory that `--fix` has not changed, or null if it is healthy.
+ * Returns the explanation for a directory that `--fix` has not changed, or null if it is healthy
+ * and no flag was ignored.
  *
  * @param hasFailed whether the repair of any directory has ended with an error
  */
@@ -51,8 +52,9 @@ export function ignoresSources({ verdict: { lost, recovery } }: Examined): boole
 }
 
 /**
- * Whether the repair has no use for a basis. Only the salvage of a `db` with a wrong page checksum
- * has one. A missing `db` is an exception, because such a salvage may have been interrupted.
+ * Whether the repair has no use for the basis that `--keep-db` or `--all-pages` chooses. Only the
+ * salvage of a `db` with a wrong page checksum has a basis. The result is also false if `db` is
+ * missing, because the repair may then finish such a salvage that was interrupted.
  */
 export function ignoresBasis({ facts, verdict }: Examined): boolean {
   if (facts.db.state === "missing") return false;

@@ -10,7 +10,6 @@ import { startEtcd } from "../../src/testing/exports.ts";
 import { PREVIOUS_RELEASE } from "../../src/tools/doctor/cluster/checks/versions.ts";
 import { runSteps, type Step } from "../docs/page.ts";
 import { compileScripts, runScript } from "../docs/scripts.ts";
-import { stagesOf } from "../docs/stages.ts";
 import { PROJECT, skipReason } from "../support/binaries.ts";
 import { offeredNames, silentRemovals } from "./names.ts";
 import { lastManual, manualRecordOf } from "./records.ts";
@@ -116,7 +115,7 @@ describe(
       });
     }
 
-    for (const { pages, before } of stagesOf(Object.keys(released.steps))) {
+    for (const { pages, before } of released.stages) {
       const stepsOfPage = (page: string): Step[] =>
         (released.steps[page] ?? []).filter(({ commands }) => !isBroken(page, commands));
       const steps = pages.flatMap(stepsOfPage);

@@ -7,6 +7,7 @@ import { basename, join } from "node:path";
 import { readManual } from "../docs/manual.ts";
 import { type Step, stepsOf } from "../docs/page.ts";
 import { type Script, scriptsOf } from "../docs/scripts.ts";
+import { type Stage, stagesOf } from "../docs/stages.ts";
 import { PROJECT } from "../support/binaries.ts";
 import { type Names, shownNames } from "./names.ts";
 
@@ -22,6 +23,8 @@ export interface ManualRecord {
   readonly names: Names;
   /** The shell's examples, by page. */
   readonly steps: Readonly<Record<string, readonly Step[]>>;
+  /** The set-ups of these pages. They are recorded, because a later manual may have other pages. */
+  readonly stages: readonly Stage[];
   readonly scripts: readonly Script[];
 }
 
@@ -48,10 +51,12 @@ export function manualRecordOf(root: string): ManualRecord {
   const steps = guides.map(
     ([page, text]) => [page, stepsOf(text, page).map(withoutOutput)] as const,
   );
+  const stepsByPage = Object.fromEntries(steps.filter(([, found]) => found.length > 0));
   return {
     version,
     names: shownNames(root),
-    steps: Object.fromEntries(steps.filter(([, found]) => found.length > 0)),
+    steps: stepsByPage,
+    stages: stagesOf(Object.keys(stepsByPage)),
     scripts: guides.flatMap(([page, text]) => scriptsOf(text, page)),
   };
 }

@@ -29,7 +29,6 @@ await TestServers.with(async (testServers) => {
   await storeSample(build, testServers, join(folder, commit));
   const sample = join(RECORDS, `${commit}.tar.xz`);
   await mustRun(folder, "tar", "-cJf", sample, "--sparse", "--owner=0", "--group=0", commit);
-  writeFileSync(LAST_MANUAL, `${JSON.stringify(manualRecordOf(build.root))}\n`);
-  await mustRun(PROJECT, "npx", "oxfmt", LAST_MANUAL);
+  writeFileSync(LAST_MANUAL, `${JSON.stringify(manualRecordOf(build.root), undefined, 2)}\n`);
   console.log(`Wrote ${sample} and ${LAST_MANUAL}`);
 });

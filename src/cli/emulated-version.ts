@@ -13,7 +13,7 @@ import {
 import { VERSION } from "../host/version.ts";
 import { cleanEnvironment, type Environment } from "./environment.ts";
 import { clientName } from "./program-name.ts";
-import { ArgumentError } from "./server/arguments.ts";
+import { ArgumentError } from "./server/argument-error.ts";
 
 const EMULATE_FLAG = "--emulate";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { withoutPasswords } from "./given-passwords.ts";
-import { parseConfigFile } from "./server/config-file.ts";
+import { parseConfigFile } from "./server/config/config-file.ts";
 
 test("a message that quotes an argument does not repeat its password", () => {
   for (const line of [

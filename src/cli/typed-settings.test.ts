@@ -3,11 +3,12 @@ import { test } from "node:test";
 import { arrangeArguments } from "./command-line/argument-order.ts";
 import { finiteTime } from "./archive/flags.ts";
 import { parseRate } from "./command-line/flag-values.ts";
-import { parseArguments, parseEnvironment, type GivenFlags } from "./server/arguments.ts";
-import { backupOf } from "./server/settings.ts";
-import { parseConfigFile } from "./server/config-file.ts";
+import { parseArguments, parseEnvironment } from "./server/arguments.ts";
+import type { GivenFlags } from "./server/given-flags.ts";
+import { backupOf } from "./server/settings/backup-settings.ts";
+import { parseConfigFile } from "./server/config/config-file.ts";
 import { variableOf, type FlagName } from "./server/flags.ts";
-import { memoryLimitOf } from "./server/memory/limit.ts";
+import { memoryLimitOf } from "./server/settings/memory-limit.ts";
 
 function assertEverywhere(
   name: FlagName,

@@ -6,15 +6,11 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { urlAsPathFault } from "../../src/base/addresses/url-as-path.ts";
 import { parseArguments } from "../../src/cli/server/arguments.ts";
-import { parseConfigFile } from "../../src/cli/server/config-file.ts";
-import {
-  flagDescription,
-  SERVER_FLAGS,
-  variableOf,
-  type FlagName,
-} from "../../src/cli/server/flags.ts";
+import { parseConfigFile } from "../../src/cli/server/config/config-file.ts";
+import { SERVER_FLAGS } from "../../src/cli/server/flag-table.ts";
+import { flagDescription, type FlagName, variableOf } from "../../src/cli/server/flags.ts";
 import { gatherFlags } from "../../src/cli/server/gather-flags.ts";
-import { settingsOf } from "../../src/cli/server/settings.ts";
+import { settingsOf } from "../../src/cli/server/settings/settings.ts";
 import { Walnut } from "../../src/embedding/exports.ts";
 import { CommandRunner } from "../support/command-runner.ts";
 import { allCommands } from "../../src/cli/command-line/command-names.ts";

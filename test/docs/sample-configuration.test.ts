@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
-import { parseConfigFile } from "../../src/cli/server/config-file.ts";
+import { parseConfigFile } from "../../src/cli/server/config/config-file.ts";
 import { flagDescription } from "../../src/cli/server/flags.ts";
 import { parseDuration } from "../../src/base/go/go-values.ts";
 import { PROJECT, underTest } from "../support/binaries.ts";

@@ -7,12 +7,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
 import { ACCEPTED_GATES, resolveGates } from "../../src/cli/server/feature-gates.ts";
-import {
-  flagDescription,
-  isFlagName,
-  SERVER_FLAGS,
-  type FlagName,
-} from "../../src/cli/server/flags.ts";
+import { SERVER_FLAGS } from "../../src/cli/server/flag-table.ts";
+import { flagDescription, type FlagName, isFlagName } from "../../src/cli/server/flags.ts";
 import { FLAG_BEHAVIOURS } from "../../src/base/versions/flags.ts";
 import { ETCD_VERSIONS, type EtcdVersion, SERVERS } from "../../src/base/versions/server.ts";
 import { discoveryFlags, sizeKey } from "../support/discovery.ts";

@@ -1,73 +1,93 @@
-/** Reads `walnut.yml` of a cluster directory. */
-import { existsSync } from "node:fs";
+/**
+ * Reads `walnut.yml`, which has the settings that all members of a cluster directory share. It has
+ * the format of etcd's configuration file, but an unknown key is an error here.
+ */
 import { resolve } from "node:path";
-import type { GivenFlags, Warning } from "../server/arguments.ts";
-import { parseConfigFile } from "../server/config-file.ts";
-import { decodeConfigText } from "../server/config-text.ts";
+import { parseConfigFile } from "../server/config/config-file.ts";
+import { decodeConfigText } from "../server/config/config-text.ts";
 import type { FlagName } from "../server/flags.ts";
-import { NO_ROOT_PASSWORD } from "../server/initial-root-password.ts";
+import type { FlagsWithWarnings } from "../server/given-flags.ts";
+import { NO_ROOT_PASSWORD } from "../server/settings/initial-root-password.ts";
 import { ClusterDir } from "./cluster-dir.ts";
-import { ClusterDirError, FILES, refuse } from "./layout.ts";
+import { FILES, rejectCommand, rejectDirectory } from "./layout.ts";
 
-export interface Settings {
-  readonly given: GivenFlags;
-  readonly warnings: readonly Warning[];
-}
+/**
+ * Returns the settings as they are written.
+ *
+ * @throws ClusterDirError, ArgumentError
+ */
+export function parseConfiguration(directory: ClusterDir): FlagsWithWarnings {
+  const path = directory.pathOf(FILES.configuration);
+  const text = decodeConfigText(directory.read(FILES.configuration), path);
+  const { given, warnings } = parseConfigFile(text, path);
 
-/** The settings as they are written. @throws ClusterDirError, ArgumentError */
-export function parseConfiguration(folder: ClusterDir): Settings {
-  const path = folder.pathOf(FILES.configuration);
-  const { given, warnings } = parseConfigFile(
-    decodeConfigText(folder.read(FILES.configuration), path),
-    path,
-  );
-  // With a mistyped backup-url, members that have lost their disks would begin an empty cluster.
-  const unknown = warnings.find(({ fields }) => "key" in fields)?.fields;
-  if (unknown !== undefined) {
-    const advice = unknown["advice"] ?? "correct or remove it";
-    throw new ClusterDirError(
-      "CLUSTER_DIR_INVALID",
-      `${path} has the unknown key ${unknown["key"]}: ${advice}`,
-    );
+  // A warning is not enough for an unknown key. With a mistyped `backup-url`, members that have
+  // lost their disks would bootstrap an empty cluster.
+  const unknownKeyFields = warnings.find(({ fields }) => "key" in fields)?.fields;
+  if (unknownKeyFields !== undefined) {
+    const advice = unknownKeyFields["advice"] ?? "correct or remove it";
+    rejectDirectory(`${path} has the unknown key ${unknownKeyFields["key"]}: ${advice}`);
   }
+
+  // `walnut init` always writes the token.
   if (!given.has("initial-cluster-token")) {
-    throw new ClusterDirError(
-      "CLUSTER_DIR_INVALID",
+    rejectDirectory(
       `${path} has no initial-cluster-token, so it is incomplete: copy the file again`,
     );
   }
   return { given, warnings };
 }
 
-/** The same with absolute paths: relative ones begin in the cluster directory. */
-export function readConfiguration(folder: ClusterDir): Settings {
-  const { given, warnings } = parseConfiguration(folder);
-  const isPath = (name: FlagName, value: string): boolean =>
-    name.endsWith("-file") &&
-    !(name === "initial-root-password-file" && value === NO_ROOT_PASSWORD);
-  const placed = [...given].map(
-    ([name, value]) => [name, isPath(name, value) ? resolve(folder.path, value) : value] as const,
-  );
-  return { given: new Map(placed), warnings };
+/**
+ * Returns the settings with absolute paths of files. A relative path begins in the cluster
+ * directory.
+ *
+ * @throws ClusterDirError, ArgumentError
+ */
+export function readConfiguration(directory: ClusterDir): FlagsWithWarnings {
+  const { given, warnings } = parseConfiguration(directory);
+  const resolvedFlags = new Map<FlagName, string>();
+  for (const [name, value] of given) {
+    const isNoPassword = name === "initial-root-password-file" && value === NO_ROOT_PASSWORD;
+    const isPath = name.endsWith("-file") && !isNoPassword;
+    resolvedFlags.set(name, isPath ? resolve(directory.path, value) : value);
+  }
+  return { given: resolvedFlags, warnings };
 }
 
-/** Undefined if the setting or the whole file is missing. @throws ClusterDirError, ArgumentError */
+/**
+ * Returns one setting, or undefined if the setting or the whole file is missing.
+ *
+ * @throws ClusterDirError, ArgumentError
+ */
 export function maybeSettingIn(clusterDir: string, name: FlagName): string | undefined {
-  const folder = new ClusterDir(clusterDir);
-  if (!existsSync(folder.pathOf(FILES.configuration))) return undefined;
-  return readConfiguration(folder).given.get(name) || undefined;
+  const directory = new ClusterDir(clusterDir);
+  if (!directory.has(FILES.configuration)) return undefined;
+  return readConfiguration(directory).given.get(name) || undefined;
 }
 
-/** Undefined if the cluster has no backup. @throws ClusterDirError, ArgumentError */
+/**
+ * Returns the URL of the backup, or undefined if the cluster has no backup.
+ *
+ * @throws ClusterDirError, also if the file is missing; ArgumentError
+ */
 export function maybeBackupUrlIn(clusterDir: string): string | undefined {
   return readConfiguration(new ClusterDir(clusterDir)).given.get("backup-url") || undefined;
 }
 
-/** @param wayOut a clause on what to do without a backup @throws ClusterDirError, ArgumentError */
+/**
+ * Returns the URL of the backup.
+ *
+ * @param advice ends the error if there is no backup, and says what to do instead
+ * @throws ClusterDirError, ArgumentError
+ */
 export function mustBackupUrlIn(
   clusterDir: string,
-  wayOut = "name a backup's URL, or another source",
+  advice = "name a backup's URL, or another source",
 ): string {
+  const url = maybeBackupUrlIn(clusterDir);
+  if (url !== undefined) return url;
+
   const path = new ClusterDir(clusterDir).pathOf(FILES.configuration);
-  return maybeBackupUrlIn(clusterDir) ?? refuse(`${path} has no backup-url: ${wayOut}`);
+  return rejectCommand(`${path} has no backup-url: ${advice}`);
 }

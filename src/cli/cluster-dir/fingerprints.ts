@@ -1,12 +1,12 @@
 /**
- * Fingerprints of the files of a cluster directory, by which `walnut doctor` compares copies.
- * Comments and line ends do not count.
+ * Computes fingerprints of the files of a cluster directory. `walnut doctor` compares them, to find
+ * a member whose copy differs. Comments and line endings do not change a fingerprint.
  *
- * Invariant: no fingerprint lets anybody test a guessed password, unless they have the client
- * authority's key, and so are root already.
+ * Members send their fingerprints over the network. So no fingerprint may let anybody test a
+ * guessed password, unless they have the key of the client authority, and are therefore root
+ * already.
  */
 import { createHash, createHmac } from "node:crypto";
-import { existsSync } from "node:fs";
 import { CodedError } from "../../base/errors.ts";
 import { passwordOfFile } from "../../base/input/password-file.ts";
 import type { ClusterDirFile } from "../../base/reports/security-page.ts";
@@ -14,57 +14,79 @@ import type { ClusterDir } from "./cluster-dir.ts";
 import { parseConfiguration } from "./configuration.ts";
 import { FILES } from "./layout.ts";
 
-export function fingerprintsOf(folder: ClusterDir): ClusterDirFile[] {
-  const lines = (name: string): string =>
-    folder
-      .text(name)
-      .split("\n")
-      .flatMap((line) => line.replace(/#.*/, "").trim() || [])
-      .join();
-  const file = (name: string, content = (): string => lines(name)): ClusterDirFile => ({
+const FINGERPRINT_DIGITS = 16;
+
+/** Returns the fingerprint of each file that all copies of the directory should agree on. */
+export function fingerprintsOf(directory: ClusterDir): ClusterDirFile[] {
+  const fileOf = (
+    name: string,
+    readContent: (directory: ClusterDir, name: string) => string,
+  ): ClusterDirFile => ({
     name,
-    fingerprint: maybeFingerprint(content),
+    fingerprint: maybeFingerprint(() => readContent(directory, name)),
   });
-  const settings = (): string[] =>
-    [...parseConfiguration(folder).given].map(([name, value]) =>
-      name.endsWith("password") ? name : `${name}=${value}`,
-    );
-  const password = (): string => {
-    const [key, { password: text }] = [
-      lines(FILES.client.keys),
-      passwordOfFile(folder.read(FILES.rootPassword)),
-    ];
-    return key === "" || text === "" ? "" : createHmac("sha256", key).update(text).digest("hex");
-  };
-  const members = (): string[] => folder.members().map((member) => JSON.stringify(member));
-  // A missing file is a valid one without quotas. A # within a prefix begins no comment.
-  const quotas = (): string[] =>
-    existsSync(folder.pathOf(FILES.quotas))
-      ? folder
-          .text(FILES.quotas)
-          .split("\n")
-          .flatMap((line) => line.replace(/(?:^|\s)#.*/, "").trim() || [])
-      : [];
   return [
-    file(FILES.configuration, () => settings().sort().join("\n")),
-    file(FILES.members, () => members().sort().join()),
-    file(FILES.quotas, () => JSON.stringify(quotas().sort())),
-    ...[FILES.peer, FILES.client].flatMap(({ certificates, keys }) => [
-      file(certificates),
-      file(keys),
-    ]),
-    file(FILES.backupKey),
-    { ...file(FILES.rootPassword, password), keyedWith: FILES.client.keys },
+    fileOf(FILES.configuration, configurationContent),
+    fileOf(FILES.members, membersContent),
+    fileOf(FILES.quotas, quotasContent),
+    fileOf(FILES.peer.certificates, plainContent),
+    fileOf(FILES.peer.keys, plainContent),
+    fileOf(FILES.client.certificates, plainContent),
+    fileOf(FILES.client.keys, plainContent),
+    fileOf(FILES.backupKey, plainContent),
+    { ...fileOf(FILES.rootPassword, rootPasswordContent), keyedWith: FILES.client.keys },
   ];
 }
 
-/** Null if the content is empty, or cannot be read. */
-export function maybeFingerprint(content: () => string): string | null {
+/** Returns a short hash of the content, or null if the content is empty or cannot be read. */
+export function maybeFingerprint(readContent: () => string): string | null {
   try {
-    const text = content();
-    return text === "" ? null : createHash("sha256").update(text).digest("hex").slice(0, 16);
+    const text = readContent();
+    return text === ""
+      ? null
+      : createHash("sha256").update(text).digest("hex").slice(0, FINGERPRINT_DIGITS);
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
     return null;
   }
+}
+
+function plainContent(directory: ClusterDir, name: string): string {
+  return linesWithout(/#.*/, directory.text(name)).join();
+}
+
+/** Returns the settings in a fixed order, without the values of passwords. */
+function configurationContent(directory: ClusterDir): string {
+  const settings = [...parseConfiguration(directory).given].map(([name, value]) =>
+    name.endsWith("password") ? name : `${name}=${value}`,
+  );
+  return settings.sort().join("\n");
+}
+
+function membersContent(directory: ClusterDir): string {
+  const members = directory.members().map((member) => JSON.stringify(member));
+  return members.sort().join();
+}
+
+/** A missing file is valid, and has the same content as a file without quotas. */
+function quotasContent(directory: ClusterDir): string {
+  const text = directory.has(FILES.quotas) ? directory.text(FILES.quotas) : "";
+  // A # within a prefix does not begin a comment.
+  return JSON.stringify(linesWithout(/(?:^|\s)#.*/, text).sort());
+}
+
+/** Returns an HMAC of root's password, whose key is the private key of the client authority. */
+function rootPasswordContent(directory: ClusterDir): string {
+  const hmacKey = plainContent(directory, FILES.client.keys);
+  const { password } = passwordOfFile(directory.read(FILES.rootPassword));
+  if (hmacKey === "" || password === "") return "";
+  return createHmac("sha256", hmacKey).update(password).digest("hex");
+}
+
+/** Returns the trimmed lines of a text without their comments. Empty lines are left out. */
+function linesWithout(comment: RegExp, text: string): string[] {
+  return text
+    .split("\n")
+    .map((line) => line.replace(comment, "").trim())
+    .filter((line) => line !== "");
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { parseMemberList } from "../../base/addresses/member-list.ts";
 import { parseArguments } from "../server/arguments.ts";
-import { settingsOf, type ServerSettings } from "../server/settings.ts";
+import { type ServerSettings, settingsOf } from "../server/settings/settings.ts";
 import { impliedFlags } from "./member-flags.ts";
 
 function settings(
@@ -13,7 +13,7 @@ function settings(
   const { given } = parseArguments(["--cluster-dir=/prod", "--name=m1", ...flags]);
   const members = parseMemberList(list, (why) => assert.fail(why));
   return settingsOf(
-    new Map([...impliedFlags({ folder: "/prod", members, addresses }, given), ...given]),
+    new Map([...impliedFlags({ clusterDir: "/prod", members, addresses }, given), ...given]),
   );
 }
 
@@ -42,7 +42,7 @@ test("the command of another machine is rejected", () => {
   );
 });
 
-test("a flag replaces the settings of the folder that would contradict it", () => {
+test("a flag replaces the settings of the directory that would contradict it", () => {
   const { autopilot, member, clientTls, peerTls } = settings(
     "m1=a,m2=b",
     [],

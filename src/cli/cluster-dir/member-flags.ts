@@ -1,122 +1,147 @@
-/** Decides which flags a cluster directory stands for on one member. No I/O. */
+/**
+ * Decides which flags a cluster directory stands for on one member: its URLs, mutual TLS,
+ * authentication, autopilot and the key of the backup. This file does no I/O.
+ */
 import { isIP } from "node:net";
 import { join } from "node:path";
+import { hostOfUrl, isLoopback } from "../../base/addresses/addresses.ts";
 import {
   clientUrlOf,
   initialClusterOf,
   type ListedMember,
 } from "../../base/addresses/member-list.ts";
-import { hostOfUrl, isLoopback } from "../../base/addresses/addresses.ts";
-import type { GivenFlags } from "../server/arguments.ts";
 import type { FlagName } from "../server/flags.ts";
-import { ClusterDirError, FILES } from "./layout.ts";
+import { type GivenFlags, valuesOf } from "../server/given-flags.ts";
+import { FILES, rejectDirectory } from "./layout.ts";
 
-export interface ClusterDirFacts {
+/** What the decision needs to know about the directory and the machine. */
+interface ClusterDirFacts {
   /** The path of the cluster directory. */
-  readonly folder: string;
+  readonly clusterDir: string;
   readonly members: readonly ListedMember[];
   /** The IP addresses of this machine. */
   readonly addresses: readonly string[];
-  /** Whether the member is a copy of this folder's cluster, which is none of its members. */
+  /** Whether the member is a copy of the cluster (`drill.ts`), and so not in the list of members. */
   readonly isDrill?: boolean;
 }
 
-type Flags = Partial<Record<FlagName, string>>;
-
 /**
- * The flags that apply unless they are set. None of them contradicts another flag that is set.
+ * Returns the flags that apply unless the user sets them. None of them contradicts another flag
+ * that the user has set.
  *
- * @param set by the configuration file, the variables and the command line
- * @throws ClusterDirError if the member's name does not fit the list
+ * @param explicitFlags the flags from `walnut.yml`, the variables and the command line
+ * @throws ClusterDirError if the member's name does not fit the list of members
  */
-export function impliedFlags(facts: ClusterDirFacts, set: GivenFlags): GivenFlags {
-  const path = (file: string): string => join(facts.folder, file);
-  const has = (name: FlagName): boolean => (set.get(name) ?? "") !== "";
-  const managesMembers =
-    /^true$|members/.test(set.get("autopilot") ?? "true") && !has("initial-cluster");
-  const allowHttp = set.get("allow-http");
-  const flags: Flags = {
-    ...(facts.isDrill === true ? {} : urlFlags(ownLine(facts, set.get("name")), facts, allowHttp)),
-    autopilot: "true",
-    ...(managesMembers
-      ? { "autopilot-members-file": path(FILES.members) }
-      : { "initial-cluster": initialClusterOf(facts.members) }),
-    "prefix-quota-file": path(FILES.quotas),
-    "trusted-ca-file": path(FILES.client.certificates),
-    "client-cert-auth": "true",
-    "gateway-cert-auth": "true",
-    ...(has("cert-file") ? {} : { "ca-key-file": path(FILES.client.keys) }),
-    "peer-trusted-ca-file": path(FILES.peer.certificates),
-    ...(allowHttp === "all" ? {} : { "peer-client-cert-auth": "true" }),
-    ...(has("peer-cert-file") ? {} : { "peer-ca-key-file": path(FILES.peer.keys) }),
-    // Authentication would lock out the clients that have no certificate yet.
-    ...(allowHttp !== undefined ? {} : { "initial-root-password-file": path(FILES.rootPassword) }),
-    ...(has("backup-url") && set.get("backup-recipient") !== "none"
-      ? { "backup-identity-file": path(FILES.backupKey) }
-      : {}),
-  };
-  return new Map(Object.entries(flags) as [FlagName, string][]);
+export function impliedFlags(facts: ClusterDirFacts, explicitFlags: GivenFlags): GivenFlags {
+  const pathOf = (file: string): string => join(facts.clusterDir, file);
+  const { isSet } = valuesOf(explicitFlags);
+  const allowHttp = explicitFlags.get("allow-http");
+
+  // A drill gets its URLs from `maybeDrillFlags`.
+  const flags = new Map<FlagName, string>(
+    facts.isDrill === true
+      ? []
+      : urlFlags(mustFindOwnMember(facts, explicitFlags.get("name")), facts, allowHttp),
+  );
+
+  // Autopilot's part `members` follows the file of members. Without that part, the list is fixed.
+  flags.set("autopilot", "true");
+  const hasMembersPart = /^true$|members/.test(explicitFlags.get("autopilot") ?? "true");
+  if (hasMembersPart && !isSet("initial-cluster")) {
+    flags.set("autopilot-members-file", pathOf(FILES.members));
+  } else {
+    flags.set("initial-cluster", initialClusterOf(facts.members));
+  }
+  flags.set("prefix-quota-file", pathOf(FILES.quotas));
+
+  // On each port, the member issues its own certificate, unless the user gives it one.
+  flags.set("trusted-ca-file", pathOf(FILES.client.certificates));
+  flags.set("client-cert-auth", "true");
+  flags.set("gateway-cert-auth", "true");
+  if (!isSet("cert-file")) flags.set("ca-key-file", pathOf(FILES.client.keys));
+
+  flags.set("peer-trusted-ca-file", pathOf(FILES.peer.certificates));
+  if (allowHttp !== "all") flags.set("peer-client-cert-auth", "true");
+  if (!isSet("peer-cert-file")) flags.set("peer-ca-key-file", pathOf(FILES.peer.keys));
+
+  // During a move to TLS, authentication would lock out the clients that have no certificate yet.
+  if (allowHttp === undefined) flags.set("initial-root-password-file", pathOf(FILES.rootPassword));
+
+  const hasEncryptedBackup =
+    isSet("backup-url") && explicitFlags.get("backup-recipient") !== "none";
+  if (hasEncryptedBackup) flags.set("backup-identity-file", pathOf(FILES.backupKey));
+  return flags;
 }
 
-const hostOf = ({ peerUrls }: ListedMember): string => hostOfUrl(peerUrls[0]!) ?? "";
-
-const membersHere = ({ members, addresses }: ClusterDirFacts): ListedMember[] =>
-  members.filter((member) => addresses.includes(hostOf(member)));
-
-function ownLine(facts: ClusterDirFacts, name: string | undefined): ListedMember {
-  const own = facts.members.find((member) => member.name === name);
-  const here = membersHere(facts).filter((member) => !isLoopback(hostOf(member)));
-  const reject = (what: string): never => {
-    const names = (here.length > 0 ? here : facts.members)
-      .map((member) => member.name)
-      .join(" or ");
-    const wayOut = `set --name (ETCD_NAME) to ${names}, or correct ${join(facts.folder, FILES.members)}`;
-    throw new ClusterDirError("CLUSTER_DIR_INVALID", `${what}: ${wayOut}`);
+/** Returns this member's entry in the list, and checks that it belongs on this machine. */
+function mustFindOwnMember(facts: ClusterDirFacts, name: string | undefined): ListedMember {
+  // Every machine has a loopback address, so such an address identifies no machine.
+  const localMembers = membersOnThisMachine(facts).filter(
+    (member) => !isLoopback(peerHostOf(member)),
+  );
+  const rejectName = (problem: string): never => {
+    const candidates = localMembers.length > 0 ? localMembers : facts.members;
+    const names = candidates.map((member) => member.name).join(" or ");
+    const advice = `set --name (ETCD_NAME) to ${names}, or correct ${join(facts.clusterDir, FILES.members)}`;
+    rejectDirectory(`${problem}: ${advice}`);
   };
-  if (own === undefined) {
-    return reject(
-      name === undefined ? "this member has no name" : `the list of members has no "${name}"`,
+
+  if (name === undefined) return rejectName("this member has no name");
+  const ownMember = facts.members.find((member) => member.name === name);
+  if (ownMember === undefined) return rejectName(`the list of members has no "${name}"`);
+
+  // An address that no interface has may still lead here, through NAT. But that is not assumed on
+  // the machine of another member.
+  const host = peerHostOf(ownMember);
+  const isOtherMachine = localMembers.length > 0 && !localMembers.includes(ownMember);
+  if (isIP(host) !== 0 && isOtherMachine) {
+    rejectName(
+      `${name} is at ${host}, but this machine has the address of ${localMembers[0]!.name}`,
     );
   }
-  // An address that no interface has may still lead here, through NAT. But not if this is the
-  // machine of another member.
-  if (isIP(hostOf(own)) !== 0 && here.length > 0 && !here.includes(own)) {
-    reject(
-      `${own.name} is at ${hostOf(own)}, but this machine has the address of ${here[0]!.name}`,
-    );
-  }
-  return own;
+  return ownMember;
 }
 
-function urlFlags(own: ListedMember, facts: ClusterDirFacts, allowHttp: string | undefined): Flags {
+/** Returns the URLs that the member advertises and listens on, with http where that is allowed. */
+function urlFlags(
+  ownMember: ListedMember,
+  facts: ClusterDirFacts,
+  allowHttp: string | undefined,
+): GivenFlags {
   const asHttp = (url: string): string => url.replace(/^https:/, "http:");
-  const clientUrl = clientUrlOf(own);
-  const clientUrls = allowHttp !== undefined ? [asHttp(clientUrl), clientUrl] : [clientUrl];
-  const peerUrls = allowHttp === "all" ? own.peerUrls.map(asHttp) : own.peerUrls;
-  const listening = (urls: readonly string[]): string =>
-    urls.map((url) => listenUrl(url, facts)).join(",");
-  return {
-    "advertise-client-urls": clientUrls.join(","),
-    "listen-client-urls": listening(clientUrls),
-    "initial-advertise-peer-urls": peerUrls.join(","),
-    "listen-peer-urls": listening(peerUrls),
-  };
+  const clientUrl = clientUrlOf(ownMember);
+  const clientUrls = allowHttp === undefined ? [clientUrl] : [asHttp(clientUrl), clientUrl];
+  const peerUrls = allowHttp === "all" ? ownMember.peerUrls.map(asHttp) : ownMember.peerUrls;
+
+  return new Map<FlagName, string>([
+    ["advertise-client-urls", clientUrls.join(",")],
+    ["listen-client-urls", clientUrls.map((url) => listenUrlOf(url, facts)).join(",")],
+    ["initial-advertise-peer-urls", peerUrls.join(",")],
+    ["listen-peer-urls", peerUrls.map((url) => listenUrlOf(url, facts)).join(",")],
+  ]);
 }
 
 /**
- * All interfaces, so that localhost, a host name and a floating address work. Members that share a
- * machine each keep to their address.
+ * Returns the URL to listen on for an advertised URL. A member normally listens on all interfaces,
+ * so that localhost, a host name and a floating address all work. It keeps to its own address if
+ * that is a loopback address, or if several members share the machine.
  */
-function listenUrl(url: string, facts: ClusterDirFacts): string {
+function listenUrlOf(url: string, facts: ClusterDirFacts): string {
   const host = hostOfUrl(url);
-  if (
-    host === undefined ||
-    isLoopback(host) ||
-    (isIP(host) !== 0 && membersHere(facts).length > 1)
-  ) {
-    return url;
-  }
+  if (host === undefined || isLoopback(host)) return url;
+  const sharesMachine = isIP(host) !== 0 && membersOnThisMachine(facts).length > 1;
+  if (sharesMachine) return url;
+
   const mayBeIpv6 =
     isIP(host) !== 4 && [host, ...facts.addresses].some((address) => isIP(address) === 6);
   return url.replace(/\/\/.*:/, mayBeIpv6 ? "//[::]:" : "//0.0.0.0:");
+}
+
+/** Returns the members that are listed with an IP address of this machine. */
+function membersOnThisMachine({ members, addresses }: ClusterDirFacts): ListedMember[] {
+  return members.filter((member) => addresses.includes(peerHostOf(member)));
+}
+
+function peerHostOf({ peerUrls }: ListedMember): string {
+  return hostOfUrl(peerUrls[0]!) ?? "";
 }

@@ -1,107 +1,148 @@
-/** `--cluster-dir` for a server: its settings lie below those of the variables and the command line. */
+/**
+ * Applies `--cluster-dir` to a server. Only a server with that flag loads this file.
+ *
+ * The member's flags come from four layers. Each layer overrides the layers before it:
+ *
+ * 1. the flags that the directory implies (`member-flags.ts`);
+ * 2. the settings in `walnut.yml`;
+ * 3. for a drill, the flags that keep it apart from its source (`drill.ts`);
+ * 4. the variables and the command line.
+ */
 import { statSync } from "node:fs";
 import { passwordOfFile } from "../../base/input/password-file.ts";
-import type { DescribeClusterDir, ClusterDirFile } from "../../base/reports/security-page.ts";
+import { ownAddresses } from "../../base/platform/node/own-addresses.ts";
+import type { ClusterDirFile, DescribeClusterDir } from "../../base/reports/security-page.ts";
 import type { Member } from "../../server/member/member.ts";
-import type { GivenFlags } from "../server/arguments.ts";
 import type { FlagName } from "../server/flags.ts";
+import type { FlagsWithWarnings, GivenFlags } from "../server/given-flags.ts";
 import { ClusterDir } from "./cluster-dir.ts";
-import { readConfiguration, type Settings } from "./configuration.ts";
+import { readConfiguration } from "./configuration.ts";
 import { maybeDrillFlags } from "./drill.ts";
 import { fingerprintsOf, maybeFingerprint } from "./fingerprints.ts";
-import { ClusterDirError, FILES } from "./layout.ts";
+import { FILES, rejectDirectory } from "./layout.ts";
 import { impliedFlags } from "./member-flags.ts";
-import { ownAddresses } from "../../base/platform/node/own-addresses.ts";
+
+/** The flags that take the place of a file of the directory. */
+const FILE_REPLACING_FLAGS: readonly FlagName[] = [
+  "initial-cluster",
+  "cert-file",
+  "peer-cert-file",
+];
 
 /**
- * @param overrides the flags and variables, among them `--cluster-dir` @throws ClusterDirError,
- *   ArgumentError
+ * Returns all flags of a member that has a cluster directory, and whether the member is a drill.
+ *
+ * @param overrides the flags from the command line and the variables, including `--cluster-dir`
+ * @throws ClusterDirError, ArgumentError
  */
-export function withClusterDir(overrides: GivenFlags): Settings & { readonly isDrill?: boolean } {
-  const folder = new ClusterDir(overrides.get("cluster-dir")!);
-  const file = readConfiguration(folder);
-  const place = { folder: folder.path, members: folder.members(), addresses: ownAddresses() };
-  const set = new Map([...file.given, ...overrides]);
-  const drill = maybeDrillFlags(place.members, set, overrides.get("listen-client-urls"));
-  const implied = impliedFlags({ ...place, isDrill: drill !== undefined }, set);
-  const own = new Map([...implied, ...file.given, ...(drill ?? [])]);
-  const overridden = [...overrides.keys()].filter(
-    (name) =>
-      REPLACE_FILES.includes(name) || (own.has(name) && own.get(name) !== overrides.get(name)),
-  );
-  const warnings = [...file.warnings];
-  if (overridden.length > 0) {
+export function withClusterDir(
+  overrides: GivenFlags,
+): FlagsWithWarnings & { readonly isDrill: boolean } {
+  const directory = new ClusterDir(overrides.get("cluster-dir")!);
+  const configuration = readConfiguration(directory);
+  const members = directory.members();
+  const addresses = ownAddresses();
+
+  const explicitFlags = new Map([...configuration.given, ...overrides]);
+  const drillFlags = maybeDrillFlags(members, explicitFlags, overrides.get("listen-client-urls"));
+  const isDrill = drillFlags !== undefined;
+  const facts = { clusterDir: directory.path, members, addresses, isDrill };
+  const directoryFlags = new Map([
+    ...impliedFlags(facts, explicitFlags),
+    ...configuration.given,
+    ...(drillFlags ?? []),
+  ]);
+
+  const warnings = [...configuration.warnings];
+  const overridingNames = [...overrides.keys()].filter((name) => {
+    const changesValue =
+      directoryFlags.has(name) && directoryFlags.get(name) !== overrides.get(name);
+    return changesValue || FILE_REPLACING_FLAGS.includes(name);
+  });
+  if (overridingNames.length > 0) {
     const message =
       "flags or variables override the cluster directory; remove them if they are left over";
-    warnings.push({ message, fields: { settings: overridden.join(",") } });
+    warnings.push({ message, fields: { settings: overridingNames.join(",") } });
   }
-  if (isPublic(folder)) {
+  if (hasWorldReadableSecrets(directory)) {
     const message =
       "all users of this machine can read the keys in the cluster directory; protect it with chmod -R o=";
-    warnings.push({ message, fields: { path: folder.path } });
+    warnings.push({ message, fields: { path: directory.path } });
   }
-  return { given: new Map([...own, ...overrides]), warnings, isDrill: drill !== undefined };
+
+  return { given: new Map([...directoryFlags, ...overrides]), warnings, isDrill };
+}
+
+/** Whether every user may enter the directory, and may read one of its secrets. */
+function hasWorldReadableSecrets(directory: ClusterDir): boolean {
+  const modeOf = (file: string): number =>
+    statSync(directory.pathOf(file), { throwIfNoEntry: false })?.mode ?? 0;
+  const mayOthersEnter = (modeOf(".") & 0o001) !== 0;
+  const secretFiles = [FILES.peer.keys, FILES.client.keys, FILES.rootPassword, FILES.backupKey];
+  return mayOthersEnter && secretFiles.some((file) => (modeOf(file) & 0o004) !== 0);
 }
 
 /**
- * Call it at a member's start. The result tells how its cluster directory is now, and which changes
- * the member has not taken.
+ * Remembers the state of the cluster directory. Call it when the member starts. The returned
+ * function describes the files as they are at its call, and marks the changes that are not in
+ * effect.
  */
-export function followFolder(given: GivenFlags): DescribeClusterDir {
-  const folder = new ClusterDir(given.get("cluster-dir")!);
-  const ownLine = (): string | null =>
+export function trackClusterDir(given: GivenFlags): DescribeClusterDir {
+  const directory = new ClusterDir(given.get("cluster-dir")!);
+  const fingerprintOwnEntry = (): string | null =>
     maybeFingerprint(() =>
-      JSON.stringify(folder.members().filter(({ name }) => name === given.get("name"))),
+      JSON.stringify(directory.members().filter(({ name }) => name === given.get("name"))),
     );
-  const atStart = new Map(
-    fingerprintsOf(folder).map(({ name, fingerprint }) => [name, fingerprint]),
+  const fingerprintsAtStart = new Map(
+    fingerprintsOf(directory).map(({ name, fingerprint }) => [name, fingerprint]),
   );
-  const lineAtStart = ownLine();
-  // The other files apply at once, or never.
-  const awaitsRestart = ({ name, fingerprint }: ClusterDirFile): boolean =>
-    name === FILES.members
-      ? ownLine() !== lineAtStart
-      : name === FILES.configuration && fingerprint !== atStart.get(name);
-  return (rootHasOther) =>
-    Promise.all(
-      fingerprintsOf(folder)
-        .filter(({ name, fingerprint }) => (fingerprint ?? atStart.get(name)) !== null)
-        .map(async (file) => {
-          if (file.fingerprint === null) return { ...file, awaitsRestart: false };
-          const isNotInUse =
-            file.name === FILES.rootPassword &&
-            (await rootHasOther(passwordOfFile(folder.read(file.name)).password));
-          return { ...file, awaitsRestart: awaitsRestart(file), isNotInUse };
-        }),
-    );
-}
+  const ownEntryAtStart = fingerprintOwnEntry();
 
-/** Flags with which a file of the directory is not used. */
-const REPLACE_FILES: readonly FlagName[] = ["initial-cluster", "cert-file", "peer-cert-file"];
+  const awaitsRestart = ({ name, fingerprint }: ClusterDirFile): boolean => {
+    // In the list of members, only this member's own entry is read just once, for its URLs.
+    if (name === FILES.members) return fingerprintOwnEntry() !== ownEntryAtStart;
+    if (name === FILES.configuration) return fingerprint !== fingerprintsAtStart.get(name);
+    // A change of any other file applies at once, or never.
+    return false;
+  };
 
-function isPublic(folder: ClusterDir): boolean {
-  const allows = (file: string, bit: number): boolean =>
-    ((statSync(folder.pathOf(file), { throwIfNoEntry: false })?.mode ?? 0) & bit) !== 0;
-  const secrets = [FILES.peer.keys, FILES.client.keys, FILES.rootPassword, FILES.backupKey];
-  return allows(".", 0o001) && secrets.some((file) => allows(file, 0o004));
+  // The member does without a file that was already missing at its start, so it is not reported.
+  const isReported = ({ name, fingerprint }: ClusterDirFile): boolean =>
+    fingerprint !== null || fingerprintsAtStart.get(name) !== null;
+
+  return (rootHasOtherPassword) => {
+    const describeFile = async (file: ClusterDirFile): Promise<ClusterDirFile> => {
+      if (file.fingerprint === null) return { ...file, awaitsRestart: false };
+
+      let isNotInUse = false;
+      if (file.name === FILES.rootPassword) {
+        const { password } = passwordOfFile(directory.read(file.name));
+        isNotInUse = await rootHasOtherPassword(password);
+      }
+      return { ...file, awaitsRestart: awaitsRestart(file), isNotInUse };
+    };
+    return Promise.all(fingerprintsOf(directory).filter(isReported).map(describeFile));
+  };
 }
 
 /**
- * Stops a member whose data is of a cluster that still uses http. It would enable authentication
- * and so lock out all clients, and the other members could not dial it.
+ * Stops a member whose data belongs to a cluster that still uses http. The member would enable
+ * authentication, and so lock out all clients. The other members could not connect to it either.
  *
  * @throws ClusterDirError
  */
 export function rejectHttpCluster({ steering }: Member, given: GivenFlags, dataDir: string): void {
-  if (given.has("allow-http") || given.get("initial-advertise-peer-urls")!.includes("http://")) {
-    return;
-  }
-  const urls = steering.loggedMembership().members.flatMap(({ peerUrls }) => peerUrls);
-  const plain = urls.filter((url) => url.startsWith("http:"));
-  if (plain.length === 0 || (steering.isAuthEnabled && plain.length < urls.length)) return;
-  throw new ClusterDirError(
-    "CLUSTER_DIR_INVALID",
-    `${dataDir} has the data of a cluster that uses http (${plain.join(", ")}). For a new cluster, give an empty --data-dir. ` +
+  const advertisesHttp = given.get("initial-advertise-peer-urls")!.includes("http://");
+  if (given.has("allow-http") || advertisesHttp) return;
+
+  const peerUrls = steering.loggedMembership().members.flatMap((member) => member.peerUrls);
+  const httpUrls = peerUrls.filter((url) => url.startsWith("http:"));
+  if (httpUrls.length === 0) return;
+  const isPartlySecured = steering.isAuthEnabled && httpUrls.length < peerUrls.length;
+  if (isPartlySecured) return;
+
+  rejectDirectory(
+    `${dataDir} has the data of a cluster that uses http (${httpUrls.join(", ")}). For a new cluster, give an empty --data-dir. ` +
       "To move this cluster to TLS, restart its members one at a time with --allow-http=all, then with --allow-http=clients, " +
       "and then without that flag (docs/start/secure-cluster.md)",
   );

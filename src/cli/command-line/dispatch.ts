@@ -19,7 +19,7 @@ import { keepTracedHangup } from "../process/ignored-signals.ts";
 import { endOnOutputFailure, writeOutput } from "../output.ts";
 import { standsInFor } from "../program-name.ts";
 import { hasRawBytes } from "../raw-text.ts";
-import { ArgumentError } from "../server/arguments.ts";
+import { ArgumentError } from "../server/argument-error.ts";
 import { fitThreadPool } from "../process/thread-limit.ts";
 import {
   arrangeArguments,

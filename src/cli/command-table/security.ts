@@ -66,7 +66,7 @@ export const SECURITY_COMMANDS = {
         "back the cluster up continuously, encrypted, to s3://bucket/prefix or file:///path",
       ...EMULATE,
     },
-    load: async () => (await import("../cluster-dir/init.ts")).init,
+    load: async () => (await import("../cluster-dir/commands/init.ts")).init,
   },
   certificate: {
     summary: "Add a user with its permissions, and write its certificate",
@@ -112,7 +112,7 @@ export const SECURITY_COMMANDS = {
       ...OWN_ENDPOINTS,
       ...CONNECTION,
     },
-    load: async () => (await import("../cluster-dir/certificate.ts")).certificate,
+    load: async () => (await import("../cluster-dir/commands/certificate.ts")).certificate,
   },
   authority: {
     summary: "List and revoke certificates, or replace the authorities of a cluster directory",
@@ -132,7 +132,7 @@ export const SECURITY_COMMANDS = {
           ...OWN_ENDPOINTS,
           ...CONNECTION,
         },
-        load: async () => (await import("../cluster-dir/authority.ts")).authorityAdd,
+        load: async () => (await import("../cluster-dir/commands/authority.ts")).authorityAdd,
       },
       switch: {
         summary: "Step 2: let the new authorities sign the members' certificates",
@@ -143,7 +143,7 @@ export const SECURITY_COMMANDS = {
           ...OWN_ENDPOINTS,
           ...CONNECTION,
         },
-        load: async () => (await import("../cluster-dir/authority.ts")).authoritySwitch,
+        load: async () => (await import("../cluster-dir/commands/authority.ts")).authoritySwitch,
       },
       remove: {
         summary: "Step 3: stop trusting the old authorities",
@@ -154,14 +154,14 @@ export const SECURITY_COMMANDS = {
           ...OWN_ENDPOINTS,
           ...CONNECTION,
         },
-        load: async () => (await import("../cluster-dir/authority.ts")).authorityRemove,
+        load: async () => (await import("../cluster-dir/commands/authority.ts")).authorityRemove,
       },
       list: {
         summary: "List the certificates that were issued to clients",
         examples: ["walnut authority list --cluster-dir prod"],
         arguments: {},
         flags: CLUSTER_DIR,
-        load: async () => (await import("../cluster-dir/issued.ts")).authorityList,
+        load: async () => (await import("../cluster-dir/commands/revocation.ts")).authorityList,
       },
       revoke: {
         summary: "Revoke a client's certificate, and keep its user",
@@ -171,7 +171,7 @@ export const SECURITY_COMMANDS = {
           "--force": "accept a serial number that `walnut authority list` does not show",
           ...CLUSTER_DIR,
         },
-        load: async () => (await import("../cluster-dir/issued.ts")).authorityRevoke,
+        load: async () => (await import("../cluster-dir/commands/revocation.ts")).authorityRevoke,
       },
     },
   },

@@ -7,7 +7,8 @@
  */
 import { ETCD_VERSIONS } from "../../base/versions/server.ts";
 import { mayStandAlone } from "../server/flag-description.ts";
-import { flagDescription, SERVER_FLAGS, type FlagName } from "../server/flags.ts";
+import { SERVER_FLAGS } from "../server/flag-table.ts";
+import { flagDescription, type FlagName } from "../server/flags.ts";
 import { arrangeArguments } from "../command-line/argument-order.ts";
 import { commandNames, commandAt, entryOf } from "../command-line/command-names.ts";
 import {

@@ -57,7 +57,7 @@ export async function readTls(flags: TlsFlags): Promise<ClientOptions["tls"]> {
 
   const identity =
     cert === ""
-      ? clusterDir?.clientPair()
+      ? clusterDir?.clientKeyPair()
       : { cert: readPemFile("the certificate", cert), key: readPemFile("the private key", key) };
   if (identity !== undefined) {
     const problem = failAsBadArguments(() => checkCertificateAndKey(identity.cert, identity.key));

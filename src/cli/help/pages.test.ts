@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { commandNames, commandAt } from "../command-line/command-names.ts";
-import { flagDescription, SERVER_FLAGS, type FlagName } from "../server/flags.ts";
+import { SERVER_FLAGS } from "../server/flag-table.ts";
+import { flagDescription, type FlagName } from "../server/flags.ts";
 import { helpPage, isHelpTopic } from "./pages.ts";
 import { BACKUP, MISHAPS, RESTORE, SET_UP } from "./tasks.ts";
 import { COMMANDS_BY_TASK } from "../command-table.ts";

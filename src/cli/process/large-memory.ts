@@ -11,8 +11,8 @@ import type { FileMemory } from "../../base/platform/file-memory.ts";
 import { openFileMemory } from "../../base/platform/node/file-memory.ts";
 import { mebibytes } from "../../base/units.ts";
 import { temporaryPath } from "../../tools/database-view/temporary-file.ts";
-import { groupLimit } from "../server/memory/cgroup.ts";
-import { maybeRead } from "../server/memory/limit.ts";
+import { groupLimit } from "../../base/platform/node/process/cgroup-memory.ts";
+import { maybeRead } from "../../base/platform/node/maybe-read.ts";
 
 /** The share of the limit that `openLargeMemory` allocates as ordinary memory. */
 const ORDINARY_SHARE_MAX = 1 / 4;

@@ -8,8 +8,7 @@
 import { readdirSync } from "node:fs";
 import { CodedError } from "../../base/errors.ts";
 import { cgroupDirectories } from "../../base/platform/node/process/cgroup.ts";
-import type { ReadText } from "../server/memory/cgroup.ts";
-import { maybeRead } from "../server/memory/limit.ts";
+import { maybeRead, type ReadText } from "../../base/platform/node/maybe-read.ts";
 
 /**
  * The threads that the single executable has before its pool starts. The program `node` has one

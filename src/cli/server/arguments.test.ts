@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { warningsOfVariables } from "./unknown-variables.ts";
-import { ArgumentError, parseArguments, parseEnvironment } from "./arguments.ts";
-import { parseConfigFile } from "./config-file.ts";
+import { warningsOfVariables } from "./mistakes/unknown-variables.ts";
+import { ArgumentError } from "./argument-error.ts";
+import { parseArguments, parseEnvironment } from "./arguments.ts";
+import { parseConfigFile } from "./config/config-file.ts";
 import { parseDuration, parseGoBoolean, parseGoInteger } from "../../base/go/go-values.ts";
 
 const given = (...args: string[]): Record<string, string> =>

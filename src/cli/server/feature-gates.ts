@@ -1,4 +1,8 @@
-/** The syntax of `--feature-gates`, `NAME=true,NAME=false`, and its help. */
+/**
+ * Parses the value of `--feature-gates`, which is `NAME=true,NAME=false`, and writes its help.
+ * `base/versions/gates.ts` lists the gates, with their stages and defaults.
+ */
+import { parseGoBoolean } from "../../base/go/go-values.ts";
 import {
   ALL_OF_STAGE,
   FEATURE_GATES,
@@ -6,12 +10,9 @@ import {
   type GateName,
   isOnByDefault,
 } from "../../base/versions/gates.ts";
-import { parseGoBoolean } from "../../base/go/go-values.ts";
 
-export type { GateName } from "../../base/versions/gates.ts";
-
-/** What each gate enables; undefined for those that only select code paths inside etcd. */
-const HELP: Readonly<Record<GateName, string | undefined>> = {
+/** What each gate enables. A gate that only selects a code path inside etcd has no text. */
+const GATE_HELP: Readonly<Record<GateName, string | undefined>> = {
   InitialCorruptCheck: "check for data corruption against the other members before serving clients",
   CompactHashCheck: "let the leader compare the hashes that the members compute at each compaction",
   LeaseCheckpoint:
@@ -30,70 +31,71 @@ const HELP: Readonly<Record<GateName, string | undefined>> = {
 
 /** The gates that are accepted and change nothing. */
 export const UNUSED_GATES: readonly GateName[] = GATE_NAMES.filter(
-  (name) => HELP[name] === undefined,
+  (name) => GATE_HELP[name] === undefined,
 );
-
-/** The gates that are set, including `AllAlpha` and `AllBeta`. */
-export type GivenGates = ReadonlyMap<string, boolean>;
 
 /** All names that `--feature-gates` accepts. */
 export const ACCEPTED_GATES: readonly string[] = [...GATE_NAMES, ...Object.values(ALL_OF_STAGE)];
 
-/** The reasons begin with etcd's texts. Of a repeated gate the last value counts. */
-export function parseGates(
-  text: string,
-):
+/** The values of the gates that the user has set, which may include `AllAlpha` and `AllBeta`. */
+type GivenGates = ReadonlyMap<string, boolean>;
+
+/** Whether each gate is enabled. */
+export type ResolvedGates = Readonly<Record<GateName, boolean>>;
+
+type ParsedGates =
   | { readonly kind: "valid"; readonly gates: GivenGates }
-  | { readonly kind: "invalid"; readonly why: string } {
+  /** `why` begins with etcd's error text. */
+  | { readonly kind: "invalid"; readonly why: string };
+
+/** Parses a list of gates. If a gate is repeated, its last value counts. */
+export function parseGates(text: string): ParsedGates {
   const gates = new Map<string, boolean>();
-  for (const pair of text.split(",").filter((part) => part !== "")) {
-    const [name, word] = pair.split(/=(.*)/s).map((part) => part.trim()) as [string, string?];
+  for (const assignment of text.split(",")) {
+    if (assignment === "") continue;
+
+    const [name, word] = assignment.split(/=(.*)/s).map((part) => part.trim()) as [string, string?];
     if (word === undefined) {
       return { kind: "invalid", why: `missing bool value for ${name}: write ${name}=true` };
     }
     const value = parseGoBoolean(word);
     if (value === undefined) {
-      return {
-        kind: "invalid",
-        why: `invalid value of ${name}=${word}, which must be true or false`,
-      };
+      const why = `invalid value of ${name}=${word}, which must be true or false`;
+      return { kind: "invalid", why };
     }
     if (!ACCEPTED_GATES.includes(name)) {
-      return {
-        kind: "invalid",
-        why: `unrecognized feature gate: ${name}; the gates are ${ACCEPTED_GATES.join(", ")}`,
-      };
+      const why = `unrecognized feature gate: ${name}; the gates are ${ACCEPTED_GATES.join(", ")}`;
+      return { kind: "invalid", why };
     }
     gates.set(name, value);
   }
   return { kind: "valid", gates };
 }
 
-/** The canonical value of the flag. */
+/** Returns the canonical value of the flag. */
 export function formatGates(gates: GivenGates): string {
   return [...gates].map(([name, value]) => `${name}=${value}`).join(",");
 }
 
-/** Whether each gate is on. */
-export function resolveGates(given: GivenGates): Readonly<Record<GateName, boolean>> {
+/**
+ * Decides whether each gate is enabled. The gate's own value counts first, then the value for its
+ * whole stage, such as `AllAlpha`, and then its default.
+ */
+export function resolveGates(given: GivenGates): ResolvedGates {
   const entries = GATE_NAMES.map((name) => {
-    const { stage } = FEATURE_GATES[name];
-    return [
-      name,
-      given.get(name) ?? given.get(ALL_OF_STAGE[stage]) ?? isOnByDefault(name),
-    ] as const;
+    const stageName = ALL_OF_STAGE[FEATURE_GATES[name].stage];
+    const isEnabled = given.get(name) ?? given.get(stageName) ?? isOnByDefault(name);
+    return [name, isEnabled] as const;
   });
-  return Object.fromEntries(entries) as Record<GateName, boolean>;
+  return Object.fromEntries(entries) as ResolvedGates;
 }
 
-/** For the help of the flag: a paragraph for each gate. */
+/** Returns the part of the flag's help that lists the gates, with a line for each. */
 export function describeGates(): string {
-  const others = GATE_NAMES.filter((name) => !UNUSED_GATES.includes(name)).map(
-    (name) => `- ${name}: ${HELP[name]!}.`,
-  );
+  const usedGates = GATE_NAMES.filter((name) => !UNUSED_GATES.includes(name));
   return [
     "All are disabled by default.",
-    ...others,
+    ...usedGates.map((name) => `- ${name}: ${GATE_HELP[name]!}.`),
     "- AllAlpha: all of the above.",
     `These other names are accepted and ignored: ${UNUSED_GATES.join(", ")}, AllBeta.`,
   ].join("\n");

@@ -1,31 +1,41 @@
-/** What the tables of the server's flags say about a flag. */
+/**
+ * The type of a row in the tables of server flags (`flag-table.ts`, `flags-without-effect.ts`), and
+ * the functions that derive rows and help texts from rows.
+ */
+import type { GateName } from "../../base/versions/gates.ts";
 import type { ServerOptions } from "../../host/options.ts";
-import type { GateName } from "./feature-gates.ts";
 
-/** A row of the tables. */
+/** The syntax of a flag's value. */
+export type FlagKind =
+  | "text"
+  /** A whole number, 0 or more. */
+  | "number"
+  /** A whole number that may be negative. */
+  | "integer"
+  | "boolean"
+  /** A duration in Go's format, such as `1m30s`. */
+  | "duration"
+  /** URLs, separated by commas. */
+  | "urls"
+  /** URLs, separated by commas, or `*`. */
+  | "origins"
+  /** Texts, separated by commas. In a configuration file, they are a YAML list. */
+  | "list"
+  /** Feature gates, as `NAME=BOOLEAN`, separated by commas. */
+  | "gates"
+  /** `true` for all of the flag's `choices`, `false` for none, or a list of some of them. */
+  | "parts"
+  /** A flag of old releases of etcd, whose value is not read. */
+  | "ignored";
+
+/** Everything that is known about one flag. */
 export interface FlagDescription {
-  /**
-   * A `number` is 0 or more, an `integer` may be negative; `origins` are URLs or `*`; `gates` are
-   * `NAME=BOOLEAN` pairs; `parts` are true for all `choices`, false, or some of them; `ignored` is
-   * a flag of old releases, whose value is not read.
-   */
-  readonly kind:
-    | "text"
-    | "number"
-    | "integer"
-    | "boolean"
-    | "duration"
-    | "urls"
-    | "origins"
-    | "list"
-    | "gates"
-    | "parts"
-    | "ignored";
-  /** As etcd's help shows it; empty where there is none. */
+  readonly kind: FlagKind;
+  /** The default, as etcd's help shows it. It is empty if the flag has none. */
   readonly default: string;
-  /** What the flag does; undefined for a flag that has no effect here. */
+  /** What the flag does. The flags of `flags-without-effect.ts` have no help. */
   readonly help?: string;
-  /** What the value sets; see `ServerFlags`. */
+  /** The option of the server that the flag sets; see `ServerFlags`. */
   readonly option?: string;
   /** What a number counts, such as `ms`. Durations carry their own unit. */
   readonly unit?: string;
@@ -35,21 +45,21 @@ export interface FlagDescription {
   readonly isSeveral?: true;
   /** Whether the values of a repeated flag add up to one list. */
   readonly isRepeatable?: true;
-  /** The largest number, where it is not that of 64 bits. */
+  /** The largest number that is accepted. Without it, any number of 64 bits is. */
   readonly max?: number;
   /**
-   * Why another value than the default has no effect, and what to use instead. Undefined where no
-   * user can notice the difference; see `needless-settings.ts`.
+   * Why a value other than the default has no effect, and what to use instead. It is undefined if
+   * no user can notice that the flag is ignored; see `mistakes/needless-settings.ts`.
    */
   readonly noEffect?: string;
   /**
-   * Set for a flag that no etcd has. It also applies beside a configuration file, which may be
-   * shared with etcd.
+   * Set for a flag that no etcd has. Such a flag applies even beside a configuration file, because
+   * the file may be shared with etcd.
    */
   readonly isOwn?: true;
   /**
-   * Whether its variable begins with `WALNUT_`, so that an etcd in the same environment does not
-   * warn of it. `ETCD_` works, too.
+   * Whether the flag's variable begins with `WALNUT_`, so that an etcd in the same environment does
+   * not warn of it. The prefix `ETCD_` works, too.
    */
   readonly hasOwnVariable?: true;
   /** Whether etcd 3.5 warns that the flag is removed in 3.6. */
@@ -60,67 +70,78 @@ export interface FlagDescription {
   readonly gate?: GateName;
 }
 
-/** Flags by name. */
+/** Descriptions of flags, by the name of the flag. */
 export type Flags = Readonly<Record<string, FlagDescription>>;
 
 /**
- * The rows of flags that have a help text. `option` is the option that gets the value unchanged,
- * such as `member.preVote`: a duration in milliseconds, and an empty text as undefined if that is
- * the default. It is `converted` where code interprets the value, which `settings.test.ts` checks,
- * and `none` where the help says that the flag has no effect.
+ * The rows of the flags that have a help text. Each row must say in `option` what the flag sets, so
+ * that no flag is accepted and then forgotten:
+ *
+ * - The name of an option, such as `member.preVote`, means that this option gets the value. The
+ *   compiler checks that the types fit. A duration becomes milliseconds, and an empty text becomes
+ *   undefined if it is the default.
+ * - `converted` means that code interprets the value. `settings.test.ts` checks that some code
+ *   does.
+ * - `none` means that the flag has no effect, and that its help says so.
  */
 export type ServerFlags = Readonly<
-  Record<string, FlagDescription & { readonly help: string } & Target>
+  Record<string, FlagDescription & { readonly help: string } & FlagTarget>
 >;
 
-type Target =
+/** The allowed combinations of a flag's kind and the option that it sets. */
+type FlagTarget =
   | { readonly option: "converted" | "none" }
-  | { readonly kind: "boolean"; readonly option: OptionOf<boolean> }
-  | { readonly kind: "number" | "integer" | "duration"; readonly option: OptionOf<number> }
-  | { readonly kind: "text"; readonly option: OptionOf<string> };
+  | { readonly kind: "boolean"; readonly option: OptionPath<boolean> }
+  | { readonly kind: "number" | "integer" | "duration"; readonly option: OptionPath<number> }
+  | { readonly kind: "text"; readonly option: OptionPath<string> };
 
 /**
- * The groups that every server has. The others, such as `backup`, turn a feature on by their
- * presence.
+ * The groups of options that a row may write into. Other groups, such as `backup`, enable a feature
+ * by their mere presence, so a default must not create them.
  */
-type Group = "member" | "clientLimits" | "peerTimeouts" | "auth" | "http";
+type OptionGroup = "member" | "clientLimits" | "peerTimeouts" | "auth" | "http";
 
-type OptionOf<Value> =
-  | NameIn<ServerOptions, Value>
-  | { [Name in Group]: `${Name}.${NameIn<NonNullable<ServerOptions[Name]>, Value>}` }[Group];
+/** The options of the server that accept a `Value`, as `NAME` or `GROUP.NAME`. */
+type OptionPath<Value> =
+  | OptionName<ServerOptions, Value>
+  | {
+      [Group in OptionGroup]: `${Group}.${OptionName<NonNullable<ServerOptions[Group]>, Value>}`;
+    }[OptionGroup];
 
-type NameIn<Options, Value> = string &
+/** The names of the fields of `Options` that accept a `Value`. */
+type OptionName<Options, Value> = string &
   { [Name in keyof Options]-?: [Value] extends [Options[Name]] ? Name : never }[keyof Options];
 
-/** Whether a value can only follow a `=`, because the flag may stand alone. */
-export const mayStandAlone = ({ kind }: FlagDescription): boolean =>
-  ["boolean", "parts", "ignored"].includes(kind);
+/** Whether a flag may stand without a value. The next argument is then never its value. */
+export function mayStandAlone({ kind }: FlagDescription): boolean {
+  return kind === "boolean" || kind === "parts" || kind === "ignored";
+}
 
-/** The same flags with the prefix `experimental-`, which etcd 3.6 has dropped. */
+/** Returns rows for the same flags with the prefix `experimental-`, which etcd 3.6 has dropped. */
 export function formerNamesOf<Name extends string>(
   flags: Readonly<Record<Name, FlagDescription>>,
 ): Readonly<Record<`experimental-${Name}`, FlagDescription>> {
-  const entries = Object.entries<FlagDescription>(flags).map(([name, flag]) => {
+  const formerFlags: Record<string, FlagDescription> = {};
+  for (const [name, flag] of Object.entries<FlagDescription>(flags)) {
     const help = flag.help === undefined ? {} : { help: `Same as --${name}.` };
-    return [`experimental-${name}`, { ...flag, ...help, renamedTo: name }] as const;
-  });
-  return Object.fromEntries<FlagDescription>(entries) as Record<
-    `experimental-${Name}`,
-    FlagDescription
-  >;
+    formerFlags[`experimental-${name}`] = { ...flag, ...help, renamedTo: name };
+  }
+  return formerFlags as Record<`experimental-${Name}`, FlagDescription>;
 }
 
-/** The default as help texts show it, such as `100 ms`; empty where there is none. */
-export function defaultText({ default: usual, unit }: FlagDescription): string {
+/** Returns the default as help texts show it, such as `100 ms`. It is empty if there is none. */
+export function defaultText({ default: value, unit }: FlagDescription): string {
   // A default of 0 has a special meaning, which the help explains. "0 bytes" would read as a limit.
-  if (usual === "" || usual === "0") return usual;
+  if (value === "" || value === "0") return value;
   // Without quotes, this value looks like a placeholder.
-  if (usual === "default") return '"default"';
-  const counted = usual === "1" ? unit?.replace(/s$/, "") : unit;
-  return counted === undefined ? usual : `${usual} ${counted}`;
+  if (value === "default") return '"default"';
+  if (unit === undefined) return value;
+
+  const unitText = value === "1" ? unit.replace(/s$/, "") : unit;
+  return `${value} ${unitText}`;
 }
 
-/** The names of flags with their dashes, separated by commas. */
+/** Returns the names of the flags with their dashes, separated by commas. */
 export function flagNames(flags: Flags): string {
   return Object.keys(flags)
     .map((name) => `--${name}`)

@@ -1,15 +1,27 @@
-/** The server flags of etcd that are accepted and ignored, each with the reason. */
-import { formerNamesOf, type FlagDescription, type Flags } from "./flag-description.ts";
+/**
+ * The server flags of etcd that Walnut accepts and ignores.
+ *
+ * If a value other than the default asks for a feature that Walnut lacks, the row's `noEffect` has
+ * the reason that the log then shows (`mistakes/ignored-settings.ts`).
+ */
+import {
+  formerNamesOf,
+  type FlagDescription,
+  type FlagKind,
+  type Flags,
+} from "./flag-description.ts";
 
-/** A flag for a feature that Walnut does not have. */
-const withoutEffect = <More extends Partial<FlagDescription>>(
-  kind: FlagDescription["kind"],
-  value: string,
-  noEffect: string,
-  more?: More,
-): FlagDescription => ({ kind, default: value, noEffect, ...more });
+/** Returns the row of a flag for a feature that Walnut does not have. */
+function withoutEffect(
+  kind: FlagKind,
+  defaultValue: string,
+  reason: string,
+  otherFields?: Partial<FlagDescription>,
+): FlagDescription {
+  return { kind, default: defaultValue, noEffect: reason, ...otherFields };
+}
 
-/** etcd accepts these flags of releases before 2.0 and ignores them. */
+/** The row of each flag from etcd's releases before 2.0. etcd accepts and ignores them, too. */
 const IGNORED: FlagDescription = {
   kind: "ignored",
   default: "",
@@ -17,6 +29,8 @@ const IGNORED: FlagDescription = {
 };
 
 const DEPRECATED = { isDeprecated: true } as const;
+
+// These reasons are shared by the flags of one feature.
 const NO_V2 = "the v2 API is not served; use clients of v3";
 const NO_PROXY =
   "there is no v2 proxy; put etcd's grpc-proxy or any gRPC load balancer in front of the members";
@@ -25,6 +39,7 @@ const NO_DISCOVERY =
 const NO_TRACING =
   "spans are not exported; slow requests are logged (--warning-apply-duration) and calls are timed with --metrics=extensive";
 
+/** The ignored flags whose names begin with `experimental-` in etcd 3.5. */
 const RENAMED = {
   "memory-mlock": withoutEffect(
     "boolean",
@@ -38,7 +53,7 @@ const RENAMED = {
   "distributed-tracing-sampling-rate": withoutEffect("integer", "0", NO_TRACING),
 } as const satisfies Flags;
 
-/** Flags that are accepted and ignored. */
+/** The rows of all flags that have no effect, by name. */
 export const WITHOUT_EFFECT = {
   "backend-bbolt-freelist-type": { kind: "text", default: "map" },
   "experimental-txn-mode-write-with-shared-buffer": {

@@ -5,10 +5,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EtcdVersion } from "../../base/versions/server.ts";
-import { ArgumentError, parseArguments } from "./arguments.ts";
-import { flagDescription, isFlagName, SERVER_FLAGS, type FlagName } from "./flags.ts";
-import { settingsOf } from "./settings.ts";
-import { rejectNewMember, warningsOfSettings, warningsOfVersion } from "./ignored-settings.ts";
+import { ArgumentError } from "./argument-error.ts";
+import { parseArguments } from "./arguments.ts";
+import { SERVER_FLAGS } from "./flag-table.ts";
+import { flagDescription, type FlagName, isFlagName } from "./flags.ts";
+import { settingsOf } from "./settings/settings.ts";
+import {
+  rejectNewMember,
+  warningsOfSettings,
+  warningsOfVersion,
+} from "./mistakes/ignored-settings.ts";
 
 const FLAGS_OF_3_5 = {
   text: [

@@ -5,22 +5,23 @@ import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { cleanEnvironment, type Environment } from "../environment.ts";
 import { parseArguments } from "./arguments.ts";
-import { parseConfigFile } from "./config-file.ts";
-import { meaningOfKey } from "./config-keys.ts";
-import { defaultClientUrl } from "./default-client-url.ts";
-import { flagDescription, SERVER_FLAGS, type FlagName } from "./flags.ts";
+import { parseConfigFile } from "./config/config-file.ts";
+import { meaningOfKey } from "./config/config-keys.ts";
+import { defaultClientUrl } from "./config/default-client-url.ts";
+import { SERVER_FLAGS } from "./flag-table.ts";
+import { flagDescription, type FlagName } from "./flags.ts";
 import { gatherFlags } from "./gather-flags.ts";
-import { rejectMisnamedDirectories } from "./misnamed-directories.ts";
-import { settingsOf } from "./settings.ts";
+import { rejectMisnamedDirectories } from "./mistakes/misnamed-directories.ts";
+import { settingsOf } from "./settings/settings.ts";
 
-/** Makes a new folder with these files the working directory. */
+/** Makes a new directory with these files the working directory. */
 function workIn(t: TestContext, files: Readonly<Record<string, string>>): string {
-  const [before, folder] = [process.cwd(), mkdtempSync(join(tmpdir(), "walnut-flags-"))];
+  const [before, directory] = [process.cwd(), mkdtempSync(join(tmpdir(), "walnut-flags-"))];
   t.after(() => {
     process.chdir(before);
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
-  process.chdir(folder);
+  process.chdir(directory);
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, text);
@@ -121,7 +122,7 @@ test("variables from a file with a byte-order mark, or whose lines end with CR a
 });
 
 test("a member does not start empty beside the directory that a carriage return has selected before", (t) => {
-  const folders = [
+  const directories = [
     "old\r",
     "m1\r.etcd",
     "above\r/m2\r",
@@ -131,7 +132,11 @@ test("a member does not start empty beside the directory that a carriage return 
     "\ufeffmarked",
     "linked\r",
   ];
-  const files = [...folders.map((dir) => `${dir}/member/snap/db`), "log\r/0.wal", "empty\r/other"];
+  const files = [
+    ...directories.map((dir) => `${dir}/member/snap/db`),
+    "log\r/0.wal",
+    "empty\r/other",
+  ];
   workIn(t, Object.fromEntries(files.map((path) => [path, ""])));
   const start = (...args: string[]): void =>
     rejectMisnamedDirectories(settingsOf(parseArguments(args).given).member);

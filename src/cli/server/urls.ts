@@ -1,40 +1,52 @@
 /**
- * URLs as etcd accepts them: a scheme, a host and a port, and nothing after it. Each check returns
- * what is wrong, or undefined.
+ * Checks the URLs in the server's flags. As in etcd, a URL has a scheme, a host and a port, and
+ * nothing after the port. The URL of a unix socket may have any path.
+ *
+ * Each check returns words that continue a sentence which begins with the URL, such as "must have a
+ * host and a port". It returns undefined if the URL passes.
  */
 import { isIP } from "node:net";
 
-/** The URLs of a comma-separated list. */
-export function splitUrls(text: string): string[] {
-  return text.split(",").map((url) => url.trim());
+const PORT_MAX = 65_535;
+
+/** Splits a comma-separated list of URLs, and removes the spaces around each. */
+export function splitUrls(list: string): string[] {
+  return list.split(",").map((url) => url.trim());
 }
 
-/** Checks the form of a URL. */
-export function faultInUrl(url: string): string | undefined {
-  const match = /^(https?|unixs?):\/\/([^/?#]*)(.*)$/.exec(url);
+/** Checks the syntax of a URL. */
+export function maybeUrlProblem(url: string): string | undefined {
+  const match = /^(https?|unixs?):\/\/[^/?#]*(.*)$/.exec(url);
   if (match === null) return "must start with http://, https://, unix:// or unixs://";
-  const [, scheme, , rest] = match as unknown as [string, string, string, string];
+
+  const [, scheme, afterPort] = match as unknown as [string, string, string];
   if (scheme.startsWith("unix")) return undefined;
-  if (hostOf(url) === undefined) {
+  if (maybeHostOf(url) === undefined) {
     return "must have a host and a port, such as http://127.0.0.1:2379";
   }
-  return rest === "" ? undefined : "must have nothing after the port";
+  return afterPort === "" ? undefined : "must have nothing after the port";
 }
 
-/** Checks that this process can listen on a valid URL. */
-export function faultInBinding(url: string): string | undefined {
-  const host = hostOf(url);
+/** Checks that a well-formed URL to listen on has no host name other than `localhost`. */
+export function maybeListenProblem(url: string): string | undefined {
+  const host = maybeHostOf(url);
   if (host === undefined || host === "localhost" || isIP(host) !== 0) return undefined;
   return "must have an IP address of this machine (or localhost) to listen on; 0.0.0.0 selects all";
 }
 
-/** Checks that a valid URL can be advertised. */
-export function faultInAdvertising(url: string): string | undefined {
-  return hostOf(url) === "" ? "must name a host that others can reach" : undefined;
+/** Checks that a well-formed URL to advertise has a host. */
+export function maybeAdvertiseProblem(url: string): string | undefined {
+  return maybeHostOf(url) === "" ? "must name a host that others can reach" : undefined;
 }
 
-/** Without the brackets of an IPv6 address; undefined where there is no host with a port. */
-function hostOf(url: string): string | undefined {
+/**
+ * Returns the host of an http or https URL, without the brackets of an IPv6 address. Returns
+ * undefined for another scheme, and for a URL without a valid port.
+ */
+function maybeHostOf(url: string): string | undefined {
   const match = /^https?:\/\/(?:\[([^\]]*)\]|([^:/?#]*)):(\d+)(?=$|[/?#])/.exec(url);
-  return match === null || Number(match[3]) > 65_535 ? undefined : (match[1] ?? match[2]);
+  if (match === null) return undefined;
+
+  const [, bracketedHost, plainHost, port] = match;
+  return Number(port) > PORT_MAX ? undefined : (bracketedHost ?? plainHost);
 }

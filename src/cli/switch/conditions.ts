@@ -9,7 +9,7 @@ import {
   NATIVE_DIRECTORY,
 } from "../../base/platform/node/library-directories.ts";
 import { maybeMountOf } from "../../base/platform/node/mounts.ts";
-import { maybeRead } from "../server/memory/limit.ts";
+import { maybeRead } from "../../base/platform/node/maybe-read.ts";
 import { RUNTIME_THREADS, type ThreadLimit, threadLimitOf } from "../process/thread-limit.ts";
 import { type EtcdProcess, maybeFileId, procNumber } from "./etcd-process.ts";
 

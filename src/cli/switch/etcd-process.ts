@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { uptime } from "node:os";
 import { basename, resolve } from "node:path";
 import { CommandFailure, ExitCode } from "../command-line/failure.ts";
-import { maybeRead } from "../server/memory/limit.ts";
+import { maybeRead } from "../../base/platform/node/maybe-read.ts";
 
 /** Linux counts both the start of a process and the uptime in ticks of this length. */
 const TICK_MS = 10;

@@ -16,9 +16,9 @@ import {
   maybeStarted,
   problem,
 } from "../../tools/switch/member-checks.ts";
-import type { Warning } from "../server/arguments.ts";
+import type { Warning } from "../server/given-flags.ts";
 import { flagDescription, isFlagName } from "../server/flags.ts";
-import { hasRoom, LIMIT_BYTES_MIN, suggestedLimit } from "../server/memory/sizes.ts";
+import { fitsInLimit, LIMIT_BYTES_MIN, suggestedLimit } from "../../host/memory/sizes.ts";
 import type { MemberReading, SwitchFacts } from "./facts.ts";
 import { checkService } from "./service-check.ts";
 
@@ -88,7 +88,7 @@ function checkMemory(member: MemberReading): Outcome {
   const startBytes = EMPTY_MEMBER_BYTES + BYTES_PER_KEY * keyCount;
   const outcome = { seen: `${mebibytesText(availableBytes)} available`, gaps: dataGaps(member) };
 
-  const fits = hasRoom(availableBytes, startBytes);
+  const fits = fitsInLimit(availableBytes, startBytes);
   if (fits && availableBytes >= LIMIT_BYTES_MIN) return outcome;
 
   const summary = `The member has only ${mebibytesText(availableBytes)} of memory (${source}), so Walnut may be killed.`;

@@ -15,17 +15,16 @@ import { type CredentialsOptions, openCredentials } from "../../server/credentia
 import { checkOptions } from "../../server/member/options.ts";
 import { type Layout, layoutOf } from "../../storage/data-directory/layout.ts";
 import { cleanEnvironment } from "../environment.ts";
-import {
-  ArgumentError,
-  type GivenFlags,
-  parseArguments,
-  type Warning,
-} from "../server/arguments.ts";
+import { ArgumentError } from "../server/argument-error.ts";
+import { parseArguments } from "../server/arguments.ts";
+import type { GivenFlags, Warning } from "../server/given-flags.ts";
 import { flagDescription, type FlagName, variableOf } from "../server/flags.ts";
 import { gatherFlags } from "../server/gather-flags.ts";
-import { maybeRead, type MemoryLimit, memoryLimitOf } from "../server/memory/limit.ts";
-import { rejectMisnamedDirectories } from "../server/misnamed-directories.ts";
-import { type ServerSettings, settingsOf } from "../server/settings.ts";
+import { maybeRead } from "../../base/platform/node/maybe-read.ts";
+import type { MemoryLimit } from "../../host/memory/guard.ts";
+import { memoryLimitOf } from "../server/settings/memory-limit.ts";
+import { rejectMisnamedDirectories } from "../server/mistakes/misnamed-directories.ts";
+import { type ServerSettings, settingsOf } from "../server/settings/settings.ts";
 import {
   type EtcdProcess,
   maybeFileId,

@@ -33,7 +33,7 @@ import { connectionOf } from "../connection/client-flags.ts";
 import { readTls } from "../connection/tls-files.ts";
 import { EXIT_CODES, textOptions } from "../doctor/cluster.ts";
 import { withBar } from "../print/progress.ts";
-import type { ServerSettings } from "../server/settings.ts";
+import type { ServerSettings } from "../server/settings/settings.ts";
 import { offlinePlatform } from "../sources/offline-platform.ts";
 import { withoutSyncs } from "../sources/scratch.ts";
 import { withTemporaryDirectory } from "../process/temporary-directories.ts";

@@ -5,7 +5,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { basename } from "node:path";
-import { maybeRead } from "../server/memory/limit.ts";
+import { maybeRead } from "../../base/platform/node/maybe-read.ts";
 import { assignmentsIn, type EtcdProcess, maybeFileId, maybeUnitOf } from "./etcd-process.ts";
 import {
   fatalCalls,

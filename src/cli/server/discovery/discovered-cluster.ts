@@ -1,53 +1,64 @@
 /**
- * Finds the cluster of a new member by a discovery service or by DNS. A member that has a log reads
- * its cluster from there.
+ * Completes the settings of a new member with its initial cluster, which a discovery service or DNS
+ * supplies. A member that has a WAL needs no discovery, because it reads its cluster from its
+ * data.
  */
 import { readdirSync } from "node:fs";
-import { layoutOf } from "../../../storage/data-directory/layout.ts";
 import type { Log } from "../../../base/platform/log.ts";
-import { checkOptions, type MemberOptions } from "../../../server/member/options.ts";
 import type { ServerOptions } from "../../../host/options.ts";
-import type { GivenFlags } from "../arguments.ts";
-import { discoverCluster, type SrvDiscovery } from "../discover-srv.ts";
-import { rejectNewMember } from "../ignored-settings.ts";
-import type { ServerSettings } from "../settings.ts";
+import { checkOptions, type MemberOptions } from "../../../server/member/options.ts";
+import { layoutOf } from "../../../storage/data-directory/layout.ts";
+import type { GivenFlags } from "../given-flags.ts";
+import { rejectNewMember } from "../mistakes/ignored-settings.ts";
+import type { ServerSettings } from "../settings/settings.ts";
+import { discoverCluster, type SrvDiscovery } from "./discover-srv.ts";
 import type { DiscoveryService } from "./settings.ts";
 
-/**
- * A setting that is no option of the server would be lost at its start, so it makes this type
- * unusable until it is handled here.
- */
-type ClusterSettings = keyof Remaining extends keyof ServerOptions ? Remaining : never;
-type Remaining = Omit<ServerSettings, "discovery" | "discoveryService">;
+type SettingsWithoutDiscovery = Omit<ServerSettings, "discovery" | "discoveryService">;
 
-/** @throws DiscoveryError, MemberError; ArgumentError as `discoverCluster` and `rejectNewMember` */
+/**
+ * The settings after the discovery, all of which must be options of the server. Any other setting
+ * would be lost at the start, so it turns this type into `never` until it is handled in this file.
+ */
+type DiscoveredSettings = keyof SettingsWithoutDiscovery extends keyof ServerOptions
+  ? SettingsWithoutDiscovery
+  : never;
+
+/**
+ * Runs the discovery that the settings ask for, if the member is new.
+ *
+ * @throws DiscoveryError, MemberError, or the ArgumentError of `discoverCluster` or
+ *   `rejectNewMember`
+ */
 export async function withDiscoveredCluster(
   { discovery, discoveryService, ...settings }: ServerSettings,
   given: GivenFlags,
   log: Log,
-): Promise<ClusterSettings> {
+): Promise<DiscoveredSettings> {
   const { member } = settings;
   const { walDir } = layoutOf(member.dataDir, member.walDir);
-  if (mayHaveLog(walDir)) {
+  if (mayHaveWal(walDir)) {
     if (discoveryService !== undefined) {
       log.warn(
         "discovery token is ignored since cluster already initialized; valid logs are found",
-        {
-          "wal-dir": walDir,
-        },
+        { "wal-dir": walDir },
       );
     }
     return settings;
   }
+
   rejectNewMember(given);
-  if (discovery !== undefined) return foundByDns(discovery, settings, log);
-  // As in etcd, the service only forms new clusters.
+  if (discovery !== undefined) return withClusterFromDns(discovery, settings, log);
+  // As in etcd, the discovery service only bootstraps new clusters.
   if (discoveryService === undefined || member.initialClusterState === "existing") return settings;
-  return { ...settings, member: await foundByService(discoveryService, member, log) };
+  return { ...settings, member: await withClusterFromService(discoveryService, member, log) };
 }
 
-/** An empty folder is no log: `--wal-dir` is often the mount point of a disk. */
-function mayHaveLog(walDir: string): boolean {
+/**
+ * Whether the directory has a WAL segment, or cannot be read. An empty directory does not count,
+ * because `--wal-dir` is often the mount point of a disk.
+ */
+function mayHaveWal(walDir: string): boolean {
   try {
     return readdirSync(walDir).some((name) => name.endsWith(".wal"));
   } catch (error) {
@@ -56,41 +67,44 @@ function mayHaveLog(walDir: string): boolean {
   }
 }
 
-async function foundByService(
+/** Registers the member in the discovery service, and waits until its cluster is complete. */
+async function withClusterFromService(
   service: DiscoveryService,
   member: MemberOptions,
   log: Log,
 ): Promise<MemberOptions> {
-  checkOptions(member); // a member that cannot start must not take a place in the cluster
+  // A member that cannot start must not become one of the initial members.
+  checkOptions(member);
+
   log.info("Bootstrapping cluster using v3 discovery.");
   const { discoverByService } = await import("./service-client.ts");
-  const initialCluster = await discoverByService(
-    service,
-    { name: member.name, peerUrls: member.initialAdvertisePeerUrls },
-    log,
-  );
-  const pairs = [...initialCluster].flatMap(([name, urls]) => urls.map((url) => `${name}=${url}`));
-  log.info("discovery joined cluster successfully", { cluster: pairs.join(",") });
+  const applicant = { name: member.name, peerUrls: member.initialAdvertisePeerUrls };
+  const initialCluster = await discoverByService(service, applicant, log);
+
+  const nodes = [...initialCluster].flatMap(([name, urls]) => urls.map((url) => `${name}=${url}`));
+  log.info("discovery joined cluster successfully", { cluster: nodes.join(",") });
   return { ...member, initialCluster };
 }
 
-async function foundByDns(
+/** Looks the cluster up in DNS, and adapts the member's peer URLs and peer TLS to the result. */
+async function withClusterFromDns(
   discovery: SrvDiscovery,
-  { member, peerTls, ...others }: ClusterSettings,
+  { member, peerTls, ...otherSettings }: DiscoveredSettings,
   log: Log,
-): Promise<ClusterSettings> {
+): Promise<DiscoveredSettings> {
   const { name, initialAdvertisePeerUrls: peerUrls } = member;
   const initialCluster = await discoverCluster(discovery, { name, peerUrls }, log);
-  // The URLs as DNS names them, since the other members know this one by them.
-  const named = initialCluster.get(name) ?? [];
-  const initialAdvertisePeerUrls = named.length === peerUrls.length ? named : peerUrls;
-  // As in etcd: DNS can name any host, so without the cluster's own CA the members' certificates
-  // must be valid for the domain.
-  const checksDomain =
-    peerTls?.trustedCaFile === undefined &&
-    [...initialCluster.values()].flat().some((url) => url.startsWith("https:"));
+
+  // The other members know this member by the URLs in DNS, so it advertises those URLs.
+  const urlsInDns = initialCluster.get(name) ?? [];
+  const initialAdvertisePeerUrls = urlsInDns.length === peerUrls.length ? urlsInDns : peerUrls;
+
+  // DNS can name any host. So unless the cluster has its own CA, the certificates of the members
+  // must be valid for the domain, as in etcd.
+  const usesTls = [...initialCluster.values()].flat().some((url) => url.startsWith("https:"));
+  const checksDomain = usesTls && peerTls?.trustedCaFile === undefined;
   return {
-    ...others,
+    ...otherSettings,
     member: { ...member, initialCluster, initialAdvertisePeerUrls },
     peerTls: checksDomain ? { ...peerTls, serverName: discovery.domain } : peerTls,
   };

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseArguments } from "../arguments.ts";
-import { parseConfigFile } from "../config-file.ts";
-import { settingsOf, type ServerSettings } from "../settings.ts";
+import { parseConfigFile } from "../config/config-file.ts";
+import { type ServerSettings, settingsOf } from "../settings/settings.ts";
 
 const settings = (...args: string[]): ServerSettings => settingsOf(parseArguments(args).given);
 const SERVICE = ["--discovery-token=t", "--discovery-endpoints=a:1,b:2"];

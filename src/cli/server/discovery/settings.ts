@@ -1,29 +1,37 @@
 /**
- * Interprets the flags by which the members of a new cluster find each other: a discovery service,
- * or DNS. The errors are etcd's.
+ * Interprets the flags by which the members of a new cluster find each other: through a discovery
+ * service, or through DNS. The error texts are etcd's.
  */
 import { maskEndpoint } from "../../../base/display/mask.ts";
 import type { TlsFlags } from "../../connection/tls-files.ts";
-import { type GivenFlags, valuesOf, rejectFlag } from "../arguments.ts";
-import type { SrvDiscovery } from "../discover-srv.ts";
-import { type FlagName } from "../flags.ts";
+import { rejectFlag } from "../argument-error.ts";
+import type { FlagName } from "../flags.ts";
+import { type GivenFlags, valuesOf } from "../given-flags.ts";
+import type { SrvDiscovery } from "./discover-srv.ts";
 
-/** A v3 discovery service, and how to connect to it. Times are in milliseconds. */
+/** A v3 discovery service, and how to connect to it. */
 export interface DiscoveryService {
-  /** Names the cluster in the service. The IDs of the members depend on it. */
+  /** The name of the cluster in the service. The IDs of the members depend on it. */
   readonly token: string;
   readonly endpoints: readonly string[];
   readonly dialTimeoutMs: number;
   readonly requestTimeoutMs: number;
-  /** 0 or less disables keepalive pings. */
+  /** The idle time before a keepalive ping. 0 or less disables the pings. */
   readonly keepAliveMs: number;
   readonly keepAliveTimeoutMs: number;
   readonly tls: TlsFlags;
   readonly user: { readonly name: string; readonly password: string } | undefined;
 }
 
-/** Flags that exclude `--discovery-proxy`. */
-const OF_V3: readonly FlagName[] = [
+/** The flags that name the initial cluster in another way than by a v3 discovery service. */
+const OTHER_BOOTSTRAP_FLAGS: readonly FlagName[] = [
+  "initial-cluster",
+  "discovery",
+  "discovery-srv",
+];
+
+/** The flags of the v3 service that cannot be combined with `--discovery-proxy` of the v2 service. */
+const V3_FLAGS: readonly FlagName[] = [
   "discovery-token",
   "discovery-endpoints",
   "discovery-cert",
@@ -34,31 +42,32 @@ const OF_V3: readonly FlagName[] = [
 ];
 
 /**
- * Undefined where no service is set. @throws ArgumentError for flags that are incomplete or exclude
- * each other
+ * Returns the discovery service that the flags name, or undefined if they name none.
+ *
+ * @throws ArgumentError for flags that are incomplete or exclude each other
  */
 export function discoveryServiceOf(given: GivenFlags): DiscoveryService | undefined {
-  const { text, isSet, duration } = valuesOf(given);
+  const { text, isSet, toggle, duration } = valuesOf(given);
   const endpoints = [...new Set(given.get("discovery-endpoints")?.split(",").map(maskEndpoint))];
-  if (
-    endpoints.length > 0 &&
-    (["initial-cluster", "discovery", "discovery-srv"] as const).some(isSet)
-  ) {
+  const hasEndpoints = endpoints.length > 0;
+
+  if (hasEndpoints && OTHER_BOOTSTRAP_FLAGS.some(isSet)) {
     rejectConflict('"initial-cluster", "discovery", "discovery-endpoints" or "discovery-srv"');
   }
-  if (isSet("discovery-proxy") && OF_V3.some(isSet)) {
+  if (isSet("discovery-proxy") && V3_FLAGS.some(isSet)) {
     rejectFlag(
-      `both v2 discovery settings (discovery, discovery-proxy) and v3 discovery settings (${OF_V3.join(", ")}) are set`,
+      `both v2 discovery settings (discovery, discovery-proxy) and v3 discovery settings (${V3_FLAGS.join(", ")}) are set`,
     );
   }
-  if (isSet("discovery-token") !== endpoints.length > 0) {
+  if (isSet("discovery-token") !== hasEndpoints) {
     rejectFlag("both --discovery-token and --discovery-endpoints must be set");
   }
   if (endpoints.some((endpoint) => endpoint.trim() === "")) {
     rejectFlag("--discovery-endpoints must not contain empty endpoints");
   }
-  if (endpoints.length === 0) return undefined;
-  const anyServer = text("discovery-insecure-skip-tls-verify") === "true";
+  if (!hasEndpoints) return undefined;
+
+  const skipsVerification = toggle("discovery-insecure-skip-tls-verify");
   return {
     token: text("discovery-token"),
     endpoints,
@@ -72,31 +81,32 @@ export function discoveryServiceOf(given: GivenFlags): DiscoveryService | undefi
         key: text("discovery-key"),
         cacert: text("discovery-cacert"),
       },
-      isOffByDefault: text("discovery-insecure-transport") === "true" && !anyServer,
-      anyServer,
+      isOffByDefault: toggle("discovery-insecure-transport") && !skipsVerification,
+      anyServer: skipsVerification,
       serverName: text("discovery-server-name"),
     },
-    user: userOf(text("discovery-user"), text("discovery-password")),
+    user: credentialsOf(text("discovery-user"), text("discovery-password")),
   };
 }
 
-/** Undefined where no domain is set. @throws ArgumentError where the members are listed, too */
+/**
+ * Returns where DNS lists the members, or undefined without `--discovery-srv`.
+ *
+ * @throws ArgumentError if `--initial-cluster` lists the members, too
+ */
 export function srvDiscoveryOf(given: GivenFlags): SrvDiscovery | undefined {
-  const domain = given.get("discovery-srv") ?? "";
-  if (domain === "") return undefined;
-  if ((given.get("initial-cluster") ?? "") !== "") {
-    rejectConflict('"initial-cluster", "discovery" or "discovery-srv"');
-  }
-  return { domain, serviceName: given.get("discovery-srv-name") ?? "" };
+  const { text, isSet } = valuesOf(given);
+  if (!isSet("discovery-srv")) return undefined;
+  if (isSet("initial-cluster")) rejectConflict('"initial-cluster", "discovery" or "discovery-srv"');
+  return { domain: text("discovery-srv"), serviceName: text("discovery-srv-name") };
 }
 
-/** Without a password of its own, the user may be `NAME:PASSWORD`. */
-function userOf(user: string, password: string): DiscoveryService["user"] {
+/** Combines the user and the password. Without a separate password, `user` may be `NAME:PASSWORD`. */
+function credentialsOf(user: string, password: string): DiscoveryService["user"] {
   if (user === "") return undefined;
-  const cut = password === "" ? user.indexOf(":") : -1;
-  return cut < 0
-    ? { name: user, password }
-    : { name: user.slice(0, cut), password: user.slice(cut + 1) };
+  const colonPosition = user.indexOf(":");
+  if (password !== "" || colonPosition < 0) return { name: user, password };
+  return { name: user.slice(0, colonPosition), password: user.slice(colonPosition + 1) };
 }
 
 function rejectConflict(flags: string): never {

@@ -11,7 +11,7 @@ import { SecureSite } from "../support/secure-site.ts";
 test("init rejects bad arguments, and writes nothing then", async (t) => {
   const site = new SecureSite(t);
   for (const [words, error] of [
-    ["m1=10.0.0.1 m2=10.0.0.2", /name the folder before the members/],
+    ["m1=10.0.0.1 m2=10.0.0.2", /name the directory before the members/],
     ["prod 10.0.0.1", /is not NAME=HOST/],
     ["prod m1=https://10.0.0.1:2380", /without https:/],
     ["prod m1=10.0.0.1:2380", /looks like a peer port/],

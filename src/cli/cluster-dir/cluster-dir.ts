@@ -55,7 +55,7 @@ export class ClusterDir {
     // An empty path may come from a shell variable that is not set. It must neither select the
     // working directory, nor leave a member open.
     if (path === "") {
-      rejectDirectory("--cluster-dir: it is empty; give the folder that `walnut init` wrote");
+      rejectDirectory("--cluster-dir: it is empty; give the directory that `walnut init` wrote");
     }
     const problem = urlAsPathFault(path);
     if (problem !== undefined) rejectDirectory(`--cluster-dir: ${problem}`);
@@ -153,12 +153,12 @@ export class ClusterDir {
     const { code } = cause as NodeJS.ErrnoException;
     if (code === "ENOENT" && isClientDir(this.path)) return this.#describeMissingClientFile(file);
     if (code === "EACCES") {
-      return `this user may not read ${path}: run as the owner of the folder, or give it to the member's user with chown -R`;
+      return `this user may not read ${path}: run as the owner of the directory, or give it to the member's user with chown -R`;
     }
 
     const problem =
       code === "ENOENT" ? "does not exist" : `cannot be read (${describeError(cause)})`;
-    return `${path} ${problem}: --cluster-dir must be a complete copy of the folder that \`walnut init\` wrote`;
+    return `${path} ${problem}: --cluster-dir must be a complete copy of the directory that \`walnut init\` wrote`;
   }
 
   #describeMissingClientFile(file: string): string {
@@ -166,9 +166,9 @@ export class ClusterDir {
       return `${this.pathOf(file)} does not exist: write the URLs of the members into it, separated by commas`;
     }
     if (file === CLIENT_FILES.ca || file === CLIENT_FILES.key) {
-      return `${this.pathOf(file)} does not exist: copy the whole folder that \`walnut certificate\` wrote`;
+      return `${this.pathOf(file)} does not exist: copy the whole directory that \`walnut certificate\` wrote`;
     }
     // The command needs a file that only a cluster directory has.
-    return `${this.path} has the certificate of an application, which only connects to the cluster: give --cluster-dir the folder that \`walnut init\` wrote`;
+    return `${this.path} has the certificate of an application, which only connects to the cluster: give --cluster-dir the directory that \`walnut init\` wrote`;
   }
 }

@@ -130,7 +130,7 @@ export function maybeAdministratorDir(flag: unknown, environment: Environment): 
 export function mustClusterDir(flag: unknown, environment: Environment): string {
   const path = maybeClusterDir(flag, environment);
   if (path === undefined) {
-    rejectCommand("this command needs --cluster-dir, the folder that `walnut init` wrote");
+    rejectCommand("this command needs --cluster-dir, the directory that `walnut init` wrote");
   }
   return path;
 }

@@ -18,7 +18,7 @@ const RESULT_OF_STEP: Readonly<Record<RotationStep, string>> = {
 
 /** What the operator must know after the step `switch` for each secret. */
 const ADVICE_AFTER_SWITCH: Readonly<Record<Secret, string>> = {
-  "backup-key": `Keep ${FILES.oldBackupKeys} in the folder. It opens the earlier moments of the backup.`,
+  "backup-key": `Keep ${FILES.oldBackupKeys} in the directory. It opens the earlier points in time of the backup.`,
   "root-password": `Root now has the password in ${FILES.rootPassword}. Give it to the clients that log in as root.`,
 };
 
@@ -33,7 +33,7 @@ export function describeRotationStep(
   dir: string,
 ): string[] {
   const tasks = [
-    "Copy the folder to each machine, and to your copy off the machines. The members need no restart.",
+    "Copy the directory to each machine, and to your copy off the machines. The members need no restart.",
   ];
   if (step === "remove") {
     tasks.push(

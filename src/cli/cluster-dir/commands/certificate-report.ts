@@ -68,7 +68,7 @@ export function describeUsage(
   const prefix = flags.readwrite?.[0] ?? flags.read?.[0];
   const command = prefix === undefined ? "member list" : `get --prefix -- ${shellWord(prefix)}`;
   return [
-    "Walnut's commands take the whole folder, as this flag or as ETCDCTL_CLUSTER_DIR:",
+    "Walnut's commands take the whole directory, as this flag or as ETCDCTL_CLUSTER_DIR:",
     `  walnut --cluster-dir ${shellPath(output)} ${command}`,
     "Any gRPC client of etcd can use its files. For example:",
     `  etcdctl --endpoints ${shellWord(endpoints.join(","))} ${tlsFlags} ${command}`,

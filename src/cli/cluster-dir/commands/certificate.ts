@@ -76,7 +76,9 @@ export async function certificate(
 ): Promise<void> {
   const directory = new ClusterDir(mustClusterDir(flags.clusterDir, cleanEnvironment()));
   if (!USER_NAME.test(name)) {
-    rejectCommand(`"${name}" cannot be a name: use up to 64 letters, digits and the signs _ . @ -`);
+    rejectCommand(
+      `"${name}" cannot be a name: use up to 64 letters, digits and the characters _ . @ -`,
+    );
   }
   if (name === MEMBER_NAME) {
     rejectCommand(`the certificates of members have the name ${MEMBER_NAME}: choose another`);

@@ -103,7 +103,7 @@ export function describeEtcdFiles(name: string, output: string): string[] {
     `With systemd, ${VARIABLES_FILE} is an EnvironmentFile.`,
     "",
     "etcd must not be older than the cluster's version, which `walnut endpoint status` shows.",
-    `After each \`walnut authority revoke\`, copy ${FILES.revoked} from the cluster directory into this folder.`,
+    `After each \`walnut authority revoke\`, copy ${FILES.revoked} from the cluster directory into this directory.`,
     "It does not renew these certificates, and it has no autopilot and no backup.",
   ];
 }

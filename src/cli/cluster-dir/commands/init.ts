@@ -49,7 +49,7 @@ export async function init(
   rejectUrl("<dir>", dir);
   const looksLikeMember = /^[^/]*=/.test(dir);
   if (dir === "" || looksLikeMember) {
-    rejectCommand("name the folder before the members: walnut init prod m1=10.0.0.1 …");
+    rejectCommand("name the directory before the members: walnut init prod m1=10.0.0.1 …");
   }
   const memberWords = words.flatMap((word) => word.split(",")).filter((word) => word !== "");
   const memberList = memberWords.map(memberLineOf).join("\n");
@@ -64,7 +64,7 @@ export async function init(
   await lockDirectory(dir);
   const existingNames = await namesIn(dir);
   if (existingNames.length > 0) {
-    const advice = `Name a new folder. To change a cluster, edit its files ${FILES.members} and ${FILES.configuration}`;
+    const advice = `Name a new directory. To change a cluster, edit its files ${FILES.members} and ${FILES.configuration}`;
     rejectCommand(
       `${dir} is not empty, and new keys would lock out the members and clients of its cluster. ${advice}`,
     );
@@ -159,12 +159,12 @@ function describeNextSteps(
     return `     walnut --cluster-dir ${dir} --name ${name} --data-dir ${dataDir}   # on ${hosts[index]}`;
   });
 
-  return `Wrote ${dir}. Whoever can read this folder controls the cluster, so give it to no client.
+  return `Wrote ${dir}. Whoever can read this directory controls the cluster, so give it to no client.
 
 1. Keep a copy off the machines and apart from the backup, for example in a password manager.
    Without its ${FILES.backupKey}, nobody can restore the backup.
 
-2. Copy the folder to each machine (scp -rp), and start the member there. Do not run init again.
+2. Copy the directory to each machine (scp -rp), and start the member there. Do not run init again.
 ${startCommands.join("\n")}
 
    With systemd and the Debian package, run this as root instead, with the name of that machine's member:
@@ -193,10 +193,10 @@ function remarksOn(memberCount: number, backupUrl: string | undefined): string[]
   } else if (backupUrl.startsWith("s3:")) {
     remarks.push(
       "Each member needs access to the bucket: a role of its machine, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.",
-      "For a store other than AWS, also set AWS_ENDPOINT_URL.",
+      "For storage other than AWS, also set AWS_ENDPOINT_URL.",
     );
   } else if (backupUrl.startsWith("file:")) {
-    remarks.push("The folder of the backup must exist, and all members must share it.");
+    remarks.push("The directory of the backup must exist, and all members must share it.");
   }
   return remarks;
 }

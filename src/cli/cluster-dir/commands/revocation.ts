@@ -74,7 +74,7 @@ export async function authorityList(
     row.map((cell, column) => cell.padEnd(COLUMN_WIDTHS[column]!)).join("  ");
   print(...rows.map(formatRow));
   note(
-    "if an earlier release or another copy of the folder has issued a certificate, it is not listed. " +
+    "if an earlier release or another copy of the directory has issued a certificate, it is not listed. " +
       "To revoke it, give its file to `walnut authority revoke`",
   );
 }
@@ -126,7 +126,7 @@ export async function authorityRevoke(
   }
   print(
     "",
-    "1. Copy the folder to each machine, and to your copy off the machines. A member needs no restart, and closes the certificate's connections.",
+    "1. Copy the directory to each machine, and to your copy off the machines. A member needs no restart, and closes the certificate's connections.",
     `2. Check the result with \`walnut doctor --cluster-dir ${shellPath(givenPath)}\`. It warns of each member that lacks the list.`,
     "3. If the client's password has leaked too, change it with `walnut user passwd`.",
   );
@@ -142,7 +142,7 @@ export async function authorityRevoke(
   }
   for (const user of lockedOutUsers(certificates, addedSerials)) {
     note(
-      `this folder knows no other valid certificate of ${user}. If that client should go on, issue one with \`walnut certificate\``,
+      `this directory knows no other valid certificate of ${user}. If that client still needs access, issue one with \`walnut certificate\``,
     );
   }
 }

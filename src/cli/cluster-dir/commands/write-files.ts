@@ -131,5 +131,5 @@ async function writeTemporary(
 }
 
 function rejectUnwritable(directory: string, error: unknown): never {
-  rejectCommand(`the folder ${directory} cannot be written: ${describeError(error)}`);
+  rejectCommand(`the directory ${directory} cannot be written: ${describeError(error)}`);
 }

@@ -34,6 +34,6 @@ export async function warnOfNearbyFiles(dataDir: string, log: Log): Promise<void
     "data-dir": dataDir,
     found: memberDirs.join(", "),
     advice:
-      'if this member should use them, stop it, and make them the folder "member" of the directory in --data-dir',
+      'if this member should use them, stop it, and make them the subdirectory "member" of the directory in --data-dir',
   });
 }

@@ -11,7 +11,7 @@ import type { FileMemory } from "../../base/platform/file-memory.ts";
 import { openFileMemory } from "../../base/platform/node/file-memory.ts";
 import { mebibytes } from "../../base/units.ts";
 import { temporaryPath } from "../../tools/database-view/temporary-file.ts";
-import { groupLimit } from "../../base/platform/node/process/cgroup-memory.ts";
+import { groupLimit } from "../../base/platform/node/process/cgroup.ts";
 import { maybeRead } from "../../base/platform/node/maybe-read.ts";
 
 /** The share of the limit that `openLargeMemory` allocates as ordinary memory. */

@@ -5,7 +5,7 @@
 import { totalmem } from "node:os";
 import { parseOnOff, parseSize } from "../../../base/input/typed-values.ts";
 import { maybeRead, type ReadText } from "../../../base/platform/node/maybe-read.ts";
-import { groupLimit } from "../../../base/platform/node/process/cgroup-memory.ts";
+import { groupLimit } from "../../../base/platform/node/process/cgroup.ts";
 import { mebibytes } from "../../../base/units.ts";
 import type { MemoryLimit } from "../../../host/memory/guard.ts";
 import { rejectFlag } from "../argument-error.ts";

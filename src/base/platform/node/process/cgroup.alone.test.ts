@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { groupLimit } from "./cgroup-memory.ts";
+import { groupLimit } from "./cgroup.ts";
 
 const MACHINE = 8_000;
 const V2 = "30 24 0:26 / /sys/fs/cgroup rw,nosuid shared:4 - cgroup2 cgroup2 rw,nsdelegate";

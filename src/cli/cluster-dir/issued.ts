@@ -16,6 +16,7 @@ import {
   REVOCATION_FILE,
 } from "../../base/platform/node/limited-file.ts";
 import { wallNow } from "../../base/platform/node/real-time.ts";
+import { MEMBER_NAME } from "../../net/tls/authority.ts";
 import { summaryOf } from "../../net/tls/certificate-summary.ts";
 import { TlsError } from "../../net/tls/errors.ts";
 import { revokedSerials, serialOf, withRevoked } from "../../net/tls/revocation/revocation-list.ts";
@@ -120,6 +121,11 @@ export function maybeIssuedBy(directory: ClusterDir, path: string): X509Certific
 export function userOf(subject: string): string | undefined {
   const commonName = /(?:^|, ?)CN=([^,]+)/.exec(subject)?.[1];
   return commonName ?? /^O=([^,]+)$/.exec(subject)?.[1];
+}
+
+/** Whether a subject is that of a member, as in the certificate for an etcd that replaces one. */
+export function isMemberSubject(subject: string): boolean {
+  return userOf(subject) === MEMBER_NAME;
 }
 
 /**

@@ -6,13 +6,13 @@ import type { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { shellPath } from "../../../base/display/shell-word.ts";
 import { describeError } from "../../../base/errors.ts";
-import { MEMBER_NAME } from "../../../net/tls/authority.ts";
 import { serialOf } from "../../../net/tls/revocation/revocation-list.ts";
 import type { OwnContext } from "../../command-line/command.ts";
 import { cleanEnvironment } from "../../environment.ts";
 import { note, print } from "../../print/print.ts";
 import { ClusterDir } from "../cluster-dir.ts";
 import {
+  isMemberSubject,
   issuedBy,
   type IssuedCertificate,
   type IssuedRecord,
@@ -132,7 +132,7 @@ export async function authorityRevoke(
   );
 
   const revokesEtcdMember = certificates.some(
-    ({ serial, subject }) => serials.has(serial) && userOf(subject) === MEMBER_NAME,
+    ({ serial, subject }) => serials.has(serial) && isMemberSubject(subject),
   );
   if (revokesEtcdMember) {
     note(
@@ -201,7 +201,7 @@ function lockedOutUsers(
   const usersWithAccess = new Set<string>();
   for (const { serial, subject, state } of certificates) {
     const user = userOf(subject);
-    if (user === undefined || user === MEMBER_NAME) continue;
+    if (user === undefined || isMemberSubject(subject)) continue;
     if (addedSerials.has(serial)) affectedUsers.add(user);
     if (state === "valid") usersWithAccess.add(user);
   }

@@ -82,7 +82,7 @@ export function cgroupDirectories(
  * Returns the path of the process's version 1 group for a controller, or undefined if version 1
  * does not have that controller.
  */
-export function maybeGroupV1(groups: string, controller: string): string | undefined {
+function maybeGroupV1(groups: string, controller: string): string | undefined {
   return new RegExp(`^\\d+:(?:[^:\\n]*,)?${controller}(?:,[^:\\n]*)?:(.*)$`, "m").exec(groups)?.[1];
 }
 

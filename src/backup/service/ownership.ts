@@ -1,16 +1,18 @@
 /**
- * Decides which cluster may write a backup. This file does no I/O.
+ * Decides which cluster may write a backup. This file does no I/O. The header of
+ * `continuous/backup.ts` lists all safeguards against a second writer, and their limits.
  *
  * **The danger.** A clone of production's disks has production's cluster ID and backup URL, and
  * cannot tell that it is a clone. If it uploaded, a later restore would return the clone's keys.
  * Nor may a member restore the backup, or start from an old disk, while the real cluster still
  * runs.
  *
- * **The mechanism.** A member uploads only if its own log continues the backup. After a start, that
- * is not enough, because the log of a clone does so, too. So a leader that may be a copy leaves a
- * question in the backup storage, and waits for `OWNER_SILENT_MS`. If the owner answers, the
- * cluster serves its clients but uploads nothing. If two writers still race for one frame, the
- * storage's conditional write lets only one of them win (`continuous/writing/`).
+ * **The mechanism.** A member appends to a timeline only if its own log continues it. After a
+ * start, that is not enough, because the log of a clone does so, too. So a leader that may be a
+ * copy leaves a question in the backup storage, and waits for `OWNER_SILENT_MS`. If the owner
+ * answers, the cluster serves its clients but uploads nothing. If two writers still race for one
+ * frame, the storage's conditional write lets only one of them win, provided that the storage
+ * supports such writes (`continuous/writing/checked-store.ts`).
  *
  * **The states.** A process is in one of the four phases of `Ownership`. The writer, the start of a
  * member and the restore pass events to `step`, and carry out the effects that it returns. `RULES`

@@ -6,7 +6,8 @@
  * because other clients may hold its locks by then. The server counts the TTL from when a renewal
  * arrives, and the client cannot know that time. So the client counts from when the renewal was
  * _sent_, and gives up `EXPIRY_MARGIN_MS` early. The lease is therefore lost here before it expires
- * at the server. (etcd's Go client counts from when the response arrives.)
+ * at the server, unless this process is paused and its timer cannot fire. (etcd's Go client counts
+ * from when the response arrives.)
  *
  * The lease is renewed after each third of its TTL, unless its holder wants more renewals. They go
  * through a `RenewalLine`, which is this lease's share of a gRPC stream. A line that fails is

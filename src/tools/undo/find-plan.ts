@@ -6,7 +6,8 @@
  * or what they held. An old value survives only in a database, until a compaction removes it, and
  * in the earlier log entry that wrote it, until that segment is purged. So an undo rebuilds the
  * history of the keys in a scratch store (`timeline.ts`). The old value of a key is what that store
- * has just before the first selected request that changed the key (`key-changes.ts`).
+ * has just before the first selected request that changed the key. `key-changes.ts` finds that
+ * request, which can be a later request if `--except` leaves some out.
  *
  * There are two ways to rebuild the history:
  *

@@ -5,12 +5,13 @@
  * condition that no object has this number yet. So the bucket decides each race between writers,
  * and a timeline has one order, whoever else writes: another member, another cluster, or a command
  * that seals the timeline. A writer that loses a number must attach again, which checks its log
- * against the winner's frame.
+ * against the winner's frame. A bucket without conditional writes cannot decide a race, and Walnut
+ * warns of that (`checked-store.ts`).
  *
- * The condition has one hole. When upkeep has merged a frame and removed its object, the number is
- * free again, and a writer with an old head could take it. Two rules close the hole. A writer that
- * has not confirmed its head recently checks the listing before it writes. And upkeep removes a
- * frame only long after it has seen a later frame.
+ * Even with conditional writes, there is one hole. When upkeep has merged a frame and removed its
+ * object, the number is free again, and a writer with an old head could take it. Two rules close
+ * the hole. A writer that has not confirmed its head recently checks the listing before it writes.
+ * And upkeep removes a frame only long after it has seen a later frame.
  */
 import type { Entry } from "../../../../base/proto/raft.ts";
 import { isInOrder } from "../../../archive/time-order.ts";

@@ -138,6 +138,7 @@ export function rejectHttpCluster({ steering }: Member, given: GivenFlags, dataD
   const peerUrls = steering.loggedMembership().members.flatMap((member) => member.peerUrls);
   const httpUrls = peerUrls.filter((url) => url.startsWith("http:"));
   if (httpUrls.length === 0) return;
+  // The check does not apply if authentication is enabled already, and some peer URL is not http.
   const isPartlySecured = steering.isAuthEnabled && httpUrls.length < peerUrls.length;
   if (isPartlySecured) return;
 

@@ -1,8 +1,8 @@
 /**
  * The exit codes of a server. They let a service manager or a script tell why it has ended.
  *
- * A server that a signal stops has no exit code. It ends by that signal, as etcd does (see
- * `process/stop-signals.ts`).
+ * A server that a signal stops normally has no exit code. It ends by that signal, as etcd does.
+ * `process/stop-signals.ts` has the exceptions.
  */
 import { CodedError } from "../../base/errors.ts";
 import { DiskError } from "../../base/platform/disk-error.ts";

@@ -12,7 +12,7 @@ import type { MemberObservation } from "../../server/member/observation.ts";
 
 const CHECK_INTERVAL_MS = 5_000;
 
-/** A member is idle with this many requests between two checks. Health probes stay below it. */
+/** A member is idle with at most this many requests between two checks, such as health probes. */
 const IDLE_REQUESTS_MAX = 5;
 
 /** A smaller amount is not returned. */

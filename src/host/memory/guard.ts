@@ -59,6 +59,7 @@ interface MemoryGuardDependencies {
   release(): void;
 }
 
+/** Watches the memory of one process under one limit. It does nothing until `start` is called. */
 export class MemoryGuard {
   /** The sizes that fit the limit. The caller passes `sizes.member` to the member. */
   readonly sizes: MemorySizes;

@@ -95,7 +95,7 @@ export function authorityRemove(
  * Takes one step for all authorities and secrets for which it is due.
  *
  * @throws ClusterDirError, TlsError, BackupError, or an error of the client. No file is changed
- *   then.
+ *   then, unless the disk fails after the first file has been renamed (`write-files.ts`).
  */
 async function takeStep(step: RotationStep, flags: AuthorityFlags): Promise<void> {
   const givenPath = mustClusterDir(flags.clusterDir, cleanEnvironment());

@@ -67,7 +67,8 @@ interface ClientCredentials {
 /**
  * Runs the command.
  *
- * @throws ClusterDirError, TlsError, or an error of the client. No file is changed then.
+ * @throws ClusterDirError, TlsError, or an error of the client. No file is changed if a check
+ *   fails, or if the user cannot be saved.
  */
 export async function certificate(
   _context: OwnContext,

@@ -2,9 +2,9 @@
  * Adds or extends the user that a client certificate names, and the role of the same name that has
  * the user's permissions.
  *
- * A certificate works for as long as a user of its name exists. If the user were deleted and added
- * again, its old certificates would work again. `walnut user delete` leaves the role behind, so a
- * role without its user marks a name whose access was withdrawn.
+ * A valid certificate has the rights of whichever user has its name. If the user were deleted and
+ * added again, its old certificates would work again. `walnut user delete` leaves the role behind,
+ * so a role without its user marks a name whose access was withdrawn.
  *
  * Each request is skipped or harmless if its effect exists already. So repeating a command that has
  * failed completes it.

@@ -111,7 +111,7 @@ function memberLineOf(word: string): string {
   return `${word}:${Number(singlePort) + 1}`;
 }
 
-/** Returns the text of `walnut.yml`. The common settings that are not made appear as comments. */
+/** Returns the text of `walnut.yml`. Common settings without a value appear as comments. */
 function configurationText(backupUrl: string | undefined, emulate: string | undefined): string {
   const settingLine = (key: string, value: string | undefined, example: string): string =>
     value === undefined ? `#${key}: ${example}` : `${key}: ${JSON.stringify(value)}`;

@@ -17,7 +17,7 @@ const WAIT_MS_MAX = 120_000;
 /**
  * Locks a directory until the process ends. The lock is on the directory itself, so there is no
  * lock file that could be copied along. It does nothing on Windows, or if the directory does not
- * exist.
+ * exist. If locking fails with an error, it prints a note and returns without the lock.
  *
  * @throws ClusterDirError if another process keeps the lock for too long
  */

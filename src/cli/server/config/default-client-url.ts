@@ -10,8 +10,8 @@ import { splitUrls } from "../urls.ts";
 
 /**
  * Returns the URL to advertise, as etcd chooses it. If the first listen URL has the host `0.0.0.0`,
- * that is the address of the default route, with the same port. Otherwise it is the flag's
- * default.
+ * that is the address of the default route, with the same port. Otherwise, or if that address is
+ * unknown, it is the flag's default.
  */
 export function defaultClientUrl(listenUrls: string, maybeHost = maybeDefaultRouteHost): string {
   const flagDefault = flagDescription("advertise-client-urls").default;

@@ -1,9 +1,9 @@
 /**
  * Finds the settings that change nothing, although no feature is missing. Either Walnut does not
- * need them, or they depend on another setting that is not made.
+ * need them, or they depend on another setting that is missing.
  *
- * The log warns of them. But unlike the flags in `flags-without-effect.ts`, they are no obstacle to
- * a switch from etcd.
+ * The log warns of them. But unlike the flags that have a `noEffect` reason in
+ * `flags-without-effect.ts`, they are no obstacle to a switch from etcd.
  */
 import { parseGates, UNUSED_GATES } from "../feature-gates.ts";
 import { type FlagName, isDefault } from "../flags.ts";

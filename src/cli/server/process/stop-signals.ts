@@ -5,7 +5,9 @@
  * 2. From just before the member serves, a signal waits for the event loop (`deferStopSignals`).
  * 3. Once the start is complete, a signal stops the member in order (`stopOnSignals`).
  *
- * As etcd does, the process finally ends by the signal itself, and not with an exit code.
+ * As etcd does, the process finally ends by the signal itself, and not with an exit code. There are
+ * two exceptions: process 1 of a container exits with 0, and a stop that fails exits with the code
+ * of its error.
  */
 import { describeError } from "../../../base/errors.ts";
 import type { Log } from "../../../base/platform/log.ts";
@@ -27,8 +29,10 @@ export function handleSignalsDuringStart(): void {
  *
  * Node delivers a signal that has a listener only after the running code has returned to the event
  * loop. So a signal that immediately follows the log line "ready to serve" finds the listener of
- * `stopOnSignals`, and gets an orderly stop. A listener that was added earlier would keep a signal
- * from ending a start that blocks the event loop.
+ * `stopOnSignals`, and gets an orderly stop.
+ *
+ * Do not call it earlier. While a start blocks the event loop, only a signal without a listener can
+ * end the process.
  */
 export function deferStopSignals(): void {
   for (const signal of STOP_SIGNALS) {

@@ -17,8 +17,8 @@ import type { GivenFlags, Warning } from "../given-flags.ts";
 const PASSWORD_FLAG = "initial-root-password-file";
 
 /**
- * The value, in place of a path, with which the member starts whether authentication is enabled or
- * not. A file of this name can be given as `./none`.
+ * This value of the flag means that there is no password file. The member then starts whether
+ * authentication is enabled or not. A file of this name can be given as `./none`.
  */
 export const NO_ROOT_PASSWORD = "none";
 

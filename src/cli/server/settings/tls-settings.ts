@@ -54,7 +54,7 @@ export function tlsOf(given: GivenFlags, port: "client" | "peer"): PeerTls | und
 
 /**
  * Returns the elements of a list flag. As in etcd, an empty value is a list with one empty element.
- * No certificate with a name matches that element, and it is not a cipher suite.
+ * That element matches no name in a certificate, and is not the name of any cipher suite.
  */
 function listOf(given: GivenFlags, name: FlagName): string[] {
   return given.get(name)?.split(",") ?? [];

@@ -52,8 +52,9 @@ export class ClusterDir {
   readonly path: string;
 
   constructor(path: string) {
-    // An empty path may come from a shell variable that is not set. It must neither select the
-    // working directory, nor leave a member open.
+    // An empty path may come from a shell variable that is not set. It is rejected: it must not
+    // select the working directory, nor count as a missing flag, which could start a member without
+    // TLS and authentication.
     if (path === "") {
       rejectDirectory("--cluster-dir: it is empty; give the directory that `walnut init` wrote");
     }

@@ -10,7 +10,7 @@ import type { HistoryRelation } from "../../tools/database-view/diff.ts";
 import { base64, shownKey } from "../print/print.ts";
 import { DIFFERENCE_LABELS } from "./outcome.ts";
 
-/** How many changes are shown for each side, of the revision at which the histories diverge. */
+/** The report lists at most this many changes of each database's first diverging revision. */
 const CHANGES_SHOWN_MAX = 3;
 
 /** Returns the lines before the keys: the two databases, and how their histories relate. */
@@ -40,7 +40,8 @@ export function summaryLines(
     );
   }
   // For members that have diverged, a sentence such as "Both are at revision 5" would mislead.
-  if (members === undefined || kind === "parted") lines.push(verdicts[kind]);
+  const haveHistoriesDiverged = kind === "parted";
+  if (members === undefined || haveHistoriesDiverged) lines.push(verdicts[kind]);
   if (changes !== undefined) {
     lines.push(...changeLines("a", changes.a), ...changeLines("b", changes.b));
   }

@@ -91,8 +91,9 @@ export function changeTexts(
 
 /**
  * Returns the key to pass to the functions above for a value that is moved from the prefix `from`
- * to the prefix `to`. Whether a value is masked depends on its key, and a moved value has two keys.
- * So the result contains both, with a zero byte between them.
+ * to the prefix `to`. A value may be masked because its key contains the path of Kubernetes'
+ * Secrets. A moved value has two keys, and must be masked if either key contains that path. So the
+ * result joins both keys, with a zero byte between them.
  *
  * @param movedKey the key under the prefix `to`
  */
@@ -117,7 +118,7 @@ function withoutUrlPasswords(text: string): string {
 
 /**
  * Whether a value is one short line that does not begin like JSON. It may end with a line feed.
- * Such values are shown whole, because only quotes can show that line feed.
+ * Such values are shown as `old → new`, where the quoting makes a final line feed visible.
  */
 function isShortLine(value: Uint8Array): boolean {
   return value.length <= SHOWN_BYTES_MAX && /^(?!\s*[[{])[^\n]*\n?$/.test(latin1FromBytes(value));

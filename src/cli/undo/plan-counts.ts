@@ -1,19 +1,23 @@
-/** Counts the changes of an undo's plan as they stream past, since they may not fit into memory. */
+/**
+ * Counts the keys in the plan of `walnut undo`. The plan has each key that the requests to undo
+ * have changed, with its old value. It may not fit into memory, so its keys are counted one at a
+ * time.
+ */
 import type { ChangeOutline, Doubt } from "../../tools/undo/timeline.ts";
 import { TransactionSizes } from "../../tools/undo/transaction-sizes.ts";
 import { type ChangeKind, kindOf } from "./key-lines.ts";
 
 export class PlanCounts {
   readonly byKind: Record<ChangeKind, number> = { deleted: 0, overwritten: 0, created: 0 };
-  /** The uncertain old values, by the reason for the doubt. */
+  /** The numbers of uncertain old values, by the reason for the doubt. */
   readonly byDoubt: Record<Doubt, number> = { backup: 0, request: 0 };
-  /** The keys that were changed again after the requests. */
+  /** The number of keys that were changed again after the requests to undo. */
   changedLater = 0;
-  /** The keys whose old value is unknown. */
+  /** The number of keys whose old value is unknown. */
   unknown = 0;
-  /** The keys whose old value has a lease. */
+  /** The number of keys whose old value has a lease. */
   leased = 0;
-  /** The keys that the plan would write or delete. */
+  /** The number of keys that the plan would write or delete. */
   writes = 0;
   /** An estimate of the number of transactions that those writes take. */
   transactions = 0;

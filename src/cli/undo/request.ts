@@ -1,4 +1,9 @@
-/** What the user has asked `walnut undo` for, and the command line that asks for it again. */
+/**
+ * The arguments of `walnut undo`, which reverts the changes of selected requests in the log.
+ *
+ * Without `--endpoints`, the command only lists its plan, and suggests the command line that
+ * carries the plan out. So this file can also turn the arguments back into a command line.
+ */
 import { shellPath, shellWord } from "../../base/display/shell-word.ts";
 import type { Points } from "../../tools/undo/timeline.ts";
 import type { Point } from "../command-line/flag-values.ts";
@@ -35,7 +40,7 @@ export interface UndoRequest extends Omit<UndoFlags, "timeline" | "namespace"> {
   readonly namespace?: string | undefined;
   /** The timeline that was read. It is undefined unless the source is a backup. */
   readonly timeline: number | undefined;
-  /** The endpoints to suggest in the printed command that writes, if any are known. */
+  /** The value of `--endpoints` in the suggested command line, or undefined if none is known. */
   readonly suggestedEndpoints: string | undefined;
 }
 
@@ -46,7 +51,9 @@ export interface UndoRequest extends Omit<UndoFlags, "timeline" | "namespace"> {
 export function commandOf(request: UndoRequest): string {
   const { source, points, timeline } = request;
   const words = ["walnut undo"];
-  if (source !== undefined && request.ownBackup !== "implied") words.push(shellPath(source));
+  // The backup of the cluster directory is the default source, so it needs no argument.
+  const isDefaultSource = request.ownBackup === "implied";
+  if (source !== undefined && !isDefaultSource) words.push(shellPath(source));
   if (points !== undefined) words.push(pointFlags(points, request.isSingle));
 
   const addFlag = (name: string, value: string | undefined): void => {

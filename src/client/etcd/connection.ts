@@ -1,7 +1,8 @@
 /**
  * The connection that an `Etcd` shares with its namespaces. It gives each call a timeout, retries
- * the call where that is safe, and converts its errors. It also knows the leases, watches and
- * mirrors that must end with the client.
+ * the call where that is safe, and converts its errors. It also knows what must end with the
+ * client: leases, watches, registrations (keys that exist while the program runs), and mirrors
+ * (copies of a range in memory).
  *
  * The danger is a write whose response is lost: the server may have executed it, and a retry could
  * execute it twice. So reads and writes follow different rules.

@@ -22,8 +22,8 @@ import { textOf } from "./values.ts";
 export interface PutChange<Value> extends Entry<Value> {
   readonly type: "put";
   /**
-   * The entry before the change, which a watch has only with the option `previous`. Is undefined if
-   * the key is new, or if that entry was compacted or is invalid.
+   * The entry before the change, which a watch has only with the option `previous`. It is undefined
+   * if the key is new, or if that entry was compacted or is invalid.
    */
   readonly previous: Entry<Value> | undefined;
 }
@@ -74,7 +74,7 @@ export class Watcher<Value> implements AsyncIterableIterator<Change<Value>> {
   readonly #watch: Watch;
   readonly #skipInvalid: (error: unknown) => undefined;
   readonly #signal: AbortSignal | undefined;
-  /** The set that has this watcher's `#closeHook`. Is undefined until `open` has succeeded. */
+  /** The set that has this watcher's `#closeHook`. It is undefined until `open` has succeeded. */
   #closeHooks: Connection["closeHooks"] | undefined;
 
   /** The events of the current response. Those from `#nextPosition` on are not yielded yet. */
@@ -83,7 +83,7 @@ export class Watcher<Value> implements AsyncIterableIterator<Change<Value>> {
   /** The running read of the next response. Overlapping calls of `next` share it. */
   #pendingRead: Promise<void> | undefined;
 
-  /** Is set when the watch has ended. `error` is undefined after a normal end. */
+  /** How the watch has ended, or undefined while it runs. `error` is undefined after a normal end. */
   #outcome: { readonly error: unknown } | undefined;
   /** Whether the program has ended the watch, in which case no further change is yielded. */
   #isStopped = false;

@@ -13,8 +13,8 @@
  *
  * - A join is never canceled, so that the key can be removed after the join's response.
  * - A join without a response may be executed at any later time. The key is then watched, until a
- *   later call is granted the key. A watch without an end would delete the keys of another
- *   `Session` that has the same lease.
+ *   later call is granted the key. The watch must end there: another `Session` with the same lease
+ *   uses the same key name, and its key would be taken for a late join and deleted.
  * - A deletion names the key's create revision, and no join is sent until that key is gone. So a
  *   deletion that arrives late never takes the key from a later call. If the database is full, a
  *   deletion cannot name a revision, and the next join waits until that deletion has ended.

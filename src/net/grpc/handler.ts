@@ -92,8 +92,8 @@ export interface MessageInParts {
   /** The total size of all parts. */
   readonly size: number;
   /**
-   * Generates the parts. The iterator may throw only if the message has a `room`. The stream is
-   * then reset, because no status can follow an incomplete message.
+   * Generates the parts. The iterator may throw only if the message has a reservation (`room`). The
+   * stream is then reset, because no status can follow an incomplete message.
    */
   parts(): Iterable<Uint8Array>;
   /**
@@ -176,9 +176,9 @@ export interface MessageStream {
    */
   sendRepeatable(messages: readonly MessagePieces[], repeat: RepeatMessages): boolean;
   /**
-   * Whether so much data waits on the connection, including data of this method's calls, that the
-   * handler should generate no more. It is meant for handlers that send without being asked. After
-   * it has been read as true, `onDrain` is called when the congestion ends.
+   * Whether the calls of this method have more than their share of unsent data on the connection,
+   * so that the handler should generate no more. It is meant for handlers that send without being
+   * asked. After it has been read as true, `onDrain` is called when the congestion ends.
    */
   readonly isCongested: boolean;
   /**

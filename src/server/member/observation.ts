@@ -15,8 +15,8 @@ export interface MemberObservation {
   readonly appliedIndex: number;
   readonly appliedTerm: number;
   /**
-   * Index of the last entry that `revision` includes. It is ahead of `appliedIndex` while a start
-   * applies the log again.
+   * Index of the last entry that `revision` includes. It is ahead of `appliedIndex` while the
+   * member replays its log after a restart.
    */
   readonly consistentIndex: number;
   /** Index of the last entry on this member's disk. */
@@ -59,7 +59,7 @@ export function observeMember(booted: Booted, parts: MemberParts): MemberObserva
 /**
  * Returns the state that the metrics show at a scrape.
  *
- * @param hasRaftStarted false while the start has not begun to apply the log
+ * @param hasRaftStarted false until the starting member begins to apply its log
  */
 export function stateForMetrics(
   booted: Booted,
@@ -70,8 +70,8 @@ export function stateForMetrics(
   let commitIndex = currentTables.commitIndex;
   let isLearner = clusterRequests.isLearner();
 
-  // A start may wait for a long time before it applies its log. Until then, the parts know only the
-  // state of the last snapshot, so these two values come from the log.
+  // A starting member may wait for a long time before it applies its log. Until then, the parts
+  // know only the state of the last snapshot, so these two values come from the log.
   if (!hasRaftStarted) {
     commitIndex = storedLog.committed.index;
     const { members } = steering.loggedMembership(commitIndex);

@@ -2,9 +2,10 @@
  * A table that sums up usage by name, in bounded memory. A name is a connection, a user, an address
  * or a key prefix, so clients decide how many names there are.
  *
- * A full table drops the half of its rows that has the least load. So a heavy name keeps its row,
- * however many light names pass through. Its row can lack only what it had used before it became
- * heavy.
+ * The _load_ of a name is the time that the member's thread has worked for it. A full table drops
+ * the half of its rows that has the least load. So a name with much load keeps its row, however
+ * many other names pass through. Its figures may still be too low, if its row was dropped at a time
+ * when it had little load.
  */
 import type { UsageFigures } from "./report.ts";
 

@@ -45,7 +45,7 @@ export async function createWal(
   const { disk } = dependencies;
   checkBytes(metadata, "the metadata");
   directory = withoutLastSlash(directory);
-  await requireFree(disk, directory);
+  await requireMissingOrEmptyDirectory(disk, directory);
   const temporaryDirectory = `${directory}.tmp`;
   const name = segmentName(0, 0);
   const segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
@@ -62,9 +62,9 @@ export async function createWal(
   let isRenamed = false;
   // Some file systems cannot rename a directory while a file in it is open.
   const giveUpLock = async (): Promise<void> => {
-    const locked = file;
+    const lockedFile = file;
     file = undefined;
-    await locked?.close();
+    await lockedFile?.close();
   };
   try {
     // 1. Take the lock, and check again that no other process has created the log meanwhile.
@@ -76,7 +76,7 @@ export async function createWal(
         segment: name,
       });
     }
-    await requireFree(disk, directory);
+    await requireMissingOrEmptyDirectory(disk, directory);
 
     // 2. Remove what a crash during an earlier attempt may have left.
     await file.truncate(0);
@@ -109,7 +109,7 @@ export async function createWal(
 
     // If the temporary directory has vanished, another process may have renamed it into the log.
     if (error instanceof DiskError && error.code === "DISK_NOT_FOUND") {
-      await requireFree(disk, directory);
+      await requireMissingOrEmptyDirectory(disk, directory);
     }
     if (error instanceof WalError) throw error;
     throw new WalError(
@@ -158,9 +158,9 @@ function requireAsCreated(directory: string, found: WalContents, metadata: Uint8
 /** Throws if the temporary directory has a file that no earlier attempt can have left. */
 async function requireOnlyLeftovers(disk: Disk, temporaryDirectory: string): Promise<void> {
   const files = await disk.list(temporaryDirectory);
-  const foreign = files.find(({ name }) => !/\.(wal|tmp)$/.test(name));
-  if (foreign === undefined) return;
-  const finding = `a log is created in ${temporaryDirectory}, which contains ${foreign.name}`;
+  const foreignFile = files.find(({ name }) => !/\.(wal|tmp)$/.test(name));
+  if (foreignFile === undefined) return;
+  const finding = `a log is created in ${temporaryDirectory}, which contains ${foreignFile.name}`;
   throw new WalError("WAL_EXISTS", { finding, advice: "move that directory away" });
 }
 
@@ -169,7 +169,7 @@ async function requireOnlyLeftovers(disk: Disk, temporaryDirectory: string): Pro
  * preallocated files that a crash has left in a directory without segments are removed. Any other
  * file may be the user's, and stays.
  */
-async function requireFree(disk: Disk, directory: string): Promise<void> {
+async function requireMissingOrEmptyDirectory(disk: Disk, directory: string): Promise<void> {
   if ((await disk.stat(directory)) === undefined) return;
   if ((await disk.isMountPoint?.(directory)) === true) {
     const inside = joinPath(directory, "wal");

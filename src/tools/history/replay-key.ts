@@ -43,7 +43,7 @@ export async function maybeReplayKey(
   log: TouchingEntries,
   { scratch, committedTo, onProgress }: ReplayKeyOptions,
 ): Promise<KeyVersion[] | undefined> {
-  const start = await maybeStart(dependencies, source, key, log);
+  const start = await maybeReplayStart(dependencies, source, key, log);
   if (start === undefined) return undefined;
 
   const versions = [...start.versions];
@@ -81,7 +81,7 @@ export async function maybeReplayKey(
   }
 }
 
-async function maybeStart(
+async function maybeReplayStart(
   dependencies: TouchingDependencies,
   source: LogSource,
   key: Uint8Array,
@@ -94,8 +94,9 @@ async function maybeStart(
   const db = await readDbVersions(dependencies, { ...source, db: base }, key);
   if (db.kind !== "known" || db.isCut) return undefined;
 
-  // Entries that the base has already applied could only be matched. A match may be uncertain, and
-  // the result of a replay has no way to report that.
+  // The replay skips the entries that the base has already applied. Their versions could only be
+  // guessed from order and values (`match-versions.ts`), but the result of a replay must be
+  // certain.
   if (log.entries.some(({ index }) => index <= db.consistentIndex)) return undefined;
   return { base, versions: db.rows.map((row) => versionOfRow(row, undefined)) };
 }

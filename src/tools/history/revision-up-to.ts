@@ -1,7 +1,8 @@
 /**
- * Finds the revision near an entry, even if the log cannot be replayed because its beginning is
- * purged. `db` may still have the history of the keys. So this takes the last writes up to the
- * entry, and looks for each of them in the history of a key that it has written.
+ * Finds the store revision at a log entry, or at a write shortly before it. That works even if the
+ * log cannot be replayed because its beginning is purged, since `db` may still have the history of
+ * the keys. The search takes the last writes up to the entry, and looks for each of them in the
+ * history of a key that it has written.
  */
 import { EntryParts, RequestField } from "../../base/proto/entry-parts.ts";
 import type { RequestOp } from "../../base/proto/generated/etcdserverpb/kv.ts";
@@ -74,6 +75,7 @@ class LastWriteCollector extends IgnoringReceiver {
     this.#commitIndex = Math.max(this.#commitIndex, index);
   }
 
+  /** Ends the reading once the last index is committed, because no leader can replace it then. */
   override onPause(): Promise<boolean> {
     return Promise.resolve(this.#commitIndex < this.#lastIndex);
   }

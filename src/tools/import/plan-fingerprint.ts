@@ -1,4 +1,7 @@
-/** Decides what goes into the fingerprint of a plan of keys. `fingerprint.ts` explains its use. */
+/**
+ * Computes the fingerprint of an import's plan. With this short hash, a later command proves that
+ * it writes the same plan that a person has reviewed (`fingerprint.ts`).
+ */
 import { Fingerprint } from "./fingerprint.ts";
 import type { ImportPlan } from "./plan.ts";
 
@@ -7,7 +10,8 @@ import type { ImportPlan } from "./plan.ts";
  * mod revision that it replaces.
  *
  * @param maskValue returns a value without its credentials. It must mask even with
- *   `--show-secrets`, because the fingerprint may reach a log that the plan does not reach.
+ *   `--show-secrets`, because the fingerprint may be logged where the plan itself is not shown, and
+ *   a reader of that log could test guesses of a secret against it.
  */
 export function planFingerprint(
   plan: ImportPlan,

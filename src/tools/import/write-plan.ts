@@ -1,6 +1,8 @@
 /**
- * Writes the transactions of a plan one after another. It stops at the first transaction that has a
- * key which another client has changed since the plan saw it.
+ * Writes the plan of `walnut import` to the cluster, one transaction after another. The plan lists
+ * the keys to change, each with the mod revision that it had when the plan was made. A transaction
+ * compares those revisions, and these comparisons are called its guards. So the import stops at the
+ * first transaction with a key that another client has changed since.
  *
  * If the response to a transaction is lost, the transaction is sent again. That is safe: once it is
  * written, its own guards fail. But failed guards then have two possible causes, the first attempt

@@ -67,7 +67,7 @@ export class Lease extends EventEmitter {
   /** The ID of the lease, which is empty until the lease is granted. */
   #id = "";
   readonly #renewal = new LeaseRenewal<ILeaseKeepAliveResponse>({
-    open: (listener) => this.#openLine(listener),
+    open: (listener) => this.#openRenewalStream(listener),
     onRenewed: (response) => emit(this, "keepaliveSucceeded", response),
     onFailure: (error) => {
       emit(this, "keepaliveFailed", error);
@@ -264,7 +264,9 @@ export class Lease extends EventEmitter {
   }
 
   /** Opens a keep-alive stream, which may be a mock's, in the form that `LeaseRenewal` takes. */
-  async #openLine(listener: RenewalListener<ILeaseKeepAliveResponse>): Promise<RenewalLine> {
+  async #openRenewalStream(
+    listener: RenewalListener<ILeaseKeepAliveResponse>,
+  ): Promise<RenewalLine> {
     const stream = await this.#client.leaseKeepAlive();
     stream.on("error", (error) => listener.onError(error));
     stream.on("data", (response) => listener.onResponse(response));

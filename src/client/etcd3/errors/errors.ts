@@ -1,5 +1,6 @@
 /**
- * The error classes of npm `etcd3`, under the same names. The `name` of an error is its class's.
+ * The error classes of npm `etcd3`, under the same names. The `name` of an error is the name of its
+ * class.
  *
  * An error with the property `RecoverableError` is a failure of the connection or of a member, so
  * another attempt may succeed. A write that fails with such an error may have been executed.

@@ -56,8 +56,8 @@ export interface CompactOptions {
 }
 
 /**
- * Copies all buckets and keys of a state into a new file, whose contents are durable when it
- * resolves. The file's name is not durable yet: the caller renames the file and syncs the
+ * Copies all buckets and keys that `source` sees into a new file, whose contents are durable when
+ * it resolves. The file's name is not durable yet: the caller renames the file and syncs the
  * directory, or removes the file. After a failure, the file is removed.
  *
  * @throws DiskError `DISK_EXISTS` when the target exists, and for disk errors; BoltError for
@@ -89,7 +89,8 @@ export async function compactBolt(
       const copier = new StateCopier(pages);
       const root = await copyInSlices(copier, source, pages, dependencies.clock, options);
 
-      // 2. Check the source's tree sum. If it is wrong, carry the error over to the copy. A right
+      // 2. Check the source's tree sum, the stored sum of its page checksums. A wrong sum means
+      //    that the disk has lost a write. In that case, carry the error over to the copy. A right
       //    sum there would hide the lost write for ever. And if the copy failed instead, a database
       //    that has reached its quota could never shrink.
       const storedSum = await source.treeSum();
@@ -100,7 +101,8 @@ export async function compactBolt(
       }
       const sumError = storedSum === undefined ? 0 : storedSum.value - copier.sourceSum;
 
-      // 3. Write the meta pages, and sync.
+      // 3. Write the meta pages, and sync. A sum is "adopted" if it was first computed from an
+      //    existing file, and so says nothing about earlier writes.
       const isAdopted = storedSum?.isAdopted ?? true;
       const { initialMapBytes } = options;
       await finishFile(file, pages, { root, isAdopted, sumError, initialMapBytes });

@@ -36,7 +36,10 @@ import { REVISION_BYTES, revisionBytes, writeRevision } from "../revisions/revis
 /** A result up to this size stays in memory without being charged to the reservation. */
 export const UNRESERVED_BYTES_MAX = 32 * 1024;
 
-/** A step is limited in time, because each key may be on a page that must be read from the disk. */
+/**
+ * A step is the work between two yields of the loader. It is limited in time, because each key may
+ * be on a page that must be read from the disk.
+ */
 const STEP_MS_MAX = 0.25;
 const KEYS_PER_CLOCK_CHECK = 32;
 /** A step also ends with the key-value that brings it to this size. */
@@ -272,7 +275,8 @@ export class KeyValueLoader {
     if (readCount > 0) {
       return Math.min(PREFETCH_KEYS_MAX, Math.ceil((PREFETCH_BYTES * readCount) / readBytes));
     }
-    // The limit of a stream's piece already follows from the sizes in the piece before.
+    // A streamed range is read in pieces. The number of keys in a piece was chosen from the sizes
+    // in the previous piece, so a piece needs no cautious first step.
     return this.#query.isPiece === true ? PREFETCH_KEYS_MAX : FIRST_PREFETCH_KEYS;
   }
 

@@ -7,7 +7,7 @@
  * open` (`api.ts`), and builds elements from it (`dom.ts`). `router.ts` chooses the code for a
  * view.
  *
- * - A view of files, or of a copy of a database, is read once. The header says how old it is.
+ * - A view of files, or of a copy of a database, is read once. The top bar shows how old it is.
  * - A live view of a running cluster is polled, and updated in place (`live/`).
  *
  * The page never changes a cluster or a file. Where something should be done, it shows a command

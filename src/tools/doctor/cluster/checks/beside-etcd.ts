@@ -28,8 +28,11 @@ export function applyProblems(
     clusterVersion,
   };
 
-  const withReleases = etcdMembers.map((member) => ({ ...member, release: member.state.version }));
-  return applyDifferences(withReleases, facts, describeReleases).map(
+  const membersWithReleases = etcdMembers.map((member) => ({
+    ...member,
+    release: member.state.version,
+  }));
+  return applyDifferences(membersWithReleases, facts, describeReleases).map(
     ({ code, severity, members, summary, advice }) => ({
       code,
       severity,
@@ -47,13 +50,15 @@ export function clientProblems(
 ): Problem[] {
   const problems: Problem[] = [];
 
-  const withPublicList = etcdMembers.filter(({ state }) => listsMembersForAnybody(state.version));
-  if (hasAuth && withPublicList.length > 0) {
+  const membersWithPublicList = etcdMembers.filter(({ state }) =>
+    listsMembersForAnybody(state.version),
+  );
+  if (hasAuth && membersWithPublicList.length > 0) {
     problems.push({
       code: "member-list-needs-login",
       severity: "warning",
-      members: idsOf(withPublicList),
-      summary: `${describeReleases(withPublicList)} lists the members without a login. Walnut requires one, as newer releases of etcd do, so a client that asks before it logs in stops working.`,
+      members: idsOf(membersWithPublicList),
+      summary: `${describeReleases(membersWithPublicList)} lists the members without a login. Walnut requires one, as newer releases of etcd do, so a client that asks before it logs in stops working.`,
       steps: [
         step(SWITCH_WARNINGS["member-list-needs-login"].advice),
         step(
@@ -63,13 +68,13 @@ export function clientProblems(
     });
   }
 
-  const withV2Clients = etcdMembers.filter(({ state }) => state.v2Requests > 0);
-  if (withV2Clients.length > 0) {
+  const membersWithV2Clients = etcdMembers.filter(({ state }) => state.v2Requests > 0);
+  if (membersWithV2Clients.length > 0) {
     problems.push({
       code: "v2-clients",
       severity: "warning",
-      members: idsOf(withV2Clients),
-      summary: `Clients have used the v2 API of ${namesOf(withV2Clients)} since etcd was started. Walnut does not serve that API.`,
+      members: idsOf(membersWithV2Clients),
+      summary: `Clients have used the v2 API of ${namesOf(membersWithV2Clients)} since etcd was started. Walnut does not serve that API.`,
       steps: [
         step(
           "Move these clients to the v3 API. etcd's metric etcd_http_received_total counts their requests",
@@ -86,10 +91,12 @@ export function clientProblems(
  */
 export function loggedProblems(members: readonly RespondingMember[]): Problem[] {
   return Object.entries(SWITCH_WARNINGS).flatMap(([code, { message, advice }]): Problem[] => {
-    const warned = members.filter(({ state }) => state.switchWarnings.includes(code));
-    if (warned.length === 0) return [];
-    const summary = `On ${namesOf(warned)}, ${message}.`;
-    return [{ code, severity: "note", members: idsOf(warned), summary, steps: [step(advice)] }];
+    const warningMembers = members.filter(({ state }) => state.switchWarnings.includes(code));
+    if (warningMembers.length === 0) return [];
+    const summary = `On ${namesOf(warningMembers)}, ${message}.`;
+    return [
+      { code, severity: "note", members: idsOf(warningMembers), summary, steps: [step(advice)] },
+    ];
   });
 }
 

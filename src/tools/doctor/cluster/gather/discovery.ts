@@ -4,8 +4,8 @@
  *
  * The advertised URLs cannot be trusted. With k0s, every member advertises
  * `https://127.0.0.1:2379`, and with many Compose files `http://0.0.0.0:2379`. A member also has
- * more addresses than it advertises. So a URL belongs to the member whose ID is in its response. A
- * silent URL stands for a member only if no other member advertises it.
+ * more addresses than it advertises. So a URL belongs to the member whose ID is in its response. If
+ * a URL does not respond, a member is blamed for that only if no other member advertises the URL.
  */
 import type { Member } from "../../../../base/proto/generated/etcdserverpb/cluster.ts";
 import { parseEndpoint } from "../../../../client/endpoint.ts";
@@ -25,19 +25,19 @@ export interface Contact {
 }
 
 /** Where a member was found. `tried` has the contacts at the URLs that only this member advertises. */
-export type Whereabouts<Asked> =
+export type Whereabouts<AskedContact> =
   /** The member has responded at `contact`. */
-  | { readonly kind: "answers"; readonly contact: Asked }
+  | { readonly kind: "answers"; readonly contact: AskedContact }
   /** Each of the member's URLs is advertised by another member, too. */
   | { readonly kind: "shared" }
   /** Other members of the list respond at the member's `urls`. That says nothing about this member. */
   | {
       readonly kind: "displaced";
-      readonly tried: readonly Asked[];
+      readonly tried: readonly AskedContact[];
       readonly urls: readonly string[];
     }
   /** The member has not responded at its own URLs, or has none. */
-  | { readonly kind: "silent"; readonly tried: readonly Asked[] };
+  | { readonly kind: "silent"; readonly tried: readonly AskedContact[] };
 
 export function advertisedOf({ ID, clientURLs }: Member): Advertised {
   return { id: ID.toString(16), clientUrls: clientURLs };
@@ -48,11 +48,11 @@ export function advertisedOf({ ID, clientURLs }: Member): Advertised {
  *
  * @param members the whole member list, including `member`
  */
-export function locate<Asked extends Contact>(
+export function locate<AskedContact extends Contact>(
   member: Advertised,
   members: readonly Advertised[],
-  contacts: readonly Asked[],
-): Whereabouts<Asked> {
+  contacts: readonly AskedContact[],
+): Whereabouts<AskedContact> {
   const contact = contacts.find(({ memberId }) => memberId === member.id);
   if (contact !== undefined) return { kind: "answers", contact };
 
@@ -70,15 +70,17 @@ export function urlsOfMissing(
   members: readonly Advertised[],
   contacts: readonly Contact[],
 ): string[] {
-  const missing = members.filter(({ id }) => !contacts.some(({ memberId }) => memberId === id));
-  return [...new Set(missing.flatMap(({ clientUrls }) => clientUrls))];
+  const missingMembers = members.filter(
+    ({ id }) => !contacts.some(({ memberId }) => memberId === id),
+  );
+  return [...new Set(missingMembers.flatMap(({ clientUrls }) => clientUrls))];
 }
 
 /** Returns the members that advertise the address of `url`. */
-export function advertisersOf<Listed extends Advertised>(
+export function advertisersOf<ListedMember extends Advertised>(
   url: string,
-  members: readonly Listed[],
-): Listed[] {
+  members: readonly ListedMember[],
+): ListedMember[] {
   return members.filter(({ clientUrls }) =>
     clientUrls.some((clientUrl) => isSameAddress(clientUrl, url)),
   );

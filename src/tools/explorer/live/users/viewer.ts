@@ -1,6 +1,6 @@
 /**
- * The view `viewer`: what the user of `walnut open` may read, if that user is not root. The page
- * then offers only those keys.
+ * Finds out which keys the user of `walnut open` may read, if that user is not root. The web page
+ * of `walnut open` fetches the result under the name `viewer`, and then offers only those keys.
  *
  * `walnut doctor` reports denied requests as a problem. So this file asks only for what etcd tells
  * every user: the user's own roles, and their permissions.

@@ -3,8 +3,9 @@
  * key figures, the table of the members, and cards with the details. `cluster/` builds these
  * parts.
  *
- * Its data has two ages. `walnut open` asks the members for their state often, but runs the checks
- * of `walnut doctor` less often. The result of the last such run is called the checkup.
+ * Its data is refreshed at two rates. `walnut open` asks the members for their state often, but
+ * runs the checks of `walnut doctor` less often. The result of the last such run is called the
+ * checkup.
  */
 import type { CheckupView, ClusterView, MemberView } from "../../live/views.ts";
 import { element, viewTitle } from "../dom.ts";

@@ -1,12 +1,13 @@
 /**
- * A change is one row of the Timeline: a request in the log, and what it did to the keys. If the
- * Timeline is read from a database alone, each revision is a change.
+ * The Timeline of `walnut open` shows what changed when (`../timeline.ts`). A change is one of its
+ * rows: a request in the log, and what it did to the keys. If the Timeline is read from a database
+ * alone, each revision is a change.
  */
 import { EMPTY_BYTES, equalBytes } from "../../../../base/binary/bytes.ts";
 import { intervalOfPrefix } from "../../../history/key-interval.ts";
 import { SLASH } from "../../name.ts";
 
-/** The table truncates longer keys and user names, so that a change has a bounded size. */
+/** `ChangeTable` truncates longer keys and user names, so that a change has a bounded size. */
 export const TEXT_BYTES_MAX = 512;
 
 /** The numbers of keys that were created, updated and deleted. */

@@ -1,6 +1,7 @@
 /**
- * Limits the bytes that a watch receives. A watch delivers every change with its value, so a busy
- * prefix or one huge deletion could overload the member or this process.
+ * Limits the bytes that `walnut open` receives through a watch on a running cluster. A watch
+ * delivers every change with its value, so a busy prefix or one huge deletion could overload the
+ * member or this process.
  */
 import type { WatchStreams } from "../../client/watches/watch-stream.ts";
 

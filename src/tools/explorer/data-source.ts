@@ -1,8 +1,11 @@
 /**
- * Gives the views access to the log and the database that the user has opened.
+ * The source is what the user has passed to `walnut open`: a data directory, a database file, an
+ * archive (a backup with a log), or a running server. This file gives the code behind the web page
+ * of `walnut open` access to the source's log and database.
  *
- * A database must not change while a view reads it, and the page must never keep a server from
- * starting. So the way to reach the database depends on the source:
+ * A database must not change while it is read for a view (one JSON response to the page), and the
+ * page must never keep a server from starting. So the way to reach the database depends on the
+ * source:
  *
  * - A database that no server uses is opened for each view and closed again, because its server
  *   cannot start while the file is open here.
@@ -10,7 +13,7 @@
  * - A running server that is reached through its API sends a snapshot once.
  * - Of a damaged database, the readable part is salvaged once into a new file.
  *
- * The copies are used until `forget`.
+ * The copies are used until `forget` is called, as it is when the user presses Reload.
  */
 import { rm, stat } from "node:fs/promises";
 import { DiskError } from "../../base/platform/disk-error.ts";
@@ -292,7 +295,7 @@ export class DataSource {
   }
 
   /**
-   * Lets the caller check the database for a lost write, as the other commands do.
+   * Lets `walnut open` check the database for a write that the disk has lost, as other commands do.
    *
    * @param readablePath the path of the original file, or of its copy
    */

@@ -1,4 +1,7 @@
-/** What the explorer needs from the command that starts it: the platform, and what to open. */
+/**
+ * What the explorer, the back end of `walnut open` (`explorer.ts`), needs from that command: the
+ * disk, the clock, the formatters, and the location to open.
+ */
 import type { Clock } from "../../base/platform/clock.ts";
 import type { Disk } from "../../base/platform/disk.ts";
 import type { Log } from "../../base/platform/log.ts";
@@ -53,8 +56,8 @@ export interface ExplorerDependencies {
    */
   readonly onReload?: () => Promise<void>;
   /**
-   * How long the Timeline waits for a server's newest revisions before it copies the database
-   * without showing them first. The default is 800.
+   * How long the Timeline (`timeline/timeline.ts`) waits for a server's newest revisions before it
+   * copies the database without showing them first. The default is 800.
    */
   readonly previewMs?: number;
 }
@@ -97,7 +100,8 @@ export function isServerLocation(location: ExplorerLocation): location is Server
 }
 
 /**
- * Downloads the backup of a running server into an empty directory, in the layout of an archive.
+ * Downloads the backup of a running server into an empty directory, in the layout that `walnut
+ * archive` writes.
  *
  * @throws CodedError if there is no backup, or if it cannot be used
  */

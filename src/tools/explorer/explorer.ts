@@ -49,7 +49,7 @@ export class Explorer {
 
   /** What `doctor` finds in the directory. The verdict and the Timeline share it. */
   #examination: Examination | undefined;
-  /** The sorted keys of the database. All views of keys and sizes share them. */
+  /** The sorted list of the database's keys. All views of keys and sizes share it. */
   #catalog: KeyCatalog | undefined;
 
   /** Resolves when all work that has been passed to `#runExclusively` has ended. */

@@ -1,6 +1,7 @@
 /**
- * The view `file`: what the bytes of the database file are used for, and the commands that make the
- * file smaller. The figures and the advice are the same as in `walnut sizes`.
+ * Tells the web page of `walnut open` what the bytes of the database file are used for, and which
+ * commands make the file smaller. The page requests this as the view `file`. The figures and the
+ * advice are the same as in `walnut sizes`.
  */
 import { type DatabaseFile, historyText } from "../database-view/database-file.ts";
 import { FILE_PARTS } from "../database-view/file-parts.ts";
@@ -26,7 +27,10 @@ export interface AdviceTarget {
   readonly stoppedPath: string | undefined;
 }
 
-/** Reads every page of the file. The keys come from the catalog, so they are not sorted again. */
+/**
+ * Reads every page of the file. The keys come from `catalog`, which has them in order, so they are
+ * not sorted again.
+ */
 export async function readFileView(
   database: DatabaseFile,
   catalog: KeyCatalog,

@@ -1,5 +1,5 @@
 /**
- * Decides which HTTP requests the page's server accepts. This file does no I/O.
+ * Decides which HTTP requests the web server of `walnut open` accepts. This file does no I/O.
  *
  * The server listens only on loopback. But other users of the machine can connect there, and so can
  * every web page in the user's browser. Three checks keep them out:

@@ -1,9 +1,10 @@
 /**
- * The catalog lists all keys of a database in sorted order, with their sizes but without values.
+ * The catalog is an index that `walnut open` builds for its lists and searches of keys. It has all
+ * keys of a database in sorted order, with their sizes but without values.
  *
  * A database is ordered by revision, so finding the keys below one prefix takes a pass over the
- * whole file. The first view of keys makes that pass and builds the catalog. Later views and
- * searches read the catalog instead. A large catalog is kept in a temporary file.
+ * whole file. The first request for keys makes that pass and builds the catalog. Later requests
+ * read the catalog instead. A large catalog is kept in a temporary file.
  */
 import type { Disk } from "../../base/platform/disk.ts";
 import { mebibytes } from "../../base/units.ts";

@@ -1,4 +1,7 @@
-/** The views `keys` and `value`: what takes the space below a prefix, and the value of one key. */
+/**
+ * Reads two things from a database file for the web page of `walnut open`: what takes the space
+ * below a prefix (the view `keys`), and the value of one key (the view `value`).
+ */
 import { equalBytes } from "../../base/binary/bytes.ts";
 import { signedLeaseText } from "../../base/display/lease-text.ts";
 import { mebibytes } from "../../base/units.ts";

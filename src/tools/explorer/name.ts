@@ -1,6 +1,7 @@
 /**
- * Names of keys and prefixes. A key can have any bytes, so the page gets it in two forms: a text to
- * show, and an ID to use in requests. The ID is the key in URL-safe base64.
+ * How `walnut open` names keys and prefixes to its web page. A key can have any bytes, so the page
+ * gets it in two forms: a text to show, and an ID to use in requests. The ID is the key in URL-safe
+ * base64.
  */
 import type { KeyWording } from "./dependencies.ts";
 import type { Name } from "./views.ts";

@@ -1,6 +1,6 @@
 /**
- * The directory that has the built page. `scripts/bundle.ts` writes the directory, and replaces
- * this module in the package, where the path differs.
+ * The directory that has the built web page of `walnut open`. `scripts/bundle.ts` writes the
+ * directory, and replaces this module in the package, where the path differs.
  */
 import { join } from "node:path";
 

@@ -1,4 +1,7 @@
-/** A request for a view, and the forms that its parameters have. */
+/**
+ * Parses the query parameters with which the web page of `walnut open` requests a view, which is a
+ * named JSON object (`views.ts`).
+ */
 import { bytesOfId } from "./name.ts";
 
 /** A view with its parameters, as in the address `api/keys?key=…`. */

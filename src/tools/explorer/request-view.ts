@@ -1,6 +1,6 @@
 /**
- * Describes a request of the log in one line, such as `put a/b, 12 bytes`. The line never has a
- * value, because values can be long and secret.
+ * Describes a request of the log in one line for the web page of `walnut open`, such as `put a/b,
+ * 12 bytes`. The line never has a value, because values can be long and secret.
  */
 import { equalBytes } from "../../base/binary/bytes.ts";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
@@ -62,6 +62,7 @@ export function requestView(
 /**
  * Describes whether a request was applied or rejected.
  *
+ * @param mark what is known of the request's outcome
  * @param showsBothBranches whether the request's text lists both branches of a transaction
  */
 export function outcomeView(mark: Mark, showsBothBranches = false): OutcomeView {

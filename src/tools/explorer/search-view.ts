@@ -1,6 +1,7 @@
 /**
- * The view `search`: the keys that contain a text, ignoring case. Values are never searched,
- * because the matches would reveal what is masked in them.
+ * Finds the keys that contain a text, ignoring case, for the search field of `walnut open`. Values
+ * are never searched, because the matches would reveal the credentials that the web page masks in
+ * them.
  *
  * A search proceeds in steps. Each request returns some matches, and the key at which the next
  * request continues. `live/keys/search.ts` searches a running server in the same way.

@@ -1,4 +1,4 @@
-/** Decides which user the page names as the sender of a request. */
+/** Decides which user the web page of `walnut open` names as the sender of a request. */
 
 /**
  * Returns the user who sent a request, or an empty string if the log does not prove who did.

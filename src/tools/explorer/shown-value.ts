@@ -1,6 +1,6 @@
 /**
- * Formats a value for the page, and compares two versions of a value. A Kubernetes object is shown
- * as YAML, and its credentials are always masked.
+ * Formats a value for the web page of `walnut open`, and compares two versions of a value. A
+ * Kubernetes object is shown as YAML, and its credentials are always masked.
  *
  * Each function takes the key as text, because the key says which values are Secrets.
  */

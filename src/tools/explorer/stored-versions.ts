@@ -1,4 +1,7 @@
-/** Reads the versions of a key from a database alone. It serves the sources that have no log. */
+/**
+ * Reads the versions of a key from a database alone, for `walnut open`. It is used if there is no
+ * log to read, as with a snapshot file.
+ */
 import { StoredKeyValue } from "../../base/proto/fast/stored-key-value.ts";
 import type { DatabaseFile } from "../database-view/database-file.ts";
 import type { KeyVersion } from "../history/key-version.ts";

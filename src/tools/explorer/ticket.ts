@@ -1,5 +1,6 @@
 /**
- * A ticket is an address that redirects a single request to the page.
+ * A ticket is an address that redirects a single request to the web page of `walnut open`, whose
+ * own address contains a secret.
  *
  * `walnut open --browser` passes an address to the browser as an argument. All users of a machine
  * can read a process's arguments for as long as it runs, so that address must not contain the

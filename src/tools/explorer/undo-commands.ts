@@ -1,4 +1,7 @@
-/** Builds the `walnut undo` commands that the page offers for copying. This file does no I/O. */
+/**
+ * Builds the `walnut undo` commands that the web page of `walnut open` offers for copying. This
+ * file does no I/O.
+ */
 import { isUtf8 } from "node:buffer";
 import { hasControls } from "../../base/display/control-characters.ts";
 import { commandLine, type Connection, LONG_COMMAND } from "../doctor/cluster/command-lines.ts";

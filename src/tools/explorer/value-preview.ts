@@ -1,8 +1,8 @@
 /**
- * Summarises a value in one short line, for a list of keys.
+ * Summarises a value in one short line, for a list of keys on the web page of `walnut open`.
  *
  * The whole value is decoded and masked before it is truncated, because its beginning alone does
- * not show whether it is a Secret.
+ * not show whether it is a Kubernetes Secret.
  */
 import { hexOfBytes, latin1FromBytes } from "../../base/binary/text.ts";
 import { escapeLine } from "../../base/display/control-characters.ts";

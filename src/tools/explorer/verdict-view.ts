@@ -1,5 +1,6 @@
 /**
- * The view `verdict`: whether a data directory starts, and how to repair it. It calls the same
+ * Tells the web page of `walnut open` whether a member can start on a data directory, and how to
+ * repair the directory. The page requests this as the view `verdict`. This file calls the same
  * functions as `walnut doctor`, so the two always agree.
  */
 import { judge } from "../../recovery/verdict/judge.ts";

@@ -1,6 +1,7 @@
 /**
- * The view `versions`: the versions of one key, what changed between them, and the command that
- * undoes each. If the source has a log, the view also says who made each version, and when.
+ * Reads the versions of one key for the web page of `walnut open`, with what changed between them
+ * and the command that undoes each. The page requests this as the view `versions`. If there is a
+ * log, the view also says who made each version, and when.
  */
 import { fileTimes } from "../../base/platform/node/file-times.ts";
 import { listSegments } from "../../storage/wal/segment-files.ts";

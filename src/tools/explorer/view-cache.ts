@@ -1,4 +1,4 @@
-/** Caches the JSON of the views that were read last. */
+/** Caches the JSON responses, called views, that `walnut open` has last read for its web page. */
 
 /** The cache holds at most this many characters of JSON. */
 const CHARACTERS_MAX = 16 * 1024 * 1024;

@@ -1,7 +1,7 @@
 /**
- * Sends a view to the page as lines of JSON (`ResponseLine`): the progress of the read, then the
- * warnings, and last the result or an error. A long read thus shows its progress without polling,
- * and the server keeps no state for it.
+ * Sends a view (`views.ts`), which the web page of `walnut open` has requested, as lines of JSON
+ * (`ResponseLine`): the progress of the read, then the warnings, and last the result or an error. A
+ * long read thus shows its progress without polling, and the server keeps no state for it.
  */
 import type { ServerResponse } from "node:http";
 import { CodedError, describeError } from "../../base/errors.ts";

@@ -1,6 +1,7 @@
 /**
- * The JSON that the server sends to the page of `walnut open`. Both sides import these types.
- * `timeline/views.ts` and `live/views.ts` have the types of the other views.
+ * The JSON that the server sends to the page of `walnut open`. Each response that the page can
+ * request by name is called a view. Both sides import these types. `timeline/views.ts` and
+ * `live/views.ts` have the types of the other views.
  *
  * The server does all decoding, masking and wording, so most texts are ready to be shown.
  */

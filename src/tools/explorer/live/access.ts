@@ -1,5 +1,5 @@
 /**
- * Holds the connections and the login through which the live views reach a cluster.
+ * Holds the connections and the login through which `walnut open` reads a running cluster.
  *
  * The user may name only one endpoint. The other members are then found at the client URLs that
  * they advertise. Such a URL need not lead to its member: members often advertise

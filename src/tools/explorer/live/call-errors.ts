@@ -1,4 +1,4 @@
-/** Classifies and describes the errors of calls to a cluster. */
+/** Classifies and describes the errors of the calls that `walnut open` makes to a running cluster. */
 import { escapeLine } from "../../../base/display/control-characters.ts";
 import { RpcError } from "../../../client/errors.ts";
 import { reasonOf } from "../../doctor/cluster/gather/endpoint-probe.ts";

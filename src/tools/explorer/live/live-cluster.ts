@@ -1,5 +1,7 @@
 /**
- * The live views of a running cluster: its members, its keys and its leases as they are now.
+ * Gives the web page of `walnut open` the live views of a running cluster: its members, its keys
+ * and its leases as they are now. A view is a JSON object that the page requests by name
+ * (`views.ts`).
  *
  * A page that watches a cluster must not burden it, and must keep working when members hang. So a
  * request for one of these views never calls the cluster. It returns what is in memory, and keeps a
@@ -46,7 +48,7 @@ import type {
   ViewerView,
 } from "./views.ts";
 
-/** Null is the view `viewer` of a user who may do everything. */
+/** The view `viewer` lists what the user may read. It is null if the user may do everything. */
 type LiveView =
   | ClusterView
   | BrowseView
@@ -63,7 +65,10 @@ interface LiveOptions {
   /** The flags with which the commands on the page reach the cluster. */
   readonly connection: Connection;
   readonly wording: KeyWording;
-  /** Reads the certificates that the cluster directory has issued; undefined without a directory. */
+  /**
+   * Reads the certificates that the authority in `--cluster-dir` has issued; undefined without that
+   * flag.
+   */
   readonly issued?: (() => readonly IssuedCertificate[]) | undefined;
   readonly onBug: OnBug;
 }

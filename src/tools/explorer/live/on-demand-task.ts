@@ -1,6 +1,7 @@
 /**
- * A background task that runs only while some page asks for its result. A page that is closed or
- * hidden stops asking, and then costs the cluster nothing.
+ * A background task of `walnut open`, such as polling the members, that runs only while some
+ * browser page asks for its result. A page that is closed or hidden stops asking, and then costs
+ * the cluster nothing.
  */
 import { monotonicNow } from "../../../base/platform/node/real-time.ts";
 import { pause, sharedAbortController } from "../../../client/timers.ts";

@@ -1,6 +1,7 @@
 /**
- * The JSON of the live views of a running cluster. The page and the server both import these types.
- * All times are milliseconds since 1970.
+ * The JSON that the web page of `walnut open` polls to show a running cluster. Each response is
+ * called a view. The page and its HTTP server both import these types. All times are milliseconds
+ * since 1970.
  */
 import type { Incident } from "../../../base/incidents/incidents.ts";
 import type { PrefixQuota } from "../../../base/reports/quota-page.ts";
@@ -80,7 +81,7 @@ export interface BackupView {
   readonly rehearsalOutcome: string | null;
 }
 
-/** Something that a member's autopilot has done, or is waiting for. */
+/** Something that a member with `--autopilot` has done on its own, or is waiting for. */
 export interface AutopilotRowView {
   readonly time: number;
   readonly member: string;
@@ -285,7 +286,7 @@ export interface UsersView {
   /** When the users were read. */
   readonly time: number;
   readonly isAuthEnabled: boolean;
-  /** Whether a cluster directory was given. Only that has a record of the issued certificates. */
+  /** Whether `--cluster-dir` was given. Only that directory has a record of the issued certificates. */
   readonly hasRecord: boolean;
   /** The users of the cluster, followed by the names that only certificates have. */
   readonly users: readonly {

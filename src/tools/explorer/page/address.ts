@@ -1,6 +1,7 @@
 /**
- * The address of a view is the fragment of the page's URL, such as `#/keys?key=…`. So links,
- * bookmarks and the browser's back button work without loading the page again.
+ * The web page of `walnut open` shows one view at a time, such as the keys below a prefix. The
+ * address of a view is the fragment of the page's URL, such as `#/keys?key=…`. So links, bookmarks
+ * and the browser's back button work without loading the page again.
  */
 
 export interface Address {

@@ -1,8 +1,9 @@
 /**
- * Fetches the JSON of a view from `walnut open`.
+ * Fetches the JSON of a view, such as the keys below a prefix, from the `walnut open` process that
+ * serves this page.
  *
- * Reading a large source can take minutes. So a response is a stream of JSON lines: first any
- * number of lines with progress or warnings, and then one line with the result or an error.
+ * Reading a large log or database can take minutes. So a response is a stream of JSON lines: first
+ * any number of lines with progress or warnings, and then one line with the result or an error.
  */
 import type { ResponseLine, AsOf } from "../views.ts";
 import { ProgressLine } from "./progress-line.ts";

@@ -1,4 +1,7 @@
-/** Shows where a key or a prefix is: the links to the prefixes above it, and its name below them. */
+/**
+ * The heading above a key or a prefix on the web page of `walnut open`: links to the prefixes that
+ * contain it, and then its own name.
+ */
 import type { Name } from "../views.ts";
 import { linkTo } from "./address.ts";
 import { element, link, viewTitle } from "./dom.ts";

@@ -1,4 +1,7 @@
-/** Shows shell commands with a button that copies them. The page itself never runs a command. */
+/**
+ * Shows shell commands on the web page of `walnut open`, with a button that copies them. The page
+ * itself never runs a command.
+ */
 import type { CommandsView } from "../views.ts";
 import { type Child, element, on, prose } from "./dom.ts";
 

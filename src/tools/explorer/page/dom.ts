@@ -1,6 +1,7 @@
 /**
- * Helpers that build elements. Keys and values may contain anything, so data only ever becomes a
- * text node or the value of an attribute. It is never parsed as HTML.
+ * Helpers that build the DOM elements of the web page of `walnut open`. Keys and values may contain
+ * anything, so data only ever becomes a text node or the value of an attribute. It is never parsed
+ * as HTML.
  */
 import { messageOf } from "./format.ts";
 

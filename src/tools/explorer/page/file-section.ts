@@ -1,4 +1,7 @@
-/** The section below the sizes of all keys: what else fills the file, and how to shrink it. */
+/**
+ * The section "The file" on the web page of `walnut open`. It follows the sizes of all keys, and
+ * shows what else fills the database file, and how to shrink it.
+ */
 import { humanBytes } from "../../../base/display/human-bytes.ts";
 import type { FileView } from "../views.ts";
 import { commandsSection } from "./commands.ts";

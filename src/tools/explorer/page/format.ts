@@ -1,4 +1,4 @@
-/** Formats numbers, times and errors for people. */
+/** Formats numbers, times and errors for the web page of `walnut open`. */
 import { nounFor } from "../../../base/display/counted.ts";
 import { durationText } from "../../../base/display/durations.ts";
 import { zoneText } from "../../../base/display/utc-time.ts";

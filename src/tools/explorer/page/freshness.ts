@@ -1,6 +1,7 @@
 /**
- * The label in the header that says how current a view is: live, or as of which time. Without it, a
- * user could take an old copy of a database for the present state of the cluster.
+ * The label in the top bar of the web page of `walnut open`. It says whether the shown data is
+ * live, or else how old it is. Without it, a user could take an old copy of a database for the
+ * present state of the cluster.
  */
 import type { FollowingView } from "../live/views.ts";
 import type { AsOf } from "../views.ts";

@@ -1,6 +1,7 @@
 /**
- * Highlights the syntax of JSON and YAML. It does not validate, because a value may be cut off or
- * malformed. Whatever the text is, its tokens together are exactly that text again.
+ * Highlights the syntax of JSON and YAML values on the web page of `walnut open`. It does not
+ * validate, because a value may be cut off or malformed. Whatever the text is, its tokens together
+ * are exactly that text again.
  */
 import type { VersionView } from "../views.ts";
 import { element } from "./dom.ts";

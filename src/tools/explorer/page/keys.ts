@@ -1,6 +1,6 @@
 /**
- * The view of the sizes: what takes how much space below a prefix. It has a treemap, a table of the
- * longer prefixes, and a table of the largest keys.
+ * Shows on the web page of `walnut open` what takes how much space below a prefix. This view has a
+ * treemap, a table of the longer prefixes, and a table of the largest keys.
  *
  * A part is a set of keys that has one tile and one row: all keys with a longer prefix, the keys
  * directly below a prefix, or the keys below many small prefixes.

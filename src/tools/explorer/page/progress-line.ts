@@ -1,4 +1,7 @@
-/** The line below the header that shows the progress of a long read. */
+/**
+ * The line below the top bar of the web page of `walnut open`. It shows the progress of a long
+ * read.
+ */
 import { byId, element } from "./dom.ts";
 
 /** A read that ends sooner shows no progress. */

@@ -1,7 +1,7 @@
 /**
- * The page's only source of time. All times in the views come from the clock of `walnut open`,
- * which may run on another machine. So the browser's clock is corrected by the difference between
- * the two.
+ * The only source of time for the web page of `walnut open`. All times that it shows come from the
+ * clock of `walnut open`, which may run on another machine. So the browser's clock is corrected by
+ * the difference between the two.
  */
 
 /** The time of `walnut open` minus the time of the browser. */

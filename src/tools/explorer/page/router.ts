@@ -1,4 +1,7 @@
-/** Shows the view that the address names, and cancels the reads of the view that was shown before. */
+/**
+ * The router of the web page of `walnut open`. It shows the view that the URL's fragment names
+ * (`address.ts`), and cancels the requests of the view that was shown before.
+ */
 import type { FileView, KeysView, VerdictView, VersionsView } from "../views.ts";
 import { addressOf, linkTo } from "./address.ts";
 import { discardCachedReads, fetchView } from "./api.ts";
@@ -22,7 +25,10 @@ import type { ViewContext } from "./view-context.ts";
 /** The old view stays for this long while the new view is read. Then only the new title is shown. */
 const PLACEHOLDER_DELAY_MS = 300;
 
-/** The view of the sizes waits at most this long for the key counts, before it asks for a copy. */
+/**
+ * For a running server, the tab Sizes first shows the numbers of keys. It waits at most this long
+ * for them before it asks for a copy of the database.
+ */
 const KEY_COUNTS_WAIT_MS = 1_500;
 
 export class Router {

@@ -1,6 +1,7 @@
 /**
- * The view of a search for the keys that contain a text. A database may have millions of keys, so
- * each request searches only a bounded number of them, and the user asks for more with a button.
+ * Shows the keys that contain the text from the search field of `walnut open`. A database may have
+ * millions of keys, so each request searches only a bounded number of them, and the user asks for
+ * more with a button.
  */
 import type { SearchView } from "../views.ts";
 import { idOfText, linkTo } from "./address.ts";

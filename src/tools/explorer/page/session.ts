@@ -14,7 +14,7 @@ export interface Session {
   limitedUser: ViewerView | null;
 }
 
-/** A link to a view, in the header of the page. */
+/** A link to a view, in the top bar of the page. */
 export interface Tab {
   readonly view: string;
   readonly title: string;
@@ -59,7 +59,7 @@ export function tabsOf(session: Session): readonly Tab[] {
   return session.source.kind === "directory" ? DIRECTORY_TABS : FILE_TABS;
 }
 
-/** Puts the tabs into the header. Call it once. */
+/** Puts the tabs into the top bar. Call it once. */
 export function showTabs(session: Session): void {
   for (const { view, title } of tabsOf(session)) {
     byId("views").append(element("a", { href: linkTo(view) }, title));

@@ -1,5 +1,6 @@
 /**
- * The timeline helps a user find out when things went wrong, and how to go back. It has four parts:
+ * The tab Timeline of `walnut open` helps a user find out when things went wrong, and how to go
+ * back. It has four parts:
  *
  * - a chart of the changes over time, in which the user chooses a range of requests;
  * - the list of the requests in that range;
@@ -7,7 +8,7 @@
  * - for a data directory, a section that recovers the whole database as of a point in time.
  *
  * This file fetches the data, and keeps the parts consistent with the user's choice. The choice is
- * also kept in the address, so that it survives a reload and can be bookmarked.
+ * also kept in the URL, so that it survives a reload and can be bookmarked.
  */
 import type { ActivityView, DamageView, PointInTimeView, RangeView } from "../timeline/views.ts";
 import type { SourceView } from "../views.ts";

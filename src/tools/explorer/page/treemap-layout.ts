@@ -1,6 +1,7 @@
 /**
- * Divides a rectangle into areas that are proportional to given sizes, each as close to a square as
- * possible (Bruls, Huizing and van Wijk, "Squarified treemaps").
+ * Lays out the treemap of sizes in `walnut open`. It divides a rectangle into areas that are
+ * proportional to given sizes, each as close to a square as possible (Bruls, Huizing and van Wijk,
+ * "Squarified treemaps").
  *
  * The areas are laid out in rows along the shorter side of the free space. A row takes one more
  * area as long as that does not make its most elongated area worse.

@@ -1,7 +1,7 @@
 /**
- * Draws a treemap: a tile for each prefix or key, with an area in proportion to its size. A click
- * on a tile opens it. The whole map is one stop for the Tab key, and the arrow keys move between
- * its tiles.
+ * Draws the treemap of sizes on the web page of `walnut open`: a tile for each prefix or key, with
+ * an area in proportion to its size. A click on a tile opens it. The whole map is one stop for the
+ * Tab key, and the arrow keys move between its tiles.
  */
 import { humanBytes } from "../../../base/display/human-bytes.ts";
 import { type Child, element, type MaybeElement, setStyle } from "./dom.ts";

@@ -1,4 +1,7 @@
-/** Shows a whole value, in the card of a version or in the panel beside a list. */
+/**
+ * Shows a key's whole value on the web page of `walnut open`: in the card of one version, or in the
+ * panel beside a list of keys.
+ */
 import { humanBytes } from "../../../base/display/human-bytes.ts";
 import type { ShownVersion } from "../views.ts";
 import { withCopyButton } from "./commands.ts";

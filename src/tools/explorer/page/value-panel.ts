@@ -1,8 +1,8 @@
 /**
- * The panel that shows the value of a key beside a list of keys.
+ * The panel on the web page of `walnut open` that shows the value of a key beside a list of keys.
  *
- * The parameter `open` of the address names that key. It is changed without navigating, so the list
- * is not built again, and keeps its scroll position and the focus.
+ * The parameter `open` in the page's URL names that key. It is changed without navigating, so the
+ * list is not built again, and keeps its scroll position and the focus.
  */
 import type { LiveKeyView } from "../live/views.ts";
 import type { Name, PreviewView, ValueView } from "../views.ts";

@@ -1,6 +1,6 @@
 /**
- * The view of `walnut doctor`'s verdict on a data directory: whether a member can start on it, and
- * the commands that repair it if not.
+ * The tab Verdict of `walnut open`. It shows what `walnut doctor` concludes about a data directory:
+ * whether a member can start on it, and the commands that repair it if not.
  */
 import type { VerdictView } from "../views.ts";
 import { commandsSection } from "./commands.ts";

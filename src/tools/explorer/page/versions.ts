@@ -1,6 +1,6 @@
 /**
- * The view of one key: its versions, the newest first. Each version has a card that says who made
- * it, what it changed, and how to undo it.
+ * Shows the versions of one key on the web page of `walnut open`, the newest first. Each version
+ * has a card that says who made it, what it changed, and how to undo it.
  */
 import type { Name, RequestView, VersionsView, VersionView } from "../views.ts";
 import { linkTo } from "./address.ts";

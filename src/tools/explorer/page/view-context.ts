@@ -1,4 +1,7 @@
-/** What the router passes to the code of a view. */
+/**
+ * What the router passes to the code of a view, which is one screen of the web page of `walnut
+ * open`.
+ */
 import type { MaybeElement } from "./dom.ts";
 
 export interface ViewContext {

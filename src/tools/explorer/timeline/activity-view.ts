@@ -1,6 +1,8 @@
 /**
- * The view `activity`: the Timeline's chart of how many keys were created, updated and deleted
- * when. It also has the mass deletions, and notes on how exact the times and the counts are.
+ * Builds the data for the chart on the Timeline of `walnut open`: how many keys were created,
+ * updated and deleted when. The web page requests it as the view `activity`. It also has the mass
+ * deletions (`read/deletions/mass-deletion-finder.ts`), and notes on how exact the times and the
+ * counts are.
  */
 import { durationInWords } from "../../../base/display/durations.ts";
 import type { Wording } from "../dependencies.ts";

@@ -1,6 +1,6 @@
 /**
- * Divides a range of times or numbers into bars of equal width, and labels it. Bars and labels
- * begin at round values.
+ * The horizontal axis of the chart on the Timeline of `walnut open`. It divides a range of times or
+ * numbers into bars of equal width, and labels it. Bars and labels begin at round values.
  */
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../base/units.ts";
 import type { TimeText } from "../../history/time-text.ts";

@@ -1,4 +1,7 @@
-/** Chooses the axis of the Timeline's chart, and adds up the changes in each of its bars. */
+/**
+ * Chooses the axis of the chart on the Timeline of `walnut open`, and adds up the changes in each
+ * of its bars. A change is one request with its effect on the keys (`read/change.ts`).
+ */
 import { escapeLine } from "../../../base/display/control-characters.ts";
 import { durationInWords } from "../../../base/display/durations.ts";
 import type { Wording } from "../dependencies.ts";
@@ -11,8 +14,9 @@ import type { Reading } from "./read/reading.ts";
 import type { ActivityView, BarView, DeletionView, Filter } from "./views.ts";
 
 /**
- * An axis can show times only if it is this many times as long as the uncertainty of a time. The
- * uncertainty is the width that the bounds of nine in ten times do not exceed.
+ * An axis can show times only if it is this many times as long as the uncertainty of a time. For
+ * many requests, only a lower and an upper bound are known. The uncertainty is the 90th percentile
+ * of the distance between these bounds.
  */
 const UNCERTAINTIES_PER_AXIS_MIN = 8;
 

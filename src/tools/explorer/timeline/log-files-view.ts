@@ -1,6 +1,7 @@
 /**
- * The view `timeline`: which entries the segments, the snapshots and `db` of a data directory
- * cover, and where the log is damaged.
+ * Tells the Timeline of `walnut open` which entries the WAL segments, the snapshots and `db` of a
+ * data directory cover, and where the log is damaged. The web page requests this as the view
+ * `timeline`.
  */
 import { joinPath } from "../../../base/platform/paths.ts";
 import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.ts";

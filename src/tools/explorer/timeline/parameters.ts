@@ -1,6 +1,6 @@
 /**
- * Reads the parameters of the Timeline's views. The functions that return options return undefined
- * if a parameter is invalid.
+ * Parses the query parameters of the HTTP requests from the Timeline of `walnut open`. The
+ * functions that return options return undefined if a parameter is invalid.
  */
 import { numberParameter } from "../parameters.ts";
 import type { ActivityOptions } from "./activity-view.ts";

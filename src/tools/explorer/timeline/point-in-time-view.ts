@@ -1,7 +1,7 @@
 /**
- * The view `moment`: one point in time of a data directory, which is the state after a log entry.
- * It shows the requests around that entry, and the commands that recover the database as it was
- * then.
+ * Describes one point in time of a data directory, which is the state after a log entry, for the
+ * Timeline of `walnut open`. The web page requests it as the view `moment`. It has the requests
+ * around that entry, and the commands that recover the database as it was then.
  */
 import { shellPath } from "../../../base/display/shell-word.ts";
 import { fileTimes } from "../../../base/platform/node/file-times.ts";

@@ -1,6 +1,6 @@
 /**
- * The view `range`: what the requests in a chosen range of the Timeline did, and the commands that
- * undo them.
+ * Says what the requests did in the range that the user has chosen on the Timeline of `walnut
+ * open`, and builds the commands that undo them. The web page requests this as the view `range`.
  */
 import { escapeLine } from "../../../base/display/control-characters.ts";
 import { isOpen } from "../../history/outcomes/marks.ts";

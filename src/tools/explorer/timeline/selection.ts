@@ -1,14 +1,15 @@
 /**
- * Turns a choice on the Timeline into a set of requests, and into the arguments by which `walnut
- * undo` names that set. The list, the counts and the command all come from one selection, so they
- * cannot disagree.
+ * Turns what the user has chosen on the Timeline of `walnut open` into a set of requests, and into
+ * the arguments by which `walnut undo` names that set. The list, the counts and the command all
+ * come from one selection, so they cannot disagree.
  *
  * A choice is one of three things:
  *
  * - A range has all requests in it.
  * - A range with a namespace has the requests that changed objects of that namespace.
- * - A mass deletion has only its own requests. Other clients may have written between them, so the
- *   command is limited to the deletion's prefix, and has exceptions for other writes below it.
+ * - A mass deletion (`read/deletions/mass-deletion-finder.ts`) has only its own requests. Other
+ *   clients may have written between them, so the command is limited to the deletion's prefix, and
+ *   has exceptions for other writes below it.
  */
 import { utf8FromText } from "../../../base/binary/text.ts";
 import { hasPrefix } from "../../database-view/key-value-source.ts";

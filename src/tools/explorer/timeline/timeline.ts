@@ -1,12 +1,13 @@
 /**
- * The Timeline shows what changed when, marks mass deletions, and gives the `walnut undo` command
- * for any range of changes.
+ * The Timeline is a tab on the web page of `walnut open`. It shows what changed when, marks the
+ * deletions of many keys at once, and gives the `walnut undo` command for any range of changes.
  *
  * No single file says what each request did. The log has the requests with their times and users,
  * but not their results: it does not say how many keys a deletion found. The database has the
  * results since the last compaction, but neither times nor users. `read/reading.ts` joins the two
- * into one table with a row for each request. The views `activity` and `range` are computed from
- * that table. The other two views use what the reading has learned about the log:
+ * into one table with a row for each request. The page requests four JSON objects, called views.
+ * `activity` and `range` are computed from that table. The other two use the facts about the log
+ * that were collected with it:
  *
  * - `activity` is the chart (`activity-view.ts`).
  * - `range` lists the requests in a range, with the command that undoes them (`range-view.ts`).

@@ -1,4 +1,7 @@
-/** Builds the `walnut undo` commands for a selection on the Timeline. This file does no I/O. */
+/**
+ * Builds the `walnut undo` commands for the requests that the user has selected on the Timeline of
+ * `walnut open`. This file does no I/O.
+ */
 import { commandLine } from "../../doctor/cluster/command-lines.ts";
 import { type ExplorerLocation, type FilesLocation, isServerLocation } from "../dependencies.ts";
 import { NO_CONNECTION, undoSourceOfFiles, undoSourceOfServer } from "../undo-commands.ts";

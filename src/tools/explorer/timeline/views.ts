@@ -1,8 +1,10 @@
 /**
- * The JSON of the Timeline's views. The page and the server both import these types.
+ * The JSON responses, called views, from which the web page of `walnut open` draws its Timeline of
+ * what changed when. The page and its HTTP server both import these types.
  *
- * A request is identified by the index of its log entry. If the changes come from a database alone,
- * each revision counts as a request, and is identified by its number.
+ * A request here means a client's write. It is identified by the index of its log entry. If the
+ * changes come from a database alone, each revision counts as a request, and is identified by its
+ * number.
  */
 import type { AsOf, CommandsView, Name, OutcomeView, RequestView } from "../views.ts";
 

@@ -1,7 +1,8 @@
 /**
- * Turns the facts that `walnut doctor --endpoints` gathers into what the page shows: the findings,
- * the state of the backup, and the work of autopilot. It escapes the control characters in all
- * texts that come from servers. This file does no I/O.
+ * Turns the facts that `walnut doctor --endpoints` gathers into a checkup, which the web page of
+ * `walnut open` shows on its tab Cluster: the findings, the state of the backup, and what members
+ * with `--autopilot` have done on their own. It escapes the control characters in all texts that
+ * come from servers. This file does no I/O.
  */
 import { escapeLine } from "../../../../base/display/control-characters.ts";
 import { SECOND_MS } from "../../../../base/units.ts";

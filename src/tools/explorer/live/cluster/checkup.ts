@@ -1,6 +1,7 @@
 /**
- * Repeats the cheap checks of `walnut doctor --endpoints`. They run every ten seconds, and sooner
- * if the role or the alarms of a member have changed, or if there is a new token.
+ * Repeats the cheap checks of `walnut doctor --endpoints`. A checkup is one run of them, and
+ * `walnut open` shows its result on the tab Cluster. The checks run every ten seconds, and sooner
+ * if the role or the alarms of a member have changed, or if there is a new auth token.
  */
 import { monotonicNow } from "../../../../base/platform/node/real-time.ts";
 import { pause } from "../../../../client/timers.ts";

@@ -1,6 +1,7 @@
 /**
- * Polls one URL for the status of the member there. The calls need no quorum. Each URL has its own
- * poller, so a member that hangs does not delay the polls of the others.
+ * Polls one client URL for the status of the member there, which `walnut open` shows in its table
+ * of members. The calls need no quorum. Each URL has its own poller, so a member that hangs does
+ * not delay the polls of the others.
  */
 import { monotonicNow, wallNow } from "../../../../base/platform/node/real-time.ts";
 import type { ClientOptions } from "../../../../client/client.ts";

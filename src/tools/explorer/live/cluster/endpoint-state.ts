@@ -1,6 +1,7 @@
 /**
- * What the polls have found at each URL, and what follows from that: which members the cluster has,
- * which of them respond, and which URLs to poll next. This file does no I/O.
+ * `walnut open` polls the client URLs of a running cluster (`endpoint-poller.ts`). This file
+ * describes what the polls have found at each URL, and derives from that which members the cluster
+ * has, which of them respond, and which URLs to poll next. This file does no I/O.
  *
  * A URL belongs to the member whose ID is in its responses, whichever member advertises the URL.
  */
@@ -44,7 +45,10 @@ export interface EndpointState {
   readonly memberList: MemberList | undefined;
   readonly quotaBytes: number | undefined;
   readonly walnutVersion?: string | null | undefined;
-  /** Recent readings of the histogram of WAL syncs, the newest last. Each counts from the start. */
+  /**
+   * Recent readings of the histogram of WAL syncs, the newest last. Each counts all syncs since the
+   * member's start.
+   */
   readonly syncHistograms: readonly Histogram[];
 }
 

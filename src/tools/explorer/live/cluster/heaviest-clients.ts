@@ -1,6 +1,7 @@
 /**
- * Asks the members once a second which client connections cause the most load. The figures are
- * those of `walnut top`. The connections of the page itself are left out.
+ * Asks the members once a second which client connections cause the most load, for the card
+ * "Heaviest clients" on the web page of `walnut open`. The figures are those of `walnut top`. The
+ * connections of `walnut open` itself are left out.
  */
 import { escapeLine } from "../../../../base/display/control-characters.ts";
 import { pause } from "../../../../client/timers.ts";

@@ -1,6 +1,7 @@
 /**
- * Polls every member for its status once a second. It begins with the endpoints that the user has
- * named, finds the other members in their member lists, and tells `ClusterAccess` about them.
+ * Polls every member for its status once a second, so that `walnut open` knows which members
+ * respond. It begins with the endpoints that the user has named, finds the other members in their
+ * member lists, and tells `ClusterAccess` about them.
  */
 import { monotonicNow } from "../../../../base/platform/node/real-time.ts";
 import { SECOND_MS } from "../../../../base/units.ts";

@@ -1,5 +1,6 @@
 /**
- * Makes the page's row for each member from the states of the polled URLs. This file does no I/O.
+ * Makes the rows of the table of members on the web page of `walnut open`, from the results of
+ * polling the members' client URLs. This file does no I/O.
  *
  * An advertised URL need not lead to its member from this machine. A member that cannot be reached
  * for that reason may well be up, so it is shown as `not asked`, and not as `down`.
@@ -63,7 +64,8 @@ function rowOfMember(
   // 1. The member responds.
   if (whereabouts.kind === "answers") return rowAt(whereabouts.contact);
 
-  // 2. It has responded at some URL before. That URL's problem is then the member's problem.
+  // 2. The member has responded at some URL before. That URL's problem is then the member's
+  //    problem.
   const formerEndpoint = endpoints.find(({ sample }) => sample?.id === id);
   if (formerEndpoint !== undefined) return rowAt(formerEndpoint);
 

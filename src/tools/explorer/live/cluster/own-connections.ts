@@ -1,6 +1,7 @@
 /**
- * Recognises the connections of this process in a member's report, so that the page does not list
- * itself among the heaviest clients.
+ * A Walnut member can report the load that each client connection causes. This file recognises the
+ * connections of `walnut open` in such a report, so that its web page does not list them among the
+ * heaviest clients.
  */
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { Socket } from "node:net";

@@ -1,4 +1,8 @@
-/** Shares the followers of keys among all pages, and limits their number. */
+/**
+ * A `KeyFollower` keeps some keys current through a watch; it has nothing to do with a raft
+ * follower. This cache shares these objects among all browser tabs that show `walnut open`, and
+ * limits their number.
+ */
 import type { ClusterAccess } from "../access.ts";
 import type { OnBug } from "../on-demand-task.ts";
 import { type FollowedKeys, KeyFollower } from "./key-follower.ts";

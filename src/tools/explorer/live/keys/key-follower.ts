@@ -1,9 +1,10 @@
 /**
- * Keeps a model of some keys current. It reads the keys, and then watches them from the revision of
- * that read on. Whenever the watch ends, for example after a compaction, a rejected token or a
- * restore, it reads the keys again.
+ * Keeps the keys that `walnut open` shows of a running cluster current. They are held in memory by
+ * a model: the listing of a prefix, or the versions of one key. The `KeyFollower` reads the keys,
+ * and then watches them from the revision of that read on. Whenever the watch ends, for example
+ * after a compaction, a rejected token or a restore, it reads the keys again.
  *
- * Two dangers shape the rest:
+ * It guards against two dangers:
  *
  * - A watch delivers every value that is written, which can cost the member much. So the watch has
  *   a budget of bytes. If it exceeds the budget, it is cancelled, and the state becomes `busy`.

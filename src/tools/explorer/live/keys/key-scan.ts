@@ -1,6 +1,7 @@
 /**
- * Reads the keys of a range in pages, without their values. All pages are read at one revision, and
- * with serializable reads, which need no quorum.
+ * Reads a range of keys from a running server in pages, without their values, for the listings and
+ * searches of `walnut open`. All pages are read at one revision, and with serializable reads, which
+ * need no quorum.
  *
  * A server counts all keys in the range of a request, however small its limit is. If each page
  * reached to the end of a million keys, each would cost the server up to a million steps. So after

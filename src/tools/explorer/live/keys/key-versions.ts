@@ -1,5 +1,5 @@
 /**
- * Reads the newest versions of one key from a running server.
+ * Reads the newest versions of one key from a running server, for the web page of `walnut open`.
  *
  * etcd's API has no call for the history of a key. But reading the key at the revision before one
  * version returns the previous version. This walk ends at the version that created the key. Whether

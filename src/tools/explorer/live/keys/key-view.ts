@@ -1,4 +1,8 @@
-/** The view `key`: the versions of one key of a running server, as its follower has them now. */
+/**
+ * Formats the versions of one key of a running server for the web page of `walnut open`, which
+ * requests them as the view `key`. They come from memory, where a `KeyFollower` keeps them current
+ * through a watch.
+ */
 import type { KeyWording } from "../../dependencies.ts";
 import { nameOf, namesAbove } from "../../name.ts";
 import type { UndoSource } from "../../undo-commands.ts";
@@ -24,8 +28,8 @@ interface KeyViewDependencies {
 }
 
 /**
- * @param knownStamp the stamp of the versions that the page already has. If it is still current,
- *   the versions are not formatted and sent again.
+ * @param knownStamp identifies the versions that the page already has, like an HTTP ETag. If it is
+ *   still current, the versions are not formatted and sent again.
  */
 export function liveKeyView(
   { wording, leases, undoSource }: KeyViewDependencies,

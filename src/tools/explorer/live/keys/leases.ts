@@ -1,5 +1,6 @@
 /**
- * Reads the leases of a running server, and the time that each has left.
+ * Reads the leases of a running server, and the time that each has left, for the web page of
+ * `walnut open`.
  *
  * One call lists the IDs of all leases. But the time left and the keys take a call for each lease.
  * So these are read only for the leases that a page shows, and at a limited rate.
@@ -27,9 +28,9 @@ const ROUND_PAUSE_MS = 100;
 const REFRESH_MS_MIN = 1_000;
 const REFRESH_MS_MAX = 10_000;
 /**
- * The keys of a lease are read again after this time for each key. Keys are attached after the
- * grant, so a short list soon changes. But a lease can have thousands, which are expensive to
- * read.
+ * The keys of a lease are read again after this time multiplied by their number. Keys are attached
+ * after the grant, so a short list soon changes. But a lease can have thousands of keys, which are
+ * expensive to read.
  */
 const REFRESH_MS_PER_KEY = 1_000;
 /** A lease is dropped from the cache if no page has asked for it in this time. */

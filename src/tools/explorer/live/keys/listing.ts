@@ -1,7 +1,7 @@
 /**
- * A listing is one page of what is directly below a prefix, like a page of a directory. A key
- * without a further `/` has a row of its own. All keys below a longer prefix share one row, which
- * has their number.
+ * `walnut open` lets the user browse the keys of a running server like directories. A listing is
+ * one page of what is directly below a prefix. A key without a further `/` has a row of its own.
+ * All keys below a longer prefix share one row, which shows how many they are.
  *
  * Rows are named by their keys or prefixes in Latin-1, so that the strings compare as the bytes do.
  *

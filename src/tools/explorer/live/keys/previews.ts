@@ -1,5 +1,6 @@
 /**
- * Reads the previews of the values in the listings that pages show.
+ * Reads the one-line previews of values that `walnut open` shows in a listing of a running server's
+ * keys (`listing.ts`).
  *
  * A server sends only whole values, and does not tell their sizes first. So a listing is read
  * without values and shown at once. The values follow here, a few at a time and at a limited rate.

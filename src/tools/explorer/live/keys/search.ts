@@ -1,6 +1,7 @@
 /**
- * Finds the keys of a running server that contain a text. etcd's API has no search, so this reads
- * the keys and tests them here. Each step of a search reads only a limited number of keys.
+ * Finds the keys of a running server that contain a text, for the search field of `walnut open`.
+ * etcd's API has no search, so this reads the keys and tests them here. A search proceeds in steps,
+ * one for each request of the web page, and each step reads only a limited number of keys.
  */
 import { compareBytes, EMPTY_BYTES } from "../../../../base/binary/bytes.ts";
 import { monotonicNow, wallNow } from "../../../../base/platform/node/real-time.ts";

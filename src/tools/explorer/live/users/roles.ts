@@ -1,5 +1,6 @@
 /**
- * Reads the roles of users and the permissions of roles.
+ * Reads the roles of users and the permissions of roles from a running cluster, for the web page of
+ * `walnut open`.
  *
  * Each of these calls becomes an entry in the cluster's log. So they are made only when a page
  * asks, and are never repeated in the background.

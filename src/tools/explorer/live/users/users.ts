@@ -1,4 +1,7 @@
-/** The view `users`: all users of a cluster, with their roles, permissions and certificates. */
+/**
+ * Reads all users of a running cluster, with their roles, permissions and certificates. The web
+ * page of `walnut open` requests this as the view `users`.
+ */
 import { escapeLine } from "../../../../base/display/control-characters.ts";
 import { wallNow } from "../../../../base/platform/node/real-time.ts";
 import { AuthDefinition } from "../../../../base/proto/generated/etcdserverpb/auth.ts";
@@ -9,7 +12,10 @@ import { callInBatches, readPermissionsOfRoles, readRolesOfUser } from "./roles.
 
 const { userList, authStatus } = AuthDefinition.methods;
 
-/** A certificate that the authority of a cluster directory has issued, and its user. */
+/**
+ * A certificate and its user. It was issued by the certificate authority in the cluster directory,
+ * which is the directory that `--cluster-dir` names.
+ */
 export interface IssuedCertificate extends CertificateView {
   readonly user: string;
 }

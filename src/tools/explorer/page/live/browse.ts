@@ -1,6 +1,7 @@
 /**
- * The live view of the keys. Like a directory listing, it shows the keys and the longer prefixes
- * directly below a prefix. A feed beside the list shows the changes there as they happen.
+ * The tab Keys of `walnut open` for a running cluster. Like a directory listing, it shows the keys
+ * and the longer prefixes directly below a prefix. A feed beside the list shows the changes there
+ * as they happen.
  */
 import { humanBytes } from "../../../../base/display/human-bytes.ts";
 import type { BrowseView, ChangeView, LeaseView, RowView } from "../../live/views.ts";

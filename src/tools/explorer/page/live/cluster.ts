@@ -1,7 +1,7 @@
 /**
- * The live view of a cluster. From top to bottom it has a headline with the cluster's state, four
- * key figures, the table of the members, and cards with the details. `cluster/` builds these
- * parts.
+ * The tab Cluster of `walnut open`, which keeps itself current. From top to bottom it has a
+ * headline with the cluster's state, four key figures, the table of the members, and cards with the
+ * details. `cluster/` builds these parts.
  *
  * Its data is refreshed at two rates. `walnut open` asks the members for their state often, but
  * runs the checks of `walnut doctor` less often. The result of the last such run is called the

@@ -1,9 +1,10 @@
 /**
- * The live view of a key: its versions as they are written, and the time that its lease has left.
+ * Shows one key of a running cluster on the web page of `walnut open`: its versions as they are
+ * written, and the time that its lease has left.
  *
  * Values may be large, so they are sent and drawn only when they change. Each poll carries the
- * `stamp` of the versions on the page, and a response leaves the versions out if they still have
- * that stamp.
+ * `stamp` of the versions on the page, which works like an HTTP ETag: a response leaves the
+ * versions out if they still have that stamp.
  */
 import type { LeaseView, LiveKeyView } from "../../live/views.ts";
 import type { Name, VersionsView } from "../../views.ts";

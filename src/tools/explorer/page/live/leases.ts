@@ -1,4 +1,4 @@
-/** The live view of the leases: the time that each lease has left, and the keys attached to it. */
+/** The tab Leases of `walnut open`: the time that each lease has left, and the keys attached to it. */
 import { durationText } from "../../../../base/display/durations.ts";
 import type { LeasesView } from "../../live/views.ts";
 import { linkTo } from "../address.ts";

@@ -1,7 +1,8 @@
 /**
- * Updates the page in place. A live view builds all its elements anew for each response. Replacing
- * the old elements would lose the focus, the selection of text and every unfolded `details`. So
- * `morph` changes the old elements until they equal the new elements.
+ * Updates the web page of `walnut open` in place. A live view, which polls a running cluster,
+ * builds all its elements anew for each response. Replacing the old elements would lose the focus,
+ * the selection of text and every unfolded `details`. So `morph` changes the old elements until
+ * they equal the new elements.
  *
  * - An old child is matched with a new child that has the same tag and the same `data-id`. Several
  *   such children are matched in their order.

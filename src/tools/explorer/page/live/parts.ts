@@ -1,4 +1,7 @@
-/** The small building blocks that the live views share: badges, meters, cards and tables. */
+/**
+ * The small building blocks with which the web page of `walnut open` shows a running cluster:
+ * badges, meters, cards and tables.
+ */
 import { durationText } from "../../../../base/display/durations.ts";
 import type { LeaseView } from "../../live/views.ts";
 import { type Child, element, noteSpan, setStyle } from "../dom.ts";

@@ -1,6 +1,7 @@
 /**
- * Keeps a live view current. It polls `walnut open` a few times per second, builds the whole view
- * from each response, and merges that into the page (`morph.ts`).
+ * Keeps a live view current, which is a view of a running cluster in the browser. It polls `walnut
+ * open` a few times per second, builds the whole view from each response, and merges that into the
+ * page (`morph.ts`).
  *
  * A poll is cheap, because `walnut open` responds from its memory. A hidden page does not poll.
  */

@@ -1,6 +1,7 @@
 /**
- * The two views of permissions. A user with the role root sees all users, with their permissions
- * and certificates. Any other user sees only which keys it may use itself.
+ * Shows the permissions in a running cluster on the web page of `walnut open`. A user with the role
+ * root sees all users, with their permissions and certificates. Any other user sees only which keys
+ * it may use itself.
  */
 import type { CertificateView, PermissionView, UsersView, ViewerView } from "../../live/views.ts";
 import { byteStringOfId, linkTo } from "../address.ts";

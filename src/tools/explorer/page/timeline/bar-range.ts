@@ -1,6 +1,7 @@
 /**
- * Ranges of bars in the chart. The user points at bars, but a choice consists of requests, and each
- * bar stands for any number of those. These functions convert between the two, and use no DOM.
+ * Ranges of bars in the chart on the Timeline of `walnut open`. The user points at bars, but what
+ * gets listed and undone is a range of write requests, and each bar stands for any number of those.
+ * These functions convert between the two, and use no DOM.
  */
 import type { BarView, Range } from "../../timeline/views.ts";
 import { countsText } from "./summary.ts";

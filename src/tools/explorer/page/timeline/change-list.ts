@@ -1,4 +1,7 @@
-/** The list beside the chart. It has the requests of the chosen range, or else the latest requests. */
+/**
+ * The list beside the chart on the Timeline of `walnut open`. It has the write requests in the
+ * range that the user has chosen, or else the latest requests.
+ */
 import type { ActivityView, ChangeView, Range, RangeView } from "../../timeline/views.ts";
 import { linkTo } from "../address.ts";
 import { element, type MaybeElement, on } from "../dom.ts";

@@ -1,7 +1,7 @@
 /**
- * Builds the elements that make up the timeline's chart. Created and updated keys are drawn above
- * the zero line, and deleted keys below it. A mass deletion gets a band behind its bars, and a
- * flag.
+ * Builds the elements that make up the chart on the Timeline of `walnut open`. Created and updated
+ * keys are drawn above the zero line, and deleted keys below it. A mass deletion, by which many
+ * keys vanished at once, gets a band behind its bars, and a flag.
  *
  * All positions are percentages, so the chart needs no script when the window is resized.
  */

@@ -1,6 +1,7 @@
 /**
- * The timeline's bar chart, in which the user chooses a range of requests by dragging or with the
- * keyboard. For screen readers it is a slider. `chart-drawing.ts` builds its elements.
+ * The bar chart of changes on the Timeline of `walnut open`. In it, the user chooses a range of
+ * requests by dragging or with the keyboard. For screen readers it is a slider. `chart-drawing.ts`
+ * builds its elements.
  */
 import type { ActivityView, BarView, Range } from "../../timeline/views.ts";
 import { element } from "../dom.ts";

@@ -1,4 +1,7 @@
-/** The requests that the user has chosen on the timeline, and how an address names them. */
+/**
+ * A choice is the set of write requests that the user has selected on the Timeline of `walnut
+ * open`, to list or undo them. This file reads it from the page's URL.
+ */
 import type { Filter, Range } from "../../timeline/views.ts";
 
 /** The requests in `range` that pass `filter`. */

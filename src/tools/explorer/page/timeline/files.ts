@@ -1,4 +1,7 @@
-/** Shows the files behind the timeline: the WAL segments, the snapshots, and any damage in them. */
+/**
+ * Shows the files of a data directory on the Timeline of `walnut open`: the WAL segments, the
+ * snapshots, and any damage in them.
+ */
 import { humanBytes } from "../../../../base/display/human-bytes.ts";
 import type { DamageView, TimelineView } from "../../timeline/views.ts";
 import { linkTo } from "../address.ts";

@@ -1,6 +1,7 @@
 /**
- * Sends requests of which only the latest counts. A user can choose ranges faster than they are
- * read, and a late response must not put the commands for an earlier range on the page.
+ * Sends HTTP requests for the Timeline of `walnut open`, of which only the latest counts. A user
+ * can choose ranges faster than they are read, and a late response must not put the commands for an
+ * earlier range on the page.
  */
 import { type Query, searchParamsOf } from "../address.ts";
 import { fetchView } from "../api.ts";

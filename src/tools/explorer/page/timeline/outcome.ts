@@ -1,4 +1,7 @@
-/** Labels the outcome of a request, where the text of the request alone would mislead. */
+/**
+ * Labels the outcome of a logged request on the Timeline of `walnut open`, where the text of the
+ * request alone would mislead.
+ */
 import type { OutcomeView } from "../../views.ts";
 import { element, type MaybeElement } from "../dom.ts";
 

@@ -1,4 +1,7 @@
-/** Lets the user pick a point in the log, and shows the commands that recover the database to it. */
+/**
+ * The last section of the Timeline of `walnut open`. It lets the user pick a point in the log, and
+ * shows the commands that recover the database to it.
+ */
 import { zoneText } from "../../../../base/display/utc-time.ts";
 import type { ActivityView, PointInTimeView } from "../../timeline/views.ts";
 import { linkTo, type Query } from "../address.ts";

@@ -1,6 +1,7 @@
 /**
- * The panel for the chosen range. It says what happened in the range, and shows two commands of
- * `walnut undo`: one that lists its plan, and one that puts the old values back.
+ * The panel for the range of requests that the user has chosen on the Timeline of `walnut open`. It
+ * says what happened in the range, and shows two commands of `walnut undo`: one that lists what it
+ * would change, and one that puts the old values back.
  */
 import { shellWord } from "../../../../base/display/shell-word.ts";
 import type { ActivityView, Range, RangeView, UndoView } from "../../timeline/views.ts";

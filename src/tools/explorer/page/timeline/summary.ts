@@ -1,6 +1,7 @@
 /**
- * Puts the numbers of the timeline into words: the counts of changes, and the mass deletions. A
- * mass deletion is a request, or a series of requests, by which many keys vanished at once.
+ * Puts the numbers on the Timeline of `walnut open` into words: the counts of changes, and the mass
+ * deletions. A mass deletion is a request, or a series of requests, by which many keys vanished at
+ * once.
  */
 import type { ActivityView, CountsView, DeletionView } from "../../timeline/views.ts";
 import { element, on } from "../dom.ts";

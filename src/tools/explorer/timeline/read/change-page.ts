@@ -1,6 +1,7 @@
 /**
- * A page holds a fixed number of changes in one buffer. So millions of changes need no objects on
- * the heap, and a page can be written to a file as it is.
+ * The Timeline of `walnut open` keeps a table with a change for each write request (`change.ts`,
+ * `change-table.ts`). A page of that table holds a fixed number of changes in one buffer. So
+ * millions of changes need no objects on the heap, and a page can be written to a file as it is.
  *
  * The buffer has three areas:
  *

@@ -1,6 +1,7 @@
 /**
- * The table holds the changes of a Timeline in their order. It works like an array, whose indexes
- * are called positions here, because `index` means the index of a log entry.
+ * The Timeline of `walnut open` shows what changed when. This table holds its changes in their
+ * order, one for each write request (`change.ts`). It works like an array, whose indexes are called
+ * positions here, because `index` means the index of a log entry.
  *
  * A log can have more changes than fit into memory. So the table consists of pages
  * (`change-page.ts`), of which only the most recently used are in memory. The others are in a

@@ -1,5 +1,6 @@
 /**
- * Estimates what a request did to the keys, from the requests before it.
+ * Estimates what a request did to the keys, from the requests before it in the log. The result is a
+ * `Change`, which is one row on the Timeline of `walnut open`.
  *
  * A log has no results. Where the outcome of a request is not known, the estimate presumes that the
  * request was applied. It also presumes that each condition of a transaction was met, unless the
@@ -140,7 +141,8 @@ function provenEffect(keys: LiveKeys, request: KeyRequest, mark: Mark, change: C
   if (change.kind === "revoke") return "unknown";
   if (writes.length === 0) return "none";
 
-  // `if found` needs `[low, high)` to be exactly what is deleted. Several writes only have a hull.
+  // `if found` needs `[low, high)` to be exactly what is deleted. For several writes, it is only a
+  // range that encloses them all.
   return change.kind === "mixed" ? "unknown" : "if found";
 }
 

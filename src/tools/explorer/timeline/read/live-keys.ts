@@ -1,8 +1,10 @@
 /**
- * Tracks which keys exist while a log is read, and to which leases they are attached. From this,
- * `estimate.ts` tells a creation from an update, and counts the keys that a deletion finds.
+ * Tracks which keys exist while `walnut open` reads a log for its Timeline, and to which leases
+ * they are attached. From this, `estimate.ts` tells a creation from an update, and counts the keys
+ * that a deletion finds.
  *
- * It has no values. Its memory is limited: beyond the limit, new keys are not remembered.
+ * `LiveKeys` stores no values. Its memory is limited: beyond the limit, new keys are not
+ * remembered.
  */
 import { RowOrder } from "../../../../base/collections/row-order.ts";
 import { hashOf, NO_ROW, RowTable } from "../../../../base/collections/row-table.ts";

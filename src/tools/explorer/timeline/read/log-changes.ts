@@ -1,7 +1,7 @@
 /**
- * Reads a log into the table of changes. Each request that can change keys gets a row with its
- * time, its sender and an estimate of what it did. Damage does not end the reading: it is recorded,
- * and the reading continues after it.
+ * Reads a log into the table of changes behind the Timeline of `walnut open`. Each request that can
+ * change keys gets a row with its time, its sender and an estimate of what it did. Damage does not
+ * end the reading: it is recorded, and the reading continues after it.
  */
 import { EMPTY_BYTES } from "../../../../base/binary/bytes.ts";
 import { WireError } from "../../../../base/binary/wire.ts";
@@ -57,7 +57,10 @@ export class LogFacts {
 
   readonly timeAccuracy = new TimeAccuracy();
   readonly memberNames: MemberNames;
-  /** Knows which requests were applied or rejected. It is empty until `Reading` has replaced it. */
+  /**
+   * Knows which requests were applied or rejected, in its field `marks`. It is empty until
+   * `Reading` has assigned the result of its first pass over the log.
+   */
   admission: Admission = new Admission([]);
 
   constructor(memberNames: MemberNames) {

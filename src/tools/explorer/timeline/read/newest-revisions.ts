@@ -1,6 +1,6 @@
 /**
  * Reads the newest revisions of a running server through a watch. Copying a large database takes
- * long, and the Timeline shows these revisions in the meantime.
+ * long, and the Timeline of `walnut open` shows these revisions in the meantime.
  */
 import { WatchCreateRequest } from "../../../../base/proto/generated/etcdserverpb/watch.ts";
 import type { Event } from "../../../../base/proto/generated/mvccpb/kv.ts";

@@ -1,5 +1,7 @@
 /**
- * Lists what a request can have done to the revisions of `db`. Each possibility is a `Step` for
+ * The Timeline of `walnut open` must find out which logged request made which revision of `db`
+ * (`result-matcher.ts`). This file lists the possibilities for one request: it made no revision, a
+ * revision before the given ones, or the next of them. Each possibility is a `Step` for
  * `matchEntries` of `tools/history`, which then drops the steps that do not fit together.
  */
 import { compareBytes, equalBytes } from "../../../../base/binary/bytes.ts";

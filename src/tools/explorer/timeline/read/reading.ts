@@ -1,6 +1,8 @@
 /**
- * A reading fills the Timeline's table of changes from one source. It runs in slices, and the views
- * may look at its fields between any two slices.
+ * A reading fills the table behind the Timeline of `walnut open` with a change for each write
+ * request (`change.ts`). Its source is the log and the database that the user has opened. It runs
+ * in time slices, and the code that responds to the web page may look at its fields between any two
+ * slices.
  *
  * A source with a log is read in four passes:
  *

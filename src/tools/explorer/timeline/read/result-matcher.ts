@@ -1,6 +1,7 @@
 /**
  * Finds the revision that each request has made, and replaces the request's estimated counts by the
- * exact counts in `db`.
+ * exact counts in `db`. The counts are the numbers of created, updated and deleted keys that the
+ * Timeline of `walnut open` shows.
  *
  * A revision does not name its log entry. But requests and revisions have the same order, and the
  * last entry that `db` has applied leads to its last revision. So the matcher works backwards from
@@ -149,7 +150,8 @@ export class ResultMatcher {
  * Returns whether the revision before a request is certain to be `baseRevision + count`.
  *
  * A count of 0 only says that none of the batch's revisions existed yet. The database may then have
- * been at any older revision, unless there is no older one, or the request made the batch's first.
+ * been at any older revision, unless there is no older one, or the request made the batch's first
+ * revision.
  */
 function isRevisionCertain(count: number | undefined, match: Match, baseRevision: number): boolean {
   if (count === undefined) return false;

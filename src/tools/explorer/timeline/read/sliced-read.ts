@@ -1,8 +1,9 @@
 /**
- * Runs a long read in slices. A slice runs only while a request of the page waits for it.
+ * Runs the long read of a log or a database for the Timeline of `walnut open` in time slices. A
+ * slice runs only while a request of the web page waits for it.
  *
- * Between two slices, the explorer reads other views, and the page shows what has been read so far.
- * A read that no page asks for any more stays paused, and costs no time.
+ * Between two slices, `walnut open` serves other requests, and the page shows what has been read so
+ * far. A read that no page asks for any more stays paused, and costs no time.
  *
  * The read is an ordinary async function. It calls `pause` now and then, which waits for the next
  * call of `advance` if the slice is over.

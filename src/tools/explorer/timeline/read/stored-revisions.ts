@@ -1,4 +1,4 @@
-/** Reads from a database what each revision did to the keys. */
+/** Reads from a database what each revision did to the keys, for the Timeline of `walnut open`. */
 import { hashOf } from "../../../../base/collections/row-table.ts";
 import { decodeKeyValue } from "../../../../base/proto/fast/key-value.ts";
 import type { DatabaseFile } from "../../../database-view/database-file.ts";

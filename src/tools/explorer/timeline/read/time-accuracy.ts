@@ -1,6 +1,7 @@
 /**
- * Measures how exact the times of a log are. etcd logs no times, so of many requests only a lower
- * and an upper bound are known. This is a histogram of the widths between those bounds.
+ * Measures how exact the times of a log are, for the Timeline of `walnut open`. etcd logs no times,
+ * so of many requests only a lower and an upper bound are known. This is a histogram of the widths
+ * between those bounds.
  */
 import { SECOND_MS } from "../../../../base/units.ts";
 

@@ -1,4 +1,7 @@
-/** The card with the connections that cause the most load, as `walnut top` would list them. */
+/**
+ * A card on the tab Cluster of `walnut open`. It shows the connections that cause the most load, as
+ * `walnut top` would list them.
+ */
 import { humanBytes } from "../../../../../base/display/human-bytes.ts";
 import type { ClientsView } from "../../../live/views.ts";
 import { element, prose } from "../../dom.ts";

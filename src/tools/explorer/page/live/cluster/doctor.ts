@@ -1,4 +1,7 @@
-/** The card with the last checks of `walnut doctor`: its findings, and what it has not checked. */
+/**
+ * A card on the tab Cluster of `walnut open`. It shows the checkup, which is the last run of the
+ * checks of `walnut doctor`: the findings, and what was not checked.
+ */
 import type { CheckupView, FindingView } from "../../../live/views.ts";
 import { commandsSection, singleCommandSection } from "../../commands.ts";
 import { element, noteParagraph, prose } from "../../dom.ts";

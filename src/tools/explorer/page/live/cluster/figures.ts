@@ -1,4 +1,8 @@
-/** The four key figures at the top of the cluster's view: members, writes, database and backup. */
+/**
+ * The four key figures at the top of the tab Cluster of `walnut open`: members, writes, database
+ * and backup. The last comes from the checkup, which is the latest run of the checks of `walnut
+ * doctor`.
+ */
 import { durationText } from "../../../../../base/display/durations.ts";
 import { humanBytes } from "../../../../../base/display/human-bytes.ts";
 import type { BackupView, CheckupView, ClusterView, MemberView } from "../../../live/views.ts";
@@ -129,7 +133,10 @@ function backupFigure(checkup: CheckupView | null): Figure {
   };
 }
 
-/** Says when a restore from the backup was last rehearsed, or else when its snapshot was taken. */
+/**
+ * Says when the last rehearsal (a trial restore of the backup) took place, or else when the
+ * backup's snapshot was taken.
+ */
 function rehearsalText(backup: BackupView): string {
   const { isFromLeader, rehearsedAt, rehearsalOutcome, snapshotAt } = backup;
   if (rehearsedAt !== null) {

@@ -1,4 +1,8 @@
-/** The two cards that list recent events: the members' incidents, and the actions of autopilot. */
+/**
+ * Two cards on the tab Cluster of `walnut open` that list recent events: the incidents that members
+ * have recorded, and what members with `--autopilot` have done on their own. Both come from the
+ * checkup, which is the last run of the checks of `walnut doctor`.
+ */
 import type { CheckupView, AutopilotRowView } from "../../../live/views.ts";
 import { element, noteSpan, prose } from "../../dom.ts";
 import { timeText } from "../../format.ts";

@@ -1,4 +1,7 @@
-/** The table of the members, with the role, the lag, the size and the disk latency of each. */
+/**
+ * The table of the members on the tab Cluster of `walnut open`, with the role, the lag, the size
+ * and the disk latency of each.
+ */
 import { humanBytes } from "../../../../../base/display/human-bytes.ts";
 import type { MemberStateView, MemberView } from "../../../live/views.ts";
 import { element, type MaybeElement, noteSpan, prose } from "../../dom.ts";

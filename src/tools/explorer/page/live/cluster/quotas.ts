@@ -1,4 +1,7 @@
-/** Shows how full the quotas are: the quota of a member's database, and the quotas of prefixes. */
+/**
+ * Shows on the tab Cluster of `walnut open` how full the quotas are: the quota of a member's
+ * database, and the quotas that Walnut can put on prefixes.
+ */
 import { humanBytes, quotaBytesText } from "../../../../../base/display/human-bytes.ts";
 import type { CheckupView, MemberStateView } from "../../../live/views.ts";
 import { element, type MaybeElement } from "../../dom.ts";

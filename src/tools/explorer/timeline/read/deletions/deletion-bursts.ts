@@ -1,6 +1,6 @@
 /**
  * Finds mass deletions that consist of many small requests, such as a script that deletes one key
- * at a time.
+ * at a time. The Timeline of `walnut open` offers to undo them (`mass-deletion-finder.ts`).
  *
  * Each key belongs to a group: its Kubernetes namespace, or else its top-level prefix. A burst is
  * the deletions of one sender in one group. In a namespace, all senders share one burst, because

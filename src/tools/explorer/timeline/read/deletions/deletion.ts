@@ -1,4 +1,8 @@
-/** The description of a mass deletion, and the builder that adds up its requests. */
+/**
+ * A mass deletion is a request, or a series of requests, by which many keys vanished at once. The
+ * Timeline of `walnut open` marks them, and offers to undo each. This file has the type, and the
+ * builder that adds up the requests of one deletion.
+ */
 import { textFromUtf8 } from "../../../../../base/binary/text.ts";
 import { senderOf } from "../../../sender.ts";
 import { type Change, commonPrefix } from "../change.ts";

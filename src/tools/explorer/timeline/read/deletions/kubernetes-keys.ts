@@ -1,6 +1,6 @@
 /**
  * Reads the resource and the namespace from a key of Kubernetes, such as `/registry/pods/shop/api`.
- * The Timeline groups deletions by their namespace.
+ * The Timeline of `walnut open` groups deletions by their namespace.
  */
 import { latin1FromBytes } from "../../../../../base/binary/text.ts";
 import { objectKeyOf } from "../../../../undo/kubernetes/objects.ts";

@@ -1,6 +1,7 @@
 /**
- * Finds the mass deletions in a sequence of changes. A user who has lost keys looks for these
- * first, and wants to undo exactly the requests that belong to one of them.
+ * Finds the mass deletions among the write requests that the Timeline of `walnut open` shows. A
+ * user who has lost keys looks for these first, and wants to undo exactly the requests that belong
+ * to one of them.
  *
  * A mass deletion removes at least `MASS_DELETION_KEYS_MIN` keys, in one of three ways. Each
  * request goes to the first of them that takes it, so it belongs to at most one mass deletion:

@@ -1,5 +1,6 @@
 /**
  * Finds mass deletions that a tool has split into transactions, as `walnut import --prune` does.
+ * The Timeline of `walnut open` offers to undo them (`mass-deletion-finder.ts`).
  *
  * A server limits the number of writes in a transaction. So such a job appears as a series of large
  * transactions that one user sends without a pause, and a smaller transaction with the remainder.

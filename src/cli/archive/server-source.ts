@@ -1,9 +1,11 @@
 /**
- * Makes a running etcd or Walnut the source of a backup. The backup reads the member's log from its
- * files. It gets everything else, such as the applied index and snapshots, through the client API.
+ * Makes a running etcd or Walnut the source of a backup, for `walnut archive run`. The backup reads
+ * the member's log from its files. It gets everything else, such as the applied index and
+ * snapshots, through the client API.
  *
  * The files and the responses must be of the same member, or the backup would mix two histories. So
- * each status is compared with the IDs in the log.
+ * each status is compared with the member ID and the cluster ID in the log. The member with these
+ * IDs is called the owner of the log.
  */
 import { describeError } from "../../base/errors.ts";
 import type { Clock } from "../../base/platform/clock.ts";

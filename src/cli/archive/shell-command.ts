@@ -1,6 +1,7 @@
 /**
- * Runs the user's `--restore-command`, which downloads one file of an archive. It has the same
- * placeholders as PostgreSQL's `restore_command`.
+ * Runs the `--restore-command` of `walnut archive fetch`. This is the user's shell command that
+ * downloads one file of an archive. It has the same placeholders as PostgreSQL's
+ * `restore_command`.
  */
 import { spawn } from "node:child_process";
 import { invariant } from "../../base/errors.ts";

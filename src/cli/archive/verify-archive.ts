@@ -1,4 +1,7 @@
-/** `walnut archive verify` for the directory of an archive in the older format. */
+/**
+ * Prints the report of `walnut archive verify` for an archive of Walnut 0.7.0 or earlier. Such an
+ * archive is a directory with copies of a member's log segments, and with snapshots.
+ */
 import { type ArchiveReport, verifyArchive } from "../../backup/archive/verify.ts";
 import { counted } from "../../base/display/counted.ts";
 import type { NodePlatform } from "../command-line/command.ts";

@@ -1,7 +1,7 @@
 /**
  * `walnut archive verify` checks a backup, and recovers its newest state as a test. The source is
- * either the URL of a continuous backup (`verify-backup.ts`), or the directory of an archive in the
- * older format (`verify-archive.ts`).
+ * either the URL of a continuous backup (`verify-backup.ts`), or the directory of an archive of
+ * Walnut 0.7.0 or earlier (`verify-archive.ts`).
  *
  * Exit codes: 0 if everything can be recovered, 4 if something is lost or the backup is stale, and
  * 1 if the command has failed.
@@ -44,7 +44,8 @@ export async function archiveVerify(
 function archiveDirectoryOf(source: Source): string {
   if (source.kind === "archive") return source.directory;
 
-  // An archive of which only the log is left looks like the directory `member`.
+  // An archive of which only the log is left looks like the subdirectory `member` of a data
+  // directory.
   const hasOnlyLog =
     source.kind === "directory" && source.layout.walDir === join(source.path, WAL_DIRECTORY);
   if (source.kind === "unknown" || hasOnlyLog) return source.path;

@@ -1,4 +1,8 @@
-/** Lists the plan of an undo, and writes it to the cluster if `--endpoints` is given. */
+/**
+ * The last part of `walnut undo`: lists the plan, and writes it to the cluster if `--endpoints` is
+ * given. The plan has each key that the requests to undo have changed, with its old value. Its keys
+ * are written in groups, which are called stages (`tools/undo/plan.ts`).
+ */
 import { setTimeout as pause } from "node:timers/promises";
 import { latin1FromBytes } from "../../base/binary/text.ts";
 import type { Client } from "../../client/client.ts";
@@ -23,8 +27,7 @@ const STAGE_PAUSE_MS = 2_000;
 const SILENCE_MS_MAX = 30_000;
 
 /**
- * Lists or writes the plan. Returns whether the undo is complete, so that no key was skipped or may
- * be missing.
+ * Lists or writes the plan. Returns false if a key was skipped, or may be missing from the plan.
  *
  * @param writer the client of the cluster to write to, or undefined to only list the plan
  */
@@ -40,7 +43,8 @@ export async function carryOut(
     return report.isComplete;
   }
 
-  // A restored cluster also differs from its earlier directory, so a person may overrule the check.
+  // The check rejects a cluster whose history differs from the source's. A restored cluster also
+  // differs from its earlier data directory, so the user may skip the check.
   const server = serverOf(writer);
   if (!request.skipHistoryCheck) await checkHistory(server, plan);
 

@@ -1,8 +1,8 @@
 /**
- * The advice for a full database, when the user may still want to undo some revisions.
+ * The advice that `walnut undo` gives if its writes fail because the database is full.
  *
  * The usual advice is to compact the history. But that is where `undo` finds the old values, so a
- * compaction must end before the first of those revisions.
+ * compaction must end before the first revision to undo.
  */
 import { RpcError } from "../../client/errors.ts";
 import { withRewrittenAdvice } from "../command-line/failure.ts";

@@ -1,4 +1,7 @@
-/** Formats the line that `walnut undo` prints for one key, as text or as JSON. */
+/**
+ * Formats the line that `walnut undo` prints for one key, as text or as JSON. The line says what
+ * the requests to undo have done to the key, and what its old value was.
+ */
 import { counted } from "../../base/display/counted.ts";
 import { memberIdText } from "../../storage/membership/member.ts";
 import type { PutBackOutcome } from "../../tools/undo/put-back.ts";
@@ -6,7 +9,7 @@ import type { ChangeOutline, Doubt } from "../../tools/undo/timeline.ts";
 import { base64, shownKey } from "../print/print.ts";
 import { valueText } from "../print/value-text.ts";
 
-/** What the requests have done to a key. */
+/** What the requests to undo have done to a key. */
 export type ChangeKind = "deleted" | "overwritten" | "created";
 
 /** Says why an old value is uncertain. */
@@ -15,7 +18,7 @@ export const DOUBT_TEXTS: Readonly<Record<Doubt, string>> = {
   request: "from a request that may have failed",
 };
 
-/** The reason for each outcome that means that a key was skipped, except for `uncertain`. */
+/** Why a key was skipped, by its outcome. `maybeSkipReason` adds the reason for `uncertain`. */
 const SKIP_REASONS: Partial<Record<PutBackOutcome, string>> = {
   newer: "changed again later, so it needs --force",
   expired: "its lease is gone",
@@ -39,7 +42,10 @@ export function maybeSkipReason(
   return `old value ${DOUBT_TEXTS[doubt!]}, so it needs --include-uncertain`;
 }
 
-/** Returns a key's line in the list of the plan. It has the old value if the change has it. */
+/**
+ * Returns a key's line in the list of keys to put back. The line shows the old value if `change`
+ * includes it, and otherwise the value's size.
+ */
 export function planLine(change: ChangeOutline): string {
   const { key, before, isChangedLater, newestRevision } = change;
   const parts = [`${kindOf(change).padEnd(12)} ${shownKey(key)}`];

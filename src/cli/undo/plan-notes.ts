@@ -1,4 +1,7 @@
-/** The notes at the end of `walnut undo` on what its plan lacks, or what may surprise the user. */
+/**
+ * The notes at the end of the output of `walnut undo`. They say what may surprise the user, and
+ * what is missing from the plan, which is the list of keys to put back with their old values.
+ */
 import { textFromUtf8 } from "../../base/binary/text.ts";
 import { counted } from "../../base/display/counted.ts";
 import type { UndoPlan, Warning } from "../../tools/undo/plan.ts";
@@ -7,8 +10,9 @@ import type { PlanCounts } from "./plan-counts.ts";
 import { commandOf, type UndoRequest } from "./request.ts";
 
 /**
- * Returns the notes for a plan that was deduced, because the history before the log is missing.
- * They say which values and keys are unknown or uncertain, and how the user may find more.
+ * Returns the notes for a plan whose old values had to be inferred, because the history before the
+ * log is missing (`tools/undo/deduced/deduce.ts`). The notes say which values and keys are unknown
+ * or uncertain, and how the user may find more.
  */
 export function gapNotes(plan: UndoPlan, counts: PlanCounts, request: UndoRequest): string[] {
   const { gap, isIncomplete, from } = plan;

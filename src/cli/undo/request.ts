@@ -38,7 +38,10 @@ export interface UndoRequest extends Omit<UndoFlags, "timeline" | "namespace"> {
   /** Whether the points are one request, which `--index` or `--revision` has named. */
   readonly isSingle: boolean;
   readonly namespace?: string | undefined;
-  /** The timeline that was read. It is undefined unless the source is a backup. */
+  /**
+   * The number of the backup's timeline that was read. A timeline is one unbroken history in a
+   * backup. It is undefined unless the source is a backup.
+   */
   readonly timeline: number | undefined;
   /** The value of `--endpoints` in the suggested command line, or undefined if none is known. */
   readonly suggestedEndpoints: string | undefined;
@@ -51,7 +54,8 @@ export interface UndoRequest extends Omit<UndoFlags, "timeline" | "namespace"> {
 export function commandOf(request: UndoRequest): string {
   const { source, points, timeline } = request;
   const words = ["walnut undo"];
-  // The backup of the cluster directory is the default source, so it needs no argument.
+  // The backup that the cluster directory (made by `walnut init`) names is the default source, so
+  // it needs no argument.
   const isDefaultSource = request.ownBackup === "implied";
   if (source !== undefined && !isDefaultSource) words.push(shellPath(source));
   if (points !== undefined) words.push(pointFlags(points, request.isSingle));

@@ -1,4 +1,4 @@
-/** Keeps `undo` from writing the old values of one cluster into another cluster. */
+/** Keeps `walnut undo` from writing the old values of one cluster into another cluster. */
 import { memberIdText } from "../../storage/membership/member.ts";
 import type { UndoPlan } from "../../tools/undo/plan.ts";
 import type { PutBackServer } from "../../tools/undo/put-back.ts";
@@ -28,10 +28,10 @@ export function checkClusterId(server: ClusterOrigin, source: ClusterOrigin): vo
 }
 
 /**
- * Compares some keys of the server with the plan's source, because two clusters can have the same
- * ID.
+ * Compares some keys of the server with the source from which the old values were read, because two
+ * clusters can have the same ID.
  *
- * @throws CommandFailure unless the cluster has the history of the plan
+ * @throws CommandFailure unless the cluster has the same history as that source
  */
 export async function checkHistory(server: PutBackServer, plan: UndoPlan): Promise<void> {
   const verdict = await compareHistories(server, plan);

@@ -33,7 +33,7 @@ const EXCEPTIONS = /^(rev:)?(\d{1,15}(?:-\d{1,15})?(?:,\d{1,15}(?:-\d{1,15})?)*)
 /**
  * Parses and checks the flags.
  *
- * @param from the value of `--from`, whose unit `--except` must share
+ * @param from the value of `--from`. If it is a revision, `--except` must name revisions, too
  */
 export function selectionOf(
   flags: SelectionFlags,

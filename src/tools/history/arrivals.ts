@@ -1,6 +1,8 @@
 /**
- * Looks up when an entry arrived in an archive. The archiver notes a time for each batch of entries
- * that it copies, which bounds the times of those entries.
+ * Looks up when a log entry arrived in an archive, so that `walnut log` and `walnut history` can
+ * date it. An archive is a copy of a member's log. The process that has made the copy, the
+ * archiver, has noted a time for each batch of entries. That time bounds the times of those
+ * entries.
  */
 import type { TimeBounds } from "./time-text.ts";
 

@@ -1,6 +1,7 @@
 /**
- * Reads all versions of one key from a database file. It scans the `key` bucket instead of building
- * the key index, so its memory does not grow with the database.
+ * Reads all versions of one key from a database file, for `walnut history`. Each version is a row
+ * of the `key` bucket. This file scans that bucket instead of building the key index, so its memory
+ * use does not grow with the database.
  */
 import { utf8FromText } from "../../base/binary/text.ts";
 import { CodedError, describeError } from "../../base/errors.ts";
@@ -39,7 +40,7 @@ export interface KnownDbVersions {
   /** The versions, oldest first. Of the versions up to the last compaction, only the newest is left. */
   readonly rows: readonly KeyRow[];
   /** Whether older versions were left out to save memory. */
-  readonly isCut: boolean;
+  readonly hasOmittedRows: boolean;
 }
 
 export type DbVersions =
@@ -57,9 +58,9 @@ export async function readDbVersions(
   }
   try {
     return await withRead(dependencies, source, async (read): Promise<DbVersions> => {
-      const { rows, isCut } = await scanForKey(dependencies.clock, read, key);
+      const { rows, hasOmittedRows } = await scanForKey(dependencies.clock, read, key);
       const { consistentIndex } = loadAppliedIndex(tableOf(read));
-      return { kind: "known", consistentIndex, rows, isCut };
+      return { kind: "known", consistentIndex, rows, hasOmittedRows };
     });
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
@@ -96,7 +97,10 @@ async function hasDatabase({ disk }: DbDependencies, { db }: DbSource): Promise<
   return (await disk.stat(db))?.kind === "file";
 }
 
-/** Calls `work` in a read transaction. If that fails, it tries again with a salvaged database. */
+/**
+ * Calls `work` in a read transaction. If that fails, it tries again with what can be salvaged from
+ * the damaged database.
+ */
 async function withRead<Value>(
   dependencies: DbDependencies,
   { db, viewOf }: DbSource,
@@ -165,7 +169,7 @@ function decodeRow(rowKey: Uint8Array, encoded: Uint8Array): KeyRow {
 class NewestRows {
   readonly rows: KeyRow[] = [];
   /** Whether an older row was dropped. */
-  isCut = false;
+  hasOmittedRows = false;
   #valueBytes = 0;
 
   add(row: KeyRow): void {
@@ -174,7 +178,7 @@ class NewestRows {
     while (this.#isOverLimit) {
       const oldest = this.rows.shift()!;
       this.#valueBytes -= oldest.value.length;
-      this.isCut = true;
+      this.hasOmittedRows = true;
     }
   }
 

@@ -1,6 +1,7 @@
 /**
- * Selects requests by key, user and lease. Decoding is slow, so the filter has two stages:
- * `mayMatch` rules out most entries by their bytes, and `matches` decides about the decoded rest.
+ * Selects the requests of a log by key, user and lease, for `walnut log` and `walnut history`.
+ * Decoding is slow, so the filter has two stages: `mayMatch` rules out most entries by their bytes,
+ * and `matches` decides about the others once they are decoded.
  */
 import { compareBytes } from "../../base/binary/bytes.ts";
 import { RequestField, type EntryParts } from "../../base/proto/entry-parts.ts";
@@ -51,7 +52,8 @@ export class EntryFilter {
       return putMayMatch(parts, bytes, keys);
     }
 
-    // All requests that change keys or leases have their fields in this range.
+    // `kind` is a field number of `InternalRaftRequest`. All requests that change keys or leases
+    // have numbers in this range.
     return parts.kind >= RequestField.put && parts.kind <= RequestField.leaseRevoke;
   }
 

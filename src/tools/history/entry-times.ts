@@ -1,14 +1,15 @@
 /**
- * Dates the entries of a log while the log is read.
+ * Dates the entries of a log while the log is read, for `walnut log`, `walnut history` and `walnut
+ * open`.
  *
  * An entry has no timestamp. Walnut puts the time of each request into its ID, so Walnut's entries
  * have exact times. etcd's entries get only bounds, from these sources:
  *
  * - The request ID has the start time of the etcd process (`request-times.ts`).
  * - The segments and the `.snap` files have modification times (`file-dates.ts`).
- * - An archive has noted when the entries arrived (`arrivals.ts`).
+ * - An archive, which is a copy of the log, records when the entries arrived (`arrivals.ts`).
  * - Kubernetes writes times into its objects (`kubernetes/object-times.ts`).
- * - If the log is followed, an entry has appeared between two polls.
+ * - If the log is followed while it grows, an entry has appeared between two polls.
  */
 import type { Clock } from "../../base/platform/clock.ts";
 import type { Disk } from "../../base/platform/disk.ts";
@@ -44,7 +45,10 @@ interface EntryTimesDependencies {
  * describe that entry. All times are in milliseconds since 1970.
  */
 export class EntryTimes {
-  /** The short ID of the member that received the current request, or -1 without a request ID. */
+  /**
+   * The lowest 16 bits of the ID of the member that received the current request, or -1 if the
+   * entry has no request ID.
+   */
   member = -1;
   /** Whether some entries near the start of the reading have exact times. */
   readonly areExact: boolean;
@@ -119,7 +123,7 @@ export class EntryTimes {
       this.#arrivals = new Arrivals(await this.#arrivalsOf(segment));
     }
 
-    // The polls of a followed log are more exact than the objects.
+    // The polls of a followed log give more exact times than the Kubernetes objects.
     if (this.#polls !== undefined) return;
 
     const { times, lastIndex } = await this.#stampReader.read(segment, this.#requestTimes.copy());
@@ -173,7 +177,7 @@ export class EntryTimes {
     }
 
     // If an ID is much older than the records before it, it does not have the time of its request,
-    // whatever its source seemed to be.
+    // even if it seemed to come from Walnut.
     const isCurrent = request.ms + CLOCK_DIFFERENCE_MS >= this.#sinceMs;
     this.#isExact = request.source === "clock" && isCurrent;
     this.#requestMs = request.ms;

@@ -1,4 +1,7 @@
-/** The errors for a question about the history of a cluster that its log cannot answer. */
+/**
+ * The errors of commands such as `walnut log` and `walnut undo`, when the log does not show which
+ * entry belongs to a revision or to a time.
+ */
 import { CodedError } from "../../base/errors.ts";
 
 /**

@@ -1,5 +1,7 @@
 /**
- * Derives bounds for the times of entries from the times of the files in a data directory.
+ * Derives bounds for the times of log entries from the times of the files in a data directory.
+ * etcd's entries have no times of their own, so `walnut log` and `walnut history` need these bounds
+ * (`entry-times.ts`).
  *
  * The upper bounds always hold. An entry was written before its segment was last modified, and
  * before any `.snap` file that covers it was made.
@@ -112,7 +114,7 @@ export class FileDates {
     return this.#segments.get(sequence)?.since ?? 0;
   }
 
-  /** Returns a time after which all entries behind a snapshot's record were written, or 0. */
+  /** Returns a time after which all entries that follow a snapshot's record were written, or 0. */
   sinceSnapshot(index: number): number {
     const snapshot = this.#snapshots.find((candidate) => candidate.index === index);
     return snapshot?.isLowerBound === true ? snapshot.modifiedMs : 0;
@@ -147,8 +149,8 @@ export function dateSegments(
 }
 
 /**
- * Whether there is evidence that the server has set the modification time of a file, and not a
- * copy.
+ * Whether there is evidence that a file's modification time is that of the server's last write, and
+ * not the time at which the file was copied.
  *
  * @param next a file that the server may have written to later
  */

@@ -35,9 +35,15 @@ interface ShownVersion {
   readonly version: KeyVersion;
   /** The decoded value, if it is a Kubernetes object. */
   readonly object: JsonObject | undefined;
-  /** The request in Kubernetes' words, if an API server has made it. */
+  /**
+   * The request in Kubernetes' words, such as `delete Pod shop/web-1`, if an API server has made
+   * it.
+   */
   readonly summary: string | undefined;
-  /** For a version without an entry, the newest time in its object in ms since 1970, or else 0. */
+  /**
+   * If the version's log entry is not known, this is the newest time in its Kubernetes object, in
+   * milliseconds since 1970. Otherwise, and if there is no such time, it is 0.
+   */
   readonly stampMs: number;
   /** The differences from the previous version. */
   readonly changes: readonly string[];

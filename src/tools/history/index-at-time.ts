@@ -1,4 +1,7 @@
-/** Finds the last entry of a log that was written up to a given time. */
+/**
+ * Finds the last entry of a log that was written up to a given time. Commands such as `walnut undo`
+ * need it when the user gives a time instead of an index.
+ */
 import { EntryParts } from "../../base/proto/entry-parts.ts";
 import { EntryType } from "../../base/proto/raft.ts";
 import {
@@ -42,8 +45,8 @@ export async function indexAtTime(
   const search = new TimeSearch(times, ms, onProgress);
   await new LogReader(dependencies, walDir, search).read({ fromIndex });
 
-  // The entries before the first entry that was read are certainly old enough if their segments
-  // were skipped. If they were purged, they only may be.
+  // Some entries may precede the first entry that was read. If their segments were skipped, they
+  // are certainly old enough. If they were purged, their times are not known.
   const lastUnreadIndex = Math.max(0, search.firstIndex - 1);
   const hasSkippedSegments = fromIndex > files.firstIndex;
   const low = Math.max(search.low, hasSkippedSegments ? lastUnreadIndex : 0);

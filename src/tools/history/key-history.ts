@@ -2,8 +2,9 @@
  * Implements `walnut history`: finds all versions of one key that a data directory still knows, and
  * the request that made each version.
  *
- * `db` has the versions since the last compaction, but not who made them. The log has the requests,
- * but not their results. Nothing links the two, so these methods are tried, the cheapest first:
+ * The member's database, `db`, has the versions since the last compaction, but not who made them.
+ * The log has the requests, but not their results. Nothing links the two, so these methods are
+ * tried, the cheapest first:
  *
  * 1. Match the versions with the requests by their order and their values (`match-versions.ts`).
  *    That is enough if it explains every version and every request.
@@ -32,7 +33,7 @@ import {
 /** The note on unclear entries lists at most this many indexes. */
 const LISTED_INDEXES_MAX = 10;
 
-const DB_IS_CUT_NOTE = "Older versions in db were left out.";
+const OMITTED_ROWS_NOTE = "Older versions in db were left out.";
 
 export interface KeyHistory {
   /** The versions, oldest first. */
@@ -95,7 +96,7 @@ export async function readKeyHistory(
   if (matched?.isComplete === true) return { versions: matched.versions, notes };
 
   // 2. Replay.
-  if (scratch !== undefined && options.skipsReplay !== true && !log.isCut) {
+  if (scratch !== undefined && options.skipsReplay !== true && !log.hasOmittedEntries) {
     const versions = await maybeReplayKey(dependencies, source, key, log, {
       scratch,
       committedTo,
@@ -114,8 +115,8 @@ export async function readKeyHistory(
 
   if (db.kind === "unknown") {
     notes.push(`The versions in db were not read: ${db.why}.`);
-  } else if (db.isCut) {
-    notes.push(DB_IS_CUT_NOTE);
+  } else if (db.hasOmittedRows) {
+    notes.push(OMITTED_ROWS_NOTE);
   }
   if (matched === undefined) return { versions: inferVersions(key, entries, UNKNOWN_KEY), notes };
   if (matched.unclearIndexes.length > 0) notes.push(noteOnUnclearEntries(matched.unclearIndexes));
@@ -136,13 +137,14 @@ export async function readStoredHistory(
   const notes = [
     "A database has no requests: give a data directory or an archive to see who made the versions.",
   ];
-  if (db.isCut) notes.push(DB_IS_CUT_NOTE);
+  if (db.hasOmittedRows) notes.push(OMITTED_ROWS_NOTE);
   return { versions: db.rows.map((row) => versionOfRow(row, undefined)), notes };
 }
 
 /**
- * Builds the history in three parts: the compacted versions, which only the log has; the rows of
- * `db` with their entries; and the versions from the entries that `db` has not applied yet.
+ * Builds the history in three parts: the compacted versions, which only the log has; the versions
+ * in `db` (its rows) with their entries; and the versions from the entries that `db` has not
+ * applied yet.
  */
 function matchHistory(
   key: Uint8Array,
@@ -217,7 +219,11 @@ function inferVersions(
   return versions;
 }
 
-/** Drops the entries that were rejected, and adds to the other entries what their marks show. */
+/**
+ * Drops the entries that were rejected, and adds the known outcomes to the other entries.
+ *
+ * @param marks what is known about the outcome of each entry
+ */
 function withOutcomes(entries: readonly TouchingEntry[], marks: Marks): TouchingEntry[] {
   return entries.flatMap((entry): TouchingEntry[] => {
     const mark = marks.of(entry.index);
@@ -232,7 +238,7 @@ function withOutcomes(entries: readonly TouchingEntry[], marks: Marks): Touching
 
 function notesOnLog(log: TouchingEntries): string[] {
   const notes: string[] = [];
-  if (log.isCut) notes.push("Older entries of the log were left out.");
+  if (log.hasOmittedEntries) notes.push("Older entries of the log were left out.");
   if (log.isDamaged) notes.push("A part of the log is damaged: requests can be missing.");
   if (log.firstReplaced !== undefined) {
     notes.push(

@@ -1,6 +1,7 @@
 /**
- * Ranges of keys as half-open intervals. Unlike etcd's `key` and `rangeEnd`, they need no special
- * cases for a single key or an open end, so that they are easy to compare.
+ * Ranges of keys as half-open intervals, with which `walnut log`, `walnut history` and `walnut
+ * open` select requests and keys. Unlike etcd's `key` and `rangeEnd`, they need no special cases
+ * for a single key or an open end, so that they are easy to compare.
  */
 import { isOpenEnd, type KeyRange, prefixEnd } from "../../base/key-ranges.ts";
 import { compareBytes } from "../../base/binary/bytes.ts";

@@ -1,7 +1,8 @@
 /**
- * Collects lines of output as bytes in one buffer. Each line belongs to a log entry, and can be
- * withdrawn until it is taken for output. A log has millions of lines, so they are encoded in place
- * instead of being joined as strings.
+ * Collects the output lines of `walnut log` as bytes in one buffer. Each line belongs to a log
+ * entry, and can be withdrawn until it is taken for output, since a new leader may replace that
+ * entry. A log has millions of lines, so they are encoded in place instead of being joined as
+ * strings.
  */
 import { utf8FromText } from "../../base/binary/text.ts";
 import { quote, TEXT_BYTES_MAX } from "../inspect/describe-request.ts";

@@ -13,7 +13,7 @@
  *
  * This file selects the entries, and tells the user where entries are missing. `request-lines.ts`
  * formats them. A new leader may replace an entry until it is committed, so a line waits in a
- * buffer until then. Lines that still wait at the end of the log are printed with a mark.
+ * buffer until then. Lines that still wait at the end of the log are marked as not committed.
  */
 import { textFromUtf8, utf8FromText } from "../../base/binary/text.ts";
 import { escapeLine } from "../../base/display/control-characters.ts";
@@ -175,7 +175,10 @@ class LogPrinter extends IgnoringReceiver {
     this.#isHeadingDue = options.heading === true && options.json !== true;
   }
 
-  /** Writes the heading once. It waits for the member search, which may end with an error instead. */
+  /**
+   * Writes the heading once. With `--member`, the heading is held back until that member is found,
+   * since the search may end with an error.
+   */
   async writeHeading(): Promise<void> {
     if (!this.#isHeadingDue || this.#memberSearch?.isFound === false) return;
     this.#isHeadingDue = false;
@@ -245,7 +248,7 @@ class LogPrinter extends IgnoringReceiver {
     this.#lastIndex = index;
 
     // 2. Follow outcomes, times and members. They need every entry, even if it is not shown. The
-    //    admission ignores the entries that it has already seen.
+    //    admission, which works out the outcomes, ignores the entries that it has already seen.
     if (index <= this.#toIndex) this.#options.admission?.onEntry(entry, bytes);
     const isNormal = entry.type === EntryType.normal;
     const isRequest = this.#parts.read(bytes, dataStart, dataEnd);
@@ -315,7 +318,10 @@ class LogPrinter extends IgnoringReceiver {
     this.#shownIndex = index - 1;
   }
 
-  /** Notes if the user has asked for entries before the oldest entry, whose time must be known. */
+  /**
+   * Writes a note if the user has asked for entries before the oldest entry. `#times` must already
+   * have seen that entry.
+   */
   #noteBeginning(oldestIndex: number): void {
     const { fromIndex = Infinity, fromMs = Infinity, isExcerpt } = this.#options;
     const wantsOlderEntries = fromIndex < oldestIndex || fromMs < this.#times.bounds().before;
@@ -335,8 +341,9 @@ class LogPrinter extends IgnoringReceiver {
   }
 
   /**
-   * Notes that the entries before `nextIndex` are missing, if the gap begins in the wanted range.
-   * Besides a purge and a snapshot, damage or an archiver that was stopped too long can cause it.
+   * Notes that the entries before `nextIndex` are missing, if the gap begins in the wanted range. A
+   * gap comes from a purge, from a snapshot, from damage, or from an archiver that has not copied
+   * the log for too long.
    */
   #noteGap(nextIndex: number): void {
     const lastRead = this.#lastIndex;

@@ -1,6 +1,8 @@
 /**
- * Describes where a log is, and where the other files are that say more about its entries. They
- * usually lie beside the log. But a log may have a directory of its own, or be part of an archive.
+ * Describes the input of `walnut log` and `walnut history`: where a log is, and where the database
+ * and the `.snap` files are, which say more about its entries. These files usually lie beside the
+ * log. But a log may have a directory of its own, or be part of an archive, which is a directory
+ * with a copy of the log and with snapshots.
  */
 import { lastArrival, readArrivals } from "../../backup/archive/arrival-times.ts";
 import { listSnapshots, listTimes, SNAPSHOTS_DIRECTORY } from "../../backup/archive/layout.ts";
@@ -17,7 +19,7 @@ export interface DbView {
   readonly disk: Disk;
   /**
    * Returns a view of what is left of the database, after a read has failed with `error`. Returns
-   * undefined if a salvage does not help.
+   * undefined if that would not help.
    */
   salvage?(error: unknown): Promise<DbView | undefined>;
   close(): Promise<void>;
@@ -42,13 +44,16 @@ export interface LogSource extends DbSource {
   readonly membersDb?: string;
   /** The members whose names the running cluster has reported. */
   readonly knownMembers?: readonly { readonly id: bigint; readonly name: string }[];
-  /** For an archive, reads when the entries of a segment arrived, in the order of the notes. */
+  /**
+   * For an archive, reads when the entries of a segment were copied, in the order in which those
+   * times were recorded.
+   */
   readonly arrivalsOf?: (segment: SegmentName) => Promise<readonly Arrival[]>;
 }
 
 /**
- * Completes the path of a log's directory to a source. The other files are then expected where etcd
- * keeps them, in `../snap`. A source is returned as it is.
+ * Makes a `LogSource` from the path of a log's directory. The other files are then expected where
+ * etcd keeps them, in `../snap`. A source is returned as it is.
  */
 export function sourceOf(log: string | LogSource): LogSource {
   if (typeof log !== "string") return log;

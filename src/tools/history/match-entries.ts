@@ -1,6 +1,7 @@
 /**
- * Finds the log entry that made each row of `db`, without replaying the log. For `walnut history`,
- * a row is a version of one key. For the Timeline of `walnut open`, it is a revision.
+ * Finds the log entry that made each row of the member's database, `db`, without replaying the log.
+ * For `walnut history`, a row is a version of one key. For the Timeline page of the web interface,
+ * `walnut open`, it is a revision.
  *
  * Rows and entries are in the same order, and each entry adds one row or none. After the last entry
  * that `db` has applied, all rows exist. So the question for each entry is how many rows existed
@@ -18,7 +19,7 @@ export interface Step {
   readonly after: number;
   /** Whether the entry changes something. If it adds no row, that row was compacted since. */
   readonly changes: boolean;
-  /** Whether this step is possible, although the earlier requests suggest another step. */
+  /** A step is a surprise if it is possible, but the earlier requests suggest another step. */
   readonly isSurprise?: boolean;
 }
 
@@ -43,8 +44,8 @@ export interface Matches {
 }
 
 /**
- * Maps each row count that is possible between two entries to the fewest surprises that are needed
- * to get from there to the last row.
+ * Maps each row count that is possible between two entries to the fewest surprising steps that are
+ * needed to get from there to the last row.
  */
 type SurprisesByRowCount = ReadonlyMap<number, number>;
 

@@ -1,7 +1,7 @@
 /**
- * Finds the log entry that made each version of one key, without replaying the log. This file says
- * which versions an entry can have made, and `match-entries.ts` finds the order that fits them
- * all.
+ * Finds for `walnut history` the log entry that made each version of one key, without replaying the
+ * log. This file says which versions an entry can have made, and `match-entries.ts` finds the order
+ * that fits them all.
  */
 import { equalBytes } from "../../base/binary/bytes.ts";
 import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
@@ -9,7 +9,7 @@ import { type KeyFacts, MISSING_KEY, UNKNOWN_KEY } from "../../recovery/inferenc
 import { effectsOn, type KeyEffect } from "../../recovery/inference/writes.ts";
 import { matchEntries, type Match, type Step } from "./match-entries.ts";
 
-/** A version of the key, as `db` has it. */
+/** A version of the key, as a row of the member's database, `db`, has it. */
 export interface KeyRow {
   readonly revision: number;
   /** The number of puts since the key was created. Like `createRevision`, it is 0 for a deletion. */
@@ -73,7 +73,7 @@ export function factsAfter(row: KeyRow | undefined): KeyFacts {
   return { exists: true, version, createRevision, modRevision: revision, value, lease };
 }
 
-/** Whether a put or a deletion, applied to a key with the previous facts, can result in the row. */
+/** Whether a put or a deletion can result in the row, given what was known about the key before. */
 function canProduce(
   change: Exclude<KeyEffect, "nothing">,
   previous: KeyFacts,

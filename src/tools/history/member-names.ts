@@ -1,5 +1,6 @@
 /**
- * Finds the names of the members that have received requests.
+ * Finds the names of the members that have received the requests of a log, for `walnut log`,
+ * `walnut history` and `walnut open`.
  *
  * A request ID has only the lowest 16 bits of the member's ID, which are called its short ID here.
  * The full IDs and the names come from the newest `.snap` file, and from the membership changes in
@@ -25,7 +26,10 @@ interface NamedMember {
 }
 
 export class MemberNames {
-  /** It grows with each change, so that a caller can tell when a cached name is outdated. */
+  /**
+   * A counter that grows with each change of the members, so that a caller can tell when a cached
+   * name is outdated.
+   */
   version = 0;
   readonly #membersByShortId = new Map<number, NamedMember>();
 
@@ -93,7 +97,10 @@ export class MemberNames {
     return member === undefined ? undefined : memberIdText(member.id);
   }
 
-  /** Whether a member has this name or hexadecimal ID. For an unknown member, 16 bits decide. */
+  /**
+   * Whether a member has this name or hexadecimal ID. For an unknown member, only the short IDs are
+   * compared.
+   */
   isMember(shortId: number, nameOrId: string): boolean {
     if (shortId < 0) return false;
     const member = this.#membersByShortId.get(shortId);

@@ -1,6 +1,10 @@
 /**
- * Checks the value of `--member` while a log is read. An empty output alone would not tell a member
- * that has received no requests from a name that no member has.
+ * Checks the value of `walnut log --member` while the log is read. Without this check, an empty
+ * output could mean either that the member has received no requests, or that no member has this
+ * name.
+ *
+ * Members are identified by their short IDs, which are the lowest 16 bits of their IDs
+ * (`member-names.ts`).
  */
 import type { MemberNames } from "./member-names.ts";
 

@@ -1,7 +1,8 @@
 /**
- * Describes a request in one line of plain words, such as `grant role "editor" to user "ann"`.
- * Somebody who reads a log for the first time does not know etcd's protobuf messages. Requests on
- * keys, and kinds without a wording here, are left to `inspect/describe-request.ts`.
+ * Describes a request for `walnut log` and `walnut history` in one line of plain words, such as
+ * `grant role "editor" to user "ann"`. Somebody who reads a log for the first time does not know
+ * etcd's protobuf messages. Requests on keys, and kinds without a wording here, are left to
+ * `inspect/describe-request.ts`.
  */
 import { isOpenEnd } from "../../base/key-ranges.ts";
 import { unicodeEscape } from "../../base/display/control-characters.ts";
@@ -67,7 +68,7 @@ export function hasPassword(request: InternalRaftRequest): boolean {
 
 /**
  * Describes a Kubernetes object by its kind and its size. The clients in its `managedFields` are
- * not named, because the API server did not make this request for one of them.
+ * not named, because this request is not the API server's write on behalf of one of them.
  */
 function objectText(_key: Uint8Array, value: Uint8Array): string | undefined {
   const kind = readObjectFacts(value)?.kind ?? "";

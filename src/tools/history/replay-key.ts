@@ -1,6 +1,7 @@
 /**
- * Finds the exact versions of one key by replaying the log. After each entry that may have changed
- * the key, the key is looked up in the replayed store.
+ * Finds the exact versions of one key for `walnut history`, by replaying the log into a scratch
+ * database. After each entry that may have changed the key, the key is looked up in the replayed
+ * store.
  */
 import { DiskError } from "../../base/platform/disk-error.ts";
 import { decodeKeyValue } from "../../base/proto/fast/key-value.ts";
@@ -92,7 +93,7 @@ async function maybeReplayStart(
   const { base } = source;
   if (base === undefined) return undefined;
   const db = await readDbVersions(dependencies, { ...source, db: base }, key);
-  if (db.kind !== "known" || db.isCut) return undefined;
+  if (db.kind !== "known" || db.hasOmittedRows) return undefined;
 
   // The replay skips the entries that the base has already applied. Their versions could only be
   // guessed from order and values (`match-versions.ts`), but the result of a replay must be

@@ -71,7 +71,10 @@ export interface RequestLineOptions extends FilterOptions {
    * the entry has changed no key or the revision is not known.
    */
   readonly revisionOf?: (index: number) => number | undefined;
-  /** The result of `readOutcomes`. Without it, the lines say nothing about outcomes. */
+  /**
+   * The outcomes of the requests, as `readOutcomes` has found them. Without them, the lines say
+   * nothing about outcomes.
+   */
   readonly admission?: Admission;
 }
 
@@ -227,7 +230,8 @@ export class RequestLines {
     if (request.alarm?.action === AlarmAction.GET) return;
     if (this.#filter.needsRequest && !this.#filter.matches(request)) return;
 
-    // Finding credentials is slow. A summary has none, so its line of text skips that search.
+    // Finding credentials is slow. The summary of a Kubernetes request shows no credentials, so its
+    // line of text needs no such search.
     const { json, keys, showSecrets = false } = this.#options;
     const summary = this.#summaries.describe(request, this.#times.bounds());
     if (json !== true && summary !== undefined) {
@@ -286,7 +290,7 @@ export class RequestLines {
     buffer.bytes(this.#columnsOf(user));
   }
 
-  /** Returns the mark of the outcome, if the line needs one, and the line feed. */
+  /** Returns the outcome in brackets, if the line needs to show it, and the line feed. */
   #endOfTextLine(index: number, showsBranches: boolean): string {
     const text = markText(this.#options.admission?.marks.of(index) ?? "applied", showsBranches);
     return text === "" ? "\n" : `  [${text}]\n`;
@@ -294,7 +298,8 @@ export class RequestLines {
 
   /**
    * Returns the columns time, member and user of the current entry. Neighbouring entries often have
-   * the same columns, because times are shown in seconds, and bounds change only with the file.
+   * the same columns, because times are shown in seconds, and the bounds of etcd's entries change
+   * rarely.
    */
   #columnsOf(user: string): Uint8Array {
     const bounds = this.#times.bounds();

@@ -1,5 +1,6 @@
 /**
- * Reads the time and the member from request IDs. An ID has 64 bits:
+ * Reads the time and the member from the request IDs in a log, for `walnut log` and `walnut
+ * history`. An ID has 64 bits:
  *
  * ```text
  * bits 48-63  the short ID of the member that received the request: the lowest 16 bits of its ID
@@ -10,9 +11,9 @@
  * etcd sets the time once, when the process starts, and then adds 1 to the ID for each request. Its
  * time is therefore only a lower bound. Walnut sets the time for each request.
  *
- * The two are told apart by the entry with which a process publishes its member's attributes,
- * before it serves clients. etcd begins to count at 1, and has counted only a few requests by then.
- * Walnut gives this entry a counter of 0 (`server/member/log/request-ids.ts`).
+ * etcd and Walnut are told apart by the entry with which a process publishes its member's
+ * attributes, before it serves clients. etcd begins to count at 1, and has counted only a few
+ * requests by then. Walnut gives this entry a counter of 0 (`server/member/log/request-ids.ts`).
  *
  * If that entry was purged, the IDs themselves decide. Walnut's IDs jump whenever a few
  * milliseconds have passed, and their counter then begins again near 0. etcd's IDs grow by 1 for

@@ -1,8 +1,9 @@
 /**
- * Finds the store revision at a log entry, or at a write shortly before it. That works even if the
- * log cannot be replayed because its beginning is purged, since `db` may still have the history of
- * the keys. The search takes the last writes up to the entry, and looks for each of them in the
- * history of a key that it has written.
+ * Finds the store revision at a log entry, or at a write shortly before it, for commands that are
+ * given a time (`cli/sources/entry-up-to.ts`). That works even if the log cannot be replayed
+ * because its beginning is purged, since the member's database may still have the history of the
+ * keys. The search takes the last writes up to the entry, and looks for each of them in the history
+ * of a key that it has written.
  */
 import { EntryParts, RequestField } from "../../base/proto/entry-parts.ts";
 import type { RequestOp } from "../../base/proto/generated/etcdserverpb/kv.ts";

@@ -1,6 +1,7 @@
 /**
- * Translates between the indexes of entries and the revisions that they have made. The log does not
- * record revisions. They come from a replay, or from the history of one key in `db`.
+ * Translates for `walnut log` between the indexes of entries and the revisions that they have made.
+ * The log does not record revisions. They come from a replay, or from the history of one key in the
+ * member's database, `db`.
  */
 import { ReplayError } from "../../recovery/replay/errors.ts";
 import { replay, type ReplayOptions } from "../../recovery/replay/replay.ts";
@@ -62,7 +63,7 @@ const REVISIONS_ADVICE =
  *
  * @param committedTo an index up to which entries are known to be committed
  * @throws HistoryError `HISTORY_REVISIONS_UNKNOWN` if the log neither begins at entry 1 nor
- *   continues the base
+ *   continues the source's `base` database
  */
 export async function readRevisions(
   dependencies: TouchingDependencies,
@@ -110,8 +111,9 @@ export async function indexOfRevision(
     if (entry !== undefined) return entry.index;
   }
 
-  // 2. Otherwise replay up to the revision. It must be an entry of the replay that makes it. If a
-  //    base already has the revision, the base's last entry need not be the entry that made it.
+  // 2. Otherwise replay up to the revision. Only an entry that the replay applies counts. If the
+  //    database from which it starts already has the revision, that database's last entry need not
+  //    have made it.
   try {
     // An empty database has revision 1 before its first entry.
     let index = revision === 1 ? 0 : undefined;

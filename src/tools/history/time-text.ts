@@ -1,4 +1,7 @@
-/** Formats times and their bounds. A time that is known only within bounds never looks exact. */
+/**
+ * Formats the times of log entries for `walnut log` and `walnut history`. For etcd's entries, only
+ * bounds are known. A time that is known only within bounds never looks exact.
+ */
 import { MINUTE_MS, SECOND_MS } from "../../base/units.ts";
 
 /** The lengths of `2026-12-21`, `2026-12-21 14:02` and `2026-12-21 14:02:11`. */

@@ -1,7 +1,7 @@
 /**
- * Collects the entries of a log that touch one key, which means that their requests may have
- * changed it. Each entry gets its time, its member and its user. Only committed entries are
- * returned.
+ * Collects for `walnut history` the entries of a log that touch one key, which means that their
+ * requests may have changed it. Each entry gets its time, its member and its user. Only committed
+ * entries are returned.
  */
 import { textFromUtf8 } from "../../base/binary/text.ts";
 import { mebibytes } from "../../base/units.ts";
@@ -54,7 +54,7 @@ export interface TouchingEntries {
   readonly firstIndex: number;
   readonly lastIndex: number;
   /** Whether older entries were left out to save memory. */
-  readonly isCut: boolean;
+  readonly hasOmittedEntries: boolean;
   /** Whether a part of the log is damaged, so that entries may be missing. */
   readonly isDamaged: boolean;
   /** The first touching entry that was left out because a leader's snapshot has replaced it. */
@@ -109,7 +109,7 @@ class TouchingCollector extends IgnoringReceiver {
    */
   #commitIndex = 0;
   #firstReplaced: number | undefined;
-  #isCut = false;
+  #hasOmittedEntries = false;
   #isDamaged = false;
   /** Whether an alarm was raised. From then on, any request may have been rejected. */
   #hadAlarm = false;
@@ -137,7 +137,7 @@ class TouchingCollector extends IgnoringReceiver {
       entries: this.#entries.filter(({ index }) => index <= lastCommitted),
       firstIndex: this.#firstIndex,
       lastIndex: this.#lastIndex,
-      isCut: this.#isCut,
+      hasOmittedEntries: this.#hasOmittedEntries,
       isDamaged: this.#isDamaged,
       firstReplaced: this.#firstReplaced,
     };
@@ -266,7 +266,7 @@ class TouchingCollector extends IgnoringReceiver {
   #dropOldest(): void {
     const dropped = this.#entries.splice(0, Math.ceil(this.#entries.length / 10));
     for (const { size } of dropped) this.#entryBytes -= size;
-    this.#isCut = true;
+    this.#hasOmittedEntries = true;
   }
 }
 

@@ -1,6 +1,7 @@
 /**
- * Describes what has changed between two values. JSON documents are compared by path, other texts
- * by line, and binary values by their size and their first difference.
+ * Describes what has changed between two values of a key, for `walnut history` and the other
+ * commands that show changes. JSON documents are compared by path, other texts by line, and binary
+ * values by their size and their first difference.
  */
 import { equalBytes } from "../../base/binary/bytes.ts";
 import { textFromUtf8, utf8FromText } from "../../base/binary/text.ts";
@@ -46,7 +47,7 @@ export function describeChanges(before: Uint8Array, after: Uint8Array): string[]
 export function textOf(bytes: Uint8Array): string | undefined {
   const text = textFromUtf8(bytes);
   if (/[^\P{C}\n\t\r]/u.test(text)) return undefined;
-  // Invalid UTF-8 does not survive the way back.
+  // If the bytes are invalid UTF-8, encoding the text again gives other bytes.
   return equalBytes(utf8FromText(text), bytes) ? text : undefined;
 }
 

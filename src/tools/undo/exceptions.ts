@@ -1,7 +1,7 @@
 /**
- * Implements `--except`: the requests within a range that an undo leaves alone. The requests of one
- * mistake are rarely adjacent in the log. Other clients write between them, and those writes must
- * stay.
+ * Implements `walnut undo --except`, which names the requests within a range that are not undone.
+ * The requests of one mistake are rarely adjacent in the log. Other clients write between them, and
+ * those writes must stay.
  */
 import { ReplayError } from "../../recovery/replay/errors.ts";
 import type { Steps, Timeline } from "./timeline.ts";
@@ -21,7 +21,8 @@ export interface Exceptions {
 }
 
 /**
- * Returns the steps with the excepted requests marked. A later read of their changes throws
+ * Returns the steps with the excepted requests marked. A step is one revision in the timeline, the
+ * rebuilt history of the keys (`timeline.ts`). A later read of their changes throws
  * `REPLAY_NOT_REACHED` if it meets a step whose index or revision is not known.
  */
 export function withExceptions(
@@ -30,7 +31,7 @@ export function withExceptions(
   { unit, ranges }: Exceptions,
 ): Steps {
   const isExcepted = (step: number): boolean => {
-    // The plan of a namespace follows its volumes beyond the end of the range.
+    // The undo of a Kubernetes namespace follows its volumes beyond the end of the range.
     if (step > steps.last) return false;
     const number = timeline.historyPositionOf(step)[unit];
     if (number === undefined) {

@@ -5,19 +5,19 @@
  * The request itself does not have them: a log entry says `delete app/`, but not which keys existed
  * or what they held. An old value survives only in a database, until a compaction removes it, and
  * in the earlier log entry that wrote it, until that segment is purged. So an undo rebuilds the
- * history of the keys in a scratch store (`timeline.ts`). The old value of a key is what that store
- * has just before the first selected request that changed the key. `key-changes.ts` finds that
- * request, which can be a later request if `--except` leaves some out.
+ * history of the keys in a scratch store, which is called a timeline (`timeline.ts`). The old value
+ * of a key is what that store has just before the first selected request that changed the key.
+ * `key-changes.ts` finds that request, which can be a later request if `--except` leaves some out.
  *
  * There are two ways to rebuild the history:
  *
  * 1. Replay it (`replayed-timeline.ts`). The log is applied to a copy of a database that still has
  *    the state before the requests, or to an empty database if the log begins at entry 1. The
  *    result is exact, so this is tried first: from each database, newest first, and then from entry 1.
- * 2. Deduce it (`deduced/deduce.ts`). If `db` is compacted and the beginning of the log is purged,
- *    no replay has a starting point. The old value is then that of the last earlier put of the key
- *    in the log, or else the version in `db` or in an older backup. Whether that put took effect is
- *    inferred from its compares and from known revisions.
+ * 2. Deduce it (`deduced/deduce.ts`). If the member's database, `db`, is compacted and the
+ *    beginning of the log is purged, no replay has a starting point. The old value is then that of
+ *    the last earlier put of the key in the log, or else the version in `db` or in an older backup.
+ *    Whether that put took effect is inferred from its compares and from known revisions.
  *
  * A guess is never passed off as a fact. A value that may be wrong carries a `Doubt`, and is
  * written only with `--include-uncertain`. A value that no source has is `unknown`, and its key is
@@ -72,7 +72,10 @@ export interface PlanOptions extends Sources {
   readonly isWholeKey?: boolean;
   /** Limits the plan to this Kubernetes namespace, its objects and its volumes. */
   readonly namespace?: string | undefined;
-  /** The path of an older database, for the case that `base` already names the source itself. */
+  /**
+   * The path of an older database that the user has given with `--base`. It is used when the source
+   * is itself a database, so that `base` is already taken.
+   */
   readonly backup?: string | undefined;
   /** The paths of all temporary files begin with this path. The files are removed at the end. */
   readonly scratch: string;
@@ -151,7 +154,10 @@ class PlanSearch {
   readonly #failures: Set<string>;
   /** The databases that have not proved unusable, newest first. */
   #databases: readonly BaseFile[];
-  /** Whether a plan was made. From then on, an error ends the search instead of the attempt. */
+  /**
+   * Whether a plan was made. From then on, an error ends the whole search, and not only one
+   * attempt.
+   */
   #isFound = false;
 
   constructor(

@@ -1,7 +1,9 @@
 /**
- * Sums up what a range of steps did to each key. However often the steps have changed a key, only
- * two states matter for an undo: the state before the key's first change, which is its old value,
- * and the state after the last step.
+ * Sums up for `walnut undo` what a range of steps did to each key. A step is one revision in the
+ * timeline, which is the rebuilt history of the keys in a scratch store (`timeline.ts`).
+ *
+ * However often the steps have changed a key, only two states matter for an undo: the state before
+ * the key's first change, which is its old value, and the state after the last step.
  */
 import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
@@ -41,8 +43,8 @@ export function* changesIn(
 /**
  * Calls `map` for each change that `changesIn` yields, and returns the results in that order.
  *
- * The calls themselves come in the order in which the old values lie in the file. The keys of one
- * deletion are scattered over the file, and the file may be larger than the memory.
+ * The calls themselves come in the order in which the old values lie in the store's file. The keys
+ * of one deletion are scattered over the file, and the file may be larger than the memory.
  */
 export function mapChangesIn<Result extends object>(
   timeline: Timeline,
@@ -52,7 +54,7 @@ export function mapChangesIn<Result extends object>(
 ): Result[] {
   const { store } = timeline;
 
-  // The file is sorted by revision, and the index has the revision of each old value.
+  // The file is sorted by revision, and the key index has the revision of each old value.
   const keys = Array.from(keyStepsIn(store, steps, isWanted), ({ key, first, last }, position) => {
     const keyText = latin1FromBytes(key);
     const { main, sub } = store.revisionBefore(keyText, first) ?? { main: first, sub: 0 };

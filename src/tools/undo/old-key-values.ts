@@ -1,11 +1,12 @@
 /**
- * Reads the key-values that keys had before the steps that are undone.
+ * Reads the old key-values that `walnut undo` puts back. They come from the scratch store with the
+ * rebuilt history of the keys, whose revisions are called steps (`timeline.ts`).
  *
- * A deletion lists its keys in key order, but their old values lie in the file in the order in
- * which they were written. Read one by one, each value would cost a page at a random offset, and a
- * file that is larger than the memory would be read from the disk many times over. So the keys are
- * collected in batches. The key-values of a batch are read in the order of the file, and are then
- * returned in the order of the keys.
+ * A deletion lists its keys in key order, but their old values lie in the store's file in the order
+ * in which they were written. Read one by one, each value would cost a page at a random offset, and
+ * a file that is larger than the memory would be read from the disk many times over. So the keys
+ * are collected in batches. The key-values of a batch are read in the order of the file, and are
+ * then returned in the order of the keys.
  */
 import { latin1FromBytes } from "../../base/binary/text.ts";
 import { ByteHeap } from "../../base/collections/byte-heap.ts";
@@ -20,8 +21,8 @@ const BATCH_GROWTH = 8;
 
 /**
  * A batch and its garbage take memory away from the memory-mapped key index, which thrashes under a
- * tight memory limit. So batches stay small up to this limit, and grow by one key for each KiB
- * above it.
+ * tight memory limit. So batches stay small if the process has at most this much memory, and grow
+ * by one key for each further KiB.
  */
 const TIGHT_LIMIT_BYTES = mebibytes(256);
 const BATCH_KEYS_MIN = 4_096;

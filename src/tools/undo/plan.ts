@@ -1,10 +1,12 @@
 /**
- * The plan of an undo lists the keys to put back, with their old values, in the order in which they
- * must be written.
+ * The plan of `walnut undo` lists the keys to put back, with their old values, in the order in
+ * which they must be written.
  *
- * There may be millions of keys, so a plan does not hold their values, but reads them from its
- * timeline on demand. Plain keys come first, and are not held at all. Kubernetes objects must be
- * sorted (`kubernetes/write-order.ts`), so the plan holds an outline of each object.
+ * There may be millions of keys, so a plan does not hold their values, but reads them on demand
+ * from its timeline, which is the rebuilt history of the keys (`timeline.ts`). Plain keys, which
+ * are not Kubernetes objects, come first and are not held at all. Kubernetes objects must be sorted
+ * (`kubernetes/write-order.ts`), so the plan holds an outline of each object: its change without
+ * the values.
  */
 import { latin1FromBytes } from "../../base/binary/text.ts";
 import type { CodedError } from "../../base/errors.ts";
@@ -33,7 +35,10 @@ export interface KeyFilter {
   readonly namespace: Namespace | undefined;
 }
 
-/** Describes the part of the history that a deduced plan lacks: from the backup to the log. */
+/**
+ * If the log cannot be replayed, the plan is deduced (`deduced/deduce.ts`). This describes the part
+ * of the history that such a plan lacks: from the backup to the beginning of the log.
+ */
 export interface Gap {
   /** The first log entry that was read. */
   readonly firstIndex: number;

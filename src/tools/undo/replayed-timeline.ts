@@ -1,7 +1,11 @@
 /**
- * Makes the exact timeline. It starts with a copy of a database, the base, which has the history of
- * the keys since its last compaction. The log's later entries are then applied to that copy with
- * the server's own code. So the steps are the cluster's revisions, and no value is in doubt.
+ * `walnut undo` looks up old values in a timeline, which is the history of the keys in a scratch
+ * store (`timeline.ts`). This file makes an exact timeline by a replay.
+ *
+ * The replay starts with a copy of a database, the base, which has the history of the keys since
+ * its last compaction. The log's later entries are then applied to that copy with the server's own
+ * code. So the revisions of the scratch store, which are called steps, are the cluster's revisions,
+ * and no value is in doubt.
  */
 import type { CodedError } from "../../base/errors.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
@@ -32,7 +36,10 @@ export interface ReplayedOptions {
   readonly walDir: string | undefined;
   /** The database to start from. If it is undefined, the replay begins at entry 1. */
   readonly base: BaseFile | undefined;
-  /** The requests to locate. If they are undefined, the timeline keeps all available history. */
+  /**
+   * The first and the last request to undo, each as an index or a revision. If they are undefined,
+   * the timeline keeps all available history.
+   */
   readonly points: Points | undefined;
   /** The newest entry that a database has applied. The entries up to there are committed. */
   readonly committedTo: number;

@@ -1,6 +1,7 @@
 /**
- * Checks that a running cluster has the history from which a plan was made, so that the values of
- * staging never end up in production.
+ * Before `walnut undo` writes, it checks here that the cluster has the same history as the source,
+ * such as a backup, from which the old values were read. So the values of staging never end up in
+ * production.
  *
  * The cluster ID does not prove that. It is a hash of the initial peer URLs and the token, so two
  * clusters that were started with the defaults have the same ID. But two clusters hardly ever have
@@ -14,7 +15,10 @@ import type { Plan } from "./plan.ts";
 import type { PutBackServer } from "./put-back.ts";
 import type { KeyChange, KeyState } from "./timeline.ts";
 
-/** This many keys of the plan are compared, and if needed, as many of the cluster's first keys. */
+/**
+ * This many keys are compared from the plan, which lists the keys to put back. If that proves
+ * nothing, as many of the cluster's first keys are compared.
+ */
 const SAMPLE_KEYS = 10;
 
 const ALL_KEYS = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
@@ -87,8 +91,8 @@ async function compareFirstKeys(
 ): Promise<HistoryVerdict> {
   const { gap, newestRevision } = source;
 
-  // Read at the source's last revision if the cluster still has it, and otherwise at the current
-  // revision, for which 0 stands.
+  // Read at the source's last revision if the cluster still has it. Otherwise read at revision 0,
+  // which means the current revision.
   const probe = await readRange(server, { key: permittedKey, revision: newestRevision ?? 0 });
   const isEndCompacted = probe === "compacted";
   const revision = isEndCompacted ? 0 : (newestRevision ?? 0);
@@ -127,13 +131,14 @@ function expectedStatesOf(change: KeyChange, source: Source): ExpectedState[] {
   }
 
   if (isReplayed) {
-    // The steps of a replay are the cluster's revisions.
+    // If the log was replayed, `steps` has the cluster's own revisions.
     states.push({ revision: steps.first - 1, state: before });
     states.push({ revision: steps.last, state: after });
     return states;
   }
 
-  // A deduced value can be relied on only at the revision that wrote it.
+  // Otherwise the values were deduced (`deduced/deduce.ts`). Such a value can be relied on only at
+  // the revision that wrote it.
   const isCertain = typeof before !== "string" && before.doubt === undefined;
   if (isCertain && before.revision !== undefined) {
     states.push({ revision: before.revision, state: before });

@@ -1,6 +1,8 @@
 /**
- * A timeline lists the changes of keys in their order, so that an undo can look up what a key was
- * before a request. `find-plan.ts` explains the two ways in which a timeline is made.
+ * A timeline lists the changes of keys in their order, so that `walnut undo` can look up what a key
+ * was before a request. `find-plan.ts` explains the two ways in which a timeline is made: the log
+ * is replayed, or else its effects are deduced. The word has nothing to do with the timelines of a
+ * backup.
  *
  * The changes are kept in a scratch MVCC store, since they may not fit into memory. A revision of
  * that store is called a step. In a replayed timeline, the steps are the cluster's revisions. In a

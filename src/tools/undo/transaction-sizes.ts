@@ -1,6 +1,6 @@
 /**
- * Divides the writes of an undo into transactions that a server accepts. The printed plan uses the
- * same class to predict the number of transactions.
+ * Divides the writes of `walnut undo` into transactions that a server accepts. When the command
+ * only lists its writes, it uses the same class to predict the number of transactions.
  */
 import { kibibytes } from "../../base/units.ts";
 

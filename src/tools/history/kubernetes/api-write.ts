@@ -1,7 +1,8 @@
 /**
- * Recognizes the transaction with which a Kubernetes API server writes. It puts or deletes one key,
- * on the condition that the key still has the mod revision that the API server has read. Its
- * `failure` branch at most reads.
+ * Recognizes the transaction with which a Kubernetes API server writes, so that `walnut log` and
+ * `walnut history` can describe and date it. The transaction puts or deletes one key, on the
+ * condition that the key still has the mod revision that the API server has read. Its `failure`
+ * branch at most reads.
  */
 import { equalBytes } from "../../../base/binary/bytes.ts";
 import {

@@ -1,6 +1,7 @@
 /**
- * Narrows the time bounds of etcd's entries with the times that Kubernetes writes into its objects.
- * The newest time in the object of an entry is called that entry's stamp.
+ * etcd's log entries have no times, so `walnut log` and `walnut history` show bounds for them
+ * (`../entry-times.ts`). This file narrows those bounds with the times that Kubernetes writes into
+ * its objects. The newest time in the object of an entry is called that entry's stamp.
  *
  * An object is written after its stamp, and so is every later entry. That gives lower bounds. If
  * the stamp was set for this very write, the entry and all earlier entries were written by then, or
@@ -29,7 +30,7 @@ export interface Stamp {
   readonly of: "lease" | "creation" | "change";
 }
 
-/** A stamp that is further than this from the cluster's clock is ignored. A nearer stamp counts. */
+/** A stamp that is further than this from the cluster's clock is ignored. */
 const SKEW_SECONDS = 10;
 
 /** The longest time from a stamp to its entry: a second for rounding, and one for the way to etcd. */
@@ -113,7 +114,10 @@ function selectLowerBounds(stamps: readonly Stamp[]): Stamp[] {
   return bounds;
 }
 
-/** Returns the last stamp of each second that was set for its write, and is not behind the log. */
+/**
+ * Returns the last stamp of each second that was set for its own write, and is not older than an
+ * earlier entry's stamp.
+ */
 function selectUpperBounds(stamps: readonly Stamp[]): Stamp[] {
   const bounds: Stamp[] = [];
   let newestSeconds = 0;

@@ -1,7 +1,10 @@
 /**
- * Collects the stamps of a segment, which are the times in its Kubernetes objects
- * (`object-times.ts`). The upper bound of an entry comes from later entries. So each segment is
- * read once in advance, before its entries are dated.
+ * Collects the stamps of a log segment. A stamp is the newest time in the Kubernetes object that an
+ * entry writes. `walnut log` and `walnut history` date etcd's entries with them
+ * (`object-times.ts`).
+ *
+ * The upper bound of an entry's time comes from later entries. So each segment is read once in
+ * advance, before its entries are dated.
  */
 import { WireError, WireReader, WireType } from "../../../base/binary/wire.ts";
 import type { Clock } from "../../../base/platform/clock.ts";
@@ -20,15 +23,16 @@ import { ObjectTimes, type Stamp } from "./object-times.ts";
 
 /**
  * A stamp is judged by its neighbours, and the stamps at the ends of a segment need neighbours,
- * too. So this many lease stamps of the previous segment are added, and this many chunks of the
- * next.
+ * too. So the previous segment contributes its stamps back to this many Lease objects, and the next
+ * segment contributes this many chunks.
  */
 const PREVIOUS_LEASE_STAMPS = 200;
 const NEXT_SEGMENT_CHUNKS = 2;
 
 /**
  * This many of the newest segments are always read to their end, which covers all that a server
- * keeps by default. An older segment needs stamps in its first chunk or in the segment before it.
+ * keeps by default. An older segment is read to its end only if its first chunk or the segment
+ * before it has stamps.
  */
 const ALWAYS_READ_SEGMENTS = 6;
 
@@ -80,7 +84,7 @@ export class StampReader {
   }
 }
 
-/** Returns the end of a list of stamps that has the last `PREVIOUS_LEASE_STAMPS` leases. */
+/** Returns the newest stamps, back to the last `PREVIOUS_LEASE_STAMPS` stamps of Lease objects. */
 function tailOf(stamps: readonly Stamp[]): readonly Stamp[] {
   const leaseStamps = stamps.filter(({ of }) => of === "lease");
   const firstIndex = leaseStamps.at(-PREVIOUS_LEASE_STAMPS)?.index ?? 0;

@@ -1,6 +1,7 @@
 /**
- * Describes the requests of an API server in Kubernetes' words, such as `update Deployment shop/web
- * by kubectl-edit` or `delete Pod shop/web-1`.
+ * Describes the requests of an API server for `walnut log` and `walnut history`. It uses
+ * Kubernetes' words, such as `update Deployment shop/web by kubectl-edit` or `delete Pod
+ * shop/web-1`.
  *
  * etcd does not learn who has called the API server. But the `managedFields` of an object name the
  * clients that have set its fields, with a time for each client. Those names stay when somebody
@@ -23,7 +24,10 @@ const REMEMBERED_KEYS_MAX = 100_000;
 /** If a time is this much older than its entry, it was not set for that write, but copied. */
 const COPIED_AGE_MS = 5_000;
 
-/** A name or a kind is shown bare only if it is one word. It could otherwise forge parts of a line. */
+/**
+ * A name or a kind is shown without quotes only if it is one word. Otherwise it could pass for
+ * other parts of the line.
+ */
 const SINGLE_WORD = /^[!#-~]+$/;
 
 /** The API server writes one of these as the manager if it has no name for the client. */

@@ -1,7 +1,11 @@
 /**
- * Applies requests to the users and roles, alarms, leases and members of a `KnownState`, and says
- * whether those tables admit each request. Permissions and members are checked with the server's
- * own code. `admission.ts` explains when the tables are exact, and when they are only presumed.
+ * Helps `walnut log` and `walnut history` to find out which requests the server has rejected. It
+ * applies each request to four tables in a `KnownState`: users and roles, alarms, leases, and
+ * members. The result is the request's mark, which says what is known about its outcome
+ * (`marks.ts`). Permissions and members are checked with the server's own code.
+ *
+ * The tables usually come from a database. They are exact for the entries after that database's
+ * last entry. For earlier entries, they are only presumed to have been the same (`admission.ts`).
  */
 import { CodedError } from "../../../base/errors.ts";
 import { AUTH_CHANGES } from "../../../base/proto/auth-changes.ts";
@@ -47,7 +51,10 @@ export class AdmissionTables {
   readonly state: KnownState;
   /** Whether the log has reached the state's index. Until then, the tables are presumed. */
   isExact: boolean;
-  /** The last entry that the tables cannot take back if a new leader replaces it. */
+  /**
+   * The last entry whose changes are in the tables. If a new leader replaces that entry, the
+   * changes cannot be taken back.
+   */
   lastChangeIndex: number;
   /**
    * Whether etcd may have applied the next request. etcd 3.5 can skip all permission checks while
@@ -69,8 +76,8 @@ export class AdmissionTables {
   /** The marks from this entry on rest on the presumption. */
   #presumedFromIndex: number;
   /**
-   * Whether a caller has had the database's auth revision. The users and roles have then not
-   * changed between that request and the database.
+   * Whether the header of some request has had the database's auth revision. The users and roles
+   * have then not changed between that request and the database.
    */
   #isAuthCurrent = false;
   /** The alarms that entries have raised or cleared, by their member and their type. */
@@ -97,7 +104,10 @@ export class AdmissionTables {
     this.state.forgetUncertainLeases();
   }
 
-  /** Takes back the presumed marks before `endIndex`. It does nothing if the tables are exact. */
+  /**
+   * Resets the presumed marks before `endIndex` to `unknown`. It does nothing if the tables are
+   * exact.
+   */
   withdrawMarks(endIndex: number): void {
     if (this.isExact) return;
     while (this.#presumedFromIndex < endIndex) {
@@ -252,7 +262,8 @@ export class AdmissionTables {
     const { alarms, auth } = this.state;
     const { put, deleteRange, txn } = request;
 
-    // 1. Check the alarms. Every version rejects the puts that etcd 3.5 counts.
+    // 1. Check the alarms. Under NOSPACE, every version rejects at least the puts that etcd 3.5
+    //    rejects.
     if (alarms.has(AlarmType.CORRUPT)) return "rejected:SERVER_CORRUPT";
     const isFull = alarms.has(AlarmType.NOSPACE);
     if (isFull) {

@@ -1,13 +1,17 @@
 /**
- * Decides which requests of a log the server has admitted, without knowing any key.
+ * Decides which requests of a log the server has admitted, without knowing any key. A request is
+ * admitted if no permission check and no alarm has rejected it. This is the first step in finding
+ * the outcomes that `walnut log` and `walnut history` show (`read-outcomes.ts`).
  *
  * Most rejections depend only on four small tables: users and roles, alarms, leases, and members.
- * This file follows a log with such tables (`admission-tables.ts`), and gives each entry a `Mark`.
+ * This file follows a log with such tables (`admission-tables.ts`), and gives each entry a mark,
+ * which says what is known about its outcome (`marks.ts`).
  *
  * The tables come from a `KnownState`: that of a new cluster, or that of a database. From the
- * state's index on, the tables are exact. For earlier entries, a database's tables are presumed,
- * which is right unless an entry in between has changed them. An entry that may have changed them
- * withdraws the marks before it. So does a log that ends before it reaches the database's index.
+ * state's index on, the tables are exact. For earlier entries, a database's tables are presumed to
+ * have been the same, which is right unless an entry in between has changed them. If an entry may
+ * have changed them, the marks before it are withdrawn, and become `unknown`. The same happens if
+ * the log ends before the database's index.
  */
 import { EntryParts, RequestField } from "../../../base/proto/entry-parts.ts";
 import { EntryType } from "../../../base/proto/raft.ts";
@@ -31,7 +35,10 @@ export class Admission {
 
   /** The states that were not used yet, oldest first. */
   #states: readonly KnownState[];
-  /** The tables for the next entry. They are undefined until a state is taken, and after a drop. */
+  /**
+   * The tables for the next entry. They are undefined until a state is taken, and after
+   * `#dropTables`.
+   */
   #tables: AdmissionTables | undefined;
   /**
    * Maps the index of each state to the first later entry at which a replay from that state may
@@ -57,7 +64,10 @@ export class Admission {
     this.#senders.assume(senders);
   }
 
-  /** What the request IDs have shown about the processes that started before the log begins. */
+  /**
+   * For each member whose process started before the log begins, whether its request IDs show that
+   * the process is Walnut (`../request-times.ts`).
+   */
   get senders(): ReadonlyMap<number, TimeSource> {
     return this.#senders.sources();
   }

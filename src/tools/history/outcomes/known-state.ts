@@ -1,7 +1,8 @@
 /**
  * Holds the small tables that decide whether a server admits a request: users and roles, alarms,
  * leases, and members. They are copied from a database into memory, or are empty as in a new
- * cluster. `admission-tables.ts` then applies requests to them.
+ * cluster. `admission-tables.ts` then applies the requests of a log to them, so that `walnut log`
+ * and `walnut history` can show which requests were rejected.
  */
 import { MemoryTable } from "../../../base/collections/memory-table.ts";
 import { silentLog } from "../../../base/platform/log.ts";
@@ -68,8 +69,8 @@ export class KnownState {
   /**
    * Returns what is known about a lease.
    *
-   * @param isExact false for an entry before `index`. A lease that the database lacks may still
-   *   have existed then
+   * @param isExact false if the question is about an entry before `index`. A lease that the
+   *   database lacks may still have existed then
    */
   lease(id: bigint, isExact: boolean): LeaseFacts {
     const requested = this.#requestedLeases.get(id);
@@ -86,8 +87,8 @@ export class KnownState {
 
   setLease(id: bigint, facts: LeaseFacts, isExact: boolean): void {
     if (facts.exists === false && isExact && this.#storedLeases !== undefined) {
-      // In exact tables, a lease that is listed nowhere is missing. So a revoked lease needs no
-      // memory.
+      // From the entry at `index` on, a lease that is listed nowhere is missing. So a revoked lease
+      // needs no memory.
       this.#requestedLeases.delete(id);
       this.#storedLeases.delete(id);
     } else {

@@ -1,6 +1,7 @@
 /**
- * A mark says what is known about the outcome of one request. This file defines the marks, stores
- * them at one byte per entry, and turns them into words and JSON.
+ * A log does not record whether a request has succeeded, so `walnut log` and `walnut history` work
+ * that out (`read-outcomes.ts`). A mark says what is known about the outcome of one request. This
+ * file defines the marks, stores them at one byte per entry, and turns them into words and JSON.
  */
 
 /** The words for a rejection, by the code of its error. */
@@ -44,8 +45,8 @@ export type Mark =
   /** Nothing is known. */
   | "unknown"
   /**
-   * No permission and no alarm rejected the request. It may have failed for a key, lease or
-   * revision.
+   * No permission and no alarm rejected the request. It may still have failed because of a key, a
+   * lease or a revision.
    */
   | "admitted"
   /** A transaction was applied, but it is not known which branch it took. */

@@ -1,12 +1,14 @@
 /**
- * Finds out which requests of a log were rejected, and which branch each transaction took. The log
- * does not record that: a committed request can still fail when it is applied.
+ * Finds out for `walnut log`, `walnut history` and `walnut open` which requests of a log were
+ * rejected, and which branch each transaction took. The log does not record that: a committed
+ * request can still fail when it is applied.
  *
- * A quick pass first decides everything that does not depend on keys (`admission.ts`). Only if that
- * leaves a wanted request open is the log replayed, from entry 1 or from a database.
+ * A quick pass first decides everything that does not depend on keys (`admission.ts`). It gives
+ * each entry a mark, which says what is known about its outcome (`marks.ts`). If the outcome of a
+ * wanted request is still open after that, the log is replayed, from entry 1 or from a database.
  *
- * Unlike `undo`, this never deduces outcomes backwards from a database. Where requests are equal,
- * that would be a guess. An outcome that is not certain stays unknown.
+ * Unlike `walnut undo`, this file never infers outcomes from the values in a later database. If
+ * several requests are equal, that would be a guess. An outcome that is not certain stays unknown.
  */
 import { CodedError, describeError } from "../../../base/errors.ts";
 import { RequestField } from "../../../base/proto/entry-parts.ts";
@@ -96,14 +98,16 @@ class OutcomeReader {
   }
 
   async read(): Promise<Outcomes> {
-    // 1. Try without a database, which might have to be copied. That works for a complete log.
+    // 1. Try without a database, since reading one may require a copy of it. That works if the log
+    //    is complete.
     let pass = await this.#runQuickPass([], { stopsWithoutState: true });
     if (pass.admission.lacksState) {
       pass = await this.#runQuickPass(await this.#readStates(), { stopsWithoutState: false });
     }
 
-    // 2. If the start of a process was purged, only many of its request IDs show that it was
-    //    Walnut. A further pass can use that knowledge from the first entry on.
+    // 2. Some outcomes depend on whether a server was etcd or Walnut. If the entries from its start
+    //    are purged, it takes many of its request IDs to show that it was Walnut. A further pass
+    //    can use that knowledge from the first entry on.
     const { lacksSender, senders } = pass.admission;
     if (lacksSender && senders.values().some((source) => source === "clock")) {
       const states = await this.#readStates();
@@ -161,8 +165,9 @@ class OutcomeReader {
   }
 
   /**
-   * Replays the open entries from the newest base before them. If that replay cannot cover them
-   * all, later bases cover the rest. The base `undefined` stands for entry 1.
+   * Replays the entries whose outcomes are open. The replay starts from a database, its base, which
+   * is the newest one before those entries. If that replay cannot cover them all, later bases cover
+   * the rest. The base `undefined` stands for entry 1.
    *
    * @returns whether a replay was skipped because of its size
    */
@@ -293,7 +298,7 @@ class QuickPass extends IgnoringReceiver {
     this.entryBytes += entry.dataEnd - entry.dataStart;
     if (index < fromIndex) return;
 
-    // A presumed mark is final only if it is not withdrawn later.
+    // A mark that rests on the tables of a later database may still be withdrawn (`admission.ts`).
     const mayStayOpen = admission.isPresuming || isOpen(admission.marks.of(index));
     if (mayStayOpen && this.#isWanted(entry, bytes)) this.#candidates.set(index, "admitted");
   }

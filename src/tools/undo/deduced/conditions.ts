@@ -1,6 +1,7 @@
 /**
- * Chooses the branches that a transaction has most likely taken. A compare that can be true is
- * presumed to be true, because clients compare with what they have just read.
+ * Chooses the branches that a transaction has most likely taken. `walnut undo` needs that when it
+ * cannot replay a log, and must infer what its requests did (`deduce.ts`). A compare that can be
+ * true is presumed to be true, because clients compare with what they have just read.
  */
 import { equalBytes } from "../../../base/binary/bytes.ts";
 import type { Compare, RequestOp } from "../../../base/proto/generated/etcdserverpb/kv.ts";
@@ -24,7 +25,10 @@ export interface LikelyPath {
   readonly isCertain: boolean;
 }
 
-/** The numbers that a key had before a request, as far as the request's compares name them. */
+/**
+ * The revisions and the version that a key had before a request, as far as the request's compares
+ * name them.
+ */
 export type ComparedNumbers = Partial<Record<"modRevision" | "createRevision" | "version", number>>;
 
 /**
@@ -77,7 +81,10 @@ export function countWritingBranches({ txn }: KeyRequest): number {
   return count;
 }
 
-/** Returns the numbers that a key must have had for the compares of a path to hold. */
+/**
+ * Returns the revisions and the version that a key must have had for the compares of a path to
+ * hold.
+ */
 export function comparedNumbersOf({ metCompares }: LikelyPath, key: Uint8Array): ComparedNumbers {
   const numbers: ComparedNumbers = {};
   for (const compare of metCompares) {

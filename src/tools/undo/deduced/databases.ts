@@ -1,6 +1,12 @@
 /**
- * Takes from databases what a log without its beginning lacks. They supply the versions of keys
- * from before the log, which are called seeds, and the revisions of some entries.
+ * When `walnut undo` cannot replay a log because its beginning is purged, it infers the old values
+ * in several passes through that log (`deduce.ts`). This file reads from databases what the log
+ * lacks: the versions of keys from before the log, which are called seeds, and the revisions of
+ * some entries.
+ *
+ * A pass stores each change of a key as a record, and numbers these changes as steps
+ * (`known-keys.ts`). Entries are numbered by their position: 1 is the first entry that is read, and
+ * 0 stands for everything before it.
  */
 import { equalBytes } from "../../../base/binary/bytes.ts";
 import { latin1FromBytes } from "../../../base/binary/text.ts";
@@ -50,7 +56,7 @@ export interface SeedOptions {
 export interface Seeds {
   /**
    * For each seeded row, the highest revision among that row and all rows before it. The first
-   * element belongs to step 2.
+   * element belongs to step 2, which is the first change of an empty store.
    */
   readonly revisions: readonly number[];
   /** The steps after these rows: deletions between the backup and the log, at unknown revisions. */
@@ -161,8 +167,8 @@ function recordOfRow(row: DatabaseRow, doubt: Doubt | undefined): KeyRecord {
 
 /**
  * Compares the rows of a database with the newest record of each key. If a row has the value that
- * an entry wrote, the row's revision becomes an anchor for that entry. The pass must have stopped
- * at the database's consistent index.
+ * an entry wrote, the row's revision is noted as the revision of that entry, which makes the entry
+ * an anchor (`revision-bounds.ts`). The pass must have stopped at the database's consistent index.
  *
  * @returns the steps that have created their keys, where the requests alone do not show that
  */
@@ -195,9 +201,9 @@ function isRowOfRecord(row: DatabaseRow, record: StoredRecord, keys: KnownKeys):
 }
 
 /**
- * Whether the deletion in a record is known to have found its key. All tombstones of a key look
- * alike. So otherwise the tombstone may belong to an earlier deletion, which the log does not
- * show.
+ * Whether the deletion in a record is known to have found its key. If it is not, a tombstone in the
+ * database may belong to an earlier deletion that the log does not show, since all tombstones of a
+ * key look alike.
  */
 function hasFoundKey({ key, step, isChained }: StoredRecord, { store }: KnownKeys): boolean {
   const before = keyValueAt(store, key, step - 1);

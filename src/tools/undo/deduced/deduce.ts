@@ -1,6 +1,7 @@
 /**
- * Deduces the history of the keys from a log that cannot be replayed, because its beginning is
- * purged and the history in `db` is compacted.
+ * Deduces the history of the keys, so that `walnut undo` can find their old values. This is needed
+ * if the log cannot be replayed, because its beginning is purged and the history in the member's
+ * database, `db`, is compacted.
  *
  * The remaining entries still have the values that they put. What they lack is their results: a
  * transaction may have failed its compares, and any request may have been rejected. Two kinds of
@@ -13,7 +14,8 @@
  * Therefore the log is read several times. The first pass knows no key, and counts the revisions
  * back from `db`. Each further pass begins with seeds, which are the versions from before the log
  * that `db` and a backup have (`databases.ts`). It uses the revisions of the pass before to decide
- * what was left open. The last pass becomes the timeline.
+ * what was left open. The last pass becomes the timeline, which is the list of changes in which the
+ * undo looks up old values (`../timeline.ts`).
  *
  * Where a result stays open, a pass takes the likely one, and marks the written value with a
  * `Doubt`.
@@ -51,7 +53,10 @@ export interface DeducedOptions {
 /** What a pass knows about the revisions when it starts. */
 interface PriorKnowledge {
   readonly bounds: RevisionBounds;
-  /** After this position, a key without a record is known to be missing. */
+  /**
+   * After this position, a key that neither the seeds nor the log have shown is known to be
+   * missing.
+   */
   readonly completeAfter: number;
   /** A revision that the cluster had reached before the first entry. */
   readonly startRevisionMin: number;
@@ -124,7 +129,7 @@ async function visitAfterSeededPasses(
 }
 
 /**
- * Returns the position after which the seeds and the log together have every key that exists.
+ * Returns the position after which every key that exists is known from the seeds or the log.
  *
  * A database has each version that was current at its compact revision or later. So this is the
  * position by which the oldest database's compact revision was certainly reached.

@@ -1,12 +1,18 @@
 /**
- * Presents the last pass of a deduction (`deduce.ts`) as a timeline.
+ * When `walnut undo` cannot replay a log, it infers what the requests did in several passes through
+ * that log (`deduce.ts`). This file presents the last pass as a timeline, which is the list of
+ * changes in which the undo looks up old values (`../timeline.ts`).
  *
- * Its store has records (`known-keys.ts`) instead of the cluster's values, and each record has a
- * step of its own. The steps come in this order:
+ * The timeline's store has a record of what is known after each change (`known-keys.ts`), instead
+ * of the cluster's value. Each record has a revision of that store to itself, which is called a
+ * step. The steps come in this order:
  *
- * 1. the rows of the backup, and then the rows of the database from before the log;
+ * 1. the rows of the backup, and then the rows of the database from before the log (the seeds);
  * 2. the deletions between the backup and the log, whose revisions are not known;
  * 3. the changes that the entries of the log have made.
+ *
+ * Entries are numbered by their position: 1 is the first entry that is read, and 0 stands for
+ * everything before it.
  */
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
 import type { BaseFile } from "../../../recovery/replay/base-files.ts";
@@ -117,7 +123,8 @@ export class DeducedTimeline implements Timeline {
   }
 
   /**
-   * Finds the steps between two points. A point may be a revision from before the log.
+   * Finds the steps between the first and the last request to undo. Each of these two points is an
+   * index or a revision, and may be a revision from before the log.
    *
    * @param prefix the prefix of the keys that matter, with one character for each byte
    * @throws ReplayError `REPLAY_NOT_REACHED` if a point is outside the timeline, or if it is not
@@ -126,42 +133,47 @@ export class DeducedTimeline implements Timeline {
   locate({ from, to }: Points, prefix: string): LocatedRequests {
     // 1. Find the positions. A range that begins at a purged entry is cut to the log.
     const lastPosition = to === "end" ? this.#pass.position : this.#positionOf(to);
-    const isCut = "index" in from && from.index < this.stretch.first;
-    if (isCut && lastPosition === 0) {
+    const beginsAtPurgedEntry = "index" in from && from.index < this.stretch.first;
+    if (beginsAtPurgedEntry && lastPosition === 0) {
       throw notReachedError(`entry ${from.index}`, this.#describeStretch());
     }
-    const firstPosition = isCut ? 1 : this.#positionOf(from);
+    const firstPosition = beginsAtPurgedEntry ? 1 : this.#positionOf(from);
 
     // 2. Find the steps. A revision from before the log is looked up among the seeds.
-    const oldFrom = maybeRevisionBeforeLog(from, firstPosition);
-    const oldTo = maybeRevisionBeforeLog(to, lastPosition);
+    const fromRevisionBeforeLog = maybeRevisionBeforeLog(from, firstPosition);
+    const toRevisionBeforeLog = maybeRevisionBeforeLog(to, lastPosition);
     const stepBefore =
-      oldFrom === undefined
+      fromRevisionBeforeLog === undefined
         ? this.#pass.lastStepUpTo(firstPosition - 1)
-        : this.#lastSeedStepUpTo(oldFrom - 1);
+        : this.#lastSeedStepUpTo(fromRevisionBeforeLog - 1);
     const last =
-      oldTo === undefined ? this.#pass.lastStepUpTo(lastPosition) : this.#lastSeedStepUpTo(oldTo);
+      toRevisionBeforeLog === undefined
+        ? this.#pass.lastStepUpTo(lastPosition)
+        : this.#lastSeedStepUpTo(toRevisionBeforeLog);
 
     // 3. The deletions between the backup and the log have no known revisions. So they count only
     //    if the range covers that whole gap.
     const revisionAfterBackup = (this.backup?.revision ?? 0) + 1;
     const coversGap =
-      oldFrom !== undefined && oldFrom <= revisionAfterBackup && oldTo === undefined;
+      fromRevisionBeforeLog !== undefined &&
+      fromRevisionBeforeLog <= revisionAfterBackup &&
+      toRevisionBeforeLog === undefined;
     const first = stepBefore + 1;
     const steps = coversGap ? { first, last } : { first, last, ignored: this.#seeds.deletions };
 
     // 4. Decide whether the requests may have changed keys that the steps do not have.
-    const beginsInCompactedHistory = oldFrom !== undefined && oldFrom <= this.#compactRevision;
+    const beginsInCompactedHistory =
+      fromRevisionBeforeLog !== undefined && fromRevisionBeforeLog <= this.#compactRevision;
     const isCoveredByBackup = coversGap && this.backup !== undefined;
     const isIncomplete =
-      isCut ||
+      beginsAtPurgedEntry ||
       this.#hasBlindDeletion(firstPosition, lastPosition, prefix) ||
       (beginsInCompactedHistory && !isCoveredByBackup);
 
     return {
       steps,
-      from: this.#describePoint(firstPosition, oldFrom),
-      to: this.#describePoint(lastPosition, oldTo),
+      from: this.#describePoint(firstPosition, fromRevisionBeforeLog),
+      to: this.#describePoint(lastPosition, toRevisionBeforeLog),
       rejection: undefined,
       isIncomplete,
     };

@@ -1,4 +1,7 @@
-/** Tests on the key range of a deletion. A range without an `end` is a single key. */
+/**
+ * Predicates on the key range of a deletion, with which `walnut undo` infers which keys a request
+ * may have deleted (`deduce.ts`). A range without an `end` is a single key.
+ */
 import { isBefore } from "../../../base/collections/key-set.ts";
 import type { TextKeyRange } from "../../../storage/mvcc/key-index/key-index.ts";
 

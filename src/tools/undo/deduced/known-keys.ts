@@ -1,9 +1,12 @@
 /**
- * Holds what one pass through the log knows about each key. The knowledge is kept in a scratch MVCC
- * store, so that the values need no memory, and so that the earlier states of a key stay readable.
+ * When `walnut undo` cannot replay a log, it infers what the requests did in several passes through
+ * that log (`deduce.ts`). This file holds what one pass knows about each key. The knowledge is kept
+ * in a scratch MVCC store, so that the values need no memory, and so that the earlier states of a
+ * key stay readable.
  *
- * Every change of a key, even a deletion, puts a record under that key, and has a step of its own.
- * A key without a record has been seen neither in the log nor in a database.
+ * Every change of a key, even a deletion, puts a record under that key. So each change makes one
+ * revision of the scratch store, which is called a step. A key without a record has been seen
+ * neither in the log nor in a database.
  *
  * A record is encoded like this:
  *
@@ -43,15 +46,16 @@ export interface KeyRecord {
   readonly previous: "missing" | "confirmed" | undefined;
   /**
    * The mod revision, if the record is from a database. For a record from the log it is 0, since
-   * the mod revision follows from the revision bounds of the record's entry.
+   * the mod revision is that of the record's entry, which `revision-bounds.ts` works out.
    */
   readonly revision: number;
   /** The mod revision is known to be greater than this revision of an earlier version. */
   readonly revisionAbove: number;
   /**
    * Whether the writes up to this record form a chain, in which each write has compared the key's
-   * mod revision. An outdated request then names a revision that `revisionAbove` rules out. After a
-   * write without such a compare, an outdated request cannot be told from a current request.
+   * mod revision. In a chain, a request that compares with an outdated mod revision is recognized,
+   * because `revisionAbove` rules that revision out. After a write without such a compare, it
+   * cannot be told from a current request.
    */
   readonly isChained: boolean;
   readonly version: number;

@@ -1,10 +1,16 @@
 /**
- * Makes one pass through a log without its beginning, and works out what each request did to the
- * keys. It is an applier that can say "probably". It judges a request by the records of the keys so
- * far, and by the revision bounds that the previous pass has found.
+ * When `walnut undo` cannot replay a log because its beginning is purged, it infers what each
+ * request did to the keys, in several passes (`deduce.ts`). This file makes one pass. It is an
+ * applier that can say "probably". It judges a request by what is known about the keys so far, and
+ * by the revision bounds of the previous pass: the lowest and the highest possible revision after
+ * each entry.
  *
  * A pass has two results. `keys` gets a record for each change, with a doubt unless the change is
  * proven. `evidence` gets the facts from which the next revision bounds are computed.
+ *
+ * The records are numbered as steps (`known-keys.ts`). The first steps are the seeds, which are the
+ * versions from before the log. Entries are numbered by their position: 1 is the first entry that
+ * is read, and 0 stands for everything before it.
  */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 import { KeySet } from "../../../base/collections/key-set.ts";
@@ -71,7 +77,10 @@ export class LogPass {
   readonly evidence: RevisionEvidence;
   /** The ranges that were certainly deleted. A key in them that has no record is missing. */
   readonly deletedRanges = new KeySet();
-  /** The blind deletions of ranges and leases. That of a single key leaves a record instead. */
+  /**
+   * The blind deletions of ranges and leases. The blind deletion of a single key leaves a record
+   * instead.
+   */
   readonly blindDeletions: BlindDeletion[] = [];
 
   readonly #options: PassOptions;
@@ -183,9 +192,9 @@ export class LogPass {
   }
 
   /**
-   * Handles a compare with 0, which shows that a client takes a key for missing. If the key's
-   * record is only presumed, the key's first write in the log may have been the outdated request,
-   * and not this one. The record then no longer counts as chained.
+   * Handles a compare with 0, which shows that a client takes a key for missing. If the write in
+   * the key's record is only presumed, that write may be the one that was outdated and failed, and
+   * not this request. The record then no longer counts as chained (`KeyRecord.isChained`).
    */
   #contestPresumedWrite({ key, targetUnion: operand }: Compare): void {
     if (operand?.value !== 0) return;
@@ -275,8 +284,9 @@ export class LogPass {
   }
 
   /**
-   * Whether the key of a record exists at the current position. If only the backup has a key,
-   * although the database would have it by now, the key was deleted before the log begins.
+   * Whether the key of a record exists at the current position. From some position on, the database
+   * and the log show every key that exists. A key that only the backup has must then have been
+   * deleted before the log begins.
    */
   #exists({ exists, doubt }: KeyRecord): boolean {
     const isOutdated = doubt === "backup" && this.#knowsAllKeys;
@@ -302,7 +312,8 @@ export class LogPass {
   #factsOf(key: Uint8Array): LikelyFacts {
     const state = this.#stateOf(key);
     if (state === "unknown") {
-      // The log has not changed the key, so none of its numbers exceeds the log's start revision.
+      // The log has not changed the key, so neither its revisions nor its version exceed the
+      // revision at which the log begins.
       const beforeLog: Bounds = [0, this.#options.bounds.high(0)];
       return {
         modRevision: beforeLog,
@@ -457,7 +468,10 @@ function effectOf(
   return accepted.holds && changes.holds ? "yes" : "no";
 }
 
-/** A met compare with the mod revision of a backup's record confirms that it was still current. */
+/**
+ * Returns `confirmed` if the old record is from a backup, and a compare with its mod revision was
+ * met. The record was then still current.
+ */
 function maybeConfirmation(
   old: KeyRecord | undefined,
   { modRevision }: ComparedNumbers,

@@ -1,6 +1,7 @@
 /**
  * Finds and reads the stretches of a log. A stretch is a sequence of consecutive entries, with no
- * damage and no gap in it. A deduction counts revisions from entry to entry, so it works within one
+ * damage and no gap in it. When `walnut undo` cannot replay a log, it infers what the requests did
+ * (`deduce.ts`). It then counts revisions from entry to entry, which works only within one
  * stretch.
  */
 import { WireError } from "../../../base/binary/wire.ts";
@@ -64,8 +65,9 @@ export async function stretchesOf(
       continue;
     }
 
-    // If damage has cost no entry, one entry is left out here to make a gap. `readCommitted` skips
-    // damage only if it lies before the entry after which the reading starts.
+    // Damage must end the stretch even if no entry was lost, so one entry is left out here to make
+    // a gap. The reason is that `readCommitted` skips damage only before the entry after which it
+    // starts to read.
     if (isAfterDamage) continue;
 
     // A new leader may replace entries, even the entries with which the oldest segment begins.

@@ -1,5 +1,6 @@
 /**
- * Works out the revision after each entry of a log whose beginning is gone.
+ * Works out the revision after each entry of a log whose beginning is purged. `walnut undo` cannot
+ * replay such a log, and infers from these revisions which requests took effect (`deduce.ts`).
  *
  * An entry raises the revision by one if it changes a key. For most entries, the request shows
  * whether it does. For some entries, the revision after them is known, and these entries are called
@@ -35,7 +36,10 @@ export class RevisionEvidence {
   readonly #effects: Uint8Array;
   readonly #anchorRanks: Uint8Array;
   readonly #anchorRevisions: Float64Array;
-  /** Has 1 if an anchor shows that the entry itself has made the revision, and no earlier entry. */
+  /**
+   * An element is 1 if an anchor shows that the entry itself has made the revision, and no earlier
+   * entry.
+   */
   readonly #hasMadeRevision: Uint8Array;
 
   constructor(entryCount: number) {

@@ -1,4 +1,8 @@
-/** Selects the part of the log and the databases from which a history is deduced. */
+/**
+ * When `walnut undo` cannot replay a log, it infers the history of the keys (`deduce.ts`). This
+ * file selects the inputs for that: the databases, and one stretch of the log, which is a sequence
+ * of entries with no damage and no gap.
+ */
 import { utf8FromText } from "../../../base/binary/text.ts";
 import { lastAppliedIndex, type BaseFile } from "../../../recovery/replay/base-files.ts";
 import type { ReplayDependencies } from "../../../recovery/replay/replay.ts";

@@ -1,5 +1,6 @@
 /**
- * Finds the steps in which a Kubernetes namespace was deleted, for `walnut undo --namespace`.
+ * Finds the steps in which a Kubernetes namespace was deleted, for `walnut undo --namespace`. A
+ * step is one revision in the timeline, the rebuilt history of the keys (`../timeline.ts`).
  *
  * Such a deletion consists of many requests. The API server first marks the namespace as
  * terminating. A controller then deletes the objects in it, updates its status, and finally removes
@@ -34,7 +35,8 @@ export function findNamespaceDeletion(
 ): NamespaceDeletion | undefined {
   const { store, firstStep } = timeline;
 
-  // 1. Collect the versions of the namespace, and the deletions of its default service account.
+  // 1. Collect the versions of the namespace, and the deletions of its default service account, for
+  //    each root. A root is the key prefix of an API server.
   const versionsByRoot = new Map<string, NamespaceVersion[]>();
   const accountDeletionsByRoot = new Map<string, number[]>();
   for (const { step, key, keyValue } of rowsIn(store, { first: firstStep, last: store.revision })) {

@@ -1,5 +1,7 @@
 /**
- * Selects the changes that belong to a Kubernetes namespace.
+ * Selects the changes that belong to a Kubernetes namespace, for `walnut undo --namespace`. They
+ * are read from the timeline, the rebuilt history of the keys, whose revisions are called steps
+ * (`../timeline.ts`).
  *
  * The deletion of a namespace reaches beyond the objects in it. Controllers release or delete the
  * PersistentVolumes that were bound to its claims, and delete the cluster-wide objects that it
@@ -17,7 +19,10 @@ export interface Namespace {
   readonly root: string | undefined;
 }
 
-/** A cluster-wide object that depended on the namespace, and the steps of controllers on it. */
+/**
+ * A cluster-wide object that depended on the namespace, and the range of steps in which controllers
+ * have changed it.
+ */
 interface DependentObject {
   readonly first: number;
   /** It is `first - 1` until a change by a controller has been found. */

@@ -1,4 +1,7 @@
-/** Reads what an undo needs to know from the keys and the objects of Kubernetes. */
+/**
+ * Parses the keys and the objects of Kubernetes, so that `walnut undo` can decide which objects to
+ * put back, and in which order.
+ */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 import { formatJson, isJsonObject, type Json } from "../../kubernetes/json.ts";
 import { readValue } from "../../kubernetes/read-value.ts";
@@ -51,7 +54,10 @@ export interface ObjectFacts {
   readonly spec: () => string;
 }
 
-/** Decodes an object. Returns undefined if there is no value, or it is encrypted or no object. */
+/**
+ * Decodes an object. Returns undefined if the value is absent, is encrypted, or is not a Kubernetes
+ * object.
+ */
 export function factsOf(state: KeyState): ObjectFacts | undefined {
   const stored = typeof state === "string" ? undefined : readValue(state.value);
   if (stored?.kind !== "object") return undefined;

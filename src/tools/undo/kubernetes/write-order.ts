@@ -1,6 +1,7 @@
 /**
- * Sorts the Kubernetes objects of an undo, so that the running controllers neither delete nor
- * replace them. The objects are written in stages, with a pause between two stages.
+ * Sorts the Kubernetes objects that `walnut undo` puts back, so that the running controllers
+ * neither delete nor replace them. The objects are written in stages, with a pause between two
+ * stages.
  *
  * - A namespace that is gone comes after its objects. Until it exists, the API server rejects all
  *   writes into it. So no controller can create a new ReplicaSet, Pod or service account in place
@@ -87,8 +88,8 @@ export function pendingObjectOf(change: KeyChange): PendingObject {
 
 /**
  * Returns the changes in the order of their writes, grouped into stages. Unless a namespace is
- * gone, they form a single stage. During a pause, controllers would then replace the objects that
- * are still to come.
+ * gone, they form a single stage: while the namespace exists, controllers would use a pause to
+ * replace the objects that are still to come.
  */
 export function sortIntoStages(objects: readonly PendingObject[]): ChangeOutline[][] {
   const objectsByUid = new Map<string, PendingObject>();

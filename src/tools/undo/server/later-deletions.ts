@@ -1,9 +1,9 @@
 /**
  * Finds the keys that a running cluster has deleted since the end of a backup.
  *
- * A backup does not show the changes after its end, so `undo` relies on reading each key from the
- * cluster. But a key that was created and deleted again in that time looks untouched to a read, and
- * `undo` would bring it back. Only the cluster's history shows such a deletion.
+ * A backup does not show the changes after its end, so `walnut undo` relies on reading each key
+ * from the cluster. But a key that was created and deleted again in that time looks untouched to a
+ * read, and `undo` would bring it back. Only the cluster's history shows such a deletion.
  */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 import { clearTimeout, setTimeout } from "../../../base/platform/node/real-time.ts";

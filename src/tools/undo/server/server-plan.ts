@@ -1,13 +1,14 @@
 /**
- * Makes the plan of an undo from the MVCC history of a running server, which has the old values
- * until it is compacted.
+ * Makes the plan of `walnut undo`, which lists the keys to put back with their old values. This
+ * file takes them from the MVCC history of a running server, which has them until it is compacted.
  *
  * The keys below the prefix are read three times: before the first revision to undo, after the last
  * one, and now. A key whose mod revision differs between the first two reads was changed by the
  * requests, and the third read shows whether it was changed again. So this needs no file, and no
  * permission for other keys.
  *
- * There may be too many changes for memory, so they wait in a spool. Each has this record:
+ * There may be too many changes for memory, so they wait in a spool, a buffer that overflows into a
+ * temporary file. Each change has this record:
  *
  *     bytes  content
  *     8      the key's mod revision now, or 0 if it does not exist (float64)

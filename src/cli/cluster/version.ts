@@ -53,9 +53,9 @@ async function fetchVersion(
   const page = await fetchPage(url, "/metrics", globals.client, timeout);
 
   const metrics = new Metrics(page.text);
-  const [version] = metrics.labelsSet("etcd_server_version", "server_version");
+  const [version] = metrics.activeLabelValues("etcd_server_version", "server_version");
   if (version === undefined) throw new Error(`${url}/metrics has no version`);
-  const [id] = metrics.labelsSet("etcd_server_id", "server_id");
+  const [id] = metrics.activeLabelValues("etcd_server_id", "server_id");
   if (id !== ID.toString(16)) throw new Error(`another member responds at ${url}`);
   return versionText({ version, walnutVersion: metrics.walnutVersion });
 }

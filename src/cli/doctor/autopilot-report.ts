@@ -16,7 +16,7 @@ import type { JudgedCluster } from "../../tools/doctor/cluster/judge-cluster.ts"
 import {
   actionSentence,
   type JournalSentence,
-  plainWaits,
+  waitsNeedingNoPerson,
   waitSentence,
 } from "../../tools/doctor/cluster/journal-sentences.ts";
 import { choiceLines, factParts } from "../autopilot/wait-text.ts";
@@ -164,7 +164,9 @@ export function autopilotSections(facts: ClusterFacts, width: number): string[][
     rows.length === 0 ? [] : [title, ...rows.flatMap((row) => paragraph("  - ", row, width))];
 
   const actions = datedSentences(facts, actionSentence, (autopilot) => autopilot.actions);
-  const waits = datedSentences(facts, waitSentence, (autopilot) => plainWaits(facts, autopilot));
+  const waits = datedSentences(facts, waitSentence, (autopilot) =>
+    waitsNeedingNoPerson(facts, autopilot),
+  );
   return [
     section("Autopilot did lately:", actions.slice(-ACTIONS_SHOWN_MAX)),
     section("Autopilot waits:", waits),

@@ -5,7 +5,7 @@
 import { counted } from "../../base/display/counted.ts";
 import { humanBytes } from "../../base/display/human-bytes.ts";
 import {
-  backupOf,
+  backupPageOf,
   type ClusterFacts,
   isKnown,
   isUnasked,
@@ -40,7 +40,7 @@ export function reportJson(
 ): object {
   const members = facts.members.map(memberJson);
   const backup = facts.members.flatMap((member) => {
-    const page = backupOf(member);
+    const page = backupPageOf(member);
     return page === undefined ? [] : [{ memberId: member.id, ...page }];
   });
   const { time, clusterId: cluster, autopilot } = facts;

@@ -1,6 +1,7 @@
 /**
  * Describes the request in a log entry as one line of text, such as `put "/a" "1" prev-kv`. All
- * commands that show entries use it, so a request looks the same everywhere.
+ * commands that show entries, such as `walnut log` and `walnut wal dump`, use it, so a request
+ * looks the same everywhere.
  *
  * A log may contain any bytes, and its text goes to a terminal. So no entry makes a description
  * fail, and no description contains a control character.

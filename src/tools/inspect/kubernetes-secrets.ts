@@ -1,6 +1,7 @@
 /**
- * Masks the values in a request that hold credentials of Kubernetes, such as Secrets. A request is
- * shown with its values as they are stored, not decoded, so such a value is replaced as a whole.
+ * Masks the values in a request that hold credentials of Kubernetes, such as Secrets, before a
+ * command such as `walnut wal dump` shows the request. The command shows values as they are stored,
+ * and does not decode them, so such a value is replaced as a whole.
  *
  * Each function returns its argument itself if there is nothing to mask. Callers compare by
  * identity to learn whether anything has changed.

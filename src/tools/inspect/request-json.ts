@@ -1,7 +1,7 @@
 /**
- * Converts the request in a log entry to JSON, for programs. As in protobuf's JSON mapping, bytes
- * become base64 and 64-bit integers become strings. Unlike the text of `describe-request.ts`, the
- * JSON has every value in full.
+ * Converts the request in a log entry to JSON, for the `--json` output of commands such as `walnut
+ * wal dump`. As in protobuf's JSON mapping, bytes become base64 and 64-bit integers become strings.
+ * Unlike the text of `describe-request.ts`, the JSON has every value in full.
  */
 import { textFromUtf8 } from "../../base/binary/text.ts";
 import { describeError } from "../../base/errors.ts";

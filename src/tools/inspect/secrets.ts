@@ -1,7 +1,7 @@
 /**
  * Masks the secrets in a log entry: passwords, password hashes, session tokens, and values with
- * credentials of Kubernetes. People often share a dump of the log, so the commands show secrets
- * only on request.
+ * credentials of Kubernetes. People often share a dump of the log, so commands such as `walnut wal
+ * dump` show secrets only on request.
  *
  * The entry is encoded again with the mask in it. So the secrets are missing from every form of
  * output, even from the raw bytes in JSON. An entry that cannot be decoded is not masked.

@@ -1,6 +1,8 @@
 /**
- * Finds the part of a source that a command needs: its log, a database, or the member's data
- * directory. If the source lacks that part, the error tells the user what to name or run instead.
+ * A source is the argument that tells a command what to read, such as a data directory or the URL
+ * of a backup (`source.ts`). This file finds the part of a source that the command needs: its log,
+ * a database, or the member's data directory. If the source lacks that part, the error tells the
+ * user what to name or run instead.
  */
 import {
   listSnapshots,

@@ -4,7 +4,8 @@
  * A log also holds entries that do not count as committed: a new leader has overwritten them, a
  * leader's snapshot has replaced them, or no commit index in this log covers them. Only later
  * records reveal that. So the dump scans the log twice: first to find these entries, and then to
- * print all records with their marks. Memory use does not grow with the log.
+ * print all records, with a "mark" such as `[overwritten]` on each of these entries. Memory use
+ * does not grow with the log.
  */
 import { columnsLine } from "../../base/display/columns.ts";
 import { describeError } from "../../base/errors.ts";

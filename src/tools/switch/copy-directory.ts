@@ -1,6 +1,7 @@
 /**
- * Copies the files of a running member. If the `.snap` files are copied first, then `db`, and the
- * log last, the copy is a state that a crash could have left.
+ * Copies the files of a running etcd member, so that `walnut check switch` can try Walnut on the
+ * copy (`dry-run.ts`). If the `.snap` files are copied first, then `db`, and the log last, the copy
+ * is a state that a crash could have left.
  */
 import { join } from "node:path";
 import { DiskError } from "../../base/platform/disk-error.ts";
@@ -47,9 +48,9 @@ export async function copyLog(
  * Copies an open file to a path, and closes it. The member may be filling the file meanwhile, as it
  * does with a preallocated segment.
  *
- * The copy goes from the end to the beginning. So when it has seen a record, all bytes before that
- * record are already written. In the other direction, the copy could have zeros before a record,
- * which looks like corruption.
+ * The copy goes from the end to the beginning. The member writes in the opposite direction, so once
+ * the copy has reached a record, all bytes before that record are already written. A copy from the
+ * beginning could have zeros before a record, which looks like corruption.
  */
 export async function copyAndClose(disk: Disk, source: DiskFile, to: string): Promise<void> {
   let target: DiskFile | undefined;

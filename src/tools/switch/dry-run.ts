@@ -1,9 +1,10 @@
 /**
- * Tries the switch from etcd to Walnut on a scratch copy of a running member's data directory.
+ * The dry run of `walnut check switch`. A "switch" replaces etcd with Walnut on the same data
+ * directory. The dry run tries that on a scratch copy of a running member's directory.
  *
  * The danger of a switch is that Walnut rejects the directory, or gets other keys from it than etcd
- * does. So the dry run copies the files, judges the copy as a start would, and replays its log
- * twice. Each replay must arrive at the hash that etcd's `HashKV` has returned:
+ * does. So the dry run copies the files, checks the copy as a start of Walnut would, and replays
+ * its log twice. Each replay must arrive at the hash that etcd's `HashKV` has returned:
  *
  * 1. The replay from etcd's `db` does what the switch itself does.
  * 2. The replay from entry 1, or from an earlier snapshot, applies the clients' earlier requests.

@@ -1,7 +1,8 @@
 /**
  * The checks of `walnut check switch` that concern the cluster and the member's data
- * (docs/start/migrating.md). They judge what was read from the running members and in the dry run,
- * and do no I/O.
+ * (docs/start/migrating.md). A "switch" replaces etcd with Walnut on the same data directory. The
+ * checks judge what was read from the running members, and the result of a dry run on a copy of
+ * that directory (`dry-run.ts`). They do no I/O.
  *
  * The checks of the settings, the service and the memory need the server's flags and limits, so
  * they are in `cli/switch/`.
@@ -27,7 +28,7 @@ export interface SwitchedMember {
   readonly cluster: ClusterView;
   /** The report of `doctor` on the cluster. */
   readonly health: ClusterReport;
-  /** The member of the etcd process, or undefined if it does not respond. */
+  /** The member that is to be switched, or undefined if it does not respond. */
   readonly own: RespondingMember | undefined;
   readonly dryRun: DryRun | Unknown;
 }

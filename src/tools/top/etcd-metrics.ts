@@ -1,6 +1,7 @@
 /**
- * Derives the load of an etcd server from two scrapes of its `/metrics`. etcd has no usage report,
- * so its counters are the only source. Nothing here does I/O.
+ * Derives the load of an etcd server from two scrapes of its `/metrics`, for `walnut top`. Unlike
+ * Walnut, etcd serves no report on who causes its load, so its counters are the only source.
+ * Nothing here does I/O.
  */
 import { Metrics } from "../doctor/cluster/gather/metrics.ts";
 import { EMPTY_LOAD, type Load, NO_RATES, type RateRow, type Rates } from "./rates.ts";

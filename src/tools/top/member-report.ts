@@ -1,4 +1,7 @@
-/** Fetches a member's usage report, the page `/walnut/usage`, which says who causes its load. */
+/**
+ * Fetches a member's usage report for `walnut top`. That is the JSON page `/walnut/usage`, which
+ * says who causes the member's load.
+ */
 import { fieldsOf, maybeJson } from "../../base/input/json.ts";
 import { fetchPage } from "../../client/http-page.ts";
 import type { ClientOptions } from "../../client/client.ts";

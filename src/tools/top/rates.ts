@@ -1,6 +1,7 @@
 /**
- * Turns the totals in a member's usage report into rates per second, and adds up the rates of
- * several members. Nothing here does I/O.
+ * Computes the rates that `walnut top` shows. A member's usage report has the totals of its calls,
+ * by connection, user, address and key prefix. This file turns them into rates per second, and adds
+ * up the rates of several members. Nothing here does I/O.
  */
 import type {
   UsageFigures,

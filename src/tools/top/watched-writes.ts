@@ -1,6 +1,7 @@
 /**
- * Counts the writes to an etcd cluster by prefix. etcd's metrics say nothing about keys, so this
- * watches all keys, and feeds the events into the same table that a Walnut member keeps.
+ * Counts the writes to an etcd cluster by key prefix, for `walnut top`. etcd's metrics say nothing
+ * about keys, so this file watches all keys. It counts the events in a `RecentUsage`, the class in
+ * which a Walnut member counts its own calls.
  */
 import { NodeClock } from "../../base/platform/node/clock.ts";
 import { runToCompletion } from "../../base/cooperative-task.ts";

@@ -1,18 +1,18 @@
 /**
  * Compares the end of a backup with the running cluster.
  *
- * Commands such as `log` and `undo` can read the backup in place of a member's log. But the backup
- * may lag, or belong to another cluster. The user must not mistake such a log for the current one,
- * so these commands say how far the backup reaches.
+ * Commands such as `walnut log` and `walnut undo` can read the backup in place of a member's log.
+ * But the backup may lag, or belong to another cluster. The user must not mistake such a log for
+ * the current one, so these commands say how far the backup reaches.
  */
 import { escapeLine } from "../../../base/display/control-characters.ts";
 import { shellWord } from "../../../base/display/shell-word.ts";
 import type { BackupPage } from "./facts.ts";
 
-/** The end of a backup's newest timeline. */
+/** The end of a backup's newest timeline. A timeline is one unbroken history in the backup. */
 export interface BackupTip {
   readonly url: string;
-  /** Undefined if the record that had the ID is lost. */
+  /** The ID of the backup's cluster. It is undefined if the record that had the ID is lost. */
   readonly clusterId: bigint | undefined;
   /** The index of the last entry. */
   readonly index: number;

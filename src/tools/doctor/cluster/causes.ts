@@ -1,5 +1,6 @@
 /**
- * Knows which finding explains which other finding.
+ * Knows which finding of `walnut doctor --endpoints` explains which other finding. A finding is one
+ * problem in the report, with a code and the steps that fix it (`finding.ts`).
  *
  * One fault usually shows in several checks. For example, an expired certificate also stops the
  * elections. An operator takes the first step of a report, so a cause must stand above its
@@ -8,8 +9,8 @@
 import type { Problem } from "./finding.ts";
 
 /**
- * Matches the waits of autopilot that show another cause for a missing leader than the loss of
- * members.
+ * Matches the waits of autopilot that explain a missing leader, although no member need be lost. A
+ * wait is a reason why autopilot cannot act (`checks/autopilot.ts`).
  */
 export const BLOCKING_WAITS: string =
   "peer-tls|no-election|unreached|two-clusters|duplicate|other-name|forked|replaced|behind-backup|backup-unread";

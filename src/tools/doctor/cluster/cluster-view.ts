@@ -1,10 +1,11 @@
 /**
- * The view of a cluster's facts that all checks share: who responds, who leads, who is down. It
- * also builds the commands and steps that several findings need.
+ * Answers the questions that all checks of `walnut doctor --endpoints` ask about a cluster's facts
+ * (`facts.ts`): who responds, who leads, who is down. It also builds the commands and steps that
+ * several findings (`finding.ts`) need.
  *
  * A member that does not respond is called "silent". Silence alone proves little, because only this
  * machine may be unable to reach the member. So the view also asks what the other members, and the
- * member's autopilot, have reported about it.
+ * member's autopilot (`checks/autopilot.ts`), have reported about it.
  */
 import { majorityOf } from "../../../base/majority.ts";
 import { MEMBER_CERTIFICATE_MS, type PortSecurity } from "../../../base/reports/security-page.ts";
@@ -64,7 +65,7 @@ export class ClusterView {
     return this.voters.length < this.facts.members.length;
   }
 
-  /** The member that claims to lead. If several do, a representative of the cluster is preferred. */
+  /** The member that claims to lead. If several do, one of `representatives` is preferred. */
   get leader(): RespondingMember | undefined {
     return (
       this.representatives.find(({ state }) => state.isLeader) ??
@@ -209,8 +210,8 @@ export class ClusterView {
   /**
    * Whether the certificate of a member with which TLS fails shows that its clock is behind.
    *
-   * A member that issues its own certificate lets it begin together with its authority, and
-   * computes its end from its own clock. So the clock is behind if the certificate has expired
+   * A member that issues its own certificate takes its `notBefore` from the authority, and computes
+   * its `notAfter` from its own clock. So the clock is behind if the certificate has expired
    * already. It is also behind if the certificate has exactly the standard lifetime, which happens
    * only while the member's clock is before the start of the authority.
    */
@@ -255,8 +256,8 @@ export class ClusterView {
   }
 
   /**
-   * The names on autopilot's list of members that it cannot reach, as one text. The names need not
-   * be in the cluster's member list.
+   * The names of the members that autopilot should maintain, but cannot reach, as one text. The
+   * names need not be in the cluster's member list.
    */
   get unreachedNames(): string | undefined {
     const waits = this.facts.autopilot.flatMap((autopilot) => autopilot.waits);
@@ -269,8 +270,8 @@ export class ClusterView {
   }
 
   /**
-   * Whether autopilot adds and promotes members. One voter with that part is enough, because such a
-   * voter asks for the leadership.
+   * Whether autopilot adds and promotes members. One voter that runs autopilot's part `members` is
+   * enough, because such a voter asks for the leadership.
    */
   get managesMembers(): boolean {
     return this.respondingVoters.some((member) => this.hasAutopilot(member, "members"));
@@ -290,8 +291,9 @@ export class ClusterView {
   // What a check could not see.
 
   /**
-   * Returns the gaps of a check that needs a fact from each member, such as `m2: no response`.
-   * There is one gap for each reason, and one more if the member list is unknown.
+   * Returns the gaps of a check that needs a fact from each member. A gap says what could not be
+   * checked and why, such as `m2: no response`. There is one gap for each reason, and one more if
+   * the member list is unknown.
    *
    * @param factOf selects the fact. Without it, only the silent members are missing.
    * @param members the members from which the check needs the fact

@@ -1,6 +1,7 @@
 /**
- * Writes the shell commands of findings. Each command repeats the flags with which the user has
- * connected to the cluster, so that it works when it is pasted into the same shell.
+ * Writes the shell commands that `walnut doctor --endpoints` suggests for the problems that it
+ * finds. Each command repeats the flags with which the user has connected to the cluster, so that
+ * it works when it is pasted into the same shell.
  */
 import { shellWord } from "../../../base/display/shell-word.ts";
 

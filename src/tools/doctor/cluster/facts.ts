@@ -1,12 +1,17 @@
 /**
- * What was seen of a running cluster. `gather/` reads these facts, and `judgeCluster` judges them.
- * They are plain values that survive JSON. IDs are hexadecimal, as etcd prints them.
+ * The facts that `walnut doctor --endpoints` knows about a running cluster. `gather/` reads these
+ * facts, and `judgeCluster` judges them. They are plain values that survive JSON. IDs are
+ * hexadecimal, as etcd prints them.
  *
  * A fact that could not be read is an `Unknown` with the reason. It is never a default value that
  * would look healthy.
  *
  * Besides etcd's API and `/metrics`, Walnut serves "pages": JSON documents under `/walnut/` on its
  * client port. etcd has none of them, and an earlier release of Walnut may lack some.
+ *
+ * Autopilot is the mode in which members free space, replace wiped members and repair damage by
+ * themselves. A cluster directory has a cluster's addresses, settings and private keys, and is
+ * written by `walnut init`. docs/reference/glossary.md has the terms of the backup.
  */
 import type { Rejection } from "../../../base/reports/backup-rejection.ts";
 import type { HostPage } from "../../../base/reports/host-page.ts";
@@ -135,8 +140,8 @@ export interface JournalWait extends JournalRow {
   readonly needsPerson: boolean;
   readonly choices?: readonly AutopilotChoice[];
   /**
-   * The parts of `situation`. Releases before 0.7 send neither this field, nor `when` and `loses`
-   * of a choice.
+   * The text of `situation`, divided into fields. Releases before 0.7 send neither this field, nor
+   * `when` and `loses` of a choice.
    */
   readonly brief?: WaitBrief;
 }
@@ -312,13 +317,13 @@ export function isUnasked({ state }: MemberFacts): boolean {
 }
 
 /** Returns the member's page on its machine, or undefined if it has not sent that page. */
-export function hostOf({ state }: MemberFacts): HostPage | undefined {
+export function hostPageOf({ state }: MemberFacts): HostPage | undefined {
   if (!isKnown(state) || state.host === null) return undefined;
   return isKnown(state.host) ? state.host : undefined;
 }
 
 /** Returns the member's security page, or undefined if it has not sent that page. */
-export function securityOf({ state }: MemberFacts): SecurityPage | undefined {
+export function securityPageOf({ state }: MemberFacts): SecurityPage | undefined {
   if (!isKnown(state)) return undefined;
   return state.security ?? undefined;
 }
@@ -330,7 +335,10 @@ export function securityOf({ state }: MemberFacts): SecurityPage | undefined {
 export interface BackupPage {
   /** The backup's URL. It is null for a client that may not read the member list. */
   readonly url: string | null;
-  /** Why the member uploads: as the `leader`, or as a `stand-in` without a leader. Else `none`. */
+  /**
+   * Why the member uploads: as the `leader`, or as a `stand-in` while it has no leader. It is
+   * `none` if the member does not upload.
+   */
   readonly duty: string;
   /** Whether the backup storage supports conditional writes. It is null until that is known. */
   readonly isConditional: boolean | null;
@@ -364,7 +372,7 @@ export interface BackupPage {
   readonly rehearsalOverdueSeconds: number;
   /** The time since this process last found that entries were deleted before their upload. */
   readonly gapAgeSeconds?: number | null;
-  /** Where the backup ended when the member last read that from the backup storage. */
+  /** The end of the backup, as the member has last read it from the backup storage. */
   readonly seen?: Readonly<{
     timeline: number;
     timelineId: string;
@@ -391,7 +399,7 @@ export interface BackupProblem {
 }
 
 /** Returns the member's page on its backup, or undefined if it has none, or that is unknown. */
-export function backupOf({ state }: MemberFacts): BackupPage | undefined {
+export function backupPageOf({ state }: MemberFacts): BackupPage | undefined {
   if (!isKnown(state) || state.backup === null) return undefined;
   return isKnown(state.backup) ? state.backup : undefined;
 }

@@ -1,4 +1,7 @@
-/** The results of the checks. They are plain values, and `--json` prints a finding as it is. */
+/**
+ * The results of the checks of `walnut doctor --endpoints` and `walnut check switch`. They are
+ * plain values, and `--json` prints a finding as it is.
+ */
 import type { WaitBrief } from "../../../base/wait-brief.ts";
 import type { CheckName } from "./facts.ts";
 
@@ -24,7 +27,10 @@ export interface Step {
    * replace. They are run before `commands`.
    */
   readonly template?: readonly string[];
-  /** The parts of a step that a waiting member offers as a choice, for a shorter layout. */
+  /**
+   * Set if a member's autopilot offers this step as a choice (`checks/autopilot.ts`). It has the
+   * step's texts as separate fields, for a shorter layout.
+   */
   readonly choice?: Readonly<Record<"member" | "when" | "effect" | "loses" | "command", string>>;
 }
 
@@ -38,7 +44,7 @@ export interface Finding<Name = CheckName> {
   readonly members: readonly string[];
   /** What is wrong, in sentences. */
   readonly summary: string;
-  /** The parts of `summary`, for a wait of autopilot that may have choices. */
+  /** The text of `summary` divided into fields, for a wait of autopilot that may have choices. */
   readonly brief?: WaitBrief;
   /**
    * The steps in the order in which to take them. They may form several alternatives (see

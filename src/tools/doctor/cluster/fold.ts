@@ -1,7 +1,7 @@
 /**
- * Shortens a report for the terminal and for the page of `walnut open`. Each fault is shown once,
- * and what repeats is "folded" into one sentence. The JSON output and the output to a pipe have the
- * complete report.
+ * Shortens the report of `walnut doctor --endpoints` for the terminal and for the web page of
+ * `walnut open`. Each fault is shown once, and what repeats is "folded" into one sentence. The JSON
+ * output and the output to a pipe have the complete report.
  */
 import type { Incident } from "../../../base/incidents/incidents.ts";
 import { groupsOf } from "../../../base/majority.ts";
@@ -48,7 +48,10 @@ function mergeFindings(facts: ClusterFacts, group: readonly Finding[]): Finding 
   return { ...first, summary: `${first.summary} The problem is also on ${otherNames}.` };
 }
 
-/** A wait of autopilot that offers choices to a person, and how the other findings relate to it. */
+/**
+ * The finding that a member's autopilot waits for a person's choice (`checks/autopilot.ts`), and
+ * how the other findings relate to it.
+ */
 export interface Decision {
   readonly wait: Finding;
   /** The same wait on other members. */

@@ -1,6 +1,10 @@
 /**
- * Turns the rows of autopilot's journal into sentences. Each row has a code. It also has a reason
- * in words, but only for clients that may read the member list.
+ * Turns the rows of autopilot's journal into sentences, for the report of `walnut doctor`.
+ * Autopilot is the mode in which a member does an operator's work by itself. Its journal lists its
+ * recent actions, and its "waits", which are the reasons why it cannot act.
+ *
+ * Each row has a code. It also has a reason in words, but only for clients that may read the member
+ * list.
  */
 import { AUTOPILOT_ACTIONS, AUTOPILOT_WAITS } from "../../../base/reports/autopilot-codes.ts";
 import { type ClusterFacts, isKnown, type JournalRow, type AutopilotFacts } from "./facts.ts";
@@ -54,7 +58,7 @@ function sentenceOf(
  * Returns the waits of one process that need no person, and so are not findings. If all members
  * respond, the advice about a stopped peer is removed from them.
  */
-export function plainWaits(
+export function waitsNeedingNoPerson(
   { members }: ClusterFacts,
   { waits, isServing }: AutopilotFacts,
 ): JournalRow[] {

@@ -9,8 +9,8 @@
  * The report guards against two dangers:
  *
  * - A check that has seen nothing wrong may have seen nothing at all. So a check returns not only
- *   its findings, but also its "gaps": what it could not read, and why. A cluster without findings
- *   but with gaps is `incomplete`, never `healthy`.
+ *   its "findings", the problems that it has seen, but also its "gaps": what it could not read, and
+ *   why. A cluster without findings but with gaps is `incomplete`, never `healthy`.
  * - An operator takes the first step of the report. So each cause stands above its symptoms
  *   (`causes.ts`), and a step that loses data says so.
  *
@@ -31,7 +31,7 @@ import { checkIncidents, incidentsIn } from "./checks/incidents.ts";
 import { checkLoad, showsLoad } from "./checks/load.ts";
 import { checkLearners } from "./checks/learners.ts";
 import { checkMembers } from "./checks/members.ts";
-import { checkPermissions, deniedBy } from "./checks/permissions.ts";
+import { checkPermissions, deniedCallsOf } from "./checks/permissions.ts";
 import { checkQuorum } from "./checks/quorum.ts";
 import { checkQuotas, showsQuotas } from "./checks/quotas.ts";
 import { checkLag, checkLeader } from "./checks/replication.ts";
@@ -41,7 +41,7 @@ import { checkTimeouts, showsTimeouts } from "./checks/timeouts.ts";
 import { checkVersions } from "./checks/versions.ts";
 import { type RespondingMember, ClusterView } from "./cluster-view.ts";
 import type { Connection } from "./command-lines.ts";
-import { backupOf, CHECK_NAMES, type CheckName, type ClusterFacts, isKnown } from "./facts.ts";
+import { backupPageOf, CHECK_NAMES, type CheckName, type ClusterFacts, isKnown } from "./facts.ts";
 import type { Finding, Outcome } from "./finding.ts";
 
 const CHECKS: Readonly<Record<CheckName, (cluster: ClusterView) => Outcome>> = {
@@ -110,8 +110,9 @@ export interface JudgedCluster extends ClusterReport {
 export function judgeCluster(facts: ClusterFacts, connection: Connection): JudgedCluster {
   const cluster = new ClusterView(facts, connection);
 
-  // Only a member's pages and metrics show whether an optional check applies. If they cannot be
-  // read, a failing backup would look like no backup. So each such check then reports a gap.
+  // Only a member's metrics and its pages under `/walnut/` show whether an optional check applies.
+  // If they cannot be read, a failing backup would look like no backup. So each such check then
+  // reports a gap.
   const unreadable = cluster.responding.filter(({ state }) => state.pagesProblem !== null);
   const unreadableOutcome = {
     seen: "",
@@ -142,12 +143,12 @@ function applies(check: CheckName, cluster: ClusterView): boolean {
     authorities: () => members.some(issuesCertificates),
     folder: () => members.some(showsClusterDir),
     quotas: () => members.some(showsQuotas),
-    permissions: () => members.some((member) => deniedBy(member).length > 0),
+    permissions: () => members.some((member) => deniedCallsOf(member).length > 0),
     load: () => members.some(showsLoad),
     timeouts: () => members.filter(showsTimeouts).length > 1,
     autopilot: () => autopilot.length > 0,
     backup: () =>
-      members.some(backupOf) ||
+      members.some(backupPageOf) ||
       cluster.responding.some(lacksOnlyBackupPage) ||
       isCopyId(clusterId ?? ""),
   };
@@ -212,8 +213,8 @@ export function uncheckedIn(checks: readonly CheckResult<string>[]): string[] {
 }
 
 /**
- * Removes the reason of a wait from a gap. A waiting member gives that reason with each request
- * that it rejects, but the report needs it only once, among the findings.
+ * Shortens a gap that says why a member's autopilot waits. Such a member gives that reason with
+ * each request that it rejects, but the report needs it only once, among the findings.
  */
 function withoutWaitReason(gap: string): string {
   return gap.replace(/(the member waits \([a-z-]+\)): .*/, "$1");

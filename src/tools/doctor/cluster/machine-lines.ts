@@ -1,5 +1,6 @@
 /**
- * Shell lines that the user runs on a member's machine, for the `template` of a step.
+ * Shell lines that `walnut doctor --endpoints` tells the user to run on a member's machine. They
+ * become the `template` of a `Step` (`finding.ts`).
  *
  * No request tells how a member is started, or where its data is. So the lines assume a usual
  * installation of etcd, with systemd or kubeadm, and begin with a comment that says so.

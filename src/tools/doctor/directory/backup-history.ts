@@ -1,9 +1,10 @@
 /**
  * Decides whether a continuous backup has the same history as a data directory. Only then may
- * `doctor` offer the backup as a way to get lost entries back.
+ * `walnut doctor` offer the backup as a way to get lost entries back.
  *
  * The cluster ID is not enough, because a cluster can keep its ID through a restore or a start with
- * `--force-new-cluster`. So the members and single requests are compared, too.
+ * `--force-new-cluster`. So the members are compared, too, and so are the "marks": the requests
+ * that the backup has noted for single log indexes.
  */
 import { maybeMarkOf } from "../../../backup/continuous/format/entries.ts";
 import type {
@@ -19,7 +20,7 @@ import { identityOf, membersOf } from "../../../recovery/verdict/rules/membershi
 import { historyOf } from "../../../recovery/verdict/rules/own-files.ts";
 import { memberIdText } from "../../../storage/membership/member.ts";
 
-/** The newest timeline of a backup, and the position at which that timeline ends. */
+/** The newest timeline (one unbroken history) of a backup, and the position at which it ends. */
 export interface BackupEnd {
   readonly record: TimelineRecord;
   readonly position: Position;
@@ -34,7 +35,8 @@ export async function isOfSameHistory(
   const { cluster } = identityOf(facts);
   if (cluster !== null && cluster !== record.clusterId) return false;
 
-  // Without the cluster ID, or without the backup's last entry, the members must be the same.
+  // If the directory lacks the cluster ID, or the backup's last entry, the members must be the
+  // same.
   const needsSameMembers = cluster === null || position.index > lastKnownIndex(facts);
   if (needsSameMembers) {
     const memberIds = membersOf(facts).map(({ id }) => memberIdText(id));

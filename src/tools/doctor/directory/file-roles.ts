@@ -22,7 +22,7 @@ import { isPipelineFile } from "../../../storage/wal/writing/segment-pipeline.ts
 import type { SegmentSummary } from "../../../storage/wal/history/segment-summary.ts";
 import type { PlannedStart } from "./log-verdict.ts";
 
-/** What a file in the directory of the log is for. */
+/** What a file in the directory of the log is for. "A start" is the next start of the member. */
 export type FileRole =
   /** A start uses entries of this segment. */
   | "replayed"

@@ -1,5 +1,6 @@
 /**
- * Predicts what a start does with a log, for `walnut wal verify` and `walnut wal repair`.
+ * Predicts what the next start of a member does with its write-ahead log, for `walnut wal verify`
+ * and `walnut wal repair`.
  *
  * The log alone cannot show whether its damaged end is harmless, because `db` may have applied
  * entries that the log has lost. So this file also reads the `db` beside the log, and asks
@@ -48,7 +49,10 @@ export interface LogVerdict {
    * open, or it is damaged. It is undefined if the two were compared.
    */
   readonly notCompared: string | undefined;
-  /** The start. It is undefined if it fails, or if the files do not show how it would begin. */
+  /**
+   * The planned start. It is undefined if the start fails, or if the files do not show how it would
+   * begin.
+   */
   readonly start: PlannedStart | undefined;
   /** The `walnut doctor` command that examines the whole directory. */
   readonly doctor: string;
@@ -159,8 +163,8 @@ function plannedStartOf(gathered: GatheredFacts): PlannedStart {
 
 /**
  * Whether the log's torn end has been cut off already. Such a log still reads as torn: a repair
- * leaves no zeros after the last record, so that the next start learns of the loss. The repair's
- * copy of the segment gives it away, because the copy still has the bytes that were cut off.
+ * leaves no zeros after the last record, so that the next start learns of the loss. The repair
+ * shows only in its `.broken` copy of the segment, which still has the bytes that were cut off.
  */
 async function wasRepaired(
   disk: Disk,

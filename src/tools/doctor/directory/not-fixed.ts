@@ -1,6 +1,9 @@
 /**
- * Explains why `doctor --fix` has left a directory as it is. It also decides when the flags of a
- * salvage do not fit the repair that a directory needs, so that `--fix` must hold back.
+ * Explains why `walnut doctor --fix` has left a data directory as it is.
+ *
+ * One kind of repair is a salvage, which writes a new `db` from what is left of a damaged one. It
+ * has flags of its own. This file also decides when those flags do not fit the repair that a
+ * directory needs, so that `--fix` must change nothing.
  */
 import type { Examined } from "../../../recovery/verdict/clusters.ts";
 import { conditionOf } from "../../../recovery/verdict/conditions.ts";
@@ -8,10 +11,13 @@ import { identityOf } from "../../../recovery/verdict/rules/membership.ts";
 import { isSalvageIndexUnknown } from "./salvage/ways.ts";
 
 /** Which of the flags for a salvage the user has given. */
-export interface SalvageWishes {
+export interface GivenSalvageFlags {
   /** Whether `--from` names other copies of the database. */
   readonly hasSources: boolean;
-  /** Whether `--keep-db` or `--all-pages` chooses the basis. */
+  /**
+   * Whether `--keep-db` or `--all-pages` chooses the salvage's basis: whether it takes the keys
+   * from the tree of `db`, or from all its pages.
+   */
   readonly hasBasis: boolean;
 }
 
@@ -30,7 +36,7 @@ const SOURCES_IGNORED =
 export function whyNotFixed(
   examined: Examined,
   hasFailed = false,
-  wishes?: SalvageWishes,
+  wishes?: GivenSalvageFlags,
 ): string | null {
   if (!hasFailed) {
     if (wishes?.hasBasis === true && ignoresBasis(examined)) return BASIS_IGNORED;

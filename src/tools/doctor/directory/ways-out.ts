@@ -1,7 +1,8 @@
 /**
- * Turns the verdict on a data directory into advice for a person. `recovery/verdict` decides what
- * is wrong with the files. This module lists the "ways out": the alternative procedures that lead
- * to a serving member again, each with its shell commands and with what it loses.
+ * Turns the verdict on a data directory into the advice that `walnut doctor DIR` prints.
+ * `recovery/verdict` decides what is wrong with the files. This module lists the "ways out": the
+ * alternative procedures that lead to a serving member again, each with its shell commands and with
+ * what it loses.
  *
  * The danger is an operator who, in an incident, pastes a command that destroys the last copy of
  * some writes. So each way states its loss, the way that loses least comes first, and old files are
@@ -151,9 +152,10 @@ function damageWays(
 }
 
 /**
- * Adds the second salvage of a `db` whose page checksum is wrong. Such a file can be salvaged from
- * its tree, or from all its pages. The verdict prefers one basis, but only the user knows how many
- * keys there were. So the other salvage is offered directly after the preferred salvage.
+ * Adds the second salvage (`salvage/ways.ts`) of a `db` whose page checksum is wrong. Such a file
+ * can be salvaged from its tree, or from all its pages. The verdict prefers one of the two, but
+ * only the user knows how many keys there were. So the other salvage is offered directly after the
+ * preferred salvage.
  */
 function withOtherSalvage(
   ways: WayOut[],

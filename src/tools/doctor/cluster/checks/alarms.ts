@@ -1,4 +1,7 @@
-/** The check `alarms`: etcd's NOSPACE and CORRUPT, which stop writes until they are cleared. */
+/**
+ * The check `alarms` of `walnut doctor` reports etcd's alarms NOSPACE and CORRUPT, which stop
+ * writes until they are cleared.
+ */
 import { type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
 import { isKnown } from "../facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";

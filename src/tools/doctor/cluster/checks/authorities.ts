@@ -1,5 +1,7 @@
 /**
- * The check `authorities`, for members that issue their own certificates.
+ * The check `authorities` of `walnut doctor`. It applies to members that issue their own
+ * certificates, with the keys of the certificate authorities in their cluster directory
+ * (`cluster-dir.ts`).
  *
  * `walnut authority` replaces a certificate authority in three steps: it adds the new authority,
  * switches to signing with it, and removes the old authority. A step that comes too early locks out
@@ -11,13 +13,13 @@ import {
   type UsedCertificate,
 } from "../../../../base/reports/security-page.ts";
 import { type ClusterView, namesOf } from "../cluster-view.ts";
-import { type ClusterFacts, type MemberFacts, securityOf } from "../facts.ts";
+import { type ClusterFacts, type MemberFacts, securityPageOf } from "../facts.ts";
 import { type Outcome, type Problem, step } from "../finding.ts";
 
 const PORTS = ["peer", "client"] as const;
 type Port = (typeof PORTS)[number];
 
-/** The authorities of a port whose keys a member has, with the newest last. */
+/** The authorities of one port for which a member has the private key, with the newest last. */
 type Authorities = readonly { readonly id: string; readonly isSigner: boolean }[];
 
 /** Whether the member issues its own certificates. The check applies if any member does. */
@@ -97,7 +99,7 @@ function describeClient({ subject, address, tokenUsers = [] }: UsedCertificate):
  * connection, and was not used again after its successor had appeared.
  */
 export function clientsInUse(members: readonly MemberFacts[]): UsedCertificate[] {
-  const uses = members.flatMap((member) => securityOf(member)?.client.inUse ?? []);
+  const uses = members.flatMap((member) => securityPageOf(member)?.client.inUse ?? []);
   const firstUseOf = (certificate: UsedCertificate): string =>
     uses
       .filter((use) => isSameCertificate(use, certificate))
@@ -163,7 +165,7 @@ function nextStepNote(cluster: ClusterView, port: Port, authorities: Authorities
 }
 
 function authoritiesOf(member: MemberFacts, port: Port): Authorities {
-  return securityOf(member)?.[port].authorities ?? [];
+  return securityPageOf(member)?.[port].authorities ?? [];
 }
 
 /** Returns a text that is equal for equal lists of authorities with the same signer. */

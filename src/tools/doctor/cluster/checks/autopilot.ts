@@ -1,5 +1,9 @@
 /**
- * The check `autopilot`: the waits that autopilot cannot end without a person.
+ * The check `autopilot` of `walnut doctor` reports the waits that only a person can end.
+ *
+ * Autopilot is the mode in which members free space, replace wiped members and repair damage by
+ * themselves (docs/operate/autopilot.md). When it cannot act, it reports a "wait", whose `name` is
+ * a code for the cause. `AUTOPILOT_WAITS` explains the codes.
  *
  * A waiting member offers commands as choices, but it judges only from what it can see itself.
  * `doctor` also sees the other members. So it withholds a choice that would split a cluster which
@@ -17,8 +21,8 @@ interface ReportedWait extends JournalWait {
   readonly autopilot: AutopilotFacts;
 }
 
-/** The step for a wait whose reason the report does not have. */
-export const READ_WAIT: Step = step(
+/** The step that refers to the member's log, if `doctor` does not know the reason for a wait. */
+export const READ_WAIT_REASON_STEP: Step = step(
   'The reason and any way out are in the log there, at "autopilot waits"',
 );
 
@@ -69,14 +73,14 @@ function needsFinding(cluster: ClusterView, wait: ReportedWait): boolean {
 
   // If the member responds, the check `leader` reports whether it is still cut off.
   const isResponding = cluster.responding.some(({ id }) => id === wait.autopilot.memberId);
-  return !(isResponding && isRefuted(cluster, wait));
+  return !(isResponding && missesExistingLeader(cluster, wait));
 }
 
 /**
  * Whether a member waits for a leader although other members serve. It cannot tell its own
  * isolation from a cluster without a leader.
  */
-function isRefuted(cluster: ClusterView, { name }: JournalWait): boolean {
+function missesExistingLeader(cluster: ClusterView, { name }: JournalWait): boolean {
   return cluster.serving.length > 0 && LEADERLESS_WAITS.includes(name);
 }
 
@@ -91,7 +95,7 @@ function waitProblem(cluster: ClusterView, group: readonly ReportedWait[]): Prob
     members: waiting.flatMap(({ memberId }) => memberId ?? []),
   } as const;
 
-  if (isRefuted(cluster, wait)) {
+  if (missesExistingLeader(cluster, wait)) {
     const summary = `${opening}: it finds no leader, although other members have one.`;
     return { ...problem, summary, steps: [REPAIR_NETWORK] };
   }
@@ -106,7 +110,7 @@ function waitProblem(cluster: ClusterView, group: readonly ReportedWait[]): Prob
     ...problem,
     summary: `${opening}: ${reason ?? waitSentence(subject, wait).lead}.`,
     ...(brief && { brief: { ...brief, finding: `${opening}: ${brief.finding}` } }),
-    steps: wait.reason === null ? [READ_WAIT, ...steps] : steps,
+    steps: wait.reason === null ? [READ_WAIT_REASON_STEP, ...steps] : steps,
   };
 }
 

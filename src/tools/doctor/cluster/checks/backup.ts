@@ -1,9 +1,10 @@
 /**
- * The check `backup`: whether the continuous backup is current, and can be restored.
+ * The check `backup` of `walnut doctor`: whether the continuous backup is current, and can be
+ * restored.
  *
- * `doctor` does not read the backup storage. It judges from the page that each member sends about
- * its backup. Normally only the leader uploads, so only the leader's page shows how current the
- * backup is. But any member may lead next, so the settings of all members count.
+ * `doctor` does not read the backup storage. It judges from each member's "page", the JSON document
+ * at `/walnut/backup`. Normally only the leader uploads, so only the leader's page shows how
+ * current the backup is. But any member may lead next, so the settings of all members count.
  *
  * This file judges the progress of the backup. `backup/settings.ts` judges the members' settings,
  * and `backup/failures.ts` reports the tasks that fail.
@@ -13,7 +14,7 @@ import { shellWord } from "../../../../base/display/shell-word.ts";
 import { utcText } from "../../../../base/display/utc-time.ts";
 import { type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.ts";
 import { LONG_COMMAND } from "../command-lines.ts";
-import { backupOf, type BackupPage, type ClusterFacts, isKnown } from "../facts.ts";
+import { backupPageOf, type BackupPage, type ClusterFacts, isKnown } from "../facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 import { failureProblems } from "./backup/failures.ts";
 import {
@@ -34,10 +35,16 @@ import {
 const LAG_WARNING_SECONDS = 10;
 const LAG_CRITICAL_SECONDS = 300;
 
-/** A rehearsal may be this late: with a large `db` it takes minutes, and may wait for a snapshot. */
+/**
+ * A rehearsal is the leader's automatic trial restore of the backup. It may be this late, because
+ * with a large `db` it takes minutes, and may wait for a snapshot.
+ */
 const REHEARSAL_OVERDUE_SECONDS_MAX = 3600;
 
-/** A gap in the backup is reported for as long as the alert `WalnutBackupGap` fires. */
+/**
+ * A gap in the backup, where entries or objects were lost, is reported for as long as the alert
+ * `WalnutBackupGap` fires.
+ */
 const GAP_SHOWN_SECONDS = 3600;
 
 /** If a restored state was older than this, the backup had probably stopped before the restore. */
@@ -86,8 +93,8 @@ export function checkBackup(cluster: ClusterView): Outcome {
 
 /**
  * Returns the uploading members that know how current the backup is. If the leader responds, only
- * the leader counts. A member that is cut off uploads as a stand-in, but it does not see the
- * leader's uploads, and so cannot judge the lag.
+ * the leader counts. A member that is cut off uploads in the leader's place, but it does not see
+ * the leader's uploads, and so cannot judge the lag.
  */
 export function uploaders(cluster: ClusterView): MemberBackup[] {
   const { leader } = cluster;
@@ -116,7 +123,7 @@ export function whyOldKeyIsNeeded(
     return `The backup keys of ${namesOf(unknown)} are unknown. Each member must respond`;
   }
   const outdated = members.filter((member) => {
-    const page = backupOf(member);
+    const page = backupPageOf(member);
     return page !== undefined && page.recipientsId !== recipientsId;
   });
   if (outdated.length > 0) {
@@ -124,7 +131,7 @@ export function whyOldKeyIsNeeded(
   }
 
   // 2. The leader must have uploaded a snapshot that the new key opens.
-  const pages = members.flatMap((member) => backupOf(member) ?? []);
+  const pages = members.flatMap((member) => backupPageOf(member) ?? []);
   const hasSnapshot = pages.some(
     ({ duty, snapshotAgeSeconds, problems }) =>
       duty === "leader" && snapshotAgeSeconds !== null && problems.length === 0,

@@ -1,6 +1,6 @@
 /**
  * Finds what can go wrong when Walnut runs beside members of etcd, or takes their place. Both the
- * check `versions` and `walnut check switch` report these problems.
+ * check `versions` of `walnut doctor` and `walnut check switch` report these problems.
  */
 import { isOlderVersion } from "../../../../base/versions/compare.ts";
 import { applyDifferences } from "../../../../base/versions/mixed-cluster.ts";
@@ -89,7 +89,7 @@ export function clientProblems(
  * Reports the warnings about a switch from etcd that members of Walnut have logged since their
  * start. They are only notes, because their cause may be gone by now.
  */
-export function loggedProblems(members: readonly RespondingMember[]): Problem[] {
+export function loggedSwitchProblems(members: readonly RespondingMember[]): Problem[] {
   return Object.entries(SWITCH_WARNINGS).flatMap(([code, { message, advice }]): Problem[] => {
     const warningMembers = members.filter(({ state }) => state.switchWarnings.includes(code));
     if (warningMembers.length === 0) return [];

@@ -1,7 +1,7 @@
 /**
- * The checks `certificates` and `peer-certificates`: whether each certificate is valid now and for
- * long enough, and whether it could sign other certificates. These checks also report unprotected
- * ports (`open-ports.ts`) and missing revocations (`revocations.ts`).
+ * The checks `certificates` and `peer-certificates` of `walnut doctor`: whether each certificate is
+ * valid now and for long enough, and whether it could sign other certificates. These checks also
+ * report unprotected ports (`open-ports.ts`) and missing revocations (`revocations.ts`).
  */
 import { counted } from "../../../../base/display/counted.ts";
 import { DAY_MS } from "../../../../base/units.ts";
@@ -12,12 +12,12 @@ import {
   isKnown,
   type MemberFacts,
   type OwnCertificate,
-  securityOf,
+  securityPageOf,
   type Unknown,
 } from "../facts.ts";
 import type { Outcome, Problem, Severity } from "../finding.ts";
 import { clientsInUse } from "./authorities.ts";
-import { unfinishedMoveProblems, openPortProblems } from "./open-ports.ts";
+import { unfinishedTlsMoveProblems, openPortProblems } from "./open-ports.ts";
 import { revocationProblems } from "./revocations.ts";
 
 /** A certificate is reported this long before it expires. */
@@ -76,14 +76,14 @@ function withGaps(outcome: Outcome, gaps: readonly string[]): Outcome {
   return { ...outcome, gaps: [...(outcome.gaps ?? []), ...gaps] };
 }
 
-/** Returns the gap for the URLs that are unknown because the member list could not be read. */
+/** Says what could not be checked without the member list, which has the members' URLs. */
 function missingListGaps(cluster: ClusterView): string[] {
   return cluster.responding.length === 0 ? ["no member responds"] : cluster.gaps(undefined, []);
 }
 
 function checkPort(cluster: ClusterView, port: Port): Outcome {
   const protectionProblems = openPortProblems(cluster, port);
-  if (port === "client") protectionProblems.push(...unfinishedMoveProblems(cluster));
+  if (port === "client") protectionProblems.push(...unfinishedTlsMoveProblems(cluster));
 
   const certificates = collectCertificates(cluster, port);
   if (certificates.length === 0) return { seen: "no TLS", findings: protectionProblems };
@@ -116,7 +116,7 @@ function checkPort(cluster: ClusterView, port: Port): Outcome {
 function collectCertificates(cluster: ClusterView, port: Port): CertificateFacts[] {
   const { facts } = cluster;
   const signers = facts.members.flatMap((member) =>
-    (securityOf(member)?.[port].authorities ?? [])
+    (securityPageOf(member)?.[port].authorities ?? [])
       .filter(({ isSigner }) => isSigner)
       .map((authority) => ({ member, authority })),
   );
@@ -138,7 +138,7 @@ function collectCertificates(cluster: ClusterView, port: Port): CertificateFacts
   const hasMatch = (matches: (validity: Validity) => boolean): boolean =>
     certificates.some(({ validity }) => isKnown(validity) && matches(validity));
 
-  // 2. Add the authorities and the clients from the members' security pages.
+  // 2. Add the authorities and the clients that the members report at `/walnut/security`.
   const addUnlessListed = (
     use: CertificateUse,
     place: string,

@@ -1,16 +1,16 @@
 /**
- * The check `folder`: whether each member's copy of the cluster directory equals the user's copy,
- * and whether the members run with what their copies contain.
+ * The check `folder` of `walnut doctor`: whether each member's copy of the cluster directory equals
+ * the user's copy, and whether the members run with what their copies contain.
  *
- * A cluster directory has the member list, the authorities and the secrets of a cluster, and is
- * copied to each machine by hand. A wrong copy may show only at the member's next start. The
- * members report a fingerprint of each file, so no secret is sent.
+ * `walnut init` writes a cluster directory. It has the member list, the certificate authorities and
+ * the secrets of a cluster, and is copied to each machine by hand. A wrong copy may show only at
+ * the member's next start. The members report a fingerprint of each file, so no secret is sent.
  */
 import { groupsOf } from "../../../../base/majority.ts";
 import type { ClusterDirFile } from "../../../../base/reports/security-page.ts";
 import { shellWord } from "../../../../base/display/shell-word.ts";
 import { type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.ts";
-import { type MemberFacts, type OwnClusterDir, securityOf } from "../facts.ts";
+import { type MemberFacts, type OwnClusterDir, securityPageOf } from "../facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 
 /** The files of one copy of the cluster directory. */
@@ -98,8 +98,9 @@ function differsFromReference(file: ClusterDirFile, files: Files, reference: Fil
 }
 
 /**
- * Reports changed files that a member reads only at its start. A restart may fail for a member
- * whose line is wrong, so its file `members` is left to `lineProblems`.
+ * Reports changed files that a member reads only at its start. If `lineProblems` says that a
+ * member's line in the file `members` is wrong, a restart may fail, so none is advised for that
+ * file.
  */
 function pendingRestartProblems(
   members: readonly MemberFacts[],
@@ -264,7 +265,7 @@ function maybeSameFile(
 }
 
 function filesOf(member: MemberFacts): Files | undefined {
-  return securityOf(member)?.folder;
+  return securityPageOf(member)?.folder;
 }
 
 function findFile(files: Files | undefined, name: string): ClusterDirFile | undefined {

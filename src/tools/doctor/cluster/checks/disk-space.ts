@@ -1,13 +1,14 @@
 /**
- * The part of the check `size` that asks whether the members' file systems have enough free space
- * for the log and for `db`. A member stops if a write fails for lack of space.
+ * The part of `walnut doctor`'s check `size` that asks whether the members' file systems have
+ * enough free space for the write-ahead log and for `db`. A member stops if a write fails for lack
+ * of space.
  */
 import type { PartSpace } from "../../../../base/reports/host-page.ts";
 import { isDiskBelowQuota, SMALL_DISK_ADVICE } from "../../../../base/disk-space.ts";
 import { SEGMENT_BYTES } from "../../../../base/limits.ts";
 import { humanBytes } from "../../../../base/display/human-bytes.ts";
 import { type RespondingMember, type ClusterView, nameOf, namesOf } from "../cluster-view.ts";
-import { hostOf, isKnown, type MemberState } from "../facts.ts";
+import { hostPageOf, isKnown, type MemberState } from "../facts.ts";
 import type { PartialOutcome, Problem } from "../finding.ts";
 
 /** A disk with less free space counts as full: even a snapshot file or a small write may fail. */
@@ -15,7 +16,7 @@ const FREE_BYTES_MIN = 1_000_000;
 
 export function checkDiskSpace(cluster: ClusterView): PartialOutcome {
   const notReporting = cluster.responding.filter(
-    (member) => member.state.host === null || hostOf(member)?.space.length === 0,
+    (member) => member.state.host === null || hostPageOf(member)?.space.length === 0,
   );
   return {
     findings: cluster.responding.flatMap(
@@ -36,7 +37,7 @@ export function quotaOf({ quota }: MemberState): number {
 
 /** Whether the member has reported too little free space for its log or for `db`. */
 export function lacksSpace(member: RespondingMember): boolean {
-  return hostOf(member)?.space.some(isTooSmallToGrow) === true;
+  return hostPageOf(member)?.space.some(isTooSmallToGrow) === true;
 }
 
 function isFull({ freeBytes, canCreateFiles }: PartSpace): boolean {
@@ -49,7 +50,7 @@ function isTooSmallToGrow(space: PartSpace): boolean {
 
 /** Reports a disk that is full, or on which the next growth of the log or of `db` will fail. */
 function maybeShortage(cluster: ClusterView, member: RespondingMember): Problem | undefined {
-  const spaces = hostOf(member)?.space ?? [];
+  const spaces = hostPageOf(member)?.space ?? [];
   const worst = spaces.find(isFull) ?? spaces.find(isTooSmallToGrow);
   if (worst === undefined) return undefined;
 
@@ -74,7 +75,8 @@ function maybeShortage(cluster: ClusterView, member: RespondingMember): Problem 
  * instead of raising the alarm NOSPACE.
  */
 function maybeDiskBelowQuota(cluster: ClusterView, member: RespondingMember): Problem | undefined {
-  const freeBytes = hostOf(member)?.space.find(({ part }) => part === "db")?.freeBytes ?? Infinity;
+  const freeBytes =
+    hostPageOf(member)?.space.find(({ part }) => part === "db")?.freeBytes ?? Infinity;
   const quotaBytes = quotaOf(member.state);
   const fileBytes = member.state.dbBytes;
   if (!isDiskBelowQuota({ quotaBytes, fileBytes, freeBytes, segmentBytes: SEGMENT_BYTES })) {

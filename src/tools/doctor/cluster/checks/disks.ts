@@ -1,5 +1,6 @@
 /**
- * The check `disks`: whether a disk has lost a write, hangs now, or is often slow.
+ * The check `disks` of `walnut doctor`: whether a disk has lost a write, hangs now, or is often
+ * slow.
  *
  * It judges speed by the durations that each member has measured itself. Walnut reports those of
  * the last 15 minutes, and etcd those since its start.
@@ -85,7 +86,8 @@ function maybeSpeedProblem(cluster: ClusterView, member: RespondingMember): Prob
     `On the machine of ${name}, look for errors of the disk and for other programs that use it. Use a local SSD, or give the log its own disk with --wal-dir`,
   );
 
-  // A leader whose disk hangs hands over by itself, so a command for that would come too late.
+  // A leader whose disk hangs transfers the leadership by itself, so a command for that would come
+  // too late.
   if (isStalled) {
     const summary = `A write to the disk of ${name} hangs.`;
     return { code: "disk-stalled", severity: "critical", members, summary, steps: [inspectDisk] };
@@ -128,7 +130,7 @@ function lacksCpu(cluster: ClusterView, member: RespondingMember): boolean {
   return isLasting && totalMs(cpuStalls) >= totalMs(diskStalls);
 }
 
-/** Advises a leader with a slow disk to hand over, if the disk of another member keeps up. */
+/** Advises moving the leadership away from a slow disk, if the disk of another member keeps up. */
 function moveLeaderSteps(cluster: ClusterView, member: RespondingMember): Step[] {
   const successor = cluster.serving.find(hasWorkingDisk);
   if (member !== cluster.leader || successor === undefined) return [];

@@ -1,9 +1,10 @@
 /**
- * The check `hashes`: whether the members have the same data.
+ * The check `hashes` of `walnut doctor`: whether the members have the same data.
  *
  * It compares the voters' hashes at one revision, as etcd's own corruption check does. A learner
  * does not serve its hash. The check also compares the revisions of idle members at one applied
- * index. It names a member to replace only if a majority of all voters agrees on other data.
+ * index. It advises replacing a member only if a majority of all voters agree with each other, and
+ * differ from that member.
  */
 import { counted } from "../../../../base/display/counted.ts";
 import { groupsOf, maybeMajority } from "../../../../base/majority.ts";
@@ -160,7 +161,8 @@ function divergenceProblem(cluster: ClusterView, { groups, description }: Differ
  * Returns the steps that replace one member with wrong data. Further members must wait for the next
  * run of the check, because a cluster accepts only one learner at a time.
  *
- * @param rightMember a voter of the majority, which gives the backup and takes the leadership
+ * @param rightMember a voter of the majority, from which a snapshot is saved, and which takes the
+ *   leadership if `member` has it
  * @param contacts the members that receive the changes of the membership
  */
 function replaceSteps(

@@ -1,6 +1,7 @@
 /**
- * The check `incidents`: whether elections, crashes or stalls have been frequent lately
- * (docs/operate/incidents.md).
+ * The check `incidents` of `walnut doctor`: whether elections, crashes or stalls have been frequent
+ * lately (docs/operate/incidents.md). A stall is a period in which a member's thread or disk is
+ * late.
  *
  * Members of Walnut record events, from which `base/incidents` builds incidents with their causes.
  * etcd records none, so for etcd only a few counters in its metrics are left.
@@ -112,7 +113,7 @@ function maybeStallsProblem(
     .filter(({ cause }) => cause === "network" || cause === "dns")
     .map(({ ms = 0, sentence }) => ({ ms, text: sentence }));
 
-  // The two kinds may overlap, so their times are not added. Only the longer kind counts.
+  // Stalls and partitions may overlap, so only the kind with the longer total time counts.
   const stalls = totalMs(partitions) > totalMs(ownStalls) ? partitions : ownStalls;
   if (totalMs(stalls) <= STALLED_MS_MAX) return undefined;
 

@@ -1,6 +1,7 @@
 /**
- * The check `learners`: whether a learner is ready for its promotion. A learner may be a standby on
- * purpose, so this is only a note. The check `lag` reports the learners that are behind.
+ * The check `learners` of `walnut doctor`: whether a learner is ready for its promotion. A learner
+ * may be a standby on purpose, so the finding has the lowest severity, `note`. The check `lag`
+ * reports the learners that are behind.
  */
 import { counted } from "../../../../base/display/counted.ts";
 import { type RespondingMember, type ClusterView, nameOf, namesOf } from "../cluster-view.ts";

@@ -1,6 +1,6 @@
 /**
- * The check `load`: whether the members cope with their load. It reports writes that keep failing,
- * too little CPU time, and too many open files.
+ * The check `load` of `walnut doctor`: whether the members cope with their load. It reports writes
+ * that keep failing, too little CPU time, and too many open files.
  */
 import { counted } from "../../../../base/display/counted.ts";
 import { RECENT_MINUTES } from "../../../../base/limits.ts";

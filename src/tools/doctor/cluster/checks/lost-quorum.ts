@@ -1,9 +1,11 @@
 /**
- * The part of the check `quorum` for a cluster in which too few voters respond to elect a leader.
+ * The part of `walnut doctor`'s check `quorum` for a cluster in which too few voters respond to
+ * elect a leader.
  *
- * The first way is always to bring members back, which loses nothing. The alternative makes a new
- * cluster of the best survivor. That may lose writes, and gives two clusters if the lost members
- * return, so its first step makes sure that they cannot.
+ * The first advice is always to bring members back, which loses nothing. The alternative makes a
+ * new cluster of the best survivor: the responding member from which that cluster loses least. That
+ * may lose writes, and gives two clusters if the lost members return, so its first step makes sure
+ * that they cannot.
  */
 import { counted } from "../../../../base/display/counted.ts";
 import {
@@ -37,13 +39,19 @@ import { PROMOTE_TITLE, reviveStep } from "./members.ts";
 /** Follows the names in a step that starts members which may only be cut off. */
 export const OR_REPAIR_NETWORK = ", or repair the network";
 
-/** The offer of a member's autopilot to go on without the members that it cannot reach. */
+/**
+ * The offer of a member's autopilot to go on without the members that it cannot reach.
+ * `autopilot.ts` explains autopilot and its waits.
+ */
 interface ContinueOffer {
   readonly autopilot: AutopilotFacts;
   readonly choice: AutopilotChoice;
 }
 
-/** Returns the offers to continue. A member offers that after comparing logs with those it reaches. */
+/**
+ * Returns the members' offers of `walnut autopilot continue`. A member makes that offer after it
+ * has compared its log with the logs of the members that it reaches.
+ */
 export function offersToContinue({ facts }: ClusterView): ContinueOffer[] {
   return facts.autopilot.flatMap((autopilot) => {
     const wait = autopilot.waits.find(({ name }) => name === "no-quorum");

@@ -1,15 +1,18 @@
 /**
- * The part of the check `disks` that reports running members which have found their own `db`
- * damaged. A member finds that in a defragmentation, or after another member has rejected its
- * snapshot.
+ * The part of `walnut doctor`'s check `disks` that reports running members which have found their
+ * own `db` damaged. A member finds that in a defragmentation, or after another member has rejected
+ * its snapshot.
+ *
+ * Unlike etcd, Walnut has checksums for the pages of `db`. A wrong page checksum shows that the
+ * disk has lost a write (docs/recover/lost-write.md).
  */
 import { type RespondingMember, type ClusterView, nameOf } from "../cluster-view.ts";
-import { hostOf } from "../facts.ts";
+import { hostPageOf } from "../facts.ts";
 import { type Problem, type Step, step } from "../finding.ts";
 
 /** Whether the member has found a wrong page checksum or a malformed page in its `db`. */
 export function isDamaged(member: RespondingMember): boolean {
-  return hasWrongPageChecksum(member) || hostOf(member)?.hasDamagedPage === true;
+  return hasWrongPageChecksum(member) || hostPageOf(member)?.hasDamagedPage === true;
 }
 
 /** Returns a finding for each member whose `db` is damaged. */
@@ -18,7 +21,7 @@ export function findLostWrites(cluster: ClusterView): Problem[] {
 }
 
 function hasWrongPageChecksum(member: RespondingMember): boolean {
-  return hostOf(member)?.hasWrongSum === true;
+  return hostPageOf(member)?.hasWrongSum === true;
 }
 
 function damageProblem(cluster: ClusterView, member: RespondingMember): Problem {

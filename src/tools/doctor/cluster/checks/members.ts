@@ -1,10 +1,10 @@
 /**
- * The check `members`: whether every listed member runs, and every endpoint belongs to a member. It
- * also reports calls from another cluster (`rejected-peers.ts`) and wrong peer URLs
- * (`peer-urls.ts`).
+ * The check `members` of `walnut doctor`: whether every listed member runs, and every endpoint
+ * belongs to a member. It also reports calls from another cluster (`rejected-peers.ts`) and wrong
+ * peer URLs (`peer-urls.ts`).
  *
- * The removal of a member is offered only as an alternative to starting it, and never for a member
- * to which another member is connected.
+ * A member that does not respond is called "silent". Its removal is offered only as an alternative
+ * to starting it, and never for a member to which another member is connected.
  */
 import { type ClusterView, nameOf, autopilotName } from "../cluster-view.ts";
 import {
@@ -15,7 +15,7 @@ import {
   type Unknown,
 } from "../facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
-import { READ_WAIT } from "./autopilot.ts";
+import { READ_WAIT_REASON_STEP } from "./autopilot.ts";
 import { isDamaged } from "./lost-write.ts";
 import { checkPeerUrls } from "./peer-urls.ts";
 import { checkRejectedPeers } from "./rejected-peers.ts";
@@ -31,7 +31,8 @@ export function checkMembers(cluster: ClusterView): Outcome {
   const peerUrls = checkPeerUrls(cluster);
   const rejectedPeers = checkRejectedPeers(cluster);
 
-  // A member that could not be asked is only a gap, unless something shows that it does not serve.
+  // A member that could not be asked is only listed as not checked, unless something shows that it
+  // does not serve.
   const notServing = cluster.silent.filter(
     (member) => !cluster.isUnchecked(member) || cluster.isWaiting(member),
   );
@@ -98,8 +99,8 @@ function silentMemberProblem(cluster: ClusterView, member: MemberFacts): Problem
 }
 
 /**
- * Returns the client's error for a silent member. Such an error ends with a guess at the cause. If
- * the real cause is known, the guess would contradict it, and is cut off.
+ * Returns the error of the request to a silent member. Such an error ends with a guess at the
+ * cause. If the real cause is known, the guess would contradict it, and is cut off.
  */
 function reasonOfSilence(cluster: ClusterView, member: MemberFacts): string {
   const { unknown: error } = member.state as Unknown;
@@ -123,7 +124,7 @@ function waitingProblem(name: string, memberIds: readonly string[]): Problem {
     severity: "warning",
     members: memberIds,
     summary,
-    steps: [READ_WAIT],
+    steps: [READ_WAIT_REASON_STEP],
   };
 }
 

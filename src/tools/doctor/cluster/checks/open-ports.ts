@@ -1,10 +1,11 @@
 /**
- * The part of the certificate checks that reports ports which other machines can use without a
- * certificate or a password. An open port is only a note, because a firewall may protect it.
+ * The part of `walnut doctor`'s certificate checks that reports ports which other machines can use
+ * without a certificate or a password. An open port has only the severity `note`, because a
+ * firewall may protect it.
  */
 import { isOnNetwork } from "../../../../base/addresses/addresses.ts";
 import { type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
-import { isKnown, type MemberFacts, securityOf } from "../facts.ts";
+import { isKnown, type MemberFacts, securityPageOf } from "../facts.ts";
 import { type Problem, step } from "../finding.ts";
 
 const REMEDIES = {
@@ -29,10 +30,11 @@ export function openPortProblems({ facts }: ClusterView, port: "client" | "peer"
 
 /** Returns the URLs of a member's port that other machines can use without any credentials. */
 function openUrlsOf(member: MemberFacts, port: "client" | "peer"): readonly string[] {
-  const page = securityOf(member);
+  const page = securityPageOf(member);
   if (page !== undefined) return page[port].openUrls;
 
-  // Without that page, as with etcd, the listen URLs are unknown. Judge the advertised URLs.
+  // Without the member's report at `/walnut/security`, as with etcd, the listen URLs are unknown.
+  // Judge the advertised URLs.
   const { state, peerUrls, clientUrls } = member;
   const isPlainHttp = (url: string): boolean => url.startsWith("http:");
   if (port === "peer") return peerUrls.filter(isPlainHttp).filter(isOnNetwork);
@@ -44,12 +46,12 @@ function openUrlsOf(member: MemberFacts, port: "client" | "peer"): readonly stri
  * Reports the last steps of a move to TLS, which are easily forgotten: closing the port without
  * TLS, and enabling authentication. This concerns only members that issue their own certificates.
  */
-export function unfinishedMoveProblems(cluster: ClusterView): Problem[] {
+export function unfinishedTlsMoveProblems(cluster: ClusterView): Problem[] {
   return [...cluster.facts.members.flatMap(plainPortProblems), ...disabledAuthProblems(cluster)];
 }
 
 function plainPortProblems(member: MemberFacts): Problem[] {
-  const page = securityOf(member);
+  const page = securityPageOf(member);
   const issuesCertificates = page !== undefined && page.client.authorities.length > 0;
   if (!issuesCertificates || page.plainClientUrls.length === 0) return [];
 
@@ -63,14 +65,14 @@ function plainPortProblems(member: MemberFacts): Problem[] {
 }
 
 function disabledAuthProblems(cluster: ClusterView): Problem[] {
-  const pages = cluster.facts.members.flatMap((member) => securityOf(member) ?? []);
+  const pages = cluster.facts.members.flatMap((member) => securityPageOf(member) ?? []);
   const isDisabled = pages.some(
     ({ isAuthEnabled, client }) => !isAuthEnabled && client.authorities.length > 0,
   );
   if (!isDisabled) return [];
 
-  // A cluster directory enables authentication. So either somebody has disabled it, or a move to
-  // TLS is still under way, which a port without TLS shows.
+  // A cluster directory (`cluster-dir.ts`) enables authentication. So either somebody has disabled
+  // it, or a move to TLS is still under way, which a port without TLS shows.
   const isAuthExpected =
     pages.some(({ folder }) => folder !== undefined) &&
     pages.every(({ plainClientUrls }) => plainClientUrls.length === 0);

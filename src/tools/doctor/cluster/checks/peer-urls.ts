@@ -1,14 +1,14 @@
 /**
- * The part of the check `members` that compares each member's peer URLs in the member list with
- * those in its settings.
+ * The part of `walnut doctor`'s check `members` that compares each member's peer URLs in the member
+ * list with those in its settings.
  *
  * The two can drift apart: a restore without flags stores `http://localhost:2380`, and a new
- * address in the settings does not change the list. The only member of a cluster serves all the
- * same, so the fault would show only when a second member is to join.
+ * address in the settings does not change the list. A cluster of one member works even with a wrong
+ * peer URL, so the fault would show only when a second member is to join.
  */
 import { hostOfUrl, isLoopback } from "../../../../base/addresses/addresses.ts";
 import { type RespondingMember, type ClusterView, nameOf } from "../cluster-view.ts";
-import { hostOf } from "../facts.ts";
+import { hostPageOf } from "../facts.ts";
 import { type PartialOutcome, type Problem, step } from "../finding.ts";
 
 /** The default of `--initial-advertise-peer-urls`. */
@@ -64,7 +64,7 @@ function hasSingleStartedMember({ facts }: ClusterView): boolean {
 
 /** Returns the peer URLs in the member's settings. The list is empty if it has not reported them. */
 function configuredUrlsOf(member: RespondingMember): readonly string[] {
-  return hostOf(member)?.peerUrls ?? [];
+  return hostPageOf(member)?.peerUrls ?? [];
 }
 
 /**

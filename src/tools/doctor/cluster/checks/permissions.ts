@@ -1,7 +1,7 @@
 /**
- * The check `permissions`: the calls that the members have denied in the last hour, with the
- * commands that would allow them. These findings are only notes, because a denial may be right, and
- * because a client must not be able to fail the check.
+ * The check `permissions` of `walnut doctor` lists the calls that the members have denied in the
+ * last hour, with the commands that would allow them. These findings have only the severity `note`,
+ * because a denial may be right, and because a client must not be able to fail the check.
  */
 import { counted } from "../../../../base/display/counted.ts";
 import {
@@ -12,16 +12,16 @@ import {
 import { groupsOf } from "../../../../base/majority.ts";
 import { utcText } from "../../../../base/display/utc-time.ts";
 import { type ClusterView, idsOf } from "../cluster-view.ts";
-import { type MemberFacts, securityOf } from "../facts.ts";
+import { type MemberFacts, securityPageOf } from "../facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 
 /** Returns the calls that a member has denied. The check applies if any member has denied a call. */
-export function deniedBy(member: MemberFacts): readonly DeniedCall[] {
-  return securityOf(member)?.denied ?? [];
+export function deniedCallsOf(member: MemberFacts): readonly DeniedCall[] {
+  return securityPageOf(member)?.denied ?? [];
 }
 
 export function checkPermissions(cluster: ClusterView): Outcome {
-  const calls = cluster.facts.members.flatMap(deniedBy).toSorted((a, b) => a.at - b.at);
+  const calls = cluster.facts.members.flatMap(deniedCallsOf).toSorted((a, b) => a.at - b.at);
   const findings = groupsOf(calls, ({ user }) => user).map((group) => denialNote(cluster, group));
   return {
     seen: `calls of ${counted(findings.length, "user")} were denied in the last hour`,
@@ -34,7 +34,7 @@ function denialNote(cluster: ClusterView, calls: readonly DeniedCall[]): Problem
   const { user, at: lastDeniedAt } = calls.at(-1)!;
   const actions = [...new Set(calls.map(describeAction))].join("; ");
   const members = cluster.facts.members.filter((member) =>
-    deniedBy(member).some((call) => call.user === user),
+    deniedCallsOf(member).some((call) => call.user === user),
   );
   return {
     code: "permission-denied",
@@ -57,8 +57,8 @@ function describeAction({ action, holder }: DeniedCall): string {
 
 /** Returns the step that grants the missing permissions, if any of them is plausible. */
 function grantSteps(cluster: ClusterView, user: string, calls: readonly DeniedCall[]): Step[] {
-  // A write to the keys of another application is more likely a mistake or an attack than a missing
-  // permission.
+  // `holder` names another user who may write these keys. A write to the keys of another
+  // application is more likely a mistake or an attack than a missing permission.
   const plausibleCalls = calls.filter(
     ({ holder, grant }) => holder === undefined || grant?.type === "read",
   );

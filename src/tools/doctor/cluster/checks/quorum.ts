@@ -1,13 +1,15 @@
 /**
- * The check `quorum`: whether a majority of the voters works together, and the way back if not.
+ * The check `quorum` of `walnut doctor`: whether a majority of the voters works together, and how
+ * to regain the quorum if not.
  *
- * One linearizable read proves the quorum. Silent members do not disprove it, because only this
- * machine may be unable to reach them. If no member serves a read, the check tells these cases
- * apart, because `--force-new-cluster` is right only in the last of them:
+ * One linearizable read proves the quorum. Members that do not respond do not disprove it, because
+ * only this machine may be unable to reach them. If no member serves a read, the check tells these
+ * cases apart, because `--force-new-cluster` is right only in the last of them:
  *
  * - `no-answer`: No member responds.
  * - `reads-fail`: There is a leader, but reads fail.
- * - `no-election`: Enough members run, or autopilot shows another cause, but there is no leader.
+ * - `no-election`: Enough members run, or autopilot (`autopilot.ts`) shows another cause, but there
+ *   is no leader.
  * - `quorum-unknown`, `quorum-lost`: Too few voters respond. `lost-quorum.ts` has the steps.
  */
 import { counted } from "../../../../base/display/counted.ts";
@@ -15,7 +17,7 @@ import { BLOCKING_WAITS, matchesCode } from "../causes.ts";
 import { type ClusterView, idsOf, autopilotName } from "../cluster-view.ts";
 import { isKnown, type JournalWait, type Unknown } from "../facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
-import { READ_WAIT } from "./autopilot.ts";
+import { READ_WAIT_REASON_STEP } from "./autopilot.ts";
 import { lostQuorumProblem, offersToContinue, OR_REPAIR_NETWORK } from "./lost-quorum.ts";
 
 export function checkQuorum(cluster: ClusterView): Outcome {
@@ -108,7 +110,7 @@ function connectionSteps(cluster: ClusterView, failures: readonly Unknown[]): St
 function waitingClusterSteps(cluster: ClusterView): Step[] {
   const names = cluster.unreachedNames;
   if (names === undefined) {
-    return [cluster.absentNames.length > 0 ? cluster.startStep() : READ_WAIT];
+    return [cluster.absentNames.length > 0 ? cluster.startStep() : READ_WAIT_REASON_STEP];
   }
 
   const takeOffList = `Or, if a machine is gone for good, take ${names} off the list of members on the others. Empty members then restore their backup, if they have one`;
@@ -118,7 +120,10 @@ function waitingClusterSteps(cluster: ClusterView): Step[] {
   ];
 }
 
-/** Judges a cluster that has a leader, but has served no read. An untried read is only a gap. */
+/**
+ * Judges a cluster that has a leader, but has served no read. If no read could be tried, the quorum
+ * only counts as not checked.
+ */
 function checkFailedReads(cluster: ClusterView, seen: string): Outcome {
   const failures = cluster.responding.flatMap(({ state: { read } }) =>
     isKnown(read) ? [read.failure] : [],

@@ -1,6 +1,8 @@
 /**
- * The check `quotas`: how full the prefixes with a quota are, and whether all members enforce the
- * same quotas (docs/operate/prefix-quotas.md). Each member reads its quotas from its own file.
+ * The check `quotas` of `walnut doctor`: how full the prefixes with a quota are, and whether all
+ * members enforce the same quotas (docs/operate/prefix-quotas.md). A prefix quota limits the bytes
+ * under one key prefix. Each member reads its quotas from its own file, and reports them to root in
+ * a JSON document, its "page".
  */
 import { quotaBytesText } from "../../../../base/display/human-bytes.ts";
 import { groupsOf } from "../../../../base/majority.ts";
@@ -92,7 +94,10 @@ function nearlyFullProblems(cluster: ClusterView, quotas: readonly PrefixQuota[]
   ];
 }
 
-/** Reports nearly full quotas to a user other than root, who sees only their lines in the metrics. */
+/**
+ * Reports nearly full quotas to a user other than root, who sees only the metrics. These name a
+ * quota by its line number in the quota file, and not by its prefix.
+ */
 function nearlyFullLineProblems(cluster: ClusterView): Problem[] {
   const nearlyFull = cluster.responding
     .filter(({ state }) => state.quotas === null)

@@ -1,13 +1,13 @@
 /**
- * The part of the check `members` that asks whether members of another cluster take a member of
- * this cluster for their peer.
+ * The part of `walnut doctor`'s check `members` that asks whether members of another cluster take a
+ * member of this cluster for their peer.
  *
  * If only one of three members is restored, it becomes a cluster of its own, and every other check
  * finds it healthy. Only the calls of its former peers, which it rejects, show the split.
  */
 import type { RejectedPeer } from "../../../../base/reports/host-page.ts";
 import { type RespondingMember, type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
-import { hostOf, isKnown } from "../facts.ts";
+import { hostPageOf, isKnown } from "../facts.ts";
 import type { PartialOutcome, Problem } from "../finding.ts";
 
 export function checkRejectedPeers(cluster: ClusterView): PartialOutcome {
@@ -17,7 +17,7 @@ export function checkRejectedPeers(cluster: ClusterView): PartialOutcome {
     isKnown(answer) ? [answer.clusterId] : [],
   );
   const callersOf = (member: RespondingMember): RejectedPeer[] =>
-    (hostOf(member)?.rejectedPeers ?? []).filter(
+    (hostPageOf(member)?.rejectedPeers ?? []).filter(
       ({ clusterId }) => !reportedClusterIds.includes(clusterId),
     );
 

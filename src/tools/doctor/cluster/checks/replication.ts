@@ -1,4 +1,7 @@
-/** The checks `leader` and `lag`: whether all members follow one leader, and keep up with it. */
+/**
+ * The checks `leader` and `lag` of `walnut doctor`: whether all members follow one leader, and keep
+ * up with it.
+ */
 import { counted } from "../../../../base/display/counted.ts";
 import {
   type RespondingMember,
@@ -20,8 +23,8 @@ export const LAG_ENTRIES_MAX = 1000;
 const STUCK_SECONDS_MIN = 2;
 
 /**
- * For this long it is reported that a leader has stepped down because of stuck entries. The fault
- * outlasts that step: large writes through the member still fail.
+ * A leader that has stepped down because of stuck entries is reported for this long. Stepping down
+ * does not end the fault: large writes through the member still fail.
  */
 const STEP_DOWN_SHOWN_SECONDS = 3_600;
 

@@ -1,23 +1,24 @@
 /**
- * The part of the check `certificates` that compares the lists of revoked client certificates.
+ * The part of `walnut doctor`'s check `certificates` that compares the lists of revoked client
+ * certificates.
  *
  * Each member reads its own copy of the list, and accepts a certificate that its copy lacks. So
- * every member, and the user's cluster directory, must have all revocations that any of them
- * knows.
+ * every member, and the user's own copy of the cluster directory (`cluster-dir.ts`), must have all
+ * revocations that any of them knows.
  */
 import { counted } from "../../../../base/display/counted.ts";
 import { REVOKED_CLIENTS_FILE } from "../../../../base/reports/security-page.ts";
 import { type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
-import { type MemberFacts, securityOf } from "../facts.ts";
+import { type MemberFacts, securityPageOf } from "../facts.ts";
 import { type Problem, step } from "../finding.ts";
 
 export function revocationProblems(cluster: ClusterView): Problem[] {
-  const members = cluster.facts.members.filter((member) => securityOf(member) !== undefined);
+  const members = cluster.facts.members.filter((member) => securityPageOf(member) !== undefined);
   const ownSerials = cluster.facts.folder?.revoked;
 
   // A member also remembers the revocations that its file has lost.
   const rememberedSerials = members.flatMap(
-    (member) => securityOf(member)!.client.revokedEarlier ?? [],
+    (member) => securityPageOf(member)!.client.revokedEarlier ?? [],
   );
   const allSerials = new Set([
     ...(ownSerials ?? []),
@@ -38,7 +39,7 @@ export function revocationProblems(cluster: ClusterView): Problem[] {
 
 /** Returns the serial numbers in the member's revocation list. */
 function revokedSerialsOf(member: MemberFacts): readonly string[] {
-  return securityOf(member)?.client.revoked ?? [];
+  return securityPageOf(member)?.client.revoked ?? [];
 }
 
 function outdatedOwnListProblem(cluster: ClusterView, missingSerials: readonly string[]): Problem {

@@ -1,6 +1,7 @@
 /**
- * The checks `size` and `reclaimable`: the size of `db` against its quota, and the free pages in
- * it. This file also chooses the steps that shrink `db`, which the alarm NOSPACE needs as well.
+ * The checks `size` and `reclaimable` of `walnut doctor`: the size of `db` against its quota, and
+ * the free pages in it. This file also chooses the steps that shrink `db`, which the alarm NOSPACE
+ * needs as well.
  */
 import { humanBytes } from "../../../../base/display/human-bytes.ts";
 import {
@@ -115,13 +116,17 @@ export function freeSpaceSteps(cluster: ClusterView, ...disarmSteps: readonly St
   ];
 }
 
-/** Returns what is left for a person if autopilot compacts and defragments every member. */
+/**
+ * Returns what is left for a person if every member compacts and defragments by itself, with
+ * autopilot.
+ */
 function stepsBesideAutopilot(
   cluster: ClusterView,
   doesDataFit: boolean,
   disarmSteps: readonly Step[],
 ): Step[] {
-  // Autopilot clears only the alarm of its own member, so nobody clears that of a silent member.
+  // Autopilot clears only the alarm of its own member, so nobody clears the alarm of a member that
+  // does not respond.
   const mayHaveOrphanedAlarm = cluster.alarms.some(({ member }) =>
     cluster.silent.some(({ id }) => member === null || member === id),
   );

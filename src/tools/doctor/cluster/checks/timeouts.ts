@@ -1,6 +1,6 @@
 /**
- * The check `timeouts`: whether the members have the same election timeout and heartbeat interval.
- * Only Walnut reports these settings.
+ * The check `timeouts` of `walnut doctor`: whether the members have the same election timeout and
+ * heartbeat interval. Only Walnut reports these settings.
  */
 import { groupsOf } from "../../../../base/majority.ts";
 import { type RespondingMember, type ClusterView, idsOf, namesOf } from "../cluster-view.ts";

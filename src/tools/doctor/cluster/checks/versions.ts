@@ -1,16 +1,19 @@
 /**
- * The check `versions`: whether the members have the same version, and none that is known to lose
- * data. A member of Walnut reports the version of etcd that it acts as. In a cluster that mixes
- * etcd and Walnut, the check also reports their differences (`beside-etcd.ts`).
+ * The check `versions` of `walnut doctor`: whether the members have the same version, and none that
+ * is known to lose data. A member of Walnut reports the version of etcd that it acts as. In a
+ * cluster that mixes etcd and Walnut, the check also reports their differences (`beside-etcd.ts`).
  */
 import { type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
 import type { Outcome, Problem } from "../finding.ts";
-import { applyProblems, clientProblems, loggedProblems } from "./beside-etcd.ts";
+import { applyProblems, clientProblems, loggedSwitchProblems } from "./beside-etcd.ts";
 
 /** Matches the versions of etcd that may skip committed entries after a crash. 3.5.3 has the fix. */
 const UNSAFE_VERSIONS = /^3\.5\.[0-2](?!\d)/;
 
-/** The oldest release of Walnut that this release works beside, and whose pages `doctor` knows. */
+/**
+ * The oldest release of Walnut that this release works beside, and whose reports under `/walnut/`
+ * `doctor` can read.
+ */
 export const PREVIOUS_RELEASE = "0.8.0";
 
 export function checkVersions(cluster: ClusterView): Outcome {
@@ -19,7 +22,7 @@ export function checkVersions(cluster: ClusterView): Outcome {
     seen: versions.join(", "),
     findings: [
       ...oldReleaseProblems(cluster),
-      ...loggedProblems(cluster.responding),
+      ...loggedSwitchProblems(cluster.responding),
       ...unsafeVersionProblems(cluster),
       ...differentVersionProblems(cluster, versions),
       ...mixedClusterProblems(cluster),
@@ -71,7 +74,10 @@ function unsafeVersionProblems(cluster: ClusterView): Problem[] {
   ];
 }
 
-/** Different patch versions are a note. Different minor versions are an unfinished upgrade. */
+/**
+ * Reports different patch versions as a note, and different minor versions as a warning, because
+ * they show an unfinished upgrade.
+ */
 function differentVersionProblems(cluster: ClusterView, versions: readonly string[]): Problem[] {
   if (versions.length < 2) return [];
 

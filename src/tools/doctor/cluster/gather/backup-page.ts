@@ -1,6 +1,7 @@
 /**
- * Parses the page `/walnut/backup` (docs/operate/backup.md). A member of another release may lack
- * some fields, so a missing or malformed field gets a neutral value instead of failing the page.
+ * Parses the JSON page `/walnut/backup`, on which a member reports on its continuous backup
+ * (docs/operate/backup.md), for `walnut doctor`. A member of another release may lack some fields,
+ * so a missing or malformed field gets a neutral value instead of failing the page.
  */
 import {
   count,

@@ -1,9 +1,11 @@
 /**
- * Adapts the client's advice on TLS errors to a cluster that uses a cluster directory.
+ * Adapts the advice on TLS errors in `walnut doctor`'s report to a cluster that uses a cluster
+ * directory. `walnut init` writes that directory, with the members' addresses and the keys of the
+ * certificate authorities.
  *
- * If a certificate does not name the host, the client advises changing the certificate. But with a
- * cluster directory, nobody edits a member's certificate. The member issues it at its start, for
- * its host in the file `members`.
+ * If a certificate does not name the host, Walnut's client library advises changing the
+ * certificate. But with a cluster directory, nobody edits a member's certificate. The member issues
+ * it at its start, for its host in the file `members`.
  */
 import { adviceWithFlags } from "../../../../client/unreachable.ts";
 import { type ClusterFacts, isKnown, type Unknown } from "../facts.ts";

@@ -1,6 +1,6 @@
 /**
- * Finds the URL at which each member of a member list can be reached, for `doctor`, `top` and
- * `open`. It does no I/O: the caller asks the URLs.
+ * Finds the URL at which each member of a member list can be reached, for `walnut doctor`, `walnut
+ * top` and `walnut open`. It does no I/O: the caller asks the URLs.
  *
  * The advertised URLs cannot be trusted. With k0s, every member advertises
  * `https://127.0.0.1:2379`, and with many Compose files `http://0.0.0.0:2379`. A member also has

@@ -1,5 +1,7 @@
 /**
- * Sends the requests of `doctor` to one endpoint. None of them writes to the cluster's log.
+ * Sends the requests of `walnut doctor` to one endpoint: etcd's calls, and HTTP requests for
+ * `/metrics` and for Walnut's JSON "pages" under `/walnut/`. None of them writes to the cluster's
+ * log.
  *
  * A sick member must not be able to fail or to hang the check. So no method rejects because of the
  * server, and each request ends within `callTimeoutMs`. A failure is returned as an `Unknown` with
@@ -174,7 +176,10 @@ export class EndpointProbe implements Disposable {
     }
   }
 
-  /** Reads autopilot's journal. Returns undefined without autopilot, and without a response. */
+  /**
+   * Reads autopilot's journal, which lists its recent actions and what it waits for. Returns
+   * undefined without autopilot, and without a response.
+   */
   async journal(): Promise<Journal | undefined> {
     const page = await this.#fetchAsUser("/walnut/autopilot");
     return isKnown(page) && page.status === 200 ? parseJournal(page.text) : undefined;
@@ -237,7 +242,10 @@ export class EndpointProbe implements Disposable {
     return isKnown(page) && page.status === 200 ? parseSecurityPage(page.text) : null;
   }
 
-  /** Tries a linearizable read. A `failure` speaks against the quorum, and an `Unknown` does not. */
+  /**
+   * Tries a linearizable read. A `failure` suggests that there is no quorum. An `Unknown` says
+   * nothing about the quorum.
+   */
   async #read(): Promise<MemberState["read"]> {
     try {
       await this.#client.range(TEST_READ);

@@ -1,12 +1,13 @@
 /**
- * Gathers the facts of a running cluster of etcd or Walnut.
+ * Gathers the facts (`../facts.ts`) of a running cluster of etcd or Walnut, which `walnut doctor
+ * --endpoints` then judges.
  *
  * It is used on a cluster in trouble, so it must neither add to that trouble nor hang:
  *
  * - It only reads. The login is the only request that a member writes to its log.
  * - It works in a fixed number of rounds, and each round asks all its members at once. So it ends
- *   within 11 times the longer of the two timeouts, whatever the members do, and however many there
- *   are.
+ *   within 11 times the longer of the dial timeout and the call timeout, whatever the members do,
+ *   and however many there are.
  */
 import { isCopyId } from "../../../../base/reports/copy-id.ts";
 import { wallNow } from "../../../../base/platform/node/real-time.ts";
@@ -109,7 +110,10 @@ export function asUrl(endpoint: string, client: ClientOptions): string {
   return `${usesTls(endpoint, client) ? "https" : "http"}://${endpoint}`;
 }
 
-/** Reads autopilot's journal at each endpoint, and finds the member to which each belongs. */
+/**
+ * Reads autopilot's journal at each endpoint, and finds the member to which each belongs. A journal
+ * lists what autopilot has done, and what it waits for (`journal.ts`).
+ */
 async function readAutopilots(
   probes: readonly EndpointProbe[],
   roster: Roster,
@@ -179,8 +183,8 @@ async function readCertificates(
 
 /** Returns the peer URLs of the members that have ever started. */
 function peerUrlsToRead({ members, clusterId }: Roster): string[] {
-  // A drill, which is a single member restored as a copy, has no peer port. Its peer URL may be
-  // that of another cluster.
+  // A drill, which is a trial restore of a single member with `--copy`, has no peer port. Its peer
+  // URL may be that of another cluster.
   const isDrill = members.length === 1 && isCopyId(clusterId ?? "");
   if (isDrill) return [];
   return members

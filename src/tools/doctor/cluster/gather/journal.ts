@@ -1,6 +1,10 @@
 /**
- * Parses the page `/walnut/autopilot` (docs/operate/autopilot.md). A member of another release may
- * lack some fields, so a missing or malformed field is left out, or gets a neutral value.
+ * Parses the JSON page `/walnut/autopilot` for `walnut doctor`. Autopilot is the mode in which a
+ * member does an operator's work by itself (docs/operate/autopilot.md). The page is its "journal":
+ * its recent actions, and its "waits", which are the reasons why it cannot act.
+ *
+ * A member of another release may lack some fields, so a missing or malformed field is left out, or
+ * gets a neutral value.
  */
 import { fieldsOf, maybeJson, textOf } from "../../../../base/input/json.ts";
 import { maybeBrief } from "../../../../base/wait-brief.ts";

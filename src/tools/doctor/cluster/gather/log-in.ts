@@ -1,5 +1,6 @@
 /**
- * Logs the user in once, and gets a token that all members accept.
+ * Logs the user in once, for commands such as `walnut doctor` that ask each member, and gets a
+ * token that all members accept.
  *
  * A login needs a quorum, but a cluster without a quorum must be checked, too. So a login that gets
  * no response is not an error, and the check goes on without the user.

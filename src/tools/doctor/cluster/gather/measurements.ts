@@ -1,4 +1,7 @@
-/** Extracts the facts that only a member's metrics have. The alerts use the same metrics. */
+/**
+ * Extracts the facts for `walnut doctor` that only a member's `/metrics` has. Walnut's Prometheus
+ * alerts use the same metrics.
+ */
 import {
   isKnown,
   type Load,
@@ -28,8 +31,8 @@ export function measurementsOf(metrics: Metrics | Unknown): Measurements {
 
 /** Prefers Walnut's histograms of the last 15 minutes to etcd's, which count since the start. */
 function diskOf(metrics: Metrics): MemberState["disk"] {
-  const recentSyncs = metrics.recent("walnut_recent_wal_fsyncs");
-  const recentCommits = metrics.recent("walnut_recent_backend_commits");
+  const recentSyncs = metrics.recentHistogram("walnut_recent_wal_fsyncs");
+  const recentCommits = metrics.recentHistogram("walnut_recent_backend_commits");
   if (recentSyncs !== undefined && recentCommits !== undefined) {
     return { logSyncs: recentSyncs, commits: recentCommits, isRecent: true };
   }

@@ -1,4 +1,7 @@
-/** Parses a member's `/metrics`, which is in Prometheus' text format, and looks values up in it. */
+/**
+ * Parses a member's `/metrics`, which is in Prometheus' text format, and looks values up in it.
+ * `walnut doctor` and `walnut top` use it, for both etcd and Walnut.
+ */
 import type { Histogram } from "../facts.ts";
 
 /** One line of the page. Escapes in the values of its labels are kept as they are. */
@@ -26,11 +29,11 @@ export class Metrics {
 
   /** The release of Walnut, or null for etcd. */
   get walnutVersion(): string | null {
-    const [version] = this.labelsSet("walnut_build_info", "version");
+    const [version] = this.activeLabelValues("walnut_build_info", "version");
     if (version !== undefined) return version;
 
     // Walnut 0.1.0 lacks that metric, but must not be taken for etcd. It names Node in place of Go.
-    const [runtime] = this.labelsSet("etcd_server_go_version", "server_go_version");
+    const [runtime] = this.activeLabelValues("etcd_server_go_version", "server_go_version");
     return runtime?.startsWith("node") === true ? "0.1.0" : null;
   }
 
@@ -46,7 +49,7 @@ export class Metrics {
    * Returns the values of a label in those series of a metric that have the value 1. This is how
    * metrics report texts and sets, such as a version or the connected peers.
    */
-  labelsSet(name: string, label: string): string[] {
+  activeLabelValues(name: string, label: string): string[] {
     return this.#series(name, label).flatMap(([text, value]) => (value === 1 ? [text] : []));
   }
 
@@ -61,7 +64,7 @@ export class Metrics {
   }
 
   /** Returns a histogram of the last 15 minutes, which Walnut reports as one gauge for each bound. */
-  recent(name: string): Histogram | undefined {
+  recentHistogram(name: string): Histogram | undefined {
     const series = this.#series(name, "max_seconds");
     const totalCount = series.find(([bound]) => bound === "+Inf")?.[1];
     return maybeHistogram(totalCount, series);

@@ -1,4 +1,7 @@
-/** Reads the certificates that a cluster's ports present, and those in the user's own flags. */
+/**
+ * Reads the certificates that a cluster's ports present, and those in the user's `--cert` and
+ * `--cacert`, for the certificate checks of `walnut doctor`.
+ */
 import type { X509Certificate } from "node:crypto";
 import {
   certificatesAt,
@@ -56,7 +59,8 @@ export async function readPeerCertificates(
 
 /**
  * Returns the authority that has signed a chain. A file may also have authorities that are no
- * longer used, or the same authority twice after a renewal. The certificate that ends last counts.
+ * longer used, or the same authority twice after a renewal. Of several that fit, the certificate
+ * that expires last is returned.
  */
 function maybeAuthorityOf(
   chain: readonly X509Certificate[],

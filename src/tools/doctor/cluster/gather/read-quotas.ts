@@ -1,11 +1,15 @@
-/** Reads the prefix quotas of one member, for `walnut sizes`. */
+/**
+ * Reads the prefix quotas of one member, for `walnut sizes`. A prefix quota limits the bytes under
+ * one key prefix (docs/operate/prefix-quotas.md).
+ */
 import type { QuotaPage } from "../../../../base/reports/quota-page.ts";
 import type { ClientOptions } from "../../../../client/client.ts";
 import { EndpointProbe } from "./endpoint-probe.ts";
 import { logIn } from "./log-in.ts";
 
 /**
- * Returns the member's page on its quotas, or null if it has none, or does not show it to the user.
+ * Returns the member's JSON report on its quotas, or null if it has none, or does not show it to
+ * the user.
  *
  * @throws LoginError for a wrong name or password
  */

@@ -1,5 +1,7 @@
 /**
- * Completes the state of each member after its first visit.
+ * Completes the state of each member for `walnut doctor`. Each member has had a "visit" already:
+ * the first requests to its endpoint (`endpoint-probe.ts`), which include a "sample" of its
+ * progress (`sample.ts`).
  *
  * The visits took place in two rounds, and may have waited for an election. So the members are
  * sampled again, now all at the same time, and their hashes are read at one common revision.
@@ -57,7 +59,7 @@ async function readHashes(
     Promise.all(voters.map(({ visit }) => visit.probe.hash(revision)));
 
   // Voters at the same revision are asked for their newest revision, with the number 0. If they
-  // have compacted at that revision, etcd may reject its real number.
+  // have compacted at that revision, etcd may reject a request that names it.
   const revisions = voters.map(({ latest }) => latest.revision);
   const haveSameRevision = new Set(revisions).size <= 1;
   let hashes = await hashAll(haveSameRevision ? 0 : Math.min(...revisions));
@@ -110,12 +112,12 @@ function stateOf(
       steppedDownAt: metrics?.value("walnut_replication_step_down_timestamp_seconds") ?? 0,
     },
     pagesProblem: isKnown(metricsOrUnknown) ? null : metricsOrUnknown.unknown,
-    connectedPeers: metrics?.labelsSet("etcd_network_active_peers", "Remote") ?? [],
+    connectedPeers: metrics?.activeLabelValues("etcd_network_active_peers", "Remote") ?? [],
     ...measurementsOf(metricsOrUnknown),
     hash,
     run: knowsRun ? { startedAt: startSeconds * 1000, leaders } : null,
     servesAnybody: probe.servesAnybody,
-    switchWarnings: metrics?.labelsSet("walnut_switch_warning", "code") ?? [],
+    switchWarnings: metrics?.activeLabelValues("walnut_switch_warning", "code") ?? [],
     v2Requests: metrics?.sum("etcd_http_received_total", "method") ?? 0,
   };
 }

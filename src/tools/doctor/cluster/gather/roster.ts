@@ -1,6 +1,6 @@
 /**
- * Decides which cluster is being checked, who its members are, and which endpoint belongs to which
- * member. It does no I/O.
+ * Decides which cluster `walnut doctor` is checking, who its members are, and which endpoint
+ * belongs to which member. It does no I/O.
  *
  * The endpoints need not agree. After a restore or a split, some may belong to another cluster, and
  * a member that is cut off may have an old member list. So the "roster" is the newest member list
@@ -17,7 +17,7 @@ import {
 import type { Visit } from "./endpoint-probe.ts";
 import { advertisersOf, type Contact, isSameAddress, locate, urlsOfMissing } from "./discovery.ts";
 
-/** The result of the visit to each URL that was asked. */
+/** What each URL has responded to the first requests (`EndpointProbe.visit`). */
 export type Visits = ReadonlyMap<string, Visit | Unknown>;
 
 /** A member as the member list has it, without its state. */

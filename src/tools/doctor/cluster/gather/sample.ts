@@ -1,6 +1,7 @@
 /**
- * A sample is the progress of a member at one instant. It comes from etcd's `Status` call, or else
- * from the metrics, which need no user but have fewer facts.
+ * A sample is the progress of a member at one instant, as `walnut doctor` reads it: its indexes,
+ * its revision, and whether it has a leader. It comes from etcd's `Status` call, or else from the
+ * metrics, which need no user but have fewer facts.
  */
 import type { StatusResponse } from "../../../../base/proto/generated/etcdserverpb/maintenance.ts";
 import type { Alarm, MemberState } from "../facts.ts";
@@ -62,8 +63,8 @@ function maybeAlarm(error: string): Alarm | undefined {
 
 /** Makes a sample from the metrics. Returns undefined if they lack a value that a sample needs. */
 export function sampleOfMetrics(metrics: Metrics): Sample | undefined {
-  const [id] = metrics.labelsSet("etcd_server_id", "server_id");
-  const [version] = metrics.labelsSet("etcd_server_version", "server_version");
+  const [id] = metrics.activeLabelValues("etcd_server_id", "server_id");
+  const [version] = metrics.activeLabelValues("etcd_server_version", "server_version");
   const hasLeader = metrics.value("etcd_server_has_leader");
   if (id === undefined || version === undefined || hasLeader === undefined) return undefined;
 

@@ -1,6 +1,9 @@
 /**
- * Parses the page `/walnut/security`. A member of another release may lack some fields, so a
- * missing or malformed field is left out, or gets a neutral value.
+ * Parses the JSON page `/walnut/security` for `walnut doctor`. On it, a member reports its open
+ * ports, its certificate authorities, its clients' certificates, and the calls that it has denied.
+ *
+ * A member of another release may lack some fields, so a missing or malformed field is left out, or
+ * gets a neutral value.
  */
 import type { DeniedCall, Grant } from "../../../../base/reports/denied-call.ts";
 import { fieldsOf, maybeJson, textOf } from "../../../../base/input/json.ts";

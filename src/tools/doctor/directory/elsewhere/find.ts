@@ -2,8 +2,8 @@
  * Searches near a data directory for the files that it lacks. The search changes nothing.
  *
  * A wrong `--data-dir` or `--wal-dir` looks like a loss of data, and a repair would make that loss
- * real. So `doctor` also reads the plausible other layouts, and reports each layout that has what
- * the given layout lacks.
+ * real. So `walnut doctor` also tries other plausible "layouts", which are the paths of a directory
+ * `member` and of its log. It reports each layout that has what the given layout lacks.
  */
 import { CodedError } from "../../../../base/errors.ts";
 import type { Disk } from "../../../../base/platform/disk.ts";
@@ -59,7 +59,10 @@ export async function readWithNearbyDirectories(
   return elsewhere.length === 0 ? facts : { ...facts, elsewhere };
 }
 
-/** Searches near a path that is not a data directory, and returns an error that names the finds. */
+/**
+ * Searches near a path that is not a data directory, and returns an error that names what was
+ * found.
+ */
 async function maybeMisplacedError(
   dependencies: Dependencies,
   path: string,

@@ -1,7 +1,8 @@
 /**
- * Judges several data directories together. It groups them by their clusters, and compares the
- * members of each cluster. That shows what no single directory can: which member has diverged, and
- * whether a majority is left.
+ * Judges several data directories together, for `walnut doctor DIR DIR…`. Each has a "verdict" of
+ * its own already, which says what is wrong with its files. This file groups them by their
+ * clusters, and compares the members of each cluster. That shows what no single directory can:
+ * which member has diverged, and whether a majority is left.
  */
 import type { ReplayDependencies } from "../../../../recovery/replay/replay.ts";
 import { groupByCluster, type Examined } from "../../../../recovery/verdict/clusters.ts";

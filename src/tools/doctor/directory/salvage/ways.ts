@@ -1,9 +1,11 @@
 /**
- * The ways out that salvage a damaged `db`, and the parts of their commands and titles.
+ * Builds the procedures that `walnut doctor DIR` offers to salvage a damaged `db`, and the parts of
+ * their commands and titles. Such a procedure is called a "way out" (`../ways-out.ts`).
  *
- * A salvage writes a new `db` from whatever can still be read. If it loses keys, its result is no
- * state that the cluster ever had. After a wrong page checksum there are two salvages, which differ
- * in their "basis": the pages of the file's tree, or all pages of the file.
+ * A salvage writes a new `db` from whatever can still be read. If it loses keys, the cluster never
+ * had the resulting state. After a wrong page checksum, which shows that the disk has lost a write,
+ * there are two salvages, which differ in their "basis": the pages of the file's tree, or all pages
+ * of the file.
  */
 import { counted } from "../../../../base/display/counted.ts";
 import { shellPath } from "../../../../base/display/shell-word.ts";

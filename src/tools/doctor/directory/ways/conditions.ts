@@ -1,4 +1,8 @@
-/** The ways out for a directory whose files are intact: a wrong owner, a full disk, or an alarm. */
+/**
+ * Builds the procedures that `walnut doctor DIR` offers for a data directory whose files are
+ * intact, but which has a wrong owner, a full disk, or an alarm. Such a procedure is called a "way
+ * out" (`../ways-out.ts`).
+ */
 import { joinPath } from "../../../../base/platform/paths.ts";
 import { shellPath } from "../../../../base/display/shell-word.ts";
 import { gibibytes } from "../../../../base/units.ts";
@@ -75,7 +79,10 @@ function freeSpaceWay(facts: DirectoryFacts, fullDirectory: string): WayOut {
   };
 }
 
-/** Offers to remove the segments that the start's snapshot has released, if there are any. */
+/**
+ * Offers to remove the WAL segments that the next start does not need, because its snapshot covers
+ * them.
+ */
 function removeSegmentsWays(facts: DirectoryFacts, { plan }: Verdict): WayOut[] {
   const segments = facts.start?.log.segments ?? [];
   const snapshotIndex = (plan?.snapshot ?? plan?.record)?.index ?? 0;

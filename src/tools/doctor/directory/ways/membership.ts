@@ -1,4 +1,7 @@
-/** The ways out that need the other members of a cluster: a new leader, or a replaced member. */
+/**
+ * Builds the procedures of `walnut doctor DIR` that need the other members of a cluster: changing
+ * the leader, and replacing the member. Such a procedure is called a "way out" (`../ways-out.ts`).
+ */
 import { shellArguments, shellWord } from "../../../../base/display/shell-word.ts";
 import { memberIdText, type Member } from "../../../../storage/membership/member.ts";
 import { areMembersInDoubt } from "../../../../recovery/verdict/rules/choose-recovery.ts";
@@ -40,8 +43,8 @@ export function accessClause(members: readonly Member[]): string {
  * remembers the acknowledgement, and does not send those entries again. A new leader first asks
  * each member where its log ends.
  *
- * The files do not show who leads. So the way has transfers to two voters, and at least one of them
- * changes the leader.
+ * The files do not show who leads. So the commands move the leadership to two voters in turn, and
+ * at least one of them changes the leader.
  *
  * @param repairCommands the commands that repair the directory first, if it needs a repair
  */

@@ -1,7 +1,10 @@
 /**
- * The ways out for a cluster whose examined directories no longer make a majority. As with etcd,
- * one member can go on alone with `--force-new-cluster`, or the members can restore one snapshot as
- * a new cluster. That snapshot comes from the member that has the most entries, or from a backup.
+ * Builds the procedures that `walnut doctor` offers if the data directories that it has examined no
+ * longer make a majority. Such a procedure is called a "way out" (`../ways-out.ts`).
+ *
+ * As with etcd, one member can go on alone with `--force-new-cluster`, or the members can restore
+ * one snapshot as a new cluster. That snapshot comes from the member that has the most entries, or
+ * from a backup.
  */
 import type { Clock } from "../../../../base/platform/clock.ts";
 import { bumpFlags } from "../../../../recovery/restore/bump-flags.ts";
@@ -156,8 +159,8 @@ function restoreWay(
     snapshot = { path: source.facts.layout.dbPath, hasHash: false };
   }
 
-  // 3. A single member computes its revision bump itself. The bump depends on the clock, so several
-  //    members must be given one number.
+  // 3. A restore bumps the revision, by an amount that depends on the clock. A single member
+  //    computes that amount itself, but several members must all be given the same number.
   const revision = source === undefined ? 0 : (usableContentOf(source)?.revision ?? 0);
   const flagsWithBump = [...(snapshot.flags ?? []), ...bumpFlags(revision, clock)];
   if (initialMembers.length > 1) snapshot = { ...snapshot, flags: flagsWithBump };

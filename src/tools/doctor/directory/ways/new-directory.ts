@@ -1,5 +1,6 @@
 /**
- * Writes the shell commands that give a member new files from a snapshot.
+ * Writes the shell commands that give a member new files from a snapshot. `walnut doctor DIR`
+ * prints them as a part of its advice (`../ways-out.ts`), and does not run them.
  *
  * The commands work inside the data directory, and replace only its `member`. The data directory
  * itself may be a mount point, and its user may have no permission to write its parent.

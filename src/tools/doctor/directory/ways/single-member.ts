@@ -1,6 +1,7 @@
 /**
- * The ways out for a cluster of one member that build a new directory: from `db`, from the log,
- * from a backup, or from a backup to which the log is applied.
+ * Builds the procedures of `walnut doctor DIR` that give the only member of a cluster a new data
+ * directory: from `db`, from the log, from a backup, or from a backup to which the log is applied.
+ * Such a procedure is called a "way out" (`../ways-out.ts`).
  *
  * There are two kinds of backups. `doctor` may have found the continuous backup, and then knows its
  * last entry. It knows nothing of the user's snapshot files, so the ways that use such a file have
@@ -124,7 +125,8 @@ function replayableRanges(facts: DirectoryFacts): IndexRange[] {
 
 /**
  * Returns the way that replays the log from its beginning up to `reach`. It is offered beside a
- * salvage, because no file shows which of the two states has more of the keys right.
+ * salvage of the damaged `db`, because no file shows which of the two states has more of the keys
+ * right.
  */
 function replayLogWay(facts: DirectoryFacts, reach: number): WayOut {
   const { command, source } = recoverCommand(facts, undefined, reach);

@@ -1,5 +1,6 @@
 /**
- * Defines a way out, what it loses, and the order of several ways. `doctor --json` prints a
+ * Defines a "way out": a procedure that `walnut doctor DIR` offers to get a member serving again.
+ * This file also defines what a way loses, and the order of several ways. `doctor --json` prints a
  * `WayOut` as it is, so the names and values of its fields are part of the manual.
  */
 import type { IndexRange } from "../../../../storage/wal/index-ranges.ts";

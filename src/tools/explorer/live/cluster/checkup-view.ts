@@ -10,13 +10,13 @@ import { uploaders } from "../../../doctor/cluster/checks/backup.ts";
 import { quotasOf } from "../../../doctor/cluster/checks/quotas.ts";
 import { ClusterView, namesOf, autopilotName } from "../../../doctor/cluster/cluster-view.ts";
 import { commandLine, type Connection } from "../../../doctor/cluster/command-lines.ts";
-import { backupOf, type ClusterFacts, isKnown } from "../../../doctor/cluster/facts.ts";
+import { backupPageOf, type ClusterFacts, isKnown } from "../../../doctor/cluster/facts.ts";
 import type { Finding } from "../../../doctor/cluster/finding.ts";
 import { foldFindings, foldIncidents } from "../../../doctor/cluster/fold.ts";
 import { judgeCluster, uncheckedIn } from "../../../doctor/cluster/judge-cluster.ts";
 import {
   actionSentence,
-  plainWaits,
+  waitsNeedingNoPerson,
   waitSentence,
 } from "../../../doctor/cluster/journal-sentences.ts";
 import type { CheckupView, FindingView, AutopilotRowView } from "../views.ts";
@@ -99,7 +99,7 @@ function backupView(cluster: ClusterView, checkedAt: number): CheckupView["backu
 /** Says why none of the checked members uploads a backup. */
 function backupStateWithoutUploader(cluster: ClusterView): "none" | "idle" | "unknown" {
   const { members } = cluster.facts;
-  if (members.some(backupOf)) {
+  if (members.some(backupPageOf)) {
     // Members that serve have a leader. If that leader was not checked, it may well be uploading.
     const isLeaderUnchecked = cluster.leader === undefined && cluster.serving.length > 0;
     return isLeaderUnchecked ? "unknown" : "idle";
@@ -143,7 +143,7 @@ function rowsOfAutopilot(facts: ClusterFacts, autopilot: MemberAutopilot): Autop
   };
   return [
     ...autopilot.actions.map((action) => rowOf(action, false)),
-    ...plainWaits(facts, autopilot).map((wait) => rowOf(wait, true)),
+    ...waitsNeedingNoPerson(facts, autopilot).map((wait) => rowOf(wait, true)),
   ];
 }
 

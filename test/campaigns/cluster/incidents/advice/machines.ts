@@ -8,7 +8,7 @@ import { resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { gatherFacts } from "../../../../../src/tools/doctor/cluster/gather/gather.ts";
 import {
-  backupOf,
+  backupPageOf,
   type ClusterFacts,
   isKnown,
 } from "../../../../../src/tools/doctor/cluster/facts.ts";
@@ -166,7 +166,7 @@ export class Machines {
       }
       if (
         !withBackup ||
-        facts.members.some((member) => backupOf(member)?.lastIndex === applied[0])
+        facts.members.some((member) => backupPageOf(member)?.lastIndex === applied[0])
       ) {
         return;
       }

@@ -1,5 +1,6 @@
 /**
- * The part of the check `backup` that reports failing tasks, and chooses the way out of each.
+ * The part of `walnut doctor`'s check `backup` that reports the failing tasks of the continuous
+ * backup, and chooses a remedy for each.
  *
  * Most errors have one fixed remedy. `BACKUP_OTHER_CLUSTER` does not: the backup belongs to another
  * cluster, or to another history of this cluster, and a person must decide whose data to keep.
@@ -127,7 +128,7 @@ function otherLeaderSteps(
  * The cluster can use another URL, take the backup's data, or take the backup over.
  */
 function rejectionSteps(cluster: ClusterView, { member, page, rejection }: Failure): Step[] {
-  // Handing the backup over would settle only half of a conflict between two histories.
+  // If a person must choose between two histories, that choice also decides who gets the backup.
   if (cluster.hasHistoryChoice) return [];
 
   // Most ways give something up, so none is advised on a guess. The member's log has its own

@@ -1,11 +1,14 @@
-/** What the parts of the check `backup` share: each member's page on its backup. */
+/**
+ * Helpers that the parts of `walnut doctor`'s check `backup` share. They all judge from each
+ * member's "page", the JSON document at `/walnut/backup` that reports on its continuous backup.
+ */
 import { type RespondingMember, type ClusterView, nameOf } from "../../cluster-view.ts";
-import { backupOf, type BackupPage } from "../../facts.ts";
+import { backupPageOf, type BackupPage } from "../../facts.ts";
 import { type Step, step } from "../../finding.ts";
 
 /**
- * A member's reading of the backup storage counts only up to this age. A follower that has entries
- * which the backup lacks reads the storage once a minute.
+ * What a member has last read from the backup storage is ignored once it is older than this. A
+ * follower that has entries which the backup lacks reads the storage once a minute.
  */
 export const READING_AGE_SECONDS_MAX = 120;
 
@@ -21,7 +24,7 @@ export interface MemberBackup {
 /** Returns the backups of those members that have sent a page on their backup. */
 export function memberBackupsOf(members: readonly RespondingMember[]): MemberBackup[] {
   return members.flatMap((member) => {
-    const page = backupOf(member);
+    const page = backupPageOf(member);
     return page === undefined ? [] : [{ member, page }];
   });
 }

@@ -1,6 +1,7 @@
 /**
- * The part of the check `backup` that judges the members' settings. Any member may become the
- * leader, so all of them need the same URL and the same encryption keys.
+ * The part of `walnut doctor`'s check `backup` that judges the members' settings for the continuous
+ * backup. Normally the leader uploads. Any member may become the leader, so all of them need the
+ * same URL and the same encryption keys.
  */
 import { isCopyId } from "../../../../../base/reports/copy-id.ts";
 import { type ClusterView, idsOf, nameOf, namesOf } from "../../cluster-view.ts";
@@ -17,8 +18,9 @@ export function missingUrlProblems(
   const members = idsOf(lacking);
 
   if (backups.length === 0) {
-    // A cluster without any backup is reported only if it is a copy. For any other such cluster,
-    // the check runs only because a member's page cannot be read, and that is reported as a gap.
+    // A cluster without any backup is reported only if `snapshot restore --copy` has made it. For
+    // any other such cluster, the check runs only because a member's report on its backup cannot be
+    // read, and the caller lists that as not checked.
     if (!isCopyId(cluster.facts.clusterId ?? "")) return [];
     const summary =
       "This cluster is a copy, and nothing is backed up: a copy ignores the backup URL of its source.";

@@ -11,8 +11,8 @@
  * - `sessions/session.ts` renews a lease, and gives it up before the server can let it expire.
  *   `sessions/mutex.ts` explains what happens then to a lock.
  *
- * A program may pass an ID or a revision as text. Most methods only cast it, because the encoder of
- * the request converts the text, or rejects the call with a `TypeError`.
+ * A program may pass an ID or a revision as text. Most methods pass that text on with only a type
+ * cast. The encoder of the request converts it, or rejects the call with a `TypeError`.
  */
 import { AuthDefinition } from "../base/proto/generated/etcdserverpb/auth.ts";
 import {

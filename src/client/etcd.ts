@@ -1,7 +1,7 @@
 /**
- * The entry point of the client for programs, whose calls take and return strings. This file opens
- * and closes the connection, and `etcd/` has the calls. They are built on `Client`, which has every
- * field of etcd's messages.
+ * `Etcd`, the high-level client of `walnut/client`, whose calls take and return strings. This file
+ * opens and closes the connection, and `etcd/` has the calls. They are built on `Client`, which has
+ * every field of etcd's messages.
  */
 import { Client } from "./client.ts";
 import { checkCallOptions, Connection } from "./etcd/connection.ts";
@@ -62,8 +62,8 @@ const TLS_OPTIONS = [
 const TIMEOUT_MS_DEFAULT = 5_000;
 
 /**
- * The `dialTimeoutMs` of the `Client`. It has no effect at this value, because a search gives a
- * member at most 500 ms before it tries other members too.
+ * The `dialTimeoutMs` of the `Client`. It has no effect at this value, because the client gives a
+ * member at most 500 ms before it tries other members too (`members/search.ts`).
  */
 const DIAL_TIMEOUT_MS = 2_000;
 

@@ -1,6 +1,6 @@
 /**
- * Checks the options that a program passes. No compiler checks a program in JavaScript, so a
- * misspelt option would otherwise be ignored silently.
+ * Checks the options that a program passes to the client. No compiler checks a program in
+ * JavaScript, so a misspelt option would otherwise be ignored silently.
  */
 import { describeValue } from "./etcd/values.ts";
 

@@ -1,6 +1,6 @@
 /**
- * Receives the snapshot of a member, and verifies it on the way. The member sends its database file
- * in parts, and then the file's SHA-256 as a last part.
+ * Receives the snapshot of a member from `Client.snapshot`, and verifies it on the way. The member
+ * sends its database file in parts, and then the file's SHA-256 as a last part.
  */
 import { createHash, type Hash } from "node:crypto";
 import { mebibytes } from "../base/units.ts";

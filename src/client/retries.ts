@@ -1,7 +1,7 @@
 /**
- * Retries requests for as long as an outage lasts. `calls/unary-calls.ts` gives up after a few
- * attempts, but a lock or a lease must outlast a longer outage. A request that is retried here may
- * be executed twice, so it must be safe to repeat.
+ * Retries a client's requests for as long as an outage lasts. `calls/unary-calls.ts` gives up after
+ * a few attempts, but a lock or a lease must outlast a longer outage. A request that is retried
+ * here may be executed twice, so it must be safe to repeat.
  */
 import { isTransient } from "./errors.ts";
 import { pause, startTimer } from "./timers.ts";

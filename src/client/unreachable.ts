@@ -85,7 +85,7 @@ const ADVICE_BY_FAULT: Readonly<Record<HandshakeFault, TlsAdvice>> = {
 /** Matches the channel's errors for a server that responds with another protocol than HTTP/2. */
 const NOT_HTTP2 = /speaks HTTP\/1\.1 only|does not speak HTTP\/2/;
 
-/** Matches the scheme and the port of an endpoint, between which its host stands. */
+/** Matches the scheme and the port of an endpoint, so that removing them leaves the host. */
 const SCHEME_AND_PORT = /^\w+:\/\/|:\d+\/?$/g;
 
 /**

@@ -85,7 +85,7 @@ const BY_TEXT: ReadonlyMap<string, Meaning> = new Map([
   ["etcdserver: too many requests", notServed("TOO_MANY_REQUESTS")],
   ["etcdserver: corrupt cluster", notServed("CLUSTER_CORRUPT")],
   ["etcdserver: not capable", NOT_SERVED],
-  // A Walnut member sends this error while its autopilot waits.
+  // A Walnut member sends this error while its autopilot, which manages the membership, waits.
   [NO_CONNECTION_TEXT, NOT_SERVED],
 
   // Some calls of some versions send these errors with the status UNKNOWN.
@@ -107,7 +107,7 @@ const BY_TEXT: ReadonlyMap<string, Meaning> = new Map([
   ["Received HTTP status code 408", INTERRUPTED],
 ]);
 
-/** The errors whose texts have variable ends. */
+/** The meanings of the errors that are recognized by the start of their text. */
 const BY_PREFIX: readonly (readonly [prefix: string, meaning: Meaning])[] = [
   // These are gRPC's size limits: the client's limit for requests, the server's limit for requests,
   // and the server's limit for responses.

@@ -1,8 +1,9 @@
 /**
  * Implements `Client.leaseKeepAlive`, which presents the renewals of one lease as a loop.
  *
- * A `LeaseRenewal` reports through callbacks. They only fill an inbox and wake the loop. Even a
- * renewal that is due is sent by the loop, so a loop that nobody reads any more keeps no lease.
+ * A `LeaseRenewal` (`sessions/lease-renewal.ts`) decides when to renew, and reports through
+ * callbacks. They only fill an inbox and wake the loop. The loop itself sends each renewal that is
+ * due, so the lease expires if the program stops reading the loop.
  */
 import type { LeaseKeepAliveResponse } from "../../base/proto/generated/etcdserverpb/lease.ts";
 import { GrpcStatus } from "../../net/grpc/status.ts";
@@ -68,7 +69,8 @@ export async function* keepLeaseAlive(
   signal?.addEventListener("abort", stop);
 
   try {
-    // The TTL is unknown until the first response, so the timeout for that response stands in.
+    // The TTL is unknown until the first response, so the timeout for that response is used as the
+    // TTL.
     const firstResponseMs = Math.min(options.callTimeoutMs, hasChoice ? LEADER_WAIT_MS : Infinity);
     renewal.start(leaseId, (firstResponseMs + CONNECT_REPORT_MS) / 1000);
 

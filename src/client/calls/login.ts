@@ -122,7 +122,8 @@ export class Login {
    * that the watch should be tried on a new stream.
    *
    * Older versions of etcd report an expired token of a watch as a denied permission. A read tells
-   * the two apart, and unlike a login, it does not make the server hash a password.
+   * an expired token from a real denial, and unlike a login, it does not make the server hash a
+   * password.
    *
    * @param readWithToken makes any unary call, which replaces the token if it has expired
    */

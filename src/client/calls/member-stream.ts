@@ -1,9 +1,10 @@
 /**
  * A gRPC stream to one member, which takes part in the client's failover.
  *
- * The stream tells the `Selection` when it waits for a response and when it fails, so that the
- * member is checked. If the client then leaves the member, the stream ends with UNAVAILABLE, and
- * its owner can open a new stream at the new member.
+ * The `Selection` (`members/selection.ts`) chooses the member that gets the client's calls. The
+ * stream tells it when a response is awaited and when the stream fails, so that the member's health
+ * is checked. If the client then moves to another member, the stream ends with UNAVAILABLE, and its
+ * owner can open a new stream at the new member.
  */
 import type { StreamCall } from "../../net/channel/stream-call.ts";
 import { asRpcError, isMemberFault, type RpcError } from "../errors.ts";

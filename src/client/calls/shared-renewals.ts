@@ -6,9 +6,9 @@
  *
  * The danger of sharing is that one bad stream, or one bad lease, costs all other leases. So:
  *
- * - If a renewal is due while the lease's previous renewal is overdue, and the stream has been
- *   _silent_ since that renewal, a second stream gets the same requests. The stream that responds
- *   first is kept.
+ * - A lease's next renewal may become due while the response to its previous renewal is overdue. If
+ *   the stream has been _silent_ since that renewal, a second stream gets the same requests. The
+ *   stream that responds first is kept.
  * - If the stream has sent other responses since, it is only _slow_. The line then moves to a spare
  *   stream.
  * - An expired token fails no line. The stream is reopened with a new token.
@@ -74,7 +74,7 @@ type Pace =
   | "silent";
 
 export class SharedRenewals {
-  readonly #source: Streams;
+  readonly #streamOpener: Streams;
   readonly #wireFormat: WireFormat<{ ID: bigint }, LeaseKeepAliveResponse>;
 
   /** The open lines by their listeners, each with the IDs of the leases that it has renewed. */
@@ -93,17 +93,17 @@ export class SharedRenewals {
    */
   #mode: "all-at-once" | "one-by-one" = "all-at-once";
   /** How often the token was replaced since the last response. */
-  #tokenRenewals = 0;
+  #tokenRenewalCount = 0;
   #lastResponseAt = Number.NEGATIVE_INFINITY;
 
   /** The objects for the spare streams. Each is created when the first line moves to it. */
   readonly #spares: SharedRenewals[] = [];
   #movedLineCount = 0;
 
-  constructor(source: Streams) {
-    this.#source = source;
+  constructor(streamOpener: Streams) {
+    this.#streamOpener = streamOpener;
     const { leaseKeepAlive } = LeaseDefinition.methods;
-    this.#wireFormat = wireFormatOf(LeaseDefinition, leaseKeepAlive, source.options);
+    this.#wireFormat = wireFormatOf(LeaseDefinition, leaseKeepAlive, streamOpener.options);
   }
 
   /** Opens a line. If the shared stream is slow, the line moves to a spare stream, at most once. */
@@ -145,7 +145,7 @@ export class SharedRenewals {
   #nextSpare(): SharedRenewals {
     const index = this.#movedLineCount % SPARES_MAX;
     this.#movedLineCount++;
-    this.#spares[index] ??= new SharedRenewals(this.#source);
+    this.#spares[index] ??= new SharedRenewals(this.#streamOpener);
     return this.#spares[index];
   }
 
@@ -192,7 +192,7 @@ export class SharedRenewals {
     for (const stream of this.#streams) this.#cancelStream(stream);
     this.#pendingByLease.clear();
     this.#mode = "all-at-once";
-    this.#tokenRenewals = 0;
+    this.#tokenRenewalCount = 0;
   }
 
   #cancelStream(stream: RenewalStream): void {
@@ -210,7 +210,7 @@ export class SharedRenewals {
     this.#streams.add(stream);
 
     try {
-      const { call, credentials } = await this.#source.openLongLived(
+      const { call, credentials } = await this.#streamOpener.openLongLived(
         this.#wireFormat.path,
         stream.stopOpening.signal,
       );
@@ -253,7 +253,7 @@ export class SharedRenewals {
   /** Passes a response to the line that has sent the lease's oldest pending renewal. */
   #onResponse(call: MemberStream, response: LeaseKeepAliveResponse): void {
     this.#lastResponseAt = monotonicNow();
-    this.#tokenRenewals = 0;
+    this.#tokenRenewalCount = 0;
 
     const renewals = this.#pendingByLease.get(response.ID);
     if (renewals === undefined) {
@@ -285,13 +285,14 @@ export class SharedRenewals {
     // If a second stream is left, it has the same requests.
     if (this.#streams.size > 0) return;
 
-    const { login } = this.#source.parts;
-    const needsNewToken = login.mayNewTokenHelp(error) && this.#tokenRenewals < TOKEN_RENEWALS_MAX;
+    const { login } = this.#streamOpener.parts;
+    const needsNewToken =
+      login.mayNewTokenHelp(error) && this.#tokenRenewalCount < TOKEN_RENEWALS_MAX;
     const isLeaseDenied =
       this.#pendingByLease.size > 0 && error.message.endsWith("permission denied");
     if (needsNewToken) {
       // Newer versions of etcd check the token at each renewal, and a stream can outlive its token.
-      this.#tokenRenewals++;
+      this.#tokenRenewalCount++;
       login.forget(stream.state.kind === "open" ? stream.state.credentials : undefined);
     } else if (isLeaseDenied) {
       this.#onPermissionDenied(error);

@@ -1,6 +1,6 @@
 /**
- * Opens the calls that have a stream of responses: watches, lease renewals, streamed ranges and
- * snapshots. `unary-calls.ts` is the counterpart for calls with one response.
+ * Opens those calls of a `Client` that have a stream of responses: watches, lease renewals,
+ * streamed ranges and snapshots. `unary-calls.ts` is the counterpart for calls with one response.
  */
 import { WatchDefinition } from "../../base/proto/generated/etcdserverpb/watch.ts";
 import type { ClientOptions } from "../client-options.ts";

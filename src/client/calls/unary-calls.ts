@@ -1,5 +1,6 @@
 /**
- * Sends the calls that have one request and one response, and decides when to send them again.
+ * Sends those calls of a `Client` that have one request and one response, and decides when to send
+ * them again.
  *
  * The danger is a write that is executed twice, or that is reported as rejected although it was
  * executed. A lost response does not show whether its request had an effect. So:
@@ -58,7 +59,7 @@ const FAILURES_PER_ENDPOINT_MAX = 2;
  * A timeout counts against the member only after a wait of this length. A shorter timeout says more
  * about the caller than about the member.
  */
-const FAIR_WAIT_MS = 1_000;
+const FAULT_WAIT_MS_MIN = 1_000;
 
 /** One call of a program, across all its attempts. */
 interface Call<Response> {
@@ -98,7 +99,7 @@ export class UnaryCalls {
   }
 
   /**
-   * Calls any member that can serve, and retries as far as the header's rules allow.
+   * Calls any member that can serve, and retries as far as the rules at the top of this file allow.
    *
    * @param isKnownRead marks a method that changes nothing, but is not among etcd's own reads
    */
@@ -133,7 +134,7 @@ export class UnaryCalls {
     return call.trace === undefined ? send() : traceCall(call.trace, send);
   }
 
-  /** Encodes the request, and starts the time of the call. */
+  /** Encodes the request, and sets the deadline of the call. */
   #prepareCall<Request, Response>(
     service: Service,
     method: Method<Request, Response>,
@@ -248,7 +249,7 @@ export class UnaryCalls {
     const waitsForLeader = goesThroughLog(call) && reasonOf(error) === "NO_LEADER";
     if (!waitsForLeader) return true;
 
-    // The write is sent again only to a member that serves, and not to a fallback. With little time
+    // The write is sent again only to a member that has passed a health probe. With little time
     // left, a certain rejection could otherwise become an uncertain timeout.
     const leaderDeadline = Math.min(deadline, monotonicNow() + LEADER_WAIT_MS);
     const servingMember = await this.#selection.waitForServingMember(leaderDeadline, signal);
@@ -326,7 +327,8 @@ export class UnaryCalls {
   /** Tells the selection that an attempt has failed at its member. */
   #reportToSelection({ member, waitingSince }: OpenCall, error: RpcError): void {
     const isEarlyTimeout =
-      error.status === GrpcStatus.deadlineExceeded && monotonicNow() - waitingSince < FAIR_WAIT_MS;
+      error.status === GrpcStatus.deadlineExceeded &&
+      monotonicNow() - waitingSince < FAULT_WAIT_MS_MIN;
     if (isEarlyTimeout) {
       this.#selection.reportDoubt(member);
     } else {

@@ -1,9 +1,9 @@
 /**
- * Handles stored values that cannot be decoded. Any client can put any bytes under a key, so a
+ * Handles stored values that `Etcd` cannot decode. Any client can put any bytes under a key, so a
  * program must expect such values.
  *
- * A single read fails with an `InvalidValueError`. A watch, a mirror and `leaders` instead report
- * the value, skip it and continue.
+ * A single read fails with an `InvalidValueError`. The calls `etcd.watch`, `etcd.mirror` and
+ * `etcd.leaders` instead report the value, skip it and continue.
  */
 import { escapeLine } from "../../base/display/control-characters.ts";
 import { type DecodeFailure, describeValue, type SchemaIssue, textOf } from "./values.ts";

@@ -1,11 +1,11 @@
 /**
- * The calls that a program makes on keys. A `Keyspace` is a `Connection` together with a
- * `KeyspaceView`, which has the prefix of a namespace and the format of the values. `Etcd` is the
- * keyspace of all keys with text values, and `namespace`, `bytes` and `json` return other keyspaces
- * on the same connection.
+ * The calls of `Etcd`, the high-level client, on keys. A `Keyspace` is a `Connection` to the
+ * cluster together with a `KeyspaceView`, which has the prefix of a namespace and the format of the
+ * values. `Etcd` is the keyspace of all keys with text values, and `namespace`, `bytes` and `json`
+ * return other keyspaces on the same connection.
  *
- * This file checks the options of each call, and sends the simple requests. Listings, watches,
- * mirrors, transactions, locks and registrations have files of their own.
+ * This file checks the options of each call, and sends the simple requests. The other calls, such
+ * as `watch`, `mirror`, `transaction`, `lock` and `register`, have files of their own.
  */
 import { PutRequest, RangeRequest } from "../../base/proto/generated/etcdserverpb/kv.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";

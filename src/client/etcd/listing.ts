@@ -1,6 +1,7 @@
 /**
- * Reads a range of keys page by page, so that no response has to hold a whole large range. All
- * pages are read at the revision of the first page, so together they show one state of the store.
+ * Implements the listings of `etcd.entries` and `etcd.keys`. A range of keys is read page by page,
+ * so that no response has to hold a whole large range. All pages are read at the revision of the
+ * first page, so together they show one state of the store.
  */
 import { concatBytes } from "../../base/binary/bytes.ts";
 import { exactNumber } from "../../base/input/exact-integers.ts";

@@ -1,6 +1,7 @@
 /**
- * The format of JSON values that a validator checks. Walnut depends on no validation library: it
- * accepts any validator that has the interface of Standard Schema, version 1.
+ * The value format of `etcd.json(schema)`: JSON values that a validator checks. Walnut depends on
+ * no validation library: it accepts any validator that has the interface of Standard Schema,
+ * version 1.
  */
 import { describeError } from "../../base/errors.ts";
 import {

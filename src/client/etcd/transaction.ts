@@ -1,6 +1,7 @@
 /**
- * Builds one request for etcd's `Txn` call: a list of conditions, the operations to run if all
- * conditions hold, and the operations to run otherwise. The server executes it atomically.
+ * The builder that `etcd.transaction` returns. It builds one request for etcd's `Txn` call: a list
+ * of conditions, the operations to run if all conditions hold, and the operations to run otherwise.
+ * The server executes it atomically.
  *
  * The builder is immutable, so that each method can return a type that lists the results of the
  * operations so far.

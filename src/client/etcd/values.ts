@@ -1,6 +1,7 @@
 /**
- * The formats of values. etcd stores only bytes, and a format converts between those bytes and what
- * a program works with: text, bytes or JSON. `schema.ts` adds JSON that a validator checks.
+ * The formats of values in `Etcd`, the high-level client. etcd stores only bytes, and a format
+ * converts between those bytes and what a program works with: text, bytes or JSON. `schema.ts` adds
+ * JSON that a validator checks.
  */
 import { isUtf8 } from "node:buffer";
 

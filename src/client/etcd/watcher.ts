@@ -1,8 +1,9 @@
 /**
  * The result of `etcd.watch`: an async iterator over the changes of a key or a range.
  *
- * The `Watch` below it survives lost connections, and delivers responses. A `Watcher` takes one
- * response at a time, and decodes each event when the program asks for the next change.
+ * It is built on a `Watch` (`watches/watch.ts`), which survives lost connections, and delivers
+ * responses. A `Watcher` takes one response at a time, and decodes each event when the program asks
+ * for the next change.
  */
 import { describeError } from "../../base/errors.ts";
 import { exactNumber } from "../../base/input/exact-integers.ts";

@@ -1,6 +1,7 @@
 /**
- * Users and roles as objects. Such an object has only a name, and each of its methods calls the
- * Auth service. So the user or the role need not exist at the server until `create` is called.
+ * The users and roles of `walnut/etcd3`, the client with the interface of npm `etcd3`. A `User` or
+ * a `Role` has only a name, and each of its methods calls the Auth service. So the user or the role
+ * need not exist at the server until `create` is called.
  */
 import { toBuffer } from "./keys.ts";
 import type { ICallOptions } from "./options.ts";

@@ -1,5 +1,5 @@
 /**
- * Warns about options and request fields that have no effect.
+ * Warns about options and request fields that have no effect in `walnut/etcd3`.
  *
  * npm `etcd3` ignores unknown names, and packages pass their own settings along with the client's.
  * So an unknown name cannot be an error here, and most unknown names deserve no warning either.

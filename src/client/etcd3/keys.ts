@@ -1,4 +1,7 @@
-/** Converts a program's keys and values to buffers, and adds and removes a namespace's prefix. */
+/**
+ * Converts the keys and values that a program passes to `walnut/etcd3` into buffers, and adds and
+ * removes a namespace's prefix.
+ */
 import { prefixEnd } from "../../base/key-ranges.ts";
 import { ClientRuntimeError } from "./errors/errors.ts";
 import { bufferOf } from "./rpc/codec.ts";

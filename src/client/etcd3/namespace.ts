@@ -1,6 +1,7 @@
 /**
- * The calls that a program makes on keys. `Etcd3` is the namespace with an empty prefix. Most
- * methods send nothing: they return a builder or another object, which makes the calls.
+ * The calls on keys of `walnut/etcd3`, the client with the interface of npm `etcd3`. `Etcd3` is the
+ * namespace with an empty prefix. Most methods send nothing: they return a builder or another
+ * object, which makes the calls.
  */
 import type { Optional } from "../../base/input/optional.ts";
 import {

@@ -1,6 +1,6 @@
 /**
- * The options of npm `etcd3`, and their translation into the options of `Client`. Like `etcd3`, the
- * adapter is lenient: it ignores unknown options, and accepts durations as text.
+ * The options of npm `etcd3`, and their translation into the options of `Client`. Like `etcd3`,
+ * `walnut/etcd3` is lenient: it ignores unknown options, and accepts durations as text.
  */
 import { splitEndpoints } from "../endpoint.ts";
 import type { Optional } from "../../base/input/optional.ts";

@@ -1,6 +1,6 @@
 /**
- * Ranges of keys, with the conventions of etcd's requests: an empty end selects the single key
- * `start`, and an end of one zero byte selects all keys from `start` on.
+ * The ranges of keys of `walnut/etcd3`, with the conventions of etcd's requests: an empty end
+ * selects the single key `start`, and an end of one zero byte selects all keys from `start` on.
  */
 import { hasKey } from "../../base/key-ranges.ts";
 import { checkOptions } from "../options.ts";
@@ -58,8 +58,8 @@ export class Range {
 }
 
 /**
- * Does the same as `Range.from`, for keys to delete or to permit. A misspelt field must not select
- * other keys than the program intends there.
+ * Does the same as `Range.from`, for the range of a deletion or a permission. In such a range, a
+ * misspelt field must not select other keys than the program intends.
  *
  * @throws TypeError for a field that `Range.from` would ignore
  */

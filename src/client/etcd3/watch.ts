@@ -1,7 +1,8 @@
 /**
- * Watches as event emitters. A `WatchBuilder` collects the request, and a `Watcher` emits the
- * changes. Each watcher has its own `WatchStream` (`rpc/watch-stream.ts`), which resumes the watch
- * after a lost connection, or else the stream of a test's mock.
+ * The watches of `walnut/etcd3`, which are event emitters. A `WatchBuilder` collects the request,
+ * and a `Watcher` emits the changes. Each watcher has its own `WatchStream`
+ * (`rpc/watch-stream.ts`), which resumes the watch after a lost connection. In a test, a mock may
+ * provide the stream instead.
  *
  * Invariants:
  *

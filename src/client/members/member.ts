@@ -1,4 +1,4 @@
-/** One endpoint of a client: its channel, and what the client knows about the member behind it. */
+/** One endpoint of a client: its gRPC channel, and what the client knows about the member behind it. */
 import { Channel, type ChannelOptions } from "../../net/channel/channel.ts";
 import type { Security } from "../../net/channel/dial.ts";
 import type { ClientOptions } from "../client-options.ts";
@@ -20,9 +20,15 @@ export class Member {
   readonly name: string;
   /** When a call last failed because of this member, in monotonic milliseconds. */
   failedAt = Number.NEGATIVE_INFINITY;
-  /** Why the last call or probe failed here. It is cleared when a check finds that it serves. */
+  /**
+   * Why the last call or health probe (`probe.ts`) failed at this member. It is cleared when a
+   * check finds that the member serves.
+   */
   fault: string | undefined;
-  /** Whether the member has responded to no probe since the last search began to probe it. */
+  /**
+   * Whether the member has responded to no probe since the last search for a healthy member
+   * (`search.ts`) began to probe it.
+   */
   isSilent = false;
 
   constructor({ text, target, secure }: Endpoint, options: ClientOptions) {

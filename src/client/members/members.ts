@@ -12,7 +12,10 @@ import { Member } from "./member.ts";
 
 export class Members {
   readonly #options: ClientOptions;
-  /** Every member in use, including a member that only a call for one endpoint has named. */
+  /**
+   * Every member in use, including those that are not among the client's endpoints, but were named
+   * in a call such as `status(endpoint)`.
+   */
   readonly #byTarget = new Map<string, Member>();
   /** The value of `all`, which is computed at its first use. */
   #all: readonly Member[] | undefined;
@@ -100,8 +103,8 @@ function areAllRejected(members: readonly Member[]): boolean {
 }
 
 /**
- * Returns true as soon as any member is connected. Returns false at the deadline, or when all
- * members are rejected.
+ * Returns true as soon as any member is connected. Returns false at the deadline, or when
+ * `areAllRejected` shows that waiting cannot help.
  *
  * @throws the error of a closed channel or of invalid settings; the signal's reason
  */

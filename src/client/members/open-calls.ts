@@ -1,10 +1,11 @@
 /**
  * Tracks a client's open calls and streams, to notice a member that hangs.
  *
- * Such a member sends no error. So the member is checked soon if a call waits for a response. It is
- * also checked periodically while any stream is open, because for a watch, a member that hangs
- * looks like a member that has no events. If the client then moves to another member, the calls at
- * the old member are told.
+ * Such a member sends no error. So if a call waits for a response, the member is soon _checked_:
+ * `selection.ts` probes it, and looks for another member if it does not pass. It is also checked
+ * periodically while any stream is open, because for a watch, a member that hangs looks like a
+ * member that has no events. If the client then moves to another member, the calls at the old
+ * member are told.
  *
  * All calls share one timer, which does not keep the process alive.
  */

@@ -1,5 +1,6 @@
 /**
- * Asks a member whether it can serve. A probe sends two calls at once:
+ * The client's health probe, which asks a member whether it can serve. A probe sends two calls at
+ * once:
  *
  * - A linearizable read. In every version of etcd, it succeeds only on a voter that reaches a
  *   quorum and applies its log.
@@ -18,7 +19,10 @@ import { asRpcError, isClosed, isMemberFault } from "../errors.ts";
 import { within } from "../timers.ts";
 import type { Member } from "./member.ts";
 
-/** This metadata marks the calls of a probe, so that the faults of `walnut/testing` skip them. */
+/**
+ * This metadata marks the calls of a probe, so that the faults that `walnut/testing` injects skip
+ * them.
+ */
 export const PROBE_METADATA = "walnut-probe";
 
 const RANGE_PATH = `/${KVDefinition.fullName}/Range`;

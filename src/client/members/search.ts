@@ -1,6 +1,7 @@
 /**
- * Finds a member that can serve. A search has two aims: to send few probes if the preferred member
- * serves, and not to wait for a member that hangs.
+ * Finds a member that can serve a client's calls, for `selection.ts`. Members are tested with a
+ * _probe_, which is a health check of two calls (`probe.ts`). A search has two aims: to send few
+ * probes if the preferred member serves, and not to wait for a member that hangs.
  *
  * So the members come in groups, with the preferred group first. Each group has a head start before
  * the next group joins in, and the probes start one after another, without waiting long for the
@@ -87,7 +88,7 @@ class Search {
     if (isConnected) {
       const slot = this.#nextProbeSlot;
       const firstProbe = slot.then(() => {
-        // The probe clears this mark when the member responds.
+        // The probe clears `isSilent` when the member responds.
         if (!signal.aborted) member.isSilent = true;
         return this.#probeOnce(member);
       });

@@ -28,8 +28,9 @@ import { Probe } from "./probe.ts";
 import { search } from "./search.ts";
 
 /**
- * How long a call waits for a member that serves, before it is sent to a fallback. A call spends at
- * most half of its remaining time on this wait.
+ * How long a call waits for a member that serves, before it is sent to a fallback, which is a
+ * connected member that has not passed a probe. A call spends at most half of its remaining time on
+ * this wait.
  */
 const READ_WAIT_MS_MAX = 1_000;
 const WRITE_WAIT_MS_MAX = 3_500;
@@ -198,7 +199,8 @@ export class Selection implements MemberChecker {
   /** Records that a call has failed because of its member. The next call then waits for a check. */
   reportFault(member: Member, error: RpcError): void {
     if (member !== this.#currentMember) return;
-    // It is no news that a fallback has no leader, and it must not delay the reads that need none.
+    // A fallback is expected to have no leader, so that error must not delay the reads that need no
+    // leader.
     const isExpected = this.#state === "fallback" && reasonOf(error) === "NO_LEADER";
     if (isExpected) return;
 

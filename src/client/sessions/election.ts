@@ -1,6 +1,7 @@
 /**
- * Elects one leader at a time among the sessions that campaign under a name. The leader publishes a
- * value that all clients can read.
+ * Elects one leader at a time among the sessions that campaign under a name. A session is a lease
+ * that its client keeps renewing (`session.ts`). The leader publishes a value that all clients can
+ * read.
  *
  * This is the counterpart of `concurrency.Election` in etcd's Go client, which can take part in the
  * same elections. An election is a lock whose keys have values (`session-queue.ts`).

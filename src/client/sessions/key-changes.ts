@@ -1,6 +1,7 @@
 /**
  * Follows the changes of a key that other clients can delete at any time, such as the key of a
- * lock. A waiter learns here that the key ahead is gone, and a holder that its own key is gone.
+ * lock. A client that waits for a lock learns here that the key ahead of it in the lock's queue is
+ * gone. The holder of a lock learns that its own key is gone.
  */
 import { RangeRequest, type RangeResponse } from "../../base/proto/generated/etcdserverpb/kv.ts";
 import {

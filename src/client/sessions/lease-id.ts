@@ -1,4 +1,4 @@
-/** Converts the lease IDs that programs pass. */
+/** Converts the lease IDs that programs pass to the client, which may be text. */
 import { exactBigint } from "../../base/input/exact-integers.ts";
 
 /**

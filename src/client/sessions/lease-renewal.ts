@@ -57,8 +57,8 @@ export interface LeaseHolder<Response> {
   onFailure(error: Error): boolean;
   onLoss(loss: LeaseLoss): void;
   /**
-   * Returns until when a `LeaseDeputy` has extended the lease for this holder, in monotonic
-   * milliseconds. It is asked just before the lease would be given up as expired.
+   * Returns until when another thread (`lease-deputy.ts`) has extended the lease for this holder,
+   * in monotonic milliseconds. It is asked just before the lease would be given up as expired.
    */
   renewedUntil?(): number | undefined;
   /** How often to renew within a TTL. With more renewals, the lease outlasts a longer outage. */
@@ -107,7 +107,8 @@ export class LeaseRenewal<Response extends { readonly TTL: number | string }> {
 
   /**
    * The time until the lease is given up, unless a renewal succeeds before. It is -Infinity until a
-   * grant or a renewal is recorded, and it ignores the renewals of a deputy.
+   * grant or a renewal is recorded, and it ignores the renewals by another thread
+   * (`lease-deputy.ts`).
    */
   get msLeft(): number {
     return this.#renewedAt + this.#ttlMs - EXPIRY_MARGIN_MS - monotonicNow();

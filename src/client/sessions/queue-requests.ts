@@ -2,8 +2,10 @@
  * Builds the requests that read and change the queue of a lock or an election. The requests are
  * sent by `session-key.ts` and by `session-queue.ts`, which also explains the queue.
  *
- * A session's key always has the same name, but it can be deleted and created again. So a request
- * that means one particular key identifies it by its create revision.
+ * Each session (a lease that its client keeps renewing) has one key in the queue, and the oldest
+ * key, the _head_, holds the lock. A session's key always has the same name, but it can be deleted
+ * and created again. So a request that means one particular key identifies it by its create
+ * revision.
  */
 import { concatBytes } from "../../base/binary/bytes.ts";
 import { utf8FromText } from "../../base/binary/text.ts";
@@ -61,7 +63,8 @@ export function readHeadRequest(prefix: Uint8Array): RangeRequest {
 
 /**
  * The request reads the key with this create revision, followed by the key directly ahead of it in
- * the queue. If the first key of the response has another create revision, the own key is gone.
+ * the queue. If the first key of the response has another create revision, the caller's key is
+ * gone.
  */
 export function ownAndPreviousRequest(prefix: Uint8Array, createRevision: number): RangeRequest {
   return {

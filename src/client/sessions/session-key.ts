@@ -1,12 +1,13 @@
 /**
- * The key of one session in the queue of a lock or an election. All `Mutex`es and `Election`s with
- * the same session and name share one `SessionKey`, which alone creates and deletes the key.
+ * The key of one session in the queue of a lock or an election (`session-queue.ts`). A session is a
+ * lease that its client keeps renewing. All `Mutex`es and `Election`s with the same session and
+ * name share one `SessionKey`, which alone creates and deletes the key.
  *
  * There are two dangers. A key that the program does not know of is kept alive by its session, and
  * so blocks the queue for ever. And a careless deletion takes the lock from another `Mutex` of the
- * session. One rule prevents both: **the key is removed when nobody wants it.** A call wants the
- * key while the call is in progress. A holder wants the key that it was granted, but not a later
- * key with the same name. Create revisions tell such keys apart.
+ * session. One rule prevents both: **the key is removed when nobody wants it.** A call, such as
+ * `lock` or `campaign`, wants the key while the call is in progress. A holder wants the key that it
+ * was granted, but not a later key with the same name. Create revisions tell such keys apart.
  *
  * The rule must also hold when a request is lost, loses its response, or is executed late. A _join_
  * is the transaction that creates the key unless it exists.

@@ -1,7 +1,8 @@
 /**
- * The queue behind a lock or an election. Each session in the queue has the key `NAME/LEASE`, with
- * its lease ID in hexadecimal. The key that was created first is at the head, and its session holds
- * the lock, or leads. An election stores a value in the key, and a mutex does not.
+ * The queue behind a lock or an election. Each session (a lease that its client keeps renewing) in
+ * the queue has the key `NAME/LEASE`, with its lease ID in hexadecimal. The key that was created
+ * first is at the head, and its session holds the lock, or leads. An election stores a value in the
+ * key, and a mutex does not.
  *
  * etcd's clients use the same keys, so they can wait in the same queue. As in their `waitDeletes`,
  * each session watches only the key directly before its own, so that a deletion wakes one session
@@ -102,7 +103,7 @@ export class QueueParticipant {
    * Joins the queue, and tries to reach its head. A call that waits outlasts any outage that the
    * session outlasts.
    *
-   * This method is for a caller that has a lease just for this key. The key stays wanted, even
+   * This method is for a caller that has a lease just for this key. The key is not deleted, even
    * after a failure, and the caller removes it by revoking the lease.
    *
    * @param value the value for the key; undefined keeps the value of a key that exists

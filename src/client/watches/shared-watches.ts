@@ -7,8 +7,8 @@
  * streams:
  *
  * - New watches go to the _current_ stream.
- * - That stream is _retired_ when its token has expired, or before a proxy would end it for the
- *   size of its requests. A retired stream keeps its watches, but takes no new watches.
+ * - That stream is _retired_ when its token has expired, or before the total size of its requests
+ *   would make a proxy end it. A retired stream keeps its watches, but takes no new watches.
  * - If there are too many streams, the oldest are _drained_: each watch moves to the current stream
  *   as soon as it has caught up with the store.
  * - A stream is closed when its last watch is removed.
@@ -44,7 +44,7 @@ const WATCH_OVERHEAD_BYTES = 64;
 /** Proxies end a stream that is silent for long. nginx does so after 60 s. */
 const PROGRESS_TIMING: ProgressTiming = { intervalMs: 10_000, responseMs: 1_000 };
 
-/** The stream that a watch is on, and its route there. */
+/** The stream that a watch is on, and the watch's state on that stream. */
 interface Assignment {
   readonly stream: WatchStream;
   readonly route: Route;

@@ -32,7 +32,7 @@ type ServerBehavior =
 
 /** Follows the progress requests and responses of one stream. */
 export class ProgressProof {
-  #server: ServerBehavior = "untested";
+  #serverBehavior: ServerBehavior = "untested";
   /** These counts leave out the test and its response. */
   #requestCount = 0;
   #responseCount = 0;
@@ -51,13 +51,13 @@ export class ProgressProof {
    * confirmations in the order of their requests, so it would have responded to the test by now.
    */
   onConfirmation(): void {
-    if (this.#server === "untested") this.#server = "responds-after-events";
+    if (this.#serverBehavior === "untested") this.#serverBehavior = "responds-after-events";
   }
 
   /** Called for each progress response. */
   onResponse(): void {
-    if (this.#server === "untested") {
-      this.#server = "responds-early";
+    if (this.#serverBehavior === "untested") {
+      this.#serverBehavior = "responds-early";
     } else {
       this.#responseCount++;
     }
@@ -65,7 +65,7 @@ export class ProgressProof {
 
   /** Whether the last progress response, which has this revision, is proof for a watch. */
   holdsFor(watch: WatchBeginning, revision: number): boolean {
-    if (this.#server !== "responds-after-events") return false;
+    if (this.#serverBehavior !== "responds-after-events") return false;
 
     // A response does not name its request, and a server drops some requests. But each of these
     // two facts shows that the response belongs to a request after the watch's own.

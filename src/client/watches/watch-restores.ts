@@ -1,5 +1,5 @@
 /**
- * Notices that a cluster was restored to an older revision.
+ * Ends a client's watches when their cluster was restored to an older revision.
  *
  * The danger is a watch that resumes at a revision which the restored store has not reached. The
  * server accepts such a watch, and silently leaves out all changes until that revision. So the

@@ -1,13 +1,14 @@
 /**
- * A `Route` is one watch on one stream. The watch itself is a `Subscription`, which outlasts its
- * streams and gets a new route on each of them.
+ * A `Route` is one watch of a client on one gRPC stream. The watch itself is a `Subscription`,
+ * which outlasts its streams and gets a new route on each of them.
  *
  * The route passes the server's responses to the subscription, and advances the subscription's
  * `next`, the revision at which the watch resumes:
  *
  * - after events, to the revision after the last event;
  * - after a progress notification, to the revision after the notification's;
- * - after a confirmation, likewise, but only if the watch has no start revision yet.
+ * - after the server's confirmation of the watch, to the revision after the confirmation's, but
+ *   only if the watch has no start revision yet.
  *
  * Invariant: the subscription has received all events before `next`, and none from `next` on. So
  * the fragments of a response are joined first, because the stream may be lost between them.

@@ -1,15 +1,15 @@
 /**
- * Decides what a watch stream sends while its server is silent. Time is counted in _polls_, which
- * are the stream's periodic progress requests.
+ * Decides what a client's watch stream (`watch-stream.ts`) sends while its server is silent. Time
+ * is counted in _polls_, which are the stream's periodic progress requests.
  *
  * Two needs conflict. Only a request finds a connection that has died. But a proxy ends the streams
  * of a hung member after a timeout, and each request restarts that timeout.
  *
  * A server may drop a progress request, so silence alone does not show that it hangs. The stream
- * therefore sends one _ping_. That is no HTTP/2 ping, but the request for a watch, to which every
- * server responds. Until something arrives, it then holds its progress requests back, except for
- * one request after pauses that double each time. Sooner or later, a pause outlasts the timeout of
- * any proxy. The request for a new watch is never held back.
+ * therefore sends one _ping_. That is no HTTP/2 ping, but a request to create a watch, to which
+ * every server responds. Until something arrives, the stream then sends only one progress request
+ * after each pause, and each pause is twice as long as the last. Sooner or later, a pause outlasts
+ * the timeout of any proxy. The request for a new watch is never held back.
  */
 
 /** The length of the first pause after a ping, in polls. */

@@ -1,10 +1,12 @@
 /**
- * One gRPC stream with watches. It sends their requests, and hands each response to its watch. A
- * stream is never reopened: when it is lost, `shared-watches.ts` puts its watches on a new stream.
+ * One gRPC stream that carries watches of a client. Each watch on it is represented by a `Route`
+ * (`watch-route.ts`). It sends their requests, and hands each response to its watch. A stream is
+ * never reopened: when it is lost, `shared-watches.ts` puts its watches on a new stream.
  *
- * - A confirmation does not name its request. A member confirms watches in the order of their
- *   requests, so the stream matches them by that order. `etcd grpc-proxy` does not keep the order,
- *   so it gets one request at a time. The first confirmation shows which kind the server is.
+ * - The server's confirmation of a watch (a `created` response) does not name its request. A member
+ *   confirms watches in the order of their requests, so the stream matches them by that order.
+ *   `etcd grpc-proxy` does not keep the order, so it gets one request at a time. The first
+ *   confirmation shows which kind the server is.
  * - The stream is always read, so that no watch waits for the reader of another watch.
  * - The stream polls for progress at intervals. So a proxy does not take it for dead, and a quiet
  *   watch does not have to resume at an old revision, which may be compacted. `watch-progress.ts`
@@ -30,10 +32,10 @@ export const ALL_WATCHES = -1;
  * The ID that a stream requests for its first watch, to learn the kind of its server. A member
  * grants this ID, whereas `etcd grpc-proxy` chooses another ID.
  */
-const PROBE_ID = 2 ** 30;
+const FIRST_WATCH_ID = 2 ** 30;
 
 /** The ID of the watch that serves as a ping. */
-const PING_ID = PROBE_ID + 1;
+const PING_ID = FIRST_WATCH_ID + 1;
 
 /** A request with this ID lets the server choose the ID. */
 const ANY_ID = 0;
@@ -81,7 +83,10 @@ export interface StreamOwner {
    * member lags, or the cluster was restored.
    */
   onServerBehind(route: Route): void;
-  /** The stream is draining, and the watch's `next` is current, so it can move without a risk. */
+  /**
+   * The stream is draining, and the watch has caught up with the store, so it can move without a
+   * risk.
+   */
   onMovable(route: Route): void;
   /**
    * These watches keep the server from reporting progress to the stream's other watches, so they
@@ -205,7 +210,10 @@ export class WatchStream {
     if (route.state.kind !== "unsent") this.#maybeRequestProgress();
   }
 
-  /** Starts to empty the stream. Each watch is reported as movable once its `next` is current. */
+  /**
+   * Starts to empty the stream. Each watch is reported as movable once it has caught up with the
+   * store.
+   */
   drain(): void {
     this.#isDraining = true;
     this.#maybeRequestProgress();
@@ -241,7 +249,7 @@ export class WatchStream {
     // This request on a stream without watches is the test that `watch-progress.ts` describes.
     if (isFirstWatch) this.#send({ $case: "progressRequest", value: {} });
 
-    const watchId = isFirstWatch ? PROBE_ID : requestedId;
+    const watchId = isFirstWatch ? FIRST_WATCH_ID : requestedId;
     this.#send({
       $case: "createRequest",
       value: { ...subscription.request, watchId, startRevision },
@@ -366,7 +374,7 @@ export class WatchStream {
     if (route === undefined) return;
 
     if (this.#serverKind === "unknown" && watchId !== ALL_WATCHES) {
-      this.#serverKind = watchId === PROBE_ID ? "member" : "proxy";
+      this.#serverKind = watchId === FIRST_WATCH_ID ? "member" : "proxy";
     }
     this.#progressProof.onConfirmation();
     this.#sendUnsentRoutes();

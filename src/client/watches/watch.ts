@@ -36,7 +36,7 @@ const UNREAD_BYTES_MAX = mebibytes(16);
 /** An estimate of the memory that a decoded response or event takes besides its encoded bytes. */
 const OBJECT_OVERHEAD_BYTES = 500;
 
-/** Is told when a watch connects and when it loses its connection. */
+/** An observer is told when a watch connects and when it loses its connection. */
 export interface WatchObserver {
   /** Called when the server has confirmed the watch, at first and after each lost connection. */
   connected(confirmation: WatchResponse): void;
@@ -64,7 +64,7 @@ export class Watch {
   #state: WatchState = { kind: "paused" };
 
   /** The updates that wait for the reader. They outlast a loop over `answers` that is left. */
-  readonly #unread: { readonly update: WatchUpdate; readonly bytes: number }[] = [];
+  readonly #unreadUpdates: { readonly update: WatchUpdate; readonly bytes: number }[] = [];
   #unreadBytes = 0;
   /** Ends the wait of `read`. */
   #wakeReader: (() => void) | undefined;
@@ -142,7 +142,7 @@ export class Watch {
    * @throws RpcError when the stream fails with an error that a retry cannot fix
    */
   async read(): Promise<WatchAnswer | Error | undefined> {
-    while (this.#unread.length === 0) {
+    while (this.#unreadUpdates.length === 0) {
       if (this.#state.kind === "failed") throw this.#state.error;
       if (this.#state.kind === "ended") return undefined;
 
@@ -156,7 +156,7 @@ export class Watch {
       await woken;
     }
 
-    const { update, bytes } = this.#unread.shift()!;
+    const { update, bytes } = this.#unreadUpdates.shift()!;
     this.#unreadBytes -= bytes;
     return update;
   }
@@ -171,7 +171,7 @@ export class Watch {
 
   /** Ends the watch, and drops the responses that are still unread. */
   close(): void {
-    this.#unread.length = 0;
+    this.#unreadUpdates.length = 0;
     this.finish();
   }
 
@@ -191,7 +191,7 @@ export class Watch {
   #onDisconnected(error: Error): void {
     this.#isConnected = false;
     // Of several errors in a row, only the newest is kept, so that a long outage takes no memory.
-    if (this.#unread.at(-1)?.update instanceof Error) this.#unread.pop();
+    if (this.#unreadUpdates.at(-1)?.update instanceof Error) this.#unreadUpdates.pop();
     this.#enqueue(error, 0);
   }
 
@@ -222,7 +222,7 @@ export class Watch {
     // The limit is checked before this update is counted, because one large response does not show
     // that the reader is slow.
     if (this.#unreadBytes > UNREAD_BYTES_MAX) this.#pause();
-    this.#unread.push({ update, bytes });
+    this.#unreadUpdates.push({ update, bytes });
     this.#unreadBytes += bytes;
     this.#wakeReader?.();
   }

@@ -1,6 +1,7 @@
 /**
- * Finds the leader of an election, for a client that need not be a candidate. The leader is the
- * candidate with the oldest key in the election's queue, and that key has the leader's value.
+ * Implements `etcd.leader` and `etcd.leaders`, which find the leader of an election among clients.
+ * The caller need not be a candidate. The leader is the candidate with the oldest key in the
+ * election's queue, and that key has the leader's value.
  */
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
 import { readHeadRequest, queuePrefixOf } from "../../sessions/queue-requests.ts";

@@ -1,13 +1,14 @@
 /**
- * The result of `etcd.lease`, and the lease behind each lock, leadership and registration.
+ * The result of `etcd.lease`, and the lease behind each `etcd.lock`, `etcd.campaign` and
+ * `etcd.register`.
  *
- * A `Session` renews the lease, and decides when it is lost. This class tells the program, and
- * revokes the lease when the program releases it or closes the client. A lease ends in one of three
- * ways, and each of them aborts its `signal`:
+ * A `Session` (`sessions/session.ts`) renews the lease, and decides when it is lost. This class
+ * tells the program, and revokes the lease when the program releases it or closes the client. A
+ * lease ends in one of three ways, and each of them aborts its `signal`:
  *
  * - It is _released_: the renewals stop, and the lease is revoked.
  * - It is _abandoned_: the renewals stop, and the lease is left to expire.
- * - It is _lost_, without the program's doing. Only this end resolves `lost`.
+ * - It is _lost_, without the program's doing. Only a loss resolves `lost`.
  */
 import { type CallOptions, type Connection, CLOSE_WAIT_MS_MAX } from "../connection.ts";
 import { EtcdError } from "../errors.ts";
@@ -45,7 +46,7 @@ export class Lease {
 
   readonly #connection: Connection;
   readonly #session: Session;
-  readonly #ended = new AbortController();
+  readonly #endController = new AbortController();
   readonly #resolveLost: (error: EtcdError) => void;
   /**
    * Is set when the program gives the lease up. It resolves when the revocation has ended, or at
@@ -88,8 +89,8 @@ export class Lease {
       return Session.of(client, granted, sentAt, options.signal);
     }, options);
 
-    // If the client has begun to close meanwhile, it has missed this lease, which must therefore
-    // never get a key. The lease has no key yet, so it can be left to expire.
+    // If the client has begun to close meanwhile, it will not revoke this lease, which must
+    // therefore never get a key. The lease has no key yet, so it can be left to expire.
     if (connection.isClosed) session.orphan();
     connection.assertOpen();
     return new Lease(connection, session);
@@ -97,7 +98,7 @@ export class Lease {
 
   /** Is aborted with the reason when the lease ends. Pass it to work that depends on the lease. */
   get signal(): AbortSignal {
-    return this.#ended.signal;
+    return this.#endController.signal;
   }
 
   /** The session that renews this lease. A `Mutex` or an `Election` can be created with it. */
@@ -119,7 +120,7 @@ export class Lease {
     this.#released ??= Promise.resolve();
     this.#connection.closeHooks.delete(this.#closeHook);
     this.#session.orphan();
-    this.#ended.abort(new EtcdError("CLIENT_CLOSED", "the lease was abandoned"));
+    this.#endController.abort(new EtcdError("CLIENT_CLOSED", "the lease was abandoned"));
   }
 
   /** Calls `release`, for `await using`. */
@@ -132,9 +133,9 @@ export class Lease {
    * key is deleted, although the lease may still exist then.
    */
   lose(detail: string): void {
-    if (this.#ended.signal.aborted || this.#released !== undefined) return;
+    if (this.#endController.signal.aborted || this.#released !== undefined) return;
     const error = new EtcdError("LEASE_LOST", detail);
-    this.#ended.abort(error);
+    this.#endController.abort(error);
     this.#resolveLost(error);
   }
 
@@ -150,7 +151,7 @@ export class Lease {
     // A lost lease has removed its hook, but `close` must wait for this revocation, too.
     closeHooks.add(this.#closeHook);
     this.#session.orphan();
-    this.#ended.abort(new EtcdError("CLIENT_CLOSED", "the lease was released"));
+    this.#endController.abort(new EtcdError("CLIENT_CLOSED", "the lease was released"));
 
     const sendRevoke = (): Promise<unknown> =>
       client.leaseRevoke(this.id, { timeoutMs: CLOSE_WAIT_MS_MAX, idempotent: true });

@@ -13,6 +13,8 @@
  * | has a lost lease of the registration | puts the key again, with a new lease       |
  * | has any other lease, or no lease     | waits until the other client's key is gone |
  *
+ * A _restore_ is such a put of the key after a loss.
+ *
  * Invariants:
  *
  * - Only one put runs at a time, so that a restore cannot bring back the value from before an
@@ -85,7 +87,7 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
   #error: Error | undefined;
   /** Resolves when the last queued update or restore has ended. Never rejects. */
   #lastQueuedWork: Promise<unknown> = Promise.resolve();
-  readonly #ended = new AbortController();
+  readonly #endController = new AbortController();
   readonly #closeHook = (): Promise<void> => this.release();
 
   private constructor(
@@ -127,7 +129,7 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
 
   /** Whether the key exists and is this registration's, as far as this client knows. */
   get isRegistered(): boolean {
-    return this.#error === undefined && !this.#ended.signal.aborted;
+    return this.#error === undefined && !this.#endController.signal.aborted;
   }
 
   /**
@@ -189,11 +191,12 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
    * rejects.
    */
   async #keepRegistered(firstPutRevision: number): Promise<void> {
-    const { signal } = this.#ended;
+    const { signal } = this.#endController;
     let seenRevision = firstPutRevision;
     while (!signal.aborted) {
       // The loss of the lease normally ends the wait. If that loss is already reported, the
-      // registration is waiting for another client's key to go, and only its own end stops that.
+      // registration is waiting for another client's key to go, and only the end of the
+      // registration stops that wait.
       const leaseSignal = this.#lease!.signal;
       const isLeaseLossReported = leaseSignal.aborted && this.#error !== undefined;
       const change = await this.#waitForChange(
@@ -231,9 +234,12 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
     }
   }
 
-  /** Calls `#restore` until it succeeds, and returns its result. Returns 0 after the end. */
+  /**
+   * Calls `#restore` until it succeeds, and returns its result. Returns 0 if the registration ends
+   * first.
+   */
   async #restoreWithRetries(): Promise<number> {
-    const { signal } = this.#ended;
+    const { signal } = this.#endController;
     let pauseMs = RETRY_MS.first;
     while (!signal.aborted) {
       try {
@@ -242,7 +248,8 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
         if (hasCode(error, "CLIENT_CLOSED")) this.#end("closed");
         if (this.#hasLostLease) this.#reportLoss("leaseLost");
 
-        // A failed request alone is no loss. But if the key is lost, it says why it is not back.
+        // A failed request alone is no loss. But if the key is lost, the request's error says why
+        // the key is not back.
         const isKeyLost = this.#error !== undefined && !signal.aborted;
         if (isKeyLost) this.#error = error as Error;
         await pause(pauseMs, signal);
@@ -258,7 +265,7 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
    * @returns the revision at which the key was last read or put
    */
   async #restore(): Promise<number> {
-    const { signal } = this.#ended;
+    const { signal } = this.#endController;
     for (;;) {
       const request = { ...RangeRequest.create(), key: this.#key };
       const { kvs, header } = await this.#connection.read(
@@ -333,7 +340,7 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
 
   /** Returns the current lease, or grants a new lease if the current lease has ended. */
   async #ensureLiveLease(options: CallOptions): Promise<Lease> {
-    const { signal } = this.#ended;
+    const { signal } = this.#endController;
     signal.throwIfAborted();
     if (this.#lease?.signal.aborted === false) return this.#lease;
 
@@ -366,7 +373,7 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
 
   /** Emits `restored`, if the key was lost and the registration has not ended. */
   #reportRestored(): void {
-    if (this.#error === undefined || this.#ended.signal.aborted) return;
+    if (this.#error === undefined || this.#endController.signal.aborted) return;
     this.#error = undefined;
     callListeners(() => void this.emit("restored"));
   }
@@ -374,7 +381,7 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
   /** Stops watching and restoring the key. The caller decides what becomes of the lease. */
   #end(how: "released" | "abandoned" | "closed"): void {
     this.#connection.closeHooks.delete(this.#closeHook);
-    this.#ended.abort(new EtcdError("CLIENT_CLOSED", `the registration was ${how}`));
+    this.#endController.abort(new EtcdError("CLIENT_CLOSED", `the registration was ${how}`));
   }
 }
 

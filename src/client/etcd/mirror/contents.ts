@@ -1,7 +1,7 @@
 /**
- * The entries of a mirror, and the changes that the mirror reports to its program. The contents
- * change in two ways: watch events update single keys, and a new read of the whole range replaces
- * all of them. This file does no I/O.
+ * The entries of a mirror (`etcd.mirror`, a copy of a range of keys in memory), and the changes
+ * that the mirror reports to its program. The contents change in two ways: watch events update
+ * single keys, and a new read of the whole range replaces all of them. This file does no I/O.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Entry } from "../entries.ts";
@@ -27,7 +27,7 @@ export type KeyUpdate<Value> =
 export class MirrorContents<Value> {
   /** The entries, by the ID that `keyIdOf` gives their keys. */
   readonly entries = new Map<string, Entry<Value>>();
-  /** The store revision at which the range had these entries. The follower advances it. */
+  /** The store revision at which the range had these entries. `RangeFollower` advances it. */
   revision = 0;
   /** The IDs of the keys that exist at the server, but have no entry for lack of a valid value. */
   readonly #invalidKeyIds = new Set<string>();

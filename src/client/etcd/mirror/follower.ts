@@ -1,11 +1,12 @@
 /**
- * Keeps the contents of a mirror up to date. The follower reads the range, and then watches the
- * changes after the revision of that read.
+ * Keeps a mirror (`etcd.mirror`, a copy of a range of keys in memory) up to date. The copied
+ * entries are the mirror's _contents_. The follower reads the range, and then watches the changes
+ * after the revision of that read.
  *
- * The danger is a watch that looks healthy, but does not lead from the contents to the present. The
- * watch may still be catching up, the cluster may have been restored or replaced, or an older etcd
- * may have left out a deletion. So each time the server confirms the watch, the follower proves
- * that it is in sync:
+ * The danger is a watch that looks healthy, while the contents lack some changes. The watch may
+ * still be catching up, the cluster may have been restored or replaced, or an older etcd may have
+ * left out a deletion. So each time the server confirms the watch, the follower proves that it is
+ * in sync:
  *
  * 1. It reads the cluster's newest revision, which becomes its _sync target_. If the cluster has
  *    another ID, or is behind the mirror, the history has diverged.
@@ -60,7 +61,10 @@ export class RangeFollower<Value> {
 
   /** Whether the whole range must be read before the next watch starts. */
   #needsFullRead = true;
-  /** The cluster's ID at the last read of its head. Is undefined before the first such read. */
+  /**
+   * The cluster's ID at the last read of its newest revision. Is undefined before the first such
+   * read.
+   */
   #clusterId: bigint | undefined;
   #retryPauseMs = RETRY_MS.first;
 
@@ -198,8 +202,8 @@ export class RangeFollower<Value> {
 
   /**
    * Handles a progress response that may have overtaken events up to its revision. The contents
-   * advance to that revision only if somebody waits for them, and a read shows that the range has
-   * not changed.
+   * advance to that revision only if a higher revision than theirs is awaited, and a read shows
+   * that the range has not changed.
    */
   async #verifyProgress(revision: number): Promise<void> {
     if (this.contents.revision >= Math.min(revision, this.#wantedRevision)) return;

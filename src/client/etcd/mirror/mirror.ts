@@ -61,7 +61,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   readonly #signal: AbortSignal | undefined;
   readonly #timeoutMs: number;
   /** Is aborted with the reason when the mirror is closed, which also ends the follower. */
-  readonly #closed = new AbortController();
+  readonly #closeController = new AbortController();
 
   /** Whether `open` has succeeded, so that the program has the mirror. */
   #hasOpened = false;
@@ -83,7 +83,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     this.#timeoutMs = options.timeoutMs ?? source.connection.timeoutMs;
     this.#follower = new RangeFollower(
       source,
-      { ...options, signal: this.#closed.signal },
+      { ...options, signal: this.#closeController.signal },
       {
         onAdvanced: (changes) => this.#onAdvanced(changes),
         onSynced: () => this.#onSynced(),
@@ -177,7 +177,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
    */
   async sync(options: CallOptions = {}): Promise<void> {
     checkCallOptions(options, "sync");
-    this.#closed.signal.throwIfAborted();
+    this.#closeController.signal.throwIfAborted();
     const { timeoutMs = this.#timeoutMs, signal } = options;
     const deadline = monotonicNow() + timeoutMs;
     const { revision } = await this.#source.readHead({ ...options, timeoutMs });
@@ -208,7 +208,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
       this.#waiters.delete(check);
     };
     const check = (): void => {
-      const abortedSignal = [signal, this.#closed.signal].find((each) => each?.aborted);
+      const abortedSignal = [signal, this.#closeController.signal].find((each) => each?.aborted);
       if (abortedSignal !== undefined) {
         stopWaiting();
         reject(abortedSignal.reason as Error);
@@ -240,7 +240,8 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   #onAdvanced(changes: readonly Change<Value>[]): void {
     for (const change of changes) {
       // A listener may close the mirror, and no event may follow that.
-      if (!this.#closed.signal.aborted) callListeners(() => void this.emit("change", change));
+      if (!this.#closeController.signal.aborted)
+        callListeners(() => void this.emit("change", change));
     }
     this.#wakeWaiters();
   }
@@ -281,7 +282,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     this.#isSynced = false;
     this.#signal?.removeEventListener("abort", this.#onAbort);
     this.#source.connection.closeHooks.delete(this.#closeHook);
-    this.#closed.abort(reason);
+    this.#closeController.abort(reason);
     this.#wakeWaiters();
   }
 

@@ -1,6 +1,7 @@
 /**
- * The server's side of a mirror: the range of keys that the mirror copies. This class makes all
- * reads of that range, and decodes key-values and watch events into updates for the contents.
+ * Reads from the server for a mirror (`etcd.mirror`, a copy of a range of keys in memory). This
+ * class makes all reads of that range, and decodes key-values and watch events into updates for the
+ * copy (`contents.ts`).
  */
 import { RangeRequest, type RangeResponse } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import {

@@ -1,11 +1,12 @@
 /**
- * Orders the retries of one client's software transactions after a conflict. If all transactions
- * retried at once, only one would win each round, and n transactions would need n²/2 attempts. So
- * each key has a queue, and a transaction waits for the earlier transactions that write its keys.
+ * Orders the retries of one client's software transactions (`etcd.stm`) after a conflict. If all
+ * transactions retried at once, only one would win each round, and n transactions would need n²/2
+ * attempts. So each key has a queue, and a transaction waits for the earlier transactions that
+ * write its keys.
  *
- * The queues only save work: the conditions of the commit keep the data correct. A slot can
- * therefore have a time limit, so that a transaction that is slow, or that waits for another `stm`
- * call, cannot block the transactions behind it.
+ * The queues only save work: the conditions of the commit keep the data correct. A transaction's
+ * _slot_, during which the transactions behind it wait, can therefore have a time limit. So a
+ * transaction that is slow, or that waits for another `stm` call, cannot block the others.
  */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 import { startTimer, stopTimer } from "../../timers.ts";

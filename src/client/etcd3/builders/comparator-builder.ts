@@ -1,6 +1,7 @@
 /**
- * Builds a request for etcd's `Txn` call: a list of conditions, and the operations for each
- * outcome. `Namespace.if` creates the builder with its first condition.
+ * The transaction builder of `walnut/etcd3`. It builds a request for etcd's `Txn` call: a list of
+ * conditions, and the operations for each outcome. `Namespace.if` creates the builder with its
+ * first condition.
  */
 import { type NamespacePrefix, toBuffer } from "../keys.ts";
 import type { ICallOptions } from "../options.ts";

@@ -1,7 +1,7 @@
 /**
- * The base class of the builders that can be awaited like a promise, as in `await client.get(key)`.
- * Unlike a promise, a builder sends nothing until `then`, `catch` or `finally` is called, and it
- * makes its call again each time.
+ * The base class of those request builders of `walnut/etcd3` that can be awaited like a promise, as
+ * in `await client.get(key)`. Unlike a promise, a builder sends nothing until `then`, `catch` or
+ * `finally` is called, and it makes its call again each time.
  */
 
 export abstract class LazyCall<T> implements PromiseLike<T> {

@@ -1,4 +1,7 @@
-/** Converts a name that a program passes as text, such as a sort order, into its value. */
+/**
+ * Converts a name that a program passes to `walnut/etcd3` as text, such as a sort order, into its
+ * value.
+ */
 
 /**
  * Returns the value that a table has for a name.

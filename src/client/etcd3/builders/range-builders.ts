@@ -1,6 +1,7 @@
 /**
- * Builds requests for etcd's `Range` call. Methods that return `this` change the request. The other
- * methods send it, and return the response in some form, except `op`, which is for transactions.
+ * The builders that `get` and `getAll` of `walnut/etcd3` return, for etcd's `Range` call. Methods
+ * that return `this` change the request. `op` returns the request for use in a transaction. The
+ * other methods send it, and return the response in some form.
  */
 import { type NamespacePrefix, toBuffer } from "../keys.ts";
 import type { ICallOptions } from "../options.ts";

@@ -1,6 +1,7 @@
 /**
- * Builds requests for etcd's `Put` and `DeleteRange` calls. A builder sends its request each time
- * that it is awaited or executed, so awaiting it twice writes twice.
+ * The builders that `put` and `delete` of `walnut/etcd3` return, for etcd's `Put` and `DeleteRange`
+ * calls. A builder sends its request each time that it is awaited or executed, so awaiting it twice
+ * writes twice.
  */
 import { type NamespacePrefix, toBuffer } from "../keys.ts";
 import type { ICallOptions } from "../options.ts";

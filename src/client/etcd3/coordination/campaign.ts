@@ -1,6 +1,7 @@
 /**
- * One candidate in an election. It grants a lease, joins the election's queue with a key
- * (`sessions/session-queue.ts`), and is elected when that key is the oldest.
+ * One candidate in an election of `walnut/etcd3` (`election.ts`). It grants a lease, joins the
+ * election's queue with a key (`sessions/session-queue.ts`), and is elected when that key is the
+ * oldest.
  *
  * What the loss of the lease or the key means depends on the state:
  *

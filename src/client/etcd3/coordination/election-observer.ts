@@ -1,5 +1,6 @@
 /**
- * Follows the leader of an election, which is the candidate with the oldest key.
+ * Implements `Election.observe` of `walnut/etcd3`, which follows the leader of an election. The
+ * leader is the candidate with the oldest key.
  *
  * The observer reads all candidates once, and then watches them, so it needs no further call when
  * the leader changes. If the watch fails, it reads all candidates again.

@@ -1,6 +1,6 @@
 /**
- * The part of a `Namespace` that elections use. They cannot name that class, because it imports
- * them.
+ * The part of a `Namespace` that the elections of `walnut/etcd3` use. Their files cannot import
+ * that class, because `namespace.ts` imports them.
  */
 import type { MultiRangeBuilder } from "../builders/range-builders.ts";
 import type { WatchBuilder } from "../watch.ts";

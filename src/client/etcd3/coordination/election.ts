@@ -1,7 +1,7 @@
 /**
- * Elections. Each candidate creates the key `election/NAME/LEASE` with its own lease, and the
- * candidate with the oldest key leads. `campaign.ts` takes part in an election, and
- * `election-observer.ts` follows its leader.
+ * The elections of `walnut/etcd3`. Each candidate creates the key `election/NAME/LEASE` with its
+ * own lease, and the candidate with the oldest key leads. `campaign.ts` takes part in an election,
+ * and `election-observer.ts` follows its leader.
  *
  * npm `etcd3` uses the same keys, so its clients can take part in the same elections. For etcd's
  * Election service and for `walnut/client`, the name of such an election is `election/NAME`.

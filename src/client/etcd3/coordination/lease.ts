@@ -2,15 +2,16 @@
  * The lease of npm `etcd3`. Its constructor starts the grant, so a program can use the lease at
  * once, and each call waits for the ID.
  *
- * `LeaseRenewal` decides when to renew and when the lease is lost, as it does for `walnut/client`.
- * This class sends the renewals through the service client, so that a test's mock sees them, and
- * reports each step as an event.
+ * `LeaseRenewal` (`sessions/lease-renewal.ts`) decides when to renew and when the lease is lost, as
+ * it does for `walnut/client`. This class sends the renewals through the `LeaseClient`, so that a
+ * test's mock sees them, and reports each step as an event.
  *
  * The state is `Pending` until the grant, and then `Alive`. Every end makes it `Revoked`: `revoke`,
  * `release`, a failed grant, a loss, and closing the client. Only `revoke` tells the server.
  *
- * Invariant: the renewals emit `lost` at most once, and never after another end. But as in `etcd3`,
- * each `put` or `keepaliveOnce` that finds the lease gone also emits `lost`.
+ * Invariant: the renewals emit `lost` at most once, and never after the lease has ended in another
+ * way. But as in `etcd3`, each `put` or `keepaliveOnce` that finds the lease gone also emits
+ * `lost`.
  */
 import { EventEmitter } from "node:events";
 import type { RenewalLine, RenewalListener } from "../../calls/shared-renewals.ts";
@@ -61,7 +62,7 @@ export class Lease extends EventEmitter {
   /** The default options of later calls. They lack the deadline, which is only for the grant. */
   readonly #callOptions: ICallOptions;
   readonly #removeCloseHook: () => void;
-  readonly #ended = new AbortController();
+  readonly #endController = new AbortController();
 
   #state: LeaseState = LeaseState.Pending;
   /** The ID of the lease, which is empty until the lease is granted. */
@@ -114,7 +115,7 @@ export class Lease extends EventEmitter {
     return {
       client: this.#pool.queueClient,
       leaseId: BigInt(await this.grant()),
-      signal: this.#ended.signal,
+      signal: this.#endController.signal,
     };
   }
 
@@ -130,7 +131,7 @@ export class Lease extends EventEmitter {
       this.#pool.queueClient,
       key,
       revision,
-      this.#ended.signal,
+      this.#endController.signal,
     );
     if (wasDeleted) {
       this.#loseUnlessEnded(
@@ -183,7 +184,7 @@ export class Lease extends EventEmitter {
     this.#state = LeaseState.Revoked;
     this.#removeCloseHook();
     this.#renewal.stop();
-    this.#ended.abort();
+    this.#endController.abort();
   }
 
   /** Puts a key that is deleted when the lease ends. */

@@ -1,5 +1,6 @@
 /**
- * The timer for the renewals of a lease, which runs on two clocks.
+ * The timer for the renewals of a lease of `walnut/etcd3`. It runs on two clocks: the real clock,
+ * and the program's clock, which a test may have faked.
  *
  * Tests that were written for npm `etcd3` trigger renewals with fake timers, so the timer uses the
  * global `setTimeout`. But a test that never advances its fake timers must not lose its leases, so

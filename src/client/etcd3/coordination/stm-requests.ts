@@ -1,10 +1,10 @@
 /**
  * One attempt of a software transaction, in the messages of npm `etcd3`.
  *
- * The program uses the ordinary builders inside a transaction, so their requests arrive here in
- * place of a server. A read goes on to the store, unless the attempt has written the key. A write
- * is only recorded, and gets a made-up response. `StmAttempt` computes the conditions of the
- * commit.
+ * The program uses the ordinary request builders (`builders/`) inside a transaction, and their
+ * requests are sent to this class instead of a server. A read is forwarded to the server, unless
+ * the attempt has written the key. A write is only recorded, and gets a made-up response.
+ * `StmAttempt` computes the conditions of the commit.
  */
 import {
   type Isolation,

@@ -41,7 +41,7 @@ export class SoftwareTransaction {
   readonly #options: ISTMOptions;
   readonly #namespace: NamespacePrefix;
   /** The client whose calls reach the server. */
-  readonly #store: KVClient;
+  readonly #serverKv: KVClient;
   /** The client for the program's builders, whose calls go to the current attempt. */
   readonly #attemptKv: KVClient;
   /** The current attempt. Is undefined outside `transact`. */
@@ -50,7 +50,7 @@ export class SoftwareTransaction {
   constructor(options: ISTMOptions, namespace: NamespacePrefix, store: KVClient) {
     this.#options = options;
     this.#namespace = namespace;
-    this.#store = store;
+    this.#serverKv = store;
     // The builders of a transaction make only unary calls, so `exec` is all that they need.
     const calls: Pick<ICallable<unknown>, "exec"> = {
       exec: (_service, method, request) => this.#executeInAttempt(method, request as object),
@@ -72,12 +72,12 @@ export class SoftwareTransaction {
 
     try {
       for (let retryCount = 0; ; retryCount++) {
-        this.#attempt = new StmRequests(this.#store, isolation);
+        this.#attempt = new StmRequests(this.#serverKv, isolation);
         for (const key of prefetch) this.#prefetch(key);
         const result = await fn(this);
 
         const request = await this.#attempt.commitRequest();
-        const { succeeded } = await this.#store.txn(request, callOptions);
+        const { succeeded } = await this.#serverKv.txn(request, callOptions);
         if (succeeded) return result;
 
         const isOutOfRetries = retries >= 0 && retryCount >= retries;

@@ -1,4 +1,4 @@
-/** Types of the messages of the Cluster, Maintenance and Auth services. */
+/** Types of the messages of the Cluster, Maintenance and Auth services, in the form of npm `etcd3`. */
 import type { AlarmAction, AlarmType, DowngradeAction, Permission } from "./enums.ts";
 import type { Int64, IResponseHeader } from "./messages.ts";
 

@@ -1,4 +1,7 @@
-/** The description of a call that `defaultCallOptions` receives, for each method of each service. */
+/**
+ * The option `defaultCallOptions` of `walnut/etcd3` may be a function, which receives a description
+ * of each call. This file has the type of that description, for each method of each service.
+ */
 import type {
   IAlarmRequest,
   IAuthenticateRequest,

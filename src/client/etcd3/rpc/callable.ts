@@ -1,6 +1,7 @@
 /**
- * The interface between the service clients and whatever makes their calls. That is normally the
- * `ConnectionPool`, but can also be a test's mock, or a software transaction that collects writes.
+ * The interface between the service clients of `walnut/etcd3`, such as `KVClient`, and whatever
+ * makes their calls. That is normally the `ConnectionPool`, but can also be a test's mock, or a
+ * software transaction that collects writes.
  */
 import type { CallOptionsFactory, ICallOptions } from "../options.ts";
 import type { ISnapshotResponse } from "./admin-messages.ts";

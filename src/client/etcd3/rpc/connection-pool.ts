@@ -3,7 +3,8 @@
  * class pools nothing: `Client` owns the connections, and chooses the member.
  *
  * A unary call goes to the test's mock, if there is a mock. Otherwise the program's fault policy
- * wraps the call, `codec.ts` encodes its request, and its error gets a class of `etcd3`.
+ * (the option `faultHandling.global`) wraps the call, `codec.ts` encodes its request, and its error
+ * gets a class of `etcd3`.
  *
  * Invariants:
  *

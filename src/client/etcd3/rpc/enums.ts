@@ -1,6 +1,6 @@
 /**
- * The named constants of etcd's messages. As with a TypeScript enum, `SortOrder.Ascend` is the
- * number and `SortOrder[1]` the name. Requests accept both.
+ * The named constants of etcd's messages, in the form of npm `etcd3`. As with a TypeScript enum,
+ * `SortOrder.Ascend` is the number and `SortOrder[1]` the name. Requests accept both.
  */
 import { withNames } from "./with-names.ts";
 

@@ -2,8 +2,9 @@
  * Converts what a program passes for a field of a request into the field's type. npm `etcd3`
  * accepts many types, such as text for a number, and these functions accept them, too.
  *
- * They differ for a value that makes no sense for the field. `etcd3` would send a zero or a
- * placeholder. These functions return undefined, and their caller rejects the request.
+ * These functions differ from `etcd3` for a value that makes no sense for the field. `etcd3` would
+ * send a zero or a placeholder. These functions return undefined, and their caller rejects the
+ * request.
  */
 
 const INT64_MAX = 2n ** 63n - 1n;

@@ -1,6 +1,6 @@
 /**
- * Types of the messages of the KV, Watch and Lease services, with the names of etcd's definitions.
- * In responses 64-bit integers are decimal strings.
+ * Types of the messages of the KV, Watch and Lease services in `walnut/etcd3`, with the names of
+ * etcd's definitions. In responses 64-bit integers are decimal strings.
  */
 import type {
   CompareResult,

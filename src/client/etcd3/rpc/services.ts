@@ -1,7 +1,7 @@
 /**
- * A client for each gRPC service of etcd, with a method for each call. These are the raw calls:
- * they add no namespace prefix, and return etcd's whole response. The `options` of a call take
- * precedence over the client's `defaultCallOptions`.
+ * The service clients of `walnut/etcd3`: a client for each gRPC service of etcd, with a method for
+ * each call. These are the raw calls: they add no namespace prefix, and return etcd's whole
+ * response. The `options` of a call take precedence over the client's `defaultCallOptions`.
  */
 import { type ICallOptions, resolveCallOptions } from "../options.ts";
 import type * as A from "./admin-messages.ts";

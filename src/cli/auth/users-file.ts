@@ -15,7 +15,7 @@ import { applySteps } from "../../tools/import/users/apply-steps.ts";
 import { maybeCallerOf } from "../../tools/import/users/caller.ts";
 import { checkSteps } from "../../tools/import/users/check-steps.ts";
 import { planFingerprint } from "../../tools/import/users/plan-fingerprint.ts";
-import { planSteps, type Step, type Unlisted } from "../../tools/import/users/plan-steps.ts";
+import { planSteps, type Step, type UnlistedPolicy } from "../../tools/import/users/plan-steps.ts";
 import { type ClusterAccess, readCluster } from "../../tools/import/users/read-cluster.ts";
 import { readUsersFile, type UsersFile } from "../../tools/import/users/read-file.ts";
 import { stepText } from "../../tools/import/users/step-text.ts";
@@ -117,7 +117,7 @@ export async function authImport(
 function readFileArgument(
   { rejectUrl }: OwnContext,
   path: string,
-  unlisted: Unlisted,
+  unlisted: UnlistedPolicy,
 ): Promise<UsersFile> {
   rejectUrl("<file>", path);
   if (path !== STANDARD_INPUT) return readUsersFile(readKeyFile(path), path, unlisted);

@@ -1,10 +1,15 @@
 /**
  * `walnut diff` of files and of unrelated clusters. Their histories and revisions have nothing in
- * common, so only the values are compared. `driftOf` decides how each key differs.
+ * common, so only the values are compared. `differenceForDiff` decides how each key differs.
  */
 import { counted } from "../../base/display/counted.ts";
 import type { KeySource } from "../../tools/import/key-source.ts";
-import { driftOf, type Match, matchSorted, unlessLeased } from "../../tools/import/matches.ts";
+import {
+  differenceForDiff,
+  type Match,
+  matchSorted,
+  unlessLeased,
+} from "../../tools/import/matches.ts";
 import { isOutputLost } from "../output.ts";
 import { LineWriter } from "../print/line-writer.ts";
 import { base64, note, shownKey } from "../print/print.ts";
@@ -38,7 +43,7 @@ export async function diffValues(a: KeySource, b: KeySource, flags: ValueFlags):
   for await (const matches of matchSorted(a.batches, b.batches)) {
     isEmpty = false;
     for (const match of matches) {
-      const kind = driftOf(match, a, b);
+      const kind = differenceForDiff(match, a, b);
       if (kind === "leased") {
         leasedCount++;
       } else if (kind !== "equal" && kind !== "left-out") {

@@ -15,9 +15,13 @@ export async function openView(
   path: string,
   reading?: ReadingPlatform,
 ): Promise<DbView> {
-  const { cloneFile, openStable } = await import("../../tools/database-view/stable-file.ts");
+  const { cloneFile, openStableFile } = await import("../../tools/database-view/stable-file.ts");
   const { oneFileDisk } = await import("../../tools/database-view/one-file-disk.ts");
-  const { file } = await openStable(path, { disk, temporaryDirectory: tmpdir(), clone: cloneFile });
+  const { file } = await openStableFile(path, {
+    disk,
+    temporaryDirectory: tmpdir(),
+    clone: cloneFile,
+  });
 
   const viewOf = (opened: DiskFile): DbView => ({
     disk: oneFileDisk(opened),

@@ -1,7 +1,7 @@
 /**
- * Cursors for walking through two sorted lists in step, as in a merge join. Each list arrives in
- * batches from an async generator. A cursor needs a promise only for each batch, not for each
- * item.
+ * Cursors with which `walnut diff` and `walnut import` walk through two sorted lists in step, as in
+ * a merge join. Each list arrives in batches from an async generator. A cursor needs a promise only
+ * for each batch, not for each item.
  */
 
 /** Steps through the items of all batches. No batch may be empty. */

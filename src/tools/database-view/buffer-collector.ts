@@ -1,10 +1,11 @@
 /**
- * Keeps the memory of the process low while it reads gigabytes, by running the garbage collector.
+ * Runs the garbage collector while a command such as `walnut export` or `walnut import` reads
+ * gigabytes, to keep the memory of the process low.
  *
- * Each page that is read gets a new buffer outside the JavaScript heap. V8 collects garbage when
- * that heap has grown, but the few small objects that belong to a large buffer hardly make it grow.
- * So hundreds of megabytes of unused buffers would pile up. The C library, in turn, keeps the
- * memory of freed buffers until it is asked to return it to the system.
+ * Each database page that is read gets a new buffer outside the JavaScript heap. V8 collects
+ * garbage when that heap has grown, but the few small objects that belong to a large buffer hardly
+ * make it grow. So hundreds of megabytes of unused buffers would pile up. The C library, in turn,
+ * keeps the memory of freed buffers until it is asked to return it to the system.
  */
 import { setFlagsFromString } from "node:v8";
 import { mebibytes } from "../../base/units.ts";
@@ -29,7 +30,10 @@ export class BufferCollector {
   #bytesSinceCollection = 0;
   #collectionCount = 0;
 
-  /** Counts bytes that were read and may be garbage by now. It collects if there are enough. */
+  /**
+   * Counts bytes that were read and may be garbage by now. It runs a collection once
+   * `BYTES_PER_COLLECTION` have been counted.
+   */
   countBytesRead(bytes: number): void {
     this.#bytesSinceCollection += bytes;
     if (this.#bytesSinceCollection < BYTES_PER_COLLECTION) return;
@@ -52,9 +56,9 @@ export function releaseMemory(): void {
 }
 
 /**
- * Turns V8's pretenuring off. A batch that is in use survives a collection. V8 would conclude that
- * batches live long, and allocate later batches in the old generation, where a collection of the
- * young generation does not free them.
+ * Turns V8's pretenuring off. A batch of keys that is in use survives a collection. V8 would
+ * conclude that batches live long, and allocate later batches in the old generation, where a
+ * collection of the young generation does not free them.
  */
 function keepBatchesYoung(): void {
   if (IS_NODE) setFlagsFromString("--no-allocation-site-pretenuring");

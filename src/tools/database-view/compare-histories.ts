@@ -1,5 +1,6 @@
 /**
- * Compares what two databases did at each revision, byte by byte.
+ * The first step of `walnut diff` on two databases (`diff.ts`). It compares the changes that they
+ * have stored for each revision, byte by byte. A row is one such change in etcd's bucket `key`.
  *
  * The members of one cluster, and their backups, have the same history: at each revision the same
  * keys were changed in the same way. Two kinds of difference are harmless. One database may have
@@ -15,18 +16,21 @@ export interface HistoryComparison {
   /** The first revision at which the databases did different things. Undefined if there is none. */
   readonly divergedAt: number | undefined;
   /**
-   * Whether both databases store exactly the same versions of the selected keys, including the
-   * older versions.
+   * Whether both databases store exactly the same versions, old and new, of the keys that begin
+   * with the requested prefix.
    */
   readonly isIdentical: boolean;
   /**
-   * Whether both databases have this revision, and the comparison has reached it and found no
-   * conflict at it.
+   * Whether both databases have this revision, and the comparison has reached it and found no sign
+   * of divergence at it.
    */
   isSameAt(revision: number): boolean;
 }
 
-/** The comparison ends after this many conflicting revisions, which bounds its memory. */
+/**
+ * The comparison ends after this many revisions at which the databases did different things. That
+ * bounds its memory.
+ */
 const CONFLICTING_REVISIONS_MAX = 100_000;
 
 /** `changesAt` reads only this many changes, since one request can delete millions of keys. */

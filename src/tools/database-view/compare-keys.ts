@@ -1,4 +1,10 @@
-/** Compares the current state of two databases: the keys that exist, with their newest versions. */
+/**
+ * The second step of `walnut diff` on two databases (`diff.ts`). It compares their current state:
+ * the keys that exist, with their newest versions.
+ *
+ * A `KeyHistory` summarizes the stored versions of one key. Its `main` and `sub` are the two parts
+ * of the newest version's revision.
+ */
 import { compareBytes, equalBytes } from "../../base/binary/bytes.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 import { advanceCursors, BatchCursor } from "./batch-cursor.ts";
@@ -21,7 +27,7 @@ export interface KeyDifference {
   readonly b: KeyValue | undefined;
   /**
    * Whether this difference proves that the histories diverged before a compaction. The compaction
-   * has removed the revision at which they did, so comparing the histories cannot find it.
+   * has removed the revision at which they diverged, so comparing the histories cannot find it.
    */
   readonly isFromBeforeCompaction: boolean;
 }

@@ -1,7 +1,10 @@
 /**
- * Decides by its content whether a path holds a database. Names prove nothing for `import` and
- * `diff`, whose source may also be a file or a directory of keys: a tree of settings can well have
- * a file `db`, or a directory `member`.
+ * Decides whether the path that `walnut import` or `walnut diff` is to read holds a database.
+ *
+ * These commands also accept a directory in which each file is a key, and such a directory may
+ * happen to have a file `db` or a directory `member`. So the content decides, and not the names.
+ *
+ * An archive is a backup that consists of copies of snapshots and WAL segments.
  */
 import { open } from "node:fs/promises";
 import {
@@ -34,8 +37,8 @@ const ARCHIVE_NAMES: readonly string[] = [
 ];
 
 /**
- * Whether a source on this machine has a file with bbolt's magic number or a WAL segment, or is a
- * real archive.
+ * Whether a source on this machine has a file with bbolt's magic number or a WAL segment, or is an
+ * archive by its content, too (`isRealArchive`).
  */
 export async function holdsDatabase(disk: Disk, source: Source): Promise<boolean> {
   try {
@@ -56,8 +59,9 @@ export async function holdsDatabase(disk: Disk, source: Source): Promise<boolean
 }
 
 /**
- * Whether a directory has a snapshot of an archive, or else only the names of an archive. An
- * archive that has received nothing yet has no database, but it has no foreign files either.
+ * Whether a directory that looks like an archive is one: it has a snapshot, or has nothing but
+ * hidden files and `ARCHIVE_NAMES`. An archive that has received nothing yet has no database, but
+ * it has no foreign files either.
  */
 async function isRealArchive(disk: Disk, directory: string): Promise<boolean> {
   if ((await listSnapshots(disk, directory)).length > 0) return true;
@@ -74,7 +78,8 @@ async function hasSegment(disk: Disk, directory: string): Promise<boolean> {
 async function hasMagicNumber(path: string): Promise<boolean> {
   await using file = await open(path);
   const { buffer } = await file.read(Buffer.alloc(HEAD_BYTES));
-  // A packed file counts, too, because the reader of databases explains how to unpack it.
+  // A packed file, such as a gzip file, counts, too. Opening it as a database then fails with an
+  // error that explains how to unpack it.
   if (maybePackedFault(buffer) !== undefined) return true;
   return META_PAGE_OFFSETS.some(
     (offset) => buffer.readUInt32LE(offset + PAGE_HEADER_BYTES) === MAGIC,

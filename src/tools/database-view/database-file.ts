@@ -1,5 +1,7 @@
 /**
- * A read-only view of an etcd database file. It can be read in two orders:
+ * A read-only view of an etcd database file, for `walnut export`, `diff`, `sizes` and `open`. A
+ * version is one stored change of a key, and a row is a version that is not decoded yet. The file
+ * can be read in two orders:
  *
  * - `rows` and `versions` yield every stored change in the order of the revisions, which is how the
  *   file indexes them.
@@ -108,8 +110,8 @@ export class DatabaseFile implements KeyValueSource {
    */
   readonly compactRevision: number;
   /**
-   * False if damage hides the last compaction. Only the newest versions can then be read, and
-   * `revision` is only an upper bound.
+   * False if damage has made the revision of the last compaction unreadable. Only the newest
+   * versions can then be read, and `revision` is only an upper bound.
    */
   readonly isCompactionKnown: boolean;
   /** The last log entry whose effects the database has. */
@@ -177,13 +179,16 @@ export class DatabaseFile implements KeyValueSource {
       }
       if (copy === undefined) throw error;
 
-      // Open the copy without `onDamage`, so that it is not salvaged in its turn.
+      // Open the copy without `onDamage`, so that damage in the copy is an error.
       const { onDamage: _, ...strictDependencies } = dependencies;
       return DatabaseFile.open(strictDependencies, name, { file: copy, isInUse });
     }
   }
 
-  /** A disk on which every path opens this file as it was opened, not a copy salvaged later. */
+  /**
+   * A disk on which every path opens this view's file, for code that needs a `Disk`. It never opens
+   * a copy that was salvaged after `open`.
+   */
   get asDisk(): Disk {
     return oneFileDisk(this.#original.file);
   }
@@ -199,7 +204,7 @@ export class DatabaseFile implements KeyValueSource {
 
   /**
    * Returns the IDs of all members, including removed members, as they are stored. Returns an empty
-   * list if damage hides them.
+   * list if their buckets are damaged.
    */
   memberIds(): string[] {
     const ids: string[] = [];

@@ -1,5 +1,6 @@
 /**
- * Finds out how two databases differ, for `walnut diff`. Each may be a member's or a backup's.
+ * Finds out how two databases differ, for `walnut diff`. Each database may come from a member or
+ * from a backup.
  *
  * A list of different keys does not tell the user whether something is wrong, because one database
  * may simply be behind. So the diff answers two questions:
@@ -75,11 +76,11 @@ export async function diffDatabases(
 }
 
 /**
- * Whether two databases belong to different clusters that not even a restore connects. That is so
- * if they share no member, and already differ in the first change that both still have.
+ * Whether two databases belong to different clusters, neither of which was restored from the other.
+ * That is so if they share no member, and already differ in the first change that both still have.
  *
- * Without such a change the result is false, because nothing is known: a restore compacts all
- * history that it shares with its origin.
+ * If they have no revision to compare, the result is false, because nothing is known: a restore
+ * compacts all history that it shares with its origin.
  */
 export async function areUnrelated(a: DatabaseFile, b: DatabaseFile): Promise<boolean> {
   const membersA = a.memberIds();

@@ -1,6 +1,7 @@
 /**
- * The errors of getting a copy of a running server's database. Damage in the file itself is
- * reported by `BoltError` and `MvccError`.
+ * Commands such as `walnut export` read a running server's database from a copy (`open.ts`). These
+ * are the errors of making that copy. Damage in the file itself is reported by `BoltError` and
+ * `MvccError`.
  */
 import { CodedError } from "../../base/errors.ts";
 

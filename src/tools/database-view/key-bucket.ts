@@ -1,7 +1,8 @@
 /**
- * Reads etcd's bucket `key`, which has one row for each version of a key. The key of a row is the
- * revision of the change, and its value is an encoded `KeyValue`. So a scan of the bucket returns
- * the history in the order in which it happened.
+ * Reads the bucket `key` of an etcd database for `DatabaseFile`, the read-only view behind `walnut
+ * export`, `diff` and `sizes`. The bucket has one row for each version of a key. The key of a row
+ * is the revision of the change, and its value is an encoded `KeyValue`. So a scan of the bucket
+ * returns the history in the order in which it happened.
  *
  * All reads are synchronous, and each is bounded, so that the caller can pause between them.
  */
@@ -62,8 +63,8 @@ const SCAN_ROWS_MAX = 20_000;
 const SCAN_BYTES_MAX = mebibytes(16);
 
 /**
- * Looking up a single row reads a whole page. The `BufferCollector` counts this usual page size for
- * it.
+ * Looking up a single row reads a whole page. The `BufferCollector` is told that this many bytes
+ * were read, which is the usual size of a page.
  */
 const PAGE_BYTES_USUAL = 4096;
 

@@ -1,12 +1,14 @@
 /**
- * A run is a sorted list of distinct keys, each with a summary of its versions. It is packed into
- * blocks of about 64 KiB, each of which is in memory or in a temporary file.
+ * Commands such as `walnut export` sort the keys of a database with an external merge sort
+ * (`key-sorter.ts`). This file has the runs that the sort merges. A run is a sorted list of
+ * distinct keys, each with a summary of its versions. It is packed into blocks of about 64 KiB,
+ * each of which is in memory or in a temporary file.
  *
  * Neighbouring keys usually share a long prefix. So, as in LevelDB's tables, an entry stores only
  * the part of its key that differs from the previous key. The first entry of a block stores its
  * whole key. All numbers are varints:
  *
- *     length of the shared prefix | length of the suffix | suffix | the numbers of `KeyFacts`
+ *     length of the shared prefix | length of the suffix | suffix | the numbers of `KeySummary`
  *
  * `sub` and `isDeletion` share one number, and an unknown `offset` is stored as 0.
  */
@@ -15,7 +17,7 @@ import type { DiskFile } from "../../base/platform/disk.ts";
 import { varintAt, varintSize, writeVarint } from "../../base/proto/fast/varint.ts";
 
 /** A summary of the versions that one key has in a range of revisions. */
-export interface KeyFacts {
+export interface KeySummary {
   /** The revision of the newest version, and its position in that revision's transaction. */
   main: number;
   sub: number;
@@ -59,7 +61,7 @@ export class KeyRun {
    * Appends a key, which must be greater than all earlier keys. The run keeps a reference to `key`,
    * so its bytes must not change until the next call.
    */
-  add(key: Uint8Array, facts: KeyFacts): void {
+  add(key: Uint8Array, summary: KeySummary): void {
     const entryBytesMax = key.length + NUMBERS_BYTES_MAX;
     if (this.#openBlockEnd + entryBytesMax > this.#openBlock.length) {
       this.seal();
@@ -73,13 +75,13 @@ export class KeyRun {
     at = writeVarint(block, at, key.length - sharedLength);
     for (let i = sharedLength; i < key.length; i++) block[at++] = key[i]!;
 
-    at = writeVarint(block, at, facts.main);
-    at = writeVarint(block, at, facts.sub * 2 + (facts.isDeletion ? 1 : 0));
-    at = writeVarint(block, at, facts.newestBytes);
-    at = writeVarint(block, at, facts.valueBytes);
-    at = writeVarint(block, at, facts.versions);
-    at = writeVarint(block, at, facts.totalBytes);
-    this.#openBlockEnd = writeVarint(block, at, facts.offset ?? 0);
+    at = writeVarint(block, at, summary.main);
+    at = writeVarint(block, at, summary.sub * 2 + (summary.isDeletion ? 1 : 0));
+    at = writeVarint(block, at, summary.newestBytes);
+    at = writeVarint(block, at, summary.valueBytes);
+    at = writeVarint(block, at, summary.versions);
+    at = writeVarint(block, at, summary.totalBytes);
+    this.#openBlockEnd = writeVarint(block, at, summary.offset ?? 0);
     this.#previousKey = key;
   }
 
@@ -105,7 +107,10 @@ export class KeyRun {
     return offset;
   }
 
-  /** Returns a reader that stands before the first key. `order` becomes `KeyRunReader.order`. */
+  /**
+   * Returns a reader that stands before the first key. `order` is this run's position among all
+   * runs.
+   */
   reader(order: number): KeyRunReader {
     return new KeyRunReader(this.#blocks, order);
   }
@@ -113,7 +118,7 @@ export class KeyRun {
 
 /**
  * A cursor on a run. Call `next` to move on, and `load` whenever `next` returns false. So only the
- * step to another block needs a promise. Each step overwrites `key` and `facts`, to avoid an
+ * step to another block needs a promise. Each step overwrites `key` and `summary`, to avoid an
  * allocation for each key.
  */
 export class KeyRunReader {
@@ -122,7 +127,7 @@ export class KeyRunReader {
   /** The current key is `key[0, keyLength)`. */
   key = new Uint8Array(256);
   keyLength = 0;
-  readonly facts: KeyFacts = {
+  readonly summary: KeySummary = {
     main: 0,
     sub: 0,
     isDeletion: false,
@@ -155,16 +160,16 @@ export class KeyRunReader {
     if (this.keyLength > this.key.length) this.#growKey(sharedLength);
     for (let i = sharedLength; i < this.keyLength; i++) this.key[i] = this.#block[this.#at++]!;
 
-    const { facts } = this;
-    facts.main = this.#readVarint();
+    const { summary } = this;
+    summary.main = this.#readVarint();
     const subAndDeletion = this.#readVarint();
-    facts.isDeletion = subAndDeletion % 2 === 1;
-    facts.sub = Math.floor(subAndDeletion / 2);
-    facts.newestBytes = this.#readVarint();
-    facts.valueBytes = this.#readVarint();
-    facts.versions = this.#readVarint();
-    facts.totalBytes = this.#readVarint();
-    facts.offset = this.#readVarint() || undefined;
+    summary.isDeletion = subAndDeletion % 2 === 1;
+    summary.sub = Math.floor(subAndDeletion / 2);
+    summary.newestBytes = this.#readVarint();
+    summary.valueBytes = this.#readVarint();
+    summary.versions = this.#readVarint();
+    summary.totalBytes = this.#readVarint();
+    summary.offset = this.#readVarint() || undefined;
     return true;
   }
 
@@ -247,16 +252,16 @@ export function compareKeyBytes(
   return lengthA - lengthB;
 }
 
-/** Extends the summary `facts` by the summary of later versions of the same key. */
-export function addLaterVersions(facts: KeyFacts, later: KeyFacts): void {
-  facts.main = later.main;
-  facts.sub = later.sub;
-  facts.isDeletion = later.isDeletion;
-  facts.newestBytes = later.newestBytes;
-  facts.valueBytes = later.valueBytes;
-  facts.versions += later.versions;
-  facts.totalBytes += later.totalBytes;
-  facts.offset = later.offset;
+/** Extends `summary` by the summary of later versions of the same key. */
+export function addLaterVersions(summary: KeySummary, later: KeySummary): void {
+  summary.main = later.main;
+  summary.sub = later.sub;
+  summary.isDeletion = later.isDeletion;
+  summary.newestBytes = later.newestBytes;
+  summary.valueBytes = later.valueBytes;
+  summary.versions += later.versions;
+  summary.totalBytes += later.totalBytes;
+  summary.offset = later.offset;
 }
 
 function commonPrefixLength(a: Uint8Array, b: Uint8Array): number {

@@ -1,16 +1,17 @@
 /**
- * An external merge sort for the keys of a database. A database stores its versions in the order of
- * their revisions, and the sorter turns them into one item for each key, in the order of the keys.
- * It keeps only keys and a few numbers, never values, and its memory is bounded.
+ * An external merge sort, with which commands such as `walnut export` list the keys of a database
+ * file in order. A database stores its versions in the order of their revisions, and the sorter
+ * turns them into one item for each key, in the order of the keys. It keeps only keys and a few
+ * numbers, never values, and its memory is bounded.
  *
  * 1. Versions are collected in a buffer, until it has 16 MiB of keys or `SORTED_KEYS_MAX` versions.
- * 2. The buffer is sorted, and packed into a run (`key-run.ts`). When the runs take more than 24
- *    MiB, they are spilled to a temporary file.
+ * 2. The buffer is sorted, and packed into a run, a compact sorted list (`key-run.ts`). When the
+ *    runs take more than 24 MiB, they are spilled to a temporary file.
  * 3. At the end, all runs are merged.
  */
 import { mebibytes } from "../../base/units.ts";
 import type { Disk } from "../../base/platform/disk.ts";
-import { addLaterVersions, compareKeyBytes, type KeyFacts, KeyRun } from "./key-run.ts";
+import { addLaterVersions, compareKeyBytes, type KeySummary, KeyRun } from "./key-run.ts";
 import { RunFile } from "./run-file.ts";
 import { RunReaderHeap } from "./run-reader-heap.ts";
 import { SORTED_KEYS_MAX, sortKeys } from "./sort-keys.ts";
@@ -39,7 +40,7 @@ const RECORD_LENGTH = 6;
 const BATCH_KEYS_MAX = 128;
 
 /** A key with a summary of its stored versions. */
-export interface KeyHistory extends Readonly<KeyFacts> {
+export interface KeyHistory extends Readonly<KeySummary> {
   readonly key: Uint8Array;
 }
 
@@ -67,7 +68,7 @@ export class KeySorter {
   /**
    * Adds a version of the key `bytes[start, end)`, and copies that key. Versions of the same key
    * must be added in the order of their revisions. The other parameters are described in
-   * `KeyFacts`, where `storedBytes` is called `newestBytes`.
+   * `KeySummary`, where `storedBytes` is called `newestBytes`.
    */
   add(
     bytes: Uint8Array,
@@ -127,13 +128,13 @@ export class KeySorter {
 
     let batch: KeyHistory[] = [];
     for (let top = heap.top; top !== undefined; top = heap.top) {
-      const history = copyKeyHistory(top.key.slice(0, top.keyLength), top.facts);
+      const history = copyKeyHistory(top.key.slice(0, top.keyLength), top.summary);
       let loading = heap.advance();
       if (loading !== undefined) await loading;
 
       // Later runs may have further versions of the same key.
       for (let next = heap.top; next?.hasKey(history.key) === true; next = heap.top) {
-        addLaterVersions(history, next.facts);
+        addLaterVersions(history, next.summary);
         loading = heap.advance();
         if (loading !== undefined) await loading;
       }
@@ -162,19 +163,19 @@ export class KeySorter {
     // revisions.
     const run = new KeyRun();
     let previousVersion = order[0]!;
-    let keyFacts = this.#factsOf(previousVersion);
+    let keySummary = this.#summaryOf(previousVersion);
     for (let i = 1; i < order.length; i++) {
       const version = order[i]!;
-      const versionFacts = this.#factsOf(version);
+      const versionSummary = this.#summaryOf(version);
       if (this.#haveSameKey(keys, previousVersion, version)) {
-        addLaterVersions(keyFacts, versionFacts);
+        addLaterVersions(keySummary, versionSummary);
       } else {
-        run.add(this.#keyOf(previousVersion), keyFacts);
-        keyFacts = versionFacts;
+        run.add(this.#keyOf(previousVersion), keySummary);
+        keySummary = versionSummary;
       }
       previousVersion = version;
     }
-    run.add(this.#keyOf(previousVersion), keyFacts);
+    run.add(this.#keyOf(previousVersion), keySummary);
     run.seal();
 
     this.#runs.push(run);
@@ -194,8 +195,8 @@ export class KeySorter {
     return this.#keys.subarray(this.#keyStarts[version], this.#keyStarts[version + 1]);
   }
 
-  /** Returns the facts of a key that has only this one collected version. */
-  #factsOf(version: number): KeyFacts {
+  /** Returns the summary of a key that has only this one collected version. */
+  #summaryOf(version: number): KeySummary {
     const records = this.#records;
     const record = version * RECORD_LENGTH;
     return {
@@ -211,8 +212,11 @@ export class KeySorter {
   }
 }
 
-/** Copies a reader's facts field by field, which is several times as fast as a spread. */
-function copyKeyHistory(key: Uint8Array, facts: KeyFacts): KeyFacts & { readonly key: Uint8Array } {
-  const { main, sub, isDeletion, newestBytes, valueBytes, versions, totalBytes, offset } = facts;
+/** Copies a reader's summary of a key field by field, which is several times as fast as a spread. */
+function copyKeyHistory(
+  key: Uint8Array,
+  summary: KeySummary,
+): KeySummary & { readonly key: Uint8Array } {
+  const { main, sub, isDeletion, newestBytes, valueBytes, versions, totalBytes, offset } = summary;
   return { key, main, sub, isDeletion, newestBytes, valueBytes, versions, totalBytes, offset };
 }

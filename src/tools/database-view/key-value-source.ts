@@ -1,6 +1,6 @@
 /**
- * The interface that a database file and a running server have in common. Both can list their
- * key-values at one revision, in the order of the keys.
+ * The interface through which commands such as `walnut export` read either a database file or a
+ * running server. Both can list their key-values at one revision, in the order of the keys.
  */
 import type { OnProgress } from "../../storage/bolt/check/check.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";

@@ -1,7 +1,7 @@
 /**
- * An adapter that passes an open file to code that expects a disk and a path. A temporary file
- * needs it because it is unlinked and has no path. For other files, it avoids opening them a second
- * time.
+ * An adapter that passes an open file to code that expects a path and a `Disk`, which is Walnut's
+ * interface to the file system. Commands that read a temporary copy of a database need it, because
+ * the copy is unlinked and has no path. For other files, it avoids opening them a second time.
  */
 import { BorrowedFile } from "../../base/platform/borrowed-file.ts";
 import type { Disk, DiskFile } from "../../base/platform/disk.ts";

@@ -8,8 +8,8 @@
  * await database.close();
  * ```
  *
- * People run these commands on the machine of a member, often on a bad day. So a view copes with
- * three dangers, and never writes to its source:
+ * People run these commands on the machine of a member, often during an incident. So a view copes
+ * with three dangers, and never writes to its source:
  *
  * - The member may be running, and change the file during the read. The view then reads a clone or
  *   a copy (`stable-file.ts`).
@@ -30,7 +30,7 @@ import { type ReadOptions, type KeyValueSource } from "./key-value-source.ts";
 import type { OnDamage } from "./salvaged-file.ts";
 import { ServerKeyValues } from "./server-key-values.ts";
 import { fetchSnapshot } from "./server-snapshot.ts";
-import { type CloneFile, cloneFile, openStable } from "./stable-file.ts";
+import { type CloneFile, cloneFile, openStableFile } from "./stable-file.ts";
 
 export interface ViewDependencies {
   readonly disk: Disk;
@@ -52,8 +52,9 @@ export interface ViewDependencies {
 /** Where a database is. */
 export type DatabaseLocation =
   /**
-   * Any local source that has a database (`tools/inspect/source.ts`). Messages show `name` instead
-   * of the path, which is useful for a temporary file.
+   * Any local path that has a database, such as a data directory or a snapshot
+   * (`tools/inspect/source.ts`). Messages show `name` instead of the path, which is useful for a
+   * temporary file.
    */
   | { readonly path: string; readonly name?: string }
   /** A running server. The client belongs to the caller, so the view does not close it. */
@@ -85,7 +86,7 @@ export async function openDatabase(
 
   const source = await findSource(dependencies.disk, location.path);
   const { path } = await databaseOf(dependencies.disk, source);
-  const stableFile = await openStable(path, { ...dependencies, onProgress: onCopy });
+  const stableFile = await openStableFile(path, { ...dependencies, onProgress: onCopy });
   return DatabaseFile.open(dependencies, location.name ?? path, stableFile);
 }
 

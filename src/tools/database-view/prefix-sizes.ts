@@ -1,10 +1,12 @@
 /**
- * Adds up the sizes of keys by prefix, as `du` does for directories. A prefix ends at each `/`
- * other than a leading one, so `/registry/pods/a` is below `/registry/` and `/registry/pods/`.
+ * Adds up the sizes of keys by prefix for `walnut sizes` and `walnut open`, as `du` does for
+ * directories. A prefix ends at each `/` other than a leading one, so `/registry/pods/a` is below
+ * `/registry/` and `/registry/pods/`.
  *
  * The keys arrive in ascending order, so all keys below a prefix are consecutive. Only the prefixes
- * of the current key are still open, and all others have their final totals. To bound its memory,
- * the tree of prefixes loses detail in two ways, but its totals are always exact:
+ * of the current key are open, which means that they can still get keys. All other prefixes are
+ * closed, and have their final totals. To bound its memory, the tree of prefixes loses detail in
+ * two ways, but its totals are always exact:
  *
  * - If a prefix has very many children, the smallest children are merged into one amount.
  * - A small prefix forgets its children.
@@ -93,7 +95,8 @@ export class PrefixSizes {
   /**
    * @param prefix A prefix of all keys that will be added.
    * @param depth The number of `/` after that prefix at which the keys are split. By default, the
-   *   largest parts are split for as long as that shows more.
+   *   largest parts are split again and again, until no part has large children or the list is
+   *   full.
    */
   constructor(prefix: Uint8Array = new Uint8Array(0), depth?: number) {
     this.#fixedDepth = depth;
@@ -139,7 +142,7 @@ export class PrefixSizes {
   #openPrefixesOf(key: Uint8Array): void {
     let prefixEnd = this.#deepest.prefix.length;
     while (this.#openNodes.length <= (this.#fixedDepth ?? DEPTH_MAX)) {
-      // A slash at the beginning of the rest does not end a prefix.
+      // A slash directly after the current prefix, or at the start of the key, ends no prefix.
       const searchFrom = key[prefixEnd] === SLASH ? prefixEnd + 1 : prefixEnd;
       const slashAt = key.indexOf(SLASH, searchFrom);
       if (slashAt < 0) return;
@@ -165,7 +168,10 @@ export class PrefixSizes {
     if (parent.children.length > CHILDREN_MAX) mergeSmallestChildren(parent);
   }
 
-  /** Begins with one part for all keys, and splits the largest part that is worth it, repeatedly. */
+  /**
+   * Begins with one part for all keys, and keeps splitting the largest part that `#maybeSplit`
+   * accepts.
+   */
   #splitByShare(partsMax: number): Part[] {
     let parts = [wholePartOf(this.#root)];
     for (;;) {

@@ -1,7 +1,8 @@
 /**
- * Reads rows of the bucket `key` directly from the file, at the offsets at which a scan has found
- * them. Searching the B+tree for each row would get slower as the file grows, because its branch
- * pages would no longer fit into the cache.
+ * Fetches the values for commands such as `walnut export`, which first scan a database for its keys
+ * and sort them. It reads rows of etcd's bucket `key` directly from the file, at the offsets at
+ * which the scan has found them. Searching the B+tree for each row would get slower as the file
+ * grows, because its branch pages would no longer fit into the cache.
  *
  * Bypassing the tree is safe, because the scan has checked the pages, and the file does not change
  * (`stable-file.ts`).
@@ -9,13 +10,13 @@
 import { ELEMENT_BYTES, readUint64LE } from "../../storage/bolt/format/format.ts";
 import { mainOf, REVISION_BYTES, subOf } from "../../storage/mvcc/revisions/revision.ts";
 import type { DiskFile } from "../../base/platform/disk.ts";
-import type { KeyFacts } from "./key-run.ts";
+import type { KeySummary } from "./key-run.ts";
 
 /** Rows with at most this many bytes between them are read with one system call. */
 const GAP_BYTES_MAX = 1024;
 
 /** A version that is not a deletion, and whose offset is known. */
-export type LocatedRow = Pick<KeyFacts, "main" | "sub" | "newestBytes"> & {
+export type LocatedRow = Pick<KeySummary, "main" | "sub" | "newestBytes"> & {
   readonly offset: number;
 };
 

@@ -1,10 +1,12 @@
 /**
- * Spills runs of keys to an unlinked temporary file when they take too much memory. The file is
- * created by the first spill, so a small database never needs one.
+ * The temporary file of `KeySorter`, the external merge sort for the keys of a database. The sorted
+ * lists that wait to be merged are called runs (`key-run.ts`). They are spilled to this unlinked
+ * file when they take too much memory. The file is created by the first spill, so a small database
+ * never needs one.
  */
 import type { Disk, DiskFile } from "../../base/platform/disk.ts";
 import type { KeyRun } from "./key-run.ts";
-import { createTemporary } from "./temporary-file.ts";
+import { createTemporaryFile } from "./temporary-file.ts";
 
 export class RunFile {
   readonly #disk: Disk;
@@ -26,7 +28,7 @@ export class RunFile {
     for (const run of runs) memoryBytes += run.memoryBytes;
     if (memoryBytes <= this.#memoryBytesMax) return;
 
-    this.#file ??= await createTemporary(this.#disk, this.#directory);
+    this.#file ??= await createTemporaryFile(this.#disk, this.#directory);
     for (const run of runs) {
       if (run.memoryBytes > 0) this.#fileEnd = await run.moveTo(this.#file, this.#fileEnd);
     }

@@ -1,4 +1,8 @@
-/** A binary min-heap of run readers, with which `KeySorter` merges its sorted runs. */
+/**
+ * The merge step of `KeySorter`, the external merge sort for the keys of a database. Each sorted
+ * list, or run (`key-run.ts`), has a reader. This binary min-heap orders the readers by their
+ * current keys.
+ */
 import type { KeyRunReader } from "./key-run.ts";
 
 export class RunReaderHeap {

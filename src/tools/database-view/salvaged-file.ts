@@ -1,6 +1,7 @@
 /**
- * Lets commands that only read work on a damaged database. The salvage (`recovery/salvage/`) writes
- * the rows that are still readable into a new file, and the command reads that copy instead.
+ * Lets read-only commands such as `walnut export` work on a damaged database. The salvage code
+ * (`recovery/salvage/`) writes the rows that are still readable into a new file, and the command
+ * reads that copy instead.
  */
 import { WireError } from "../../base/binary/wire.ts";
 import type { OnProgress } from "../../storage/bolt/check/check.ts";
@@ -10,7 +11,7 @@ import type { Clock } from "../../base/platform/clock.ts";
 import type { Disk, DiskFile } from "../../base/platform/disk.ts";
 import type { SalvageReport } from "../../recovery/salvage/report.ts";
 import { oneFileDisk } from "./one-file-disk.ts";
-import { createTemporary } from "./temporary-file.ts";
+import { createTemporaryFile } from "./temporary-file.ts";
 
 /** Called when a damaged file has been salvaged. The report says what is missing or in doubt. */
 export type OnDamage = (name: string, report: SalvageReport) => void;
@@ -60,7 +61,7 @@ export async function maybeSalvage(
     };
     await withSalvage({ disk: oneFileDisk(file), clock }, options, async (salvage) => {
       if (salvage.report.damage.length === 0) return;
-      if (copyPath === undefined) copy = await createTemporary(disk, temporaryDirectory);
+      if (copyPath === undefined) copy = await createTemporaryFile(disk, temporaryDirectory);
       else copy = await disk.open(copyPath, "replace");
       await salvage.writeForReading(copy);
       onDamage(name, salvage.report);

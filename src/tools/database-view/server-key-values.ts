@@ -1,6 +1,7 @@
 /**
- * Reads the key-values of a running server with range requests, page by page. All pages are read at
- * the same revision, so the result is consistent while clients keep writing.
+ * Reads the key-values of a running server for commands such as `walnut export` and `walnut
+ * import`. Each range request fetches one page of keys. All pages are read at the same revision, so
+ * the result is consistent while clients keep writing.
  */
 import { mebibytes } from "../../base/units.ts";
 import { prefixRange } from "../../base/key-ranges.ts";

@@ -1,10 +1,13 @@
-/** Fetches the database of a running server, as `snapshot save` does, into a temporary file. */
+/**
+ * Downloads the database of a running server into a temporary file, as `snapshot save` does.
+ * Commands such as `walnut sizes` need the whole file, and not only the newest values.
+ */
 import { receiveSnapshot } from "../../client/receive-snapshot.ts";
 import type { Client } from "../../client/client.ts";
 import type { Disk, DiskFile } from "../../base/platform/disk.ts";
 import { DiskError } from "../../base/platform/disk-error.ts";
 import { ViewError } from "./errors.ts";
-import { createTemporary } from "./temporary-file.ts";
+import { createTemporaryFile } from "./temporary-file.ts";
 
 /**
  * Downloads a snapshot, and verifies its checksum. Closing the returned file frees its space.
@@ -18,7 +21,7 @@ export async function fetchSnapshot(
   { disk, temporaryDirectory }: { readonly disk: Disk; readonly temporaryDirectory: string },
   onProgress: (done: number, total: number) => void = () => undefined,
 ): Promise<DiskFile> {
-  const file = await createTemporary(disk, temporaryDirectory);
+  const file = await createTemporaryFile(disk, temporaryDirectory);
   try {
     const { checksum } = await receiveSnapshot(
       client.snapshot(endpoint),

@@ -1,4 +1,7 @@
-/** Turns the sizes of a database into the commands that shrink it, or let it accept writes again. */
+/**
+ * The advice of `walnut sizes` and `walnut open`. From the measured sizes of a database, it derives
+ * the commands that shrink the database, or let the cluster accept writes again.
+ */
 import { shellWord } from "../../base/display/shell-word.ts";
 import { gibibytes, mebibytes } from "../../base/units.ts";
 import type { SizesReport } from "./sizes.ts";
@@ -23,7 +26,7 @@ export interface AdviceTarget {
 /** etcd's default for `--quota-backend-bytes`, and the largest value that it recommends. */
 const QUOTA_DEFAULT = gibibytes(2);
 const QUOTA_MAX = gibibytes(8);
-/** A larger quota is advised from this share of the default quota on. */
+/** A larger quota is advised once the database fills this share of the default quota. */
 const NEAR_QUOTA_SHARE = 0.8;
 
 /** A command is worth running only if it frees both this share of the file and this many bytes. */
@@ -48,8 +51,8 @@ export function adviseOnSizes(
     advice.push({ reason: "compact", bytes: file.history, command });
   }
 
-  // 2. A defragmentation removes the free pages. After a compaction the server is running, so the
-  //    offline command is advised only without one.
+  // 2. A defragmentation removes the free pages. A compaction needs a running server, so the
+  //    offline `defrag` is advised only if no compaction is advised.
   const reclaimableBytes = file.free + (shouldCompact ? file.history : 0);
   if (isWorthwhile(reclaimableBytes)) {
     const command =

@@ -35,7 +35,10 @@ export interface SizesReport {
 }
 
 export interface SizesOptions {
-  /** Limits `prefixes`, `mostVersions` and `largestValues`, but not the figures of the file. */
+  /**
+   * Only keys with this prefix count for `prefixes`, `mostVersions` and `largestValues`. The other
+   * figures always describe the whole file.
+   */
   readonly prefix?: Uint8Array;
   /** The number of `/` after `prefix` at which the keys are split. See `PrefixSizes`. */
   readonly depth?: number;

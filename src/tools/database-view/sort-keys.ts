@@ -1,15 +1,17 @@
 /**
- * A stable sort for many keys with long common prefixes. Comparing whole keys would read those
- * prefixes again and again. So this is a radix sort from the most significant digit, where a digit
- * is a word of four bytes: it sorts the keys by the word after their common prefix, and then sorts
- * each group with an equal word in the same way.
+ * The in-memory step of `KeySorter`, which sorts the keys of a database. It is a stable sort for
+ * many keys with long common prefixes. Comparing whole keys would read those prefixes again and
+ * again. So this is a radix sort from the most significant digit, where a digit is a word of four
+ * bytes: it sorts the keys by the word after their common prefix, and then sorts each group with an
+ * equal word in the same way.
  *
  * A key's word and the key's index are packed into one number of 53 bits. A `Float64Array` holds
  * such numbers exactly, and sorts them natively, without a callback:
  *
  *     four bytes, padded with zeros (32 bits) | how many of them the key has (3 bits) | index (18 bits)
  *
- * The length puts a key before its extensions by zero bytes, and the index makes the sort stable.
+ * The padding makes `a` and `a\0` look equal, and the three bits of length put `a` first. The index
+ * makes the sort stable.
  */
 
 /** The number of keys that can be sorted at once, since an index must fit into 18 bits. */

@@ -1,5 +1,6 @@
 /**
- * Opens a `db` so that it does not change while it is read.
+ * Opens a member's database file so that it does not change while a command such as `walnut export`
+ * reads it.
  *
  * The file of a stopped member is read in place. A shared lock keeps a server from opening it
  * meanwhile. A running member holds the lock itself and keeps writing, so its file is duplicated:
@@ -14,7 +15,7 @@ import type { Disk, DiskFile } from "../../base/platform/disk.ts";
 import { DiskError } from "../../base/platform/disk-error.ts";
 import { parentPath } from "../../base/platform/paths.ts";
 import { ViewError } from "./errors.ts";
-import { createTemporary, temporaryPath } from "./temporary-file.ts";
+import { createTemporaryFile, temporaryPath } from "./temporary-file.ts";
 
 /** Makes a copy-on-write clone of a file. It rejects if the file system cannot do that. */
 export type CloneFile = (from: string, to: string) => Promise<void>;
@@ -44,7 +45,10 @@ export interface StableFile {
  *
  * @throws ViewError `VIEW_IN_USE` or `VIEW_NO_SPACE`, or DiskError.
  */
-export async function openStable(path: string, options: StableFileOptions): Promise<StableFile> {
+export async function openStableFile(
+  path: string,
+  options: StableFileOptions,
+): Promise<StableFile> {
   const original = await options.disk.open(path, "read");
   try {
     if (original.tryLock("database-shared")) return { file: original, isInUse: false };
@@ -88,7 +92,7 @@ async function maybeOpenClone(
 }
 
 async function copyToTemporaryFile(file: DiskFile, options: StableFileOptions): Promise<DiskFile> {
-  const copy = await createTemporary(options.disk, options.temporaryDirectory);
+  const copy = await createTemporaryFile(options.disk, options.temporaryDirectory);
   try {
     const isConsistent = await copyRunningDatabase(file, copy, options.onProgress);
     if (!isConsistent) throw changedTooFastError(file.path);
@@ -105,7 +109,7 @@ async function copyToTemporaryFile(file: DiskFile, options: StableFileOptions): 
   }
 }
 
-/** Returns the error for a running server's `db` of which no attempt has made a consistent copy. */
+/** Returns the error for a running server's `db` that has changed during every attempt to copy it. */
 export function changedTooFastError(path: string): ViewError {
   return new ViewError(
     "VIEW_IN_USE",

@@ -1,6 +1,7 @@
 /**
- * Temporary files that leave nothing behind. Such a file is unlinked as soon as it is open, so its
- * space is freed when it is closed, even if the process is killed.
+ * Temporary files for commands that copy a database, or sort more keys than fit into memory. Such a
+ * file is unlinked as soon as it is open, so its space is freed when it is closed, even if the
+ * process is killed.
  */
 import { randomUUID } from "node:crypto";
 import type { Disk, DiskFile } from "../../base/platform/disk.ts";
@@ -12,7 +13,7 @@ export function temporaryPath(directory: string): string {
 }
 
 /** Creates an unlinked file for reading and writing in `directory`. It exists until it is closed. */
-export async function createTemporary(disk: Disk, directory: string): Promise<DiskFile> {
+export async function createTemporaryFile(disk: Disk, directory: string): Promise<DiskFile> {
   const path = temporaryPath(directory);
   const file = await disk.open(path, "create");
   await disk.removeFile(path);

@@ -66,7 +66,7 @@ export class KeyCatalog {
     let hasKey = await reader.load();
     while (hasKey) {
       if (hasPrefix(reader.key, 0, reader.keyLength, prefix)) {
-        batch.push({ key: reader.key.slice(0, reader.keyLength), ...reader.facts });
+        batch.push({ key: reader.key.slice(0, reader.keyLength), ...reader.summary });
       } else if (prefix !== undefined && reader.compareKey(prefix, prefix.length) > 0) {
         // The keys are sorted, so no later key has the prefix.
         break;

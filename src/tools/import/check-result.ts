@@ -1,9 +1,11 @@
 /**
- * Proves that the cluster was equal to the source after the last write of an import.
+ * The last step of `walnut import` (`make-plan.ts` describes all steps). It proves that after the
+ * last write, the cluster was equal to the source, such as the file that was imported.
  *
- * The guards of the writes cannot prove that. They do not cover keys that were already equal, keys
- * of earlier transactions, or new keys below the prefix. So if any other client has written since
- * the plan began, the whole source is compared with the cluster again, at a single revision.
+ * Each transaction of the import compares the mod revisions of the keys that it writes, but that is
+ * no proof. It does not cover keys that were already equal, keys of earlier transactions, or new
+ * keys below the prefix of `--prune`. So if any other client has written since the import began to
+ * plan its writes, the whole source is compared with the cluster again, at a single revision.
  */
 import { counted } from "../../base/display/counted.ts";
 import { describeError } from "../../base/errors.ts";
@@ -17,7 +19,7 @@ import { planKey } from "./make-plan.ts";
 import type { ImportPlan } from "./plan.ts";
 import { readKeys } from "./requests.ts";
 
-/** How often the comparison starts. It starts again if a compaction removes its revision. */
+/** The most attempts to compare. An attempt is repeated if a compaction removes its revision. */
 const ATTEMPTS_MAX = 3;
 
 export interface CheckOptions {
@@ -72,7 +74,10 @@ async function newestRevision(client: Client, plan: ImportPlan): Promise<number>
   return revision;
 }
 
-/** Returns a key that was read for the plan. A plan with a `start` always has such a key. */
+/**
+ * Returns a key that was read for the plan. There is one whenever the plan has read the cluster at
+ * all.
+ */
 function readableKeyOf(plan: ImportPlan): Uint8Array {
   if (plan.scope.prune !== undefined) return plan.scope.prune;
   const keyValues = plan.sourceBatches().flatMap((batch) => batch);

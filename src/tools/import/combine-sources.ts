@@ -1,4 +1,8 @@
-/** Moves the keys of a source to another prefix, and merges several sources into one. */
+/**
+ * Combines the inputs of `walnut import` and `walnut diff`. Each input, such as a file or a
+ * cluster, is a source: a sorted stream of key-values (`key-source.ts`). This file moves the keys
+ * of a source to another prefix, and merges several sources into one.
+ */
 import { equalBytes } from "../../base/binary/bytes.ts";
 import { textFromUtf8 } from "../../base/binary/text.ts";
 import { quoteBytes } from "../../base/go/go-quote.ts";

@@ -1,6 +1,7 @@
 /**
- * Reads the cluster's version of each key of a source. An import does that once for its plan, and
- * may do it again to check the result.
+ * Pairs each key that `walnut import` has read from its source, such as a file, with the same key
+ * in the cluster. The import does that once to plan its writes, and may do it again to check the
+ * result (`make-plan.ts`).
  */
 import { quoteBytes } from "../../base/go/go-quote.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
@@ -72,7 +73,8 @@ export class ClusterComparison {
 
     const stored = cluster.keyValues({ prefix, revision: this.#options.revision });
     for await (const matches of matchSorted(source.batches, stored)) {
-      // The key of a hidden file is dropped here, or else the plan would delete it.
+      // A source that is a directory skips its hidden files. Their keys are dropped here, or else
+      // the plan would delete them from the cluster.
       yield matches.filter(({ key, a }) => a !== undefined || source.isLeftOut?.(key) !== true);
     }
   }

@@ -1,5 +1,6 @@
 /**
- * Detects a source that has no key to import.
+ * Detects that a source of `walnut import` or `walnut diff`, such as a file or a cluster, has no
+ * keys. Keys with a lease do not count, because they are never imported.
  *
  * An empty source usually comes from a wrong prefix, or from a command that failed to write the
  * file. After a merge with other sources nobody would notice it, and all keys that it should have
@@ -33,10 +34,10 @@ export async function* reportIfEmpty(
 }
 
 /**
- * Decides whether an import may go on with an empty source. Returns a note for the user, if the
- * source is worth a note.
+ * Decides whether an import may go on with an empty source. Returns a note for the user, unless the
+ * source has keys with a lease.
  *
- * @throws ImportError if the import prunes, or if a prefix has left the source no key at all
+ * @throws ImportError if the import prunes, or if no key of the source begins with the prefix
  */
 export function checkEmptyImportSource(empty: EmptySource, isPruning: boolean): string | undefined {
   if (isPruning) {
@@ -50,8 +51,8 @@ export function checkEmptyImportSource(empty: EmptySource, isPruning: boolean): 
 /**
  * Decides whether a diff may go on with an empty source, among `sourceCount` merged sources.
  *
- * @throws ImportError if a prefix has left the source no key at all, and other sources would hide
- *   that it was not compared
+ * @throws ImportError if no key of the source begins with the prefix, and the keys of other sources
+ *   would conceal that nothing of this source was compared
  */
 export function checkEmptyDiffSource(empty: EmptySource, sourceCount: number): void {
   const isEmptiedByPrefix = empty.prefix !== "" && !empty.hasLeasedKeys;

@@ -1,11 +1,13 @@
 /**
- * The fingerprint of a plan: a short hash that a review prints, and that a later command is given
- * to prove that it is about to write the same plan.
+ * `walnut import` and `walnut auth import` first make a plan, which lists their writes. With
+ * `--dry-run`, they print the plan and its fingerprint, a short hash. A later run with
+ * `--fingerprint` writes only if its own plan has the same hash, so it writes what a person has
+ * reviewed.
  *
- * It ends up in logs. Both commands compute it without a shared secret, so whoever reads a log can
- * compute it, too, and could test guesses of anything that went into it. So callers add values only
- * in their masked form. They also add nothing that differs between two jobs for one cluster, such
- * as endpoints, the user or the cluster's current revision.
+ * The fingerprint ends up in logs. Both runs compute it without a shared secret, so whoever reads a
+ * log can compute it, too, and could test guesses of anything that went into it. So callers add
+ * values only in their masked form. They also add nothing that differs between two runs against one
+ * cluster, such as endpoints, the user or the cluster's current revision.
  */
 import { createHash, type Hash } from "node:crypto";
 

@@ -1,6 +1,6 @@
 /**
- * The form in which `import` and `diff` read any source: a file, a directory, a database or a
- * running cluster. All of them become a sorted stream of key-values.
+ * The form in which `walnut import` and `walnut diff` read any input, or source: a file, a
+ * directory, a database or a running cluster. All of them become a sorted stream of key-values.
  */
 import { locationOf } from "../key-files/errors.ts";
 import type { KeyAndValue } from "../key-files/key-value.ts";
@@ -23,8 +23,9 @@ export interface KeySource {
   /** The key-values in ascending order of the keys. No batch is empty. They can be read once. */
   readonly batches: AsyncGenerator<readonly SourceKeyValue[]>;
   /**
-   * Whether the key belongs to a hidden file that the source has skipped. Such a key does not count
-   * as missing from the source. The result is valid only after the first batch has been read.
+   * Whether the key belongs to a hidden file, such as `.env`, that was skipped while a directory
+   * was read. Such a key does not count as missing from the source. The result is valid only after
+   * the first batch has been read.
    */
   readonly isLeftOut?: ((key: Uint8Array) => boolean) | undefined;
 }

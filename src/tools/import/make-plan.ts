@@ -1,5 +1,5 @@
 /**
- * An import makes the keys of a running cluster equal to those of a source, such as a file, a
+ * `walnut import` makes the keys of a running cluster equal to those of a source, such as a file, a
  * backup or another cluster (docs/reference/import.md). It uses only etcd's ordinary API.
  *
  * There are two dangers. A source that turns out to be invalid halfway would leave the cluster half
@@ -22,7 +22,7 @@ import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 import type { Client } from "../../client/client.ts";
 import { ClusterComparison } from "./comparison.ts";
 import type { KeySource, SourceKeyValue } from "./key-source.ts";
-import { differenceOf, type Match } from "./matches.ts";
+import { differenceForImport, type Match } from "./matches.ts";
 import { ImportPlan, isWrite, type PlannedKey, type TxnLimits } from "./plan.ts";
 import { fitRequestBytes, tooLargeError } from "./server-limits.ts";
 import type { TemporaryDirectory } from "./spool.ts";
@@ -109,7 +109,7 @@ async function fillPlan(
 /** Decides what happens to a key. `a` is the source's version of it, and `b` the cluster's. */
 export function planKey(match: Match<SourceKeyValue, KeyValue>): PlannedKey {
   const { key, a, b } = match;
-  const difference = differenceOf(match);
+  const difference = differenceForImport(match);
   // A lease in the cluster is a conflict only if the source wants to write the key.
   const isIgnored = difference === "leased" && a?.lease !== 0n;
   const kind = isIgnored ? "ignored" : KIND_BY_DIFFERENCE[difference];

@@ -1,6 +1,7 @@
 /**
- * Joins two sorted streams of key-values by key, and compares their values. Revisions are not
- * compared, because the two sides need not share a history.
+ * Joins two sorted streams of key-values by key, and compares their values, for `walnut import`,
+ * `diff` and `undo`. The streams are the sides `a` and `b`, such as a file and a cluster. Revisions
+ * are not compared, because the two sides need not share a history.
  */
 import { compareBytes, equalBytes } from "../../base/binary/bytes.ts";
 import { mebibytes } from "../../base/units.ts";
@@ -26,7 +27,7 @@ export interface Match<A = SourceKeyValue, B = SourceKeyValue> {
 export type Difference = "only-a" | "only-b" | "value" | "equal" | "leased";
 
 /** Compares a key for an import, which leaves the key alone if it has a lease on either side. */
-export function differenceOf({ a, b }: Match): Difference {
+export function differenceForImport({ a, b }: Match): Difference {
   const hasLease = (a?.lease ?? 0n) !== 0n || (b?.lease ?? 0n) !== 0n;
   if (hasLease) return "leased";
   if (a === undefined) return "only-b";
@@ -35,14 +36,14 @@ export function differenceOf({ a, b }: Match): Difference {
 }
 
 /**
- * Compares a key for `walnut diff`, which differs from `differenceOf` in two ways:
+ * Compares a key for `walnut diff`. The rules differ from those of an import in two ways:
  *
  * - A key with a lease counts as missing on its side, because it is gone once the lease ends. The
  *   result is `leased` only if neither side has the key without a lease.
- * - The result is `left-out` if a side lacks the key because it has skipped a hidden file. `import
- *   --prune` spares such a key, so it is no difference.
+ * - The result is `left-out` if a side lacks the key because it is a directory whose hidden files
+ *   were skipped. `import --prune` spares such a key, so it is no difference.
  */
-export function driftOf(
+export function differenceForDiff(
   { key, a, b }: Match,
   sourceA: KeySource,
   sourceB: KeySource,

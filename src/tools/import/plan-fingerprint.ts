@@ -1,6 +1,7 @@
 /**
- * Computes the fingerprint of an import's plan. With this short hash, a later command proves that
- * it writes the same plan that a person has reviewed (`fingerprint.ts`).
+ * Computes the fingerprint of the writes that `walnut import` has planned. `--dry-run` prints this
+ * short hash, and a later run with `--fingerprint` uses it to prove that it writes what a person
+ * has reviewed (`fingerprint.ts`).
  */
 import { Fingerprint } from "./fingerprint.ts";
 import type { ImportPlan } from "./plan.ts";

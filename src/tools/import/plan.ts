@@ -1,9 +1,11 @@
 /**
- * The plan of an import says what happens to each key, in ascending order of the keys. It also has
- * the keys that stay as they are, because `checkResult` compares the cluster with them again.
+ * The plan of `walnut import` says what must happen to each key so that the cluster equals the
+ * source, such as a file (`make-plan.ts`). It is in ascending order of the keys. It also has the
+ * keys that stay as they are, because `checkResult` compares the cluster with them again.
  *
- * A plan can be larger than the memory, so each key is a record in a `Spool`. A record has this
- * header, in little-endian, and then the key, the old value and the new value:
+ * A plan can be larger than the memory, so each key is a record in a `Spool`, a buffer that moves
+ * to a temporary file when it grows. A record has this header, in little-endian, and then the key,
+ * the old value and the new value:
  *
  *     offset  type     field
  *     0       float64  mod revision
@@ -23,7 +25,10 @@ const HEADER_BYTES = 33;
 /** The length that a record has for a value that does not exist. */
 const NO_VALUE = -1;
 
-/** An upper estimate of protobuf's bytes around the guard and the write of one key. */
+/**
+ * An upper estimate of the bytes that protobuf adds to the write of one key, and to its guard: the
+ * comparison of the key's mod revision.
+ */
 const CHANGE_OVERHEAD_BYTES = 48;
 /** An upper estimate of the bytes around a whole transaction, which include the user's name. */
 const REQUEST_OVERHEAD_BYTES = 512;
@@ -120,7 +125,7 @@ export class ImportPlan {
     return this.counts.create + this.counts.change + this.counts.delete;
   }
 
-  /** The size of the largest request that an undo needs to write one old value back. */
+  /** The size of the largest request that `walnut undo` would need to write one old value back. */
   get undoRequestBytes(): number {
     return this.#undoRequestBytes;
   }

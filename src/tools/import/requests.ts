@@ -1,6 +1,6 @@
 /**
- * The transactions that an import sends. None of them touches a key outside the plan, so the user
- * needs permissions only for the plan's keys.
+ * The transactions that `walnut import` sends. They touch only the keys in the import's plan
+ * (`plan.ts`), so the user needs no permission for other keys.
  */
 import { EMPTY_BYTES } from "../../base/binary/bytes.ts";
 import {
@@ -57,7 +57,10 @@ export function hasModRevision(key: Uint8Array, modRevision: number): Compare {
   };
 }
 
-/** Returns a transaction that writes all keys if each is as the plan saw it, and otherwise none. */
+/**
+ * Returns a transaction that writes all keys if none has changed since the plan was made, and
+ * otherwise writes nothing.
+ */
 export function guardedWrite(changes: readonly Change[]): TxnRequest {
   return {
     compare: changes.map(({ key, modRevision }) => hasModRevision(key, modRevision)),

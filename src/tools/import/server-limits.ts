@@ -1,6 +1,6 @@
 /**
- * Finds out how large a transaction may be, so that an import does not fail halfway. No call of
- * etcd's API returns the server's limits, so they are probed with requests that change nothing.
+ * Finds out how large a transaction may be, so that `walnut import` does not fail halfway. No call
+ * of etcd's API returns the server's limits, so they are probed with requests that change nothing.
  */
 import type { TxnRequest } from "../../base/proto/generated/etcdserverpb/kv.ts";
 import { quoteBytes } from "../../base/go/go-quote.ts";

@@ -1,6 +1,8 @@
 /**
- * Sorts the keys of a file in bounded memory, which also reveals repeated keys. Only the keys go
- * through the sorter. The values wait in a `Spool`, and each key carries the offset of its value.
+ * Sorts the keys of a file that `walnut import` or `walnut diff` reads. It needs bounded memory,
+ * and also reveals repeated keys. Only the keys go through the sorter. The values wait in a
+ * `Spool`, a buffer that moves to a temporary file when it grows, and each key carries the offset
+ * of its value.
  */
 import { mebibytes } from "../../base/units.ts";
 import { BufferCollector } from "../database-view/buffer-collector.ts";

@@ -1,12 +1,13 @@
 /**
- * A spool holds bytes that are appended first and read later, in bounded memory. A small spool
- * stays in memory. A larger spool moves to a temporary file that has no name.
+ * A spool holds bytes that are appended first and read later, in bounded memory. `walnut import`
+ * and `walnut undo` keep their planned writes in spools. A small spool stays in memory. A larger
+ * spool moves to a temporary file that has no name.
  */
 import type { Disk, DiskFile } from "../../base/platform/disk.ts";
 import { kibibytes, mebibytes } from "../../base/units.ts";
-import { createTemporary } from "../database-view/temporary-file.ts";
+import { createTemporaryFile } from "../database-view/temporary-file.ts";
 
-/** The memory at which the appended bytes move to the file. */
+/** The appended bytes move to the file when they take more memory than this. */
 const MEMORY_BYTES_MAX = mebibytes(1);
 /** An estimate of the memory that each appended array takes besides its bytes. */
 const ARRAY_OVERHEAD_BYTES = 100;
@@ -96,7 +97,7 @@ export class Spool {
   }
 
   async #spill(): Promise<void> {
-    this.#file ??= await createTemporary(this.#temporary.disk, this.#temporary.directory);
+    this.#file ??= await createTemporaryFile(this.#temporary.disk, this.#temporary.directory);
     await this.#file.write([Buffer.concat(this.#unwritten.splice(0))], this.#fileBytes);
     this.#fileBytes = this.#size;
   }

@@ -89,7 +89,7 @@ async function writeTransaction(
  * Searches the history after `earlierRevision` for the transaction. Returns the revision that it
  * has created, or undefined if the history does not have it.
  *
- * @param ambiguousError the error that has left the transaction's fate open
+ * @param ambiguousError the error of an attempt that may have been written
  * @throws ImportError `IMPORT_UNCERTAIN` if the history cannot be read
  */
 async function maybeWrittenRevision(

@@ -1,6 +1,7 @@
 /**
- * Records the revisions that an import has created, so that exactly these can be undone. Other
- * clients may write between two transactions of the import, and their revisions must stay.
+ * Records the revisions that `walnut import` has created, so that it can print the `walnut undo`
+ * commands that revert exactly these. Other clients may write between two transactions of the
+ * import, and their revisions must stay.
  */
 import type { Change } from "./plan.ts";
 

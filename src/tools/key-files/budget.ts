@@ -1,9 +1,11 @@
 /**
- * The limits of one map, or of one JSON line.
+ * Limits the memory for parsing a file of keys that `walnut import` or `walnut diff` reads. The
+ * limits apply to a whole file that is one YAML or JSON map, and to each line of a file of JSON
+ * lines.
  *
  * The size of a file says little about its cost: an alias of YAML repeats any amount of data, and a
- * parser needs far more memory for a node than the file does. So a reader pays for each node and
- * character whenever it produces one, and rejects the file when the budget is spent. The limits
+ * parser needs far more memory for a node than the file does. So a reader charges each node and
+ * character that it produces to a budget, and rejects the file when the budget is spent. The limits
  * keep the process below 512 MiB.
  */
 import { invalidFileError } from "./errors.ts";

@@ -1,5 +1,6 @@
 /**
- * Reads a directory in which each file's path is a key, and the file's bytes are the value.
+ * Reads a directory as the input of `walnut import` or `walnut diff`. Each file's path is a key,
+ * and the file's bytes are the value.
  *
  * A name that begins with a dot is hidden, and is left out: `.git` and `.env` often hold
  * credentials that nobody meant to publish. Symbolic links are followed, but must not lead to a
@@ -29,8 +30,8 @@ export interface DirectoryOptions {
   /** Only the keys that begin with this prefix are returned. */
   readonly prefix?: Uint8Array | undefined;
   /**
-   * Decides whether a directory holds private keys, so that its files are rejected. `has` says
-   * whether the directory has an entry of that name.
+   * Decides whether a directory holds the private keys of a cluster or a client. The files of such
+   * a directory are rejected. `has` says whether the directory has an entry of that name.
    */
   readonly hasPrivateKeys?: (has: (name: string) => boolean) => boolean;
   /** Called for each hidden file or directory, with the path that would have been its key. */
@@ -149,7 +150,7 @@ class DirectoryReader {
   }
 }
 
-/** Reads a file, and rejects it if it is encrypted or only stands for its content. */
+/** Reads a file, and rejects it if it is encrypted, or is a pointer of Git LFS. */
 function readValue(path: string, location: string): Uint8Array {
   const content = readFileSync(bytesOf(path));
   const foreignFormat = maybePlaceholder(content) ?? maybeSopsFile(content);

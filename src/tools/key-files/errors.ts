@@ -1,7 +1,7 @@
 /**
- * The errors of key files. Each names a location, such as `flags.yaml, line 3`, and then the
- * problem and what to do about it. An error never shows a value, because the value may be a
- * secret.
+ * The errors of key files, which are the files of keys and values that `walnut import` and `walnut
+ * diff` read. Each error names a location, such as `flags.yaml, line 3`, and then the problem and
+ * what to do about it. An error never shows a value, because the value may be a secret.
  */
 import { escapeLine } from "../../base/display/control-characters.ts";
 import { CodedError } from "../../base/errors.ts";

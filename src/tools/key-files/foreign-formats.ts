@@ -1,5 +1,6 @@
 /**
- * Recognizes the files of other programs that would pass for key files.
+ * Recognizes the files of other programs that `walnut import` would mistake for key files, which
+ * are its own files of keys and values (`read-keys.ts`).
  *
  * They are valid YAML or JSON, but their values are encrypted or encoded, or their keys lie below
  * other fields. Imported as they are, they would replace the values that applications read.

@@ -1,7 +1,7 @@
 /**
- * The hidden files and directories that were skipped while a directory of keys was read. The source
- * says nothing about their keys, so `import` must not prune these keys, and `diff` must not report
- * them.
+ * `walnut import` and `walnut diff` can read a directory in which each file is a key, and they skip
+ * the names that begin with a dot. This class records the skipped paths. Their keys only seem to be
+ * missing, so `import --prune` must not delete them, and `diff` must not report them.
  */
 import { latin1FromBytes } from "../../base/binary/text.ts";
 

@@ -1,6 +1,7 @@
 /**
- * Reads JSON lines, which have one object for each key, such as `{"key":"a","value":"1"}`. `walnut
- * export` writes them (docs/reference/json.md), and people may write them by hand.
+ * Reads JSON lines for `walnut import` and `walnut diff`. Such a file has one object for each key,
+ * such as `{"key":"a","value":"1"}`. `walnut export` writes them (docs/reference/json.md), and
+ * people may write them by hand.
  */
 import { quoteBytes } from "../../base/go/go-quote.ts";
 import { isObject, maybeJson } from "../../base/input/json.ts";
@@ -24,15 +25,18 @@ const KNOWN_FIELDS: ReadonlySet<string> = new Set(
   ),
 );
 
-/** A line of this length cannot exceed the budget, so its nodes need not be counted. */
+/**
+ * A line of this length cannot exceed the parser's limits (`budget.ts`), so its nodes need not be
+ * counted.
+ */
 const SHORT_LINE_CHARACTERS_MAX = 1_000_000;
 
 /**
  * Whether a file consists of JSON lines. A JSON map that is written on one line looks similar.
  *
  * @param start the beginning of the file, with its first two lines
- * @param hasMapName whether the file has the extension of a map. A single line then counts as a
- *   JSON line only if it has the field `revision`, as a line of `export` has.
+ * @param hasMapName whether the file has the extension of a map, such as `.json`. A single line
+ *   then counts as a JSON line only if it has the field `revision`, as a line of `export` has.
  */
 export function isJsonLines(start: string, hasMapName: boolean): boolean {
   const [first = "", second] = start.trim().split(/\n+/, 2);

@@ -1,10 +1,11 @@
 /**
- * Reads the entries of a JSON object.
+ * Reads a file for `walnut import` or `walnut diff` that is one JSON object, in which each field is
+ * a key with its value.
  *
- * `JSON.parse` checks the syntax and decodes the strings. Its result cannot be stored, though: it
- * has rounded long numbers, moved fields such as `"404"` to the front, and dropped one of two
- * fields with the same name. A reviver could only restore the numbers. So the values are copied
- * from the text, token by token.
+ * `JSON.parse` checks the syntax and decodes the strings. Its result must not be written to etcd,
+ * though: it has rounded long numbers, moved fields such as `"404"` to the front, and dropped one
+ * of two fields with the same name. A reviver could only restore the numbers. So the values are
+ * copied from the text, token by token.
  */
 import { maybeJson } from "../../base/input/json.ts";
 import { Budget } from "./budget.ts";
@@ -19,7 +20,8 @@ const DEPTH_MAX = 10_000;
 export type LocationOfLine = (line: number) => string;
 
 /**
- * Parses JSON after checking that it fits into a `Budget`. Returns undefined if it is invalid.
+ * Parses JSON after checking that it stays within the limits of `budget.ts`. Returns undefined if
+ * it is invalid.
  *
  * @throws KeyFileError if it is too large
  */

@@ -1,5 +1,6 @@
 /**
- * Splits JSON into tokens without parsing it. A token is a string with its quotes, a bracket, a
+ * Splits JSON into tokens without parsing it, so that `walnut import` can store the values of a
+ * JSON file as they were typed (`json-map.ts`). A token is a string with its quotes, a bracket, a
  * comma, a colon, or a word. The tokens do not check the syntax, so they also reach the end of
  * invalid JSON.
  */

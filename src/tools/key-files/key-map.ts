@@ -1,6 +1,7 @@
 /**
- * Reads a map from keys to values. `yaml-map.ts` and `json-map.ts` read the entries, and this file
- * applies the rules that hold for both syntaxes.
+ * Reads a file for `walnut import` or `walnut diff` that is one YAML or JSON map from keys to
+ * values. `yaml-map.ts` and `json-map.ts` read the entries, and this file applies the rules that
+ * hold for both syntaxes.
  */
 import { latin1FromBytes } from "../../base/binary/text.ts";
 import { isObject, maybeJson } from "../../base/input/json.ts";
@@ -23,8 +24,8 @@ import { withLineFeeds } from "./text-pieces.ts";
 import { EXPECTED_MAP, YamlMap } from "./yaml-map.ts";
 
 /**
- * `export` replaces a value that has credentials by a map with this single name. The reader rejects
- * such a value, so that it never overwrites the real credentials.
+ * `walnut export` replaces a value that has credentials by a map with this single name. The reader
+ * rejects such a value, so that it never overwrites the real credentials.
  */
 export const MASKED_MARK = "masked by walnut, export with --show-secrets to import";
 

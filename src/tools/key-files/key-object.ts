@@ -1,6 +1,7 @@
 /**
- * Converts a JavaScript object into key-values, as a test gives it to seed a cluster. The values
- * are stored like those of a map in a key file.
+ * Converts a JavaScript object into key-values. A user's test gives such an object as the initial
+ * keys of a test cluster (`testing/seed.ts`). The values are stored as `walnut import` stores those
+ * of a YAML or JSON file.
  */
 import { escapeLine } from "../../base/display/control-characters.ts";
 import type { KeyAndValue } from "./key-value.ts";

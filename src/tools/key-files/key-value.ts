@@ -1,4 +1,8 @@
-/** What the readers of key files return, and the conversions from text to bytes that they share. */
+/**
+ * Key files are the files of keys and values that `walnut import` and `walnut diff` read
+ * (`read-keys.ts`). This file has the types that their readers return, and the conversions from
+ * text to bytes that those readers share.
+ */
 import { invalidFileError } from "./errors.ts";
 
 /** A key with its value, without the revisions that etcd's `KeyValue` has. */
@@ -14,7 +18,7 @@ export interface FileKeyValue extends KeyAndValue {
    * with a lease is not read, and is empty here.
    */
   readonly lease: bigint;
-  /** The line of the key, from 1. It is 0 for a file of a directory. */
+  /** The line of the key, from 1. It is 0 if the key is a whole file in a directory. */
   readonly line: number;
 }
 

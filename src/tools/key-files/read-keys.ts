@@ -1,7 +1,7 @@
 /**
  * Reads key files: the files in which people keep keys and values for `walnut import`, `walnut
- * diff` and the seeds of tests (docs/reference/import.md). This file finds out which format a file
- * has, and passes it to that format's reader:
+ * diff` and the initial keys of test clusters (docs/reference/import.md). This file finds out which
+ * format a file has, and passes it to that format's reader:
  *
  * - A YAML or JSON map from keys to values (`key-map.ts`) is read into memory as a whole.
  * - JSON lines, as `walnut export` writes them (`json-lines.ts`), are read in bounded memory.
@@ -124,7 +124,7 @@ export async function* readKeyStream(
 
 /**
  * Yields JSON lines as they arrive, and a map once its text is complete. Unless the name says that
- * the file has JSON lines, the first piece that is not blank decides between the two.
+ * the file has JSON lines, the first piece of text that is not blank decides between the two.
  */
 async function* readText(
   pieces: AsyncIterable<TextPiece>,

@@ -1,6 +1,7 @@
 /**
- * Decodes the bytes of a file into pieces of text, so that JSON lines can be read in bounded
- * memory. No line is split between two pieces.
+ * Decodes a file that `walnut import` or `walnut diff` reads into pieces of text, so that a file
+ * with one JSON object on each line needs only bounded memory. No line is split between two
+ * pieces.
  */
 import { decodeTextFile } from "../../base/input/text-file.ts";
 import { MAP_CHARACTERS_MAX, TOO_LARGE_ADVICE } from "./budget.ts";
@@ -95,8 +96,8 @@ function decode(parts: readonly Uint8Array[], name: string, firstLine: number): 
   const { text, fault } = decodeTextFile(Buffer.concat(parts));
   if (fault === undefined) return withLineFeeds(text, name);
 
-  // Decode again behind an empty line for each earlier line, so that the error names the line in
-  // the file, and not the line in the piece.
+  // Put one empty line in front for each earlier line, and decode again, so that the error names
+  // the line in the file, and not the line in the piece.
   const inFile = decodeTextFile(Buffer.concat([Buffer.alloc(firstLine - 1, LINE_FEED), ...parts]));
   throw new MalformedFileError(name, `the file ${inFile.fault ?? fault}; save it as UTF-8`);
 }

@@ -1,7 +1,7 @@
 /**
- * Writes one entry of a YAML or JSON map, for `walnut export`. `readKeyMap` must get exactly the
- * same bytes back, and a person should be able to edit the file. So each entry gets the most
- * readable form that loses nothing.
+ * Writes one entry of a YAML or JSON map, for `walnut export`. `walnut import` must read exactly
+ * the same bytes back (`readKeyMap`), and a person should be able to edit the file. So each entry
+ * gets the most readable form that loses nothing.
  */
 import { isUtf8 } from "node:buffer";
 import { stringify } from "yaml";
@@ -17,7 +17,10 @@ import type { KeyAndValue } from "./key-value.ts";
 /** These options quote strings such as `no`, so that readers of YAML 1.1 also see strings. */
 const NESTED_YAML = { compat: "yaml-1.1", lineWidth: 0 } as const;
 
-/** What a map has instead of a value with credentials. It lists the paths of the credentials. */
+/**
+ * The placeholder that is exported instead of a value with credentials. It lists the paths of the
+ * credentials.
+ */
 export interface MaskedValue {
   readonly [MASKED_MARK]: readonly string[];
 }

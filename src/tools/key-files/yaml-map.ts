@@ -1,10 +1,11 @@
 /**
- * Reads the entries of a YAML map.
+ * Reads a file for `walnut import` or `walnut diff` that is one YAML map from keys to values.
  *
  * The values of a YAML parser have lost what was typed: `1.10`, `00501`, and the digits of a long
  * number. So this reader walks the syntax tree and takes the source text of each scalar. It must
  * therefore resolve aliases (`*name`) and merge keys (`<<`) itself. Both can multiply the data, so
- * each visit of a node is charged to a `Budget`.
+ * each visit of a node is charged to a `Budget`, which rejects a file that expands too far. To save
+ * memory, the map is parsed in parts of several entries each (`yaml-parts.ts`).
  */
 import {
   type Alias,

@@ -1,5 +1,5 @@
 /**
- * Parses YAML in bounded memory.
+ * Parses a YAML file of keys and values in bounded memory, for `walnut import` and `walnut diff`.
  *
  * The `yaml` library builds two trees of a document, which together take several hundred bytes for
  * each token. So the finished entries of the top-level map are taken out of the parser while it

@@ -1,6 +1,7 @@
 /**
  * Unpacks the frame in which an API server of Kubernetes 1.38 or later can store a compressed
- * object. Without this, the credentials in such an object could not be found and masked.
+ * object. Commands such as `walnut export` need this: otherwise the credentials in such an object
+ * could not be found and masked.
  *
  *     offset  bytes  content
  *     0       4      a zero byte, and "k8s"
@@ -13,7 +14,7 @@ import { inflateRawSync } from "node:zlib";
 import { WireReader } from "../../base/binary/wire.ts";
 import { crc32c } from "../../base/binary/crc32c.ts";
 import { describeError } from "../../base/errors.ts";
-import { damaged } from "./errors.ts";
+import { damagedObjectError } from "./errors.ts";
 
 const MAGIC = [0x00, 0x6b, 0x38, 0x73];
 const METHOD_OFFSET = 4;
@@ -43,28 +44,28 @@ export function isCompressionFrame(value: Uint8Array, start = 0): boolean {
  * @throws KubernetesError if the frame is damaged or too large, or has an unknown method
  */
 export function unpackFrame(frame: Uint8Array): Uint8Array {
-  if (frame.length < BODY_OFFSET) throw damaged(FRAME_PATH, "it is truncated");
+  if (frame.length < BODY_OFFSET) throw damagedObjectError(FRAME_PATH, "it is truncated");
 
-  // The checksum comes first, so that a damaged method is not taken for that of a later release.
+  // The checksum comes first, so that a damaged method is not reported as an unknown method.
   const body = frame.subarray(BODY_OFFSET);
   const storedChecksum = new DataView(frame.buffer, frame.byteOffset).getUint32(
     CHECKSUM_OFFSET,
     true,
   );
   const checksum = crc32c(crc32c(0, frame.subarray(0, CHECKSUM_OFFSET)), body);
-  if (checksum !== storedChecksum) throw damaged(FRAME_PATH, "its checksum is wrong");
+  if (checksum !== storedChecksum) throw damagedObjectError(FRAME_PATH, "its checksum is wrong");
 
   const method = frame[METHOD_OFFSET];
   if (method === METHOD_STORED) return body;
   if (method === METHOD_DEFLATE) return inflateBody(body);
-  throw damaged(FRAME_PATH, `its method ${method} is unknown`);
+  throw damagedObjectError(FRAME_PATH, `its method ${method} is unknown`);
 }
 
 function inflateBody(body: Uint8Array): Uint8Array {
   const reader = new WireReader(body);
   const declaredLength = withFrameErrors(() => reader.varint());
   if (declaredLength > OBJECT_BYTES_MAX) {
-    throw damaged(
+    throw damagedObjectError(
       FRAME_PATH,
       `it declares ${declaredLength} bytes, and the limit is ${OBJECT_BYTES_MAX}`,
     );
@@ -73,7 +74,10 @@ function inflateBody(body: Uint8Array): Uint8Array {
   const stream = body.subarray(reader.offset);
   const object = withFrameErrors(() => inflateRawSync(stream, { maxOutputLength: declaredLength }));
   if (object.length !== declaredLength) {
-    throw damaged(FRAME_PATH, `it declares ${declaredLength} bytes, but has ${object.length}`);
+    throw damagedObjectError(
+      FRAME_PATH,
+      `it declares ${declaredLength} bytes, but has ${object.length}`,
+    );
   }
   return object;
 }
@@ -83,6 +87,6 @@ function withFrameErrors<Result>(decode: () => Result): Result {
   try {
     return decode();
   } catch (error) {
-    throw damaged(FRAME_PATH, describeError(error));
+    throw damagedObjectError(FRAME_PATH, describeError(error));
   }
 }

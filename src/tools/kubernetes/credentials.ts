@@ -1,6 +1,7 @@
 /**
- * Masks credentials in Kubernetes' objects. The output of a command often ends up in a ticket or a
- * log, so credentials are shown only on request.
+ * Masks credentials in the Kubernetes objects that commands such as `walnut export` and `walnut
+ * history` show. The output of a command often ends up in a ticket or a log, so credentials are
+ * shown only on request.
  *
  * These values are masked:
  *
@@ -10,8 +11,8 @@
  *
  * The names of fields always remain.
  *
- * Each masking function returns its very argument if it has masked nothing. Callers rely on that:
- * they compare by identity to find out whether, and where, something was masked.
+ * Each masking function returns the argument itself, and no copy, if it has masked nothing. Callers
+ * rely on that: they compare by identity to find out whether, and where, something was masked.
  */
 import { MASK } from "../../base/display/mask.ts";
 import {

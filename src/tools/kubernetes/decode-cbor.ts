@@ -1,6 +1,6 @@
 /**
  * Decodes a value that Kubernetes stores as CBOR (RFC 8949), as it can for custom resources, into
- * the JSON that its API shows.
+ * the JSON that its API shows. Commands such as `walnut export` get here through `read-value.ts`.
  *
  * The value begins with the tag 55799. Kubernetes stores strings as byte strings. Real bytes, which
  * JSON has in base64, are marked with the tag 22.
@@ -8,7 +8,7 @@
 import { decode, Tagged, type TagDecodeControl } from "cborg";
 import { describeError } from "../../base/errors.ts";
 import { base64FromBytes } from "../../base/proto/base64.ts";
-import { damaged } from "./errors.ts";
+import { damagedObjectError } from "./errors.ts";
 import { DEPTH_MAX, setField, type Json, type JsonObject } from "./json.ts";
 import { decodeText } from "./text.ts";
 
@@ -39,7 +39,7 @@ export function decodeCbor(value: Uint8Array): Json {
   try {
     return jsonOf(decode(value, DECODE_OPTIONS), 0, false);
   } catch (error) {
-    throw damaged("its CBOR", describeError(error));
+    throw damagedObjectError("its CBOR", describeError(error));
   }
 }
 

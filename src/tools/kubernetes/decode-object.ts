@@ -1,6 +1,7 @@
 /**
- * Decodes an object that Kubernetes stores as protobuf into the JSON that its API shows. The names
- * and types of the fields come from the table in `schema.ts`.
+ * Decodes an object that Kubernetes stores as protobuf into the JSON that its API shows. Commands
+ * such as `walnut export` get here through `read-value.ts`. The names and types of the fields come
+ * from a generated table of Kubernetes' messages (`schema.ts`), called "the table" below.
  *
  * The value begins with `k8s\0`. An envelope follows, which is Kubernetes' `runtime.Unknown`:
  *
@@ -17,7 +18,7 @@
  * of protobuf is `number * 8 + wireType`.
  */
 import { WireError, WireReader, WireType } from "../../base/binary/wire.ts";
-import { damaged } from "./errors.ts";
+import { damagedObjectError } from "./errors.ts";
 import { DEPTH_MAX, setField, type Json, type JsonObject } from "./json.ts";
 import {
   isSimpleType,
@@ -31,7 +32,7 @@ import { EMPTY_VALUES, expectWireType, readSimpleValue } from "./simple-values.t
 import { decodeText } from "./text.ts";
 import { readUnknownField } from "./unknown-fields.ts";
 
-/** The field of the JSON below which the fields that the table lacks are shown. */
+/** Fields that the table lacks are shown below this name in the JSON. */
 const UNKNOWN_FIELDS = "unknownFields";
 
 /** The bytes of `k8s\0`. */
@@ -99,11 +100,11 @@ export function readEnvelope(value: Uint8Array): Envelope {
   const [apiVersion = "", kind = ""] = readEnvelopeFields(typeMeta, path).map(decodeText);
 
   if (!API_VERSION_FORM.test(apiVersion) || !KIND_FORM.test(kind)) {
-    throw damaged(path, "it should name an apiVersion and a kind");
+    throw damagedObjectError(path, "it should name an apiVersion and a kind");
   }
-  if (raw === undefined) throw damaged(path, "the object is missing");
+  if (raw === undefined) throw damagedObjectError(path, "the object is missing");
   if (encoding.length > 0 || contentType.length > 0) {
-    throw damaged(
+    throw damagedObjectError(
       path,
       `the encoding ${decodeText(encoding)} ${decodeText(contentType)} is not supported`,
     );
@@ -124,7 +125,7 @@ function readEnvelopeFields(bytes: Uint8Array, path: string): Uint8Array[] {
       const number = Math.floor(tag / 8);
       expectWireType(tag % 8, WireType.bytes, path);
       if (number > 4 || fields[number - 1] !== undefined) {
-        throw damaged(path, `an unexpected field ${number}`);
+        throw damagedObjectError(path, `an unexpected field ${number}`);
       }
       fields[number - 1] = reader.bytes();
     }
@@ -164,7 +165,7 @@ function decodeFields(
   path: string,
   depth: number,
 ): void {
-  if (depth > DEPTH_MAX) throw damaged(path, "too many levels");
+  if (depth > DEPTH_MAX) throw damagedObjectError(path, "too many levels");
   const { values, unknown } = withErrorPath(path, () => readFields(bytes, message, path, depth));
 
   for (const field of message.fields) {
@@ -221,7 +222,7 @@ function readFields(
     } else if (field.shape === "list") {
       (earlier.json as Json[]).push(value);
     } else {
-      throw damaged(fieldPath, "it is stored twice");
+      throw damagedObjectError(fieldPath, "it is stored twice");
     }
   }
   return { values, unknown };
@@ -259,7 +260,7 @@ function addEntry(
     } else if (number === 2 && value === undefined) {
       value = { json: readFieldValue(reader, tag % 8, type, path, depth) };
     } else {
-      throw damaged(path, `an unexpected field ${number}`);
+      throw damagedObjectError(path, `an unexpected field ${number}`);
     }
   }
 
@@ -295,6 +296,6 @@ function withErrorPath<Result>(path: string, read: () => Result): Result {
     return read();
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
-    throw damaged(path, error.detail);
+    throw damagedObjectError(path, error.detail);
   }
 }

@@ -1,4 +1,4 @@
-/** Converts any value in etcd into text that a person can read. */
+/** Converts any value in etcd into readable text, for the web page of `walnut open`. */
 import { formatJson } from "./json.ts";
 import { readShownValue, type ShownOptions } from "./shown-value.ts";
 import { formatYaml } from "./yaml.ts";

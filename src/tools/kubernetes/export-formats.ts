@@ -23,7 +23,10 @@ export interface ExportedKeyValue {
 }
 
 export interface ExportOptions extends ShownOptions {
-  /** Whether a JSON line has an object's stored bytes. A masked object is decoded all the same. */
+  /**
+   * Whether a JSON line has the stored bytes of an object instead of its decoded form. An object
+   * with masked fields is always decoded.
+   */
   readonly raw?: boolean;
   /** Collects what is masked or left out. */
   readonly omissions?: Omissions;

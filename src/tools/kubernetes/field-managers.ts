@@ -1,6 +1,6 @@
 /**
- * Reads `metadata.managedFields`, in which the API server records which client has set which fields
- * of an object, and when.
+ * Reads `metadata.managedFields` of a Kubernetes object, for the web page of `walnut open`. There,
+ * the API server records which client has set which fields of the object, and when.
  */
 import {
   fieldPath,

@@ -1,6 +1,7 @@
 /**
- * The JSON in which this module holds decoded objects. Unlike JavaScript's own JSON, it loses no
- * digits: a number is printed as it was written, so an exported object equals the stored object.
+ * The JSON in which commands such as `walnut export` hold decoded Kubernetes objects. Unlike
+ * JavaScript's own JSON, it loses no digits: a number is printed as it was written, so an exported
+ * object equals the stored object.
  */
 import { isObject, maybeJson } from "../../base/input/json.ts";
 

@@ -1,8 +1,10 @@
 /**
- * Reads the name of an object and the times in it. etcd's log has no timestamps, so these times
- * help to date its entries.
+ * Reads the name and the timestamps of a Kubernetes object, for the commands that show the history
+ * in etcd's log (`tools/history/`). The log has no timestamps of its own, so these times help to
+ * date its entries.
  *
- * A log has millions of objects. So protobuf is not decoded here: only the few fields are read.
+ * A log has millions of objects. So protobuf is not decoded here: only the fields of `ObjectFacts`
+ * are read.
  */
 import { WireError, WireReader, WireType } from "../../base/binary/wire.ts";
 import { isProtobufObject, readEnvelope } from "./decode-object.ts";
@@ -38,7 +40,7 @@ export interface ObjectFacts {
   readonly createdAt: number;
   /** When the deletion of the object was requested. */
   readonly deletedAt: number;
-  /** When a Lease was renewed, by its holder's clock. The other times are by the API server's. */
+  /** When a Lease was renewed, by its holder's clock. The other times are by the API server's clock. */
   readonly renewedAt: number;
   /** The clients that have set fields, and when each last did so. */
   readonly managers: readonly { readonly manager: string; readonly at: number }[];

@@ -1,7 +1,8 @@
 /**
- * Derives an object's kind and name from its key in etcd, for a request that has no value to
- * decode. The key is `/registry/RESOURCE/NAMESPACE/NAME`. An object without a namespace lacks that
- * part, and a custom resource has its group before the resource.
+ * Derives the kind and the name of a Kubernetes object from its key in etcd. The summaries of
+ * requests in the log (`tools/history/`) need that for a request without a value, such as a
+ * deletion. The key is `/registry/RESOURCE/NAMESPACE/NAME`. An object without a namespace lacks
+ * that part, and a custom resource has its group before the resource.
  */
 import { knownKinds } from "./schema.ts";
 
@@ -35,8 +36,8 @@ let kindByResource: ReadonlyMap<string, string> | undefined;
 
 /**
  * Returns the object that a key belongs to, or undefined if it is no key of Kubernetes. The key of
- * a custom resource does not show its kind, so that is named as kubectl accepts it:
- * `widgets.example.com`.
+ * a custom resource does not show its kind, so `kind` is then the name of the resource, as kubectl
+ * accepts it: `widgets.example.com`.
  */
 export function objectAtKey(key: string): ObjectName | undefined {
   const [, resource, name] = OBJECT_KEY.exec(key) ?? [];

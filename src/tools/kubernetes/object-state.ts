@@ -1,6 +1,7 @@
 /**
- * Summarizes the state of an object in a few words, for a list of keys. The words come from the
- * status and a few other fields. They never come from the object's data, which may be secret.
+ * Summarizes the state of a Kubernetes object in a few words, for the list of keys in `walnut
+ * open`. The words come from the status and a few other fields. They never come from the object's
+ * data, which may be secret.
  */
 import { counted } from "../../base/display/counted.ts";
 import { fieldsOf, textOf, type Json, type JsonObject } from "./json.ts";

@@ -1,6 +1,7 @@
 /**
- * Records what an export does not contain: masked credentials, and objects that cannot be read. The
- * command reports them at its end, so that nobody mistakes the export for a complete copy.
+ * Records what the output of `walnut export` does not contain: masked credentials, and Kubernetes
+ * objects that cannot be read. The command reports them at its end, so that nobody mistakes the
+ * export for a complete copy.
  */
 import { counted } from "../../base/display/counted.ts";
 import { escapeLine } from "../../base/display/control-characters.ts";
@@ -46,7 +47,8 @@ export class Omissions {
    * Records a key whose credentials were masked.
    *
    * @param paths the paths of the masked fields
-   * @param isObject whether the export has the value as an object that is marked for kubectl
+   * @param isObject whether the export has the value as an object, which gets an annotation that
+   *   makes kubectl reject it
    */
   addMasked(key: Uint8Array, paths: readonly string[], isObject: boolean): void {
     if (isObject) this.#hasMaskedObjects = true;

@@ -1,5 +1,6 @@
 /**
- * Finds out what a value in etcd is: an object of Kubernetes, other JSON, text or other bytes.
+ * Finds out for commands such as `walnut export` and `walnut open` what a value in etcd is: an
+ * object of Kubernetes, other JSON, text or other bytes.
  *
  * Many etcd clusters hold the state of Kubernetes, which is unreadable without its API server, and
  * that server does not run when its etcd is broken. So this module decodes the objects itself, into
@@ -7,8 +8,9 @@
  * protobuf (`decode-object.ts`), as JSON or as CBOR (`decode-cbor.ts`), and may be compressed
  * (`compression-frame.ts`). An encrypted object is recognized, but never decrypted.
  *
- * Any client can write any bytes, so a value that cannot be decoded is a result here, and no error.
- * The result still has its credentials. To show a value to people, use `shown-value.ts`.
+ * Any client can write any bytes, so a value that cannot be decoded gets the kind `damaged`, and
+ * throws no error. The result still has its credentials. To show a value to people, use
+ * `shown-value.ts`.
  */
 import { latin1FromBytes } from "../../base/binary/text.ts";
 import { isCompressionFrame, unpackFrame } from "./compression-frame.ts";

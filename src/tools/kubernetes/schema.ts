@@ -1,5 +1,6 @@
 /**
- * Looks up the protobuf fields of Kubernetes' stored kinds in a generated table
+ * Protobuf stores only the numbers of fields. To show a Kubernetes object as JSON,
+ * `decode-object.ts` needs their names and types, which this file looks up in a generated table
  * (docs/decisions/kubernetes-objects.md). A line of the table is parsed when an object first needs
  * it.
  *

@@ -1,6 +1,7 @@
 /**
- * Decides what may be shown of a value: everything but credentials. Every command that shows values
- * asks here, so that no command reveals what another masks.
+ * Decides what may be shown of a value in etcd: everything but the credentials of Kubernetes. Every
+ * command that masks values, such as `walnut export`, asks here, so that no command reveals what
+ * another masks.
  *
  * `credentials.ts` masks single fields of a decoded object. A value that cannot be decoded has no
  * fields to mask, so it is masked as a whole if it may be a Secret.
@@ -92,8 +93,8 @@ export function hasCredentials(key: Uint8Array, value: Uint8Array): boolean {
 
 /**
  * A fast filter before `hasCredentials`, for the millions of values in a log. It must neither
- * decode nor allocate, and takes offsets so that callers need no views. False is certain, and true
- * needs the full check.
+ * decode nor allocate, and takes offsets so that callers need not call `subarray`. If it returns
+ * false, the value has no credentials. If it returns true, call `hasCredentials`.
  */
 export function mayHaveCredentials(
   key: Uint8Array,
@@ -109,8 +110,8 @@ export function mayHaveCredentials(
 }
 
 /**
- * Whether `value[start, end)` can be an object of Kubernetes in any of its stored forms. False is
- * certain, and true needs decoding.
+ * Whether `value[start, end)` can be an object of Kubernetes in any of its stored forms. If it
+ * returns false, the value is none. If it returns true, only decoding can tell.
  */
 export function mayBeObject(value: Uint8Array, start = 0, end = value.length): boolean {
   if (end - start < 4) return false;

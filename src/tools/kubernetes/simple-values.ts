@@ -1,13 +1,14 @@
 /**
- * Reads the protobuf fields that do not become objects in JSON. These are the scalars, and the
- * small messages to which Kubernetes gives a JSON form of their own: times, durations, quantities,
- * `IntOrString`, and JSON that is stored as bytes.
+ * Part of decoding a Kubernetes object from protobuf (`decode-object.ts`). This file reads the
+ * fields that do not become objects in JSON. These are the scalars, and the small messages to which
+ * Kubernetes gives a JSON form of their own: times, durations, quantities, `IntOrString`, and JSON
+ * that is stored as bytes.
  */
 import { WireError, WireReader, WireType } from "../../base/binary/wire.ts";
 import { formatDuration } from "../../base/go/go-values.ts";
 import { utcText } from "../../base/display/utc-time.ts";
 import { base64FromBytes } from "../../base/proto/base64.ts";
-import { damaged } from "./errors.ts";
+import { damagedObjectError } from "./errors.ts";
 import { parseJson, type Json } from "./json.ts";
 import type { SimpleType } from "./schema.ts";
 import { decodeText } from "./text.ts";
@@ -87,7 +88,8 @@ export function readSimpleValue(
 
 /** @throws KubernetesError if a field is stored with another wire type than its type has */
 export function expectWireType(found: number, expected: number, path: string): void {
-  if (found !== expected) throw damaged(path, `wire type ${found} instead of ${expected}`);
+  if (found !== expected)
+    throw damagedObjectError(path, `wire type ${found} instead of ${expected}`);
 }
 
 /** Converts a varint to an int64. The result is a bigint only if a number would lose digits. */
@@ -104,7 +106,7 @@ function readInteger(
   path: string,
 ): number | bigint {
   const value = signedInteger(reader.varint64());
-  if (value < lowest || value > highest) throw damaged(path, `${value} is out of range`);
+  if (value < lowest || value > highest) throw damagedObjectError(path, `${value} is out of range`);
   return value;
 }
 
@@ -117,7 +119,7 @@ function readSmallMessage(bytes: Uint8Array, path: string): SmallMessage {
     const tag = reader.tag();
     const number = Math.floor(tag / 8);
     const wireType = tag % 8;
-    if (number > 3) throw damaged(path, `an unexpected field ${number}`);
+    if (number > 3) throw damagedObjectError(path, `an unexpected field ${number}`);
 
     if (wireType === WireType.varint) {
       integers[number - 1] = signedInteger(reader.varint64());
@@ -135,11 +137,14 @@ function readEmbeddedJson(bytes: Uint8Array, path: string): Json {
   const [text] = readSmallMessage(bytes, path).strings;
   if (text === undefined || text === "") return null;
   const value = parseJson(text);
-  if (value === undefined) throw damaged(path, "it should contain JSON");
+  if (value === undefined) throw damagedObjectError(path, "it should contain JSON");
   return value;
 }
 
-/** Reads an `IntOrString`. Field 1 is 0 for the integer in field 2, or else the string counts. */
+/**
+ * Reads an `IntOrString`. Field 1 is 0 for the integer in field 2, and otherwise the value is the
+ * string.
+ */
 function readIntOrString(bytes: Uint8Array, path: string): Json {
   const { integers, strings } = readSmallMessage(bytes, path);
   const isInteger = Number(integers[0] ?? 0) === 0;
@@ -163,11 +168,12 @@ function readTime(bytes: Uint8Array, type: "time" | "microtime", path: string): 
 
 function secondsText(seconds: number, path: string): string {
   const text = utcText(seconds);
-  if (text === undefined) throw damaged(path, `a time ${seconds} seconds from 1970`);
+  if (text === undefined) throw damagedObjectError(path, `a time ${seconds} seconds from 1970`);
   return text;
 }
 
 function microsecondsText(nanoseconds: number | bigint, path: string): string {
-  if (nanoseconds < 0 || nanoseconds >= 1e9) throw damaged(path, `${nanoseconds} nanoseconds`);
+  if (nanoseconds < 0 || nanoseconds >= 1e9)
+    throw damagedObjectError(path, `${nanoseconds} nanoseconds`);
   return String(Math.floor(Number(nanoseconds) / 1000)).padStart(6, "0");
 }

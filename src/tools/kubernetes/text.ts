@@ -1,4 +1,7 @@
-/** Converts the bytes of keys, values and protobuf fields to text, and decides which are text. */
+/**
+ * Decides whether the bytes of a key, a value or a protobuf field are text, and decodes them. It
+ * serves `walnut export`, and the decoders of Kubernetes objects.
+ */
 import { latin1FromBytes, NATIVE_BYTES_MIN, textFromUtf8 } from "../../base/binary/text.ts";
 
 const TAB = 0x09;

@@ -1,6 +1,8 @@
 /**
- * Decodes the protobuf fields that the table lacks: those of newer versions of Kubernetes, and
- * those of kinds outside its own groups. They are shown by their numbers.
+ * Part of decoding a Kubernetes object from protobuf (`decode-object.ts`). This file decodes the
+ * fields whose names Walnut's generated table (`schema.ts`) lacks: those of newer versions of
+ * Kubernetes, and those of kinds outside Kubernetes' own API groups. They are shown by their
+ * numbers.
  *
  * Protobuf does not say whether a length-delimited field is text, a message or binary data, so the
  * most likely form is chosen. A wrong guess hides nothing, because each form shows all the

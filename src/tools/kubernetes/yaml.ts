@@ -1,5 +1,6 @@
 /**
- * Writes YAML in the form that kubectl prints, and that kubectl reads back as the same object.
+ * Writes the YAML in which commands such as `walnut export` show Kubernetes objects. It has the
+ * form that kubectl prints, and kubectl reads it back as the same object.
  *
  * The `yaml` library decides how a string is written. Maps, lists and the most common strings are
  * written here, because that is twenty times as fast, and an export has millions of them. The

@@ -1,7 +1,8 @@
 /**
- * Describes who may do what: the users and roles of a cluster or of a file, without passwords.
+ * The form in which `walnut auth import` and `walnut auth export` hold the users and roles of a
+ * cluster or of a file. It has no passwords.
  *
- * The user `root` and the role `root` are left out, so no plan can change them. A cluster with
+ * The user `root` and the role `root` are left out, so no import can change them. A cluster with
  * authentication must have that user, and that role allows everything whatever is granted to it.
  * Other users may still have the role.
  */
@@ -18,7 +19,7 @@ export interface Permission extends KeyRange {
   readonly type: AccessType;
 }
 
-/** The permissions of a role, by the `rangeIdOf` their key ranges. */
+/** The permissions of a role, indexed by key range (`rangeIdOf`). */
 export type Permissions = ReadonlyMap<string, Permission>;
 
 export interface Access {

@@ -1,5 +1,6 @@
 /**
- * Carries out the steps of a plan, and stops if another client changes a user or a role.
+ * Carries out the plan of `walnut auth import`. Each step of the plan is one change of a user or a
+ * role (`plan-steps.ts`). It stops if another client changes a user or a role meanwhile.
  *
  * The Auth service has no conditional writes. But each change increments the auth revision by one,
  * so an unexpected revision shows that somebody else has changed something. The revision is checked
@@ -49,7 +50,10 @@ export async function applySteps(
 /** Changes users and roles, and counts its changes to know which auth revision to expect. */
 class AuthWriter {
   readonly #client: Client;
-  /** The revision of the plan, plus the number of changes that this writer has made. */
+  /**
+   * The auth revision at which the plan was made, plus the number of changes that this writer has
+   * made.
+   */
   #expectedRevision: number;
 
   constructor(client: Client, authRevision: number) {

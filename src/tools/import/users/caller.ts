@@ -1,6 +1,6 @@
 /**
- * Finds out as which user an import runs, so that `checkSteps` can reject a plan that would lock
- * that user out.
+ * Finds out as which user `walnut auth import` runs, so that `checkSteps` can reject changes that
+ * would lock that user out.
  */
 import { X509Certificate } from "node:crypto";
 import type { ClientOptions } from "../../../client/client.ts";

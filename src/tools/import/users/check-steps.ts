@@ -1,6 +1,7 @@
 /**
- * Rejects a plan of users and roles that would lock the caller out, or would restore access that an
- * administrator has withdrawn. It does no I/O.
+ * Checks the steps that `walnut auth import` has planned, each of which changes a user or a role.
+ * It rejects them if they would lock out the user who runs the command (the caller), or would
+ * restore access that an administrator has withdrawn. It does no I/O.
  */
 import { shellWord } from "../../../base/display/shell-word.ts";
 import { ImportError } from "../errors.ts";
@@ -39,9 +40,10 @@ export function checkSteps(
 }
 
 /**
- * Rejects the creation of a user that may have been deleted on purpose. `walnut user delete`
- * withdraws a user's certificates, and leaves the role of the same name behind. A job that imports
- * the unchanged file afterwards must not make those certificates work again.
+ * Rejects the creation of a user that may have been deleted on purpose. After `walnut user delete`,
+ * the user's certificates no longer work, and the role with the user's name remains. So a role
+ * without its user is a sign of such a deletion. A job that imports the unchanged file afterwards
+ * must not make those certificates work again.
  */
 function checkNewUser(user: string, { access }: ClusterAccess): void {
   if (!access.roles.has(user)) return;

@@ -1,6 +1,7 @@
 /**
- * A value in the users file, with its location. Each method reads the value as one type, and throws
- * a `KeyFileError` that names the location if the value has another type.
+ * A value in the file of users and roles that `walnut auth import` reads, with its location in that
+ * file. Each method reads the value as one type, and throws a `KeyFileError` that names the
+ * location if the value has another type.
  */
 import { closestWord } from "../../../base/display/closest-word.ts";
 import { KeyFileError } from "../../key-files/errors.ts";

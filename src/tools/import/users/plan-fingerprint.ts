@@ -1,4 +1,8 @@
-/** Identifies a plan of `auth import`, so that a job can apply exactly the plan that was reviewed. */
+/**
+ * Computes the fingerprint of the changes that `walnut auth import` has planned. `--dry-run` prints
+ * this short hash, and a later run with `--fingerprint` uses it to prove that it applies what a
+ * person has reviewed (`../fingerprint.ts`).
+ */
 import { Fingerprint } from "../fingerprint.ts";
 import type { Step } from "./plan-steps.ts";
 import type { ClusterAccess } from "./read-cluster.ts";

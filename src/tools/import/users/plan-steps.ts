@@ -8,9 +8,9 @@
  *
  * - All grants come before all revocations. What a user may do both before and after the plan, it
  *   may do at all times.
- * - A user is created before the role of the same name, and deleted before that role. A role
- *   without its user marks a name as withdrawn (`check-steps.ts`), so an import that is interrupted
- *   while it creates both must not leave only the role.
+ * - A user is created before the role of the same name, and deleted before that role. If only the
+ *   role exists, `check-steps.ts` assumes that the user was deleted on purpose, and does not create
+ *   it again. So an interrupted import must not leave only the role.
  */
 import { type Access, type Permission, type Permissions, sortedByName, unionOf } from "./access.ts";
 
@@ -27,7 +27,7 @@ export type Step =
     };
 
 /** What happens to the cluster's users and roles that the file does not list. */
-export type Unlisted = "keep" | "prune";
+export type UnlistedPolicy = "keep" | "prune";
 
 /** The order in which the kinds of steps are applied. */
 const STEP_ORDER: readonly Step["kind"][] = [
@@ -43,7 +43,7 @@ const STEP_ORDER: readonly Step["kind"][] = [
 ];
 
 /** Returns the steps from the cluster's access (`present`) to the file's (`listed`), in order. */
-export function planSteps(present: Access, listed: Access, unlisted: Unlisted): Step[] {
+export function planSteps(present: Access, listed: Access, unlisted: UnlistedPolicy): Step[] {
   const wanted = unlisted === "prune" ? withRolesNamedAfterUsers(listed, present) : listed;
   const steps = [
     ...sortedByName(wanted.users).flatMap(([user, roles]) =>
@@ -60,8 +60,8 @@ export function planSteps(present: Access, listed: Access, unlisted: Unlisted): 
 
 /**
  * Adds each unlisted role of the cluster that has the name of a listed user, without permissions.
- * Pruning then empties such a role, and does not delete it. `walnut certificate` adds the role so
- * that it can later mark the user's name as withdrawn.
+ * Pruning then empties such a role, and does not delete it. `walnut certificate` adds such a role
+ * so that, if the user is deleted, the remaining role shows that the name must not be used again.
  */
 function withRolesNamedAfterUsers(listed: Access, present: Access): Access {
   const roles = new Map(listed.roles);

@@ -1,4 +1,7 @@
-/** Reads the users and roles of a running cluster through etcd's Auth service. */
+/**
+ * Reads the users and roles of a running cluster through etcd's Auth service, for `walnut auth
+ * import` and `walnut auth export`.
+ */
 import { AuthDefinition } from "../../../base/proto/generated/etcdserverpb/auth.ts";
 import type { Client } from "../../../client/client.ts";
 import { RpcError } from "../../../client/errors.ts";
@@ -17,7 +20,7 @@ const { methods } = AuthDefinition;
 /** Each of these reads goes through the raft log, so concurrent reads share one disk sync. */
 const CONCURRENT_READS = 32;
 
-/** The users and roles of a cluster at one auth revision, and what a plan's checks need to know. */
+/** The users and roles of a cluster at one auth revision, and the facts that `checkSteps` needs. */
 export interface ClusterAccess {
   readonly access: Access;
   readonly clusterId: bigint;

@@ -1,5 +1,6 @@
 /**
- * Reads the users file, which lists the users and roles that a cluster should have:
+ * Reads the input of `walnut auth import`, the users file. It lists the users and roles that a
+ * cluster should have:
  *
  * ```yaml
  * roles:
@@ -11,8 +12,9 @@
  *     roles: [shop]
  * ```
  *
- * The reader of key files parses the file, so the same encodings and limits apply. That reader sees
- * a map with the keys `roles` and `users`, and returns the value of each section as JSON.
+ * The file is parsed by the reader of key files (`tools/key-files/`), which are the input of
+ * `walnut import`. So the same encodings and limits apply. That reader sees a map with the keys
+ * `roles` and `users`, and returns the value of each section as JSON.
  */
 import { isOpenPrefix } from "../../../base/input/open-prefix.ts";
 import { EVERYTHING_FROM, type KeyRange, prefixEnd } from "../../../base/key-ranges.ts";
@@ -28,7 +30,7 @@ import {
   ROOT,
 } from "./access.ts";
 import { FileValue, unknownFieldText } from "./file-value.ts";
-import type { Unlisted } from "./plan-steps.ts";
+import type { UnlistedPolicy } from "./plan-steps.ts";
 import { scalarText } from "./write-file.ts";
 
 const SECTIONS = ["roles", "users"];
@@ -38,7 +40,7 @@ const PERMISSION_FIELDS = ["access", ...RANGE_FIELDS, "to", "encoding"];
 
 export interface UsersFile {
   readonly access: Access;
-  /** Whether the file lists the user root. It may do so, although no plan changes that user. */
+  /** Whether the file lists the user root. It may do so, although no import changes that user. */
   readonly listsRootUser: boolean;
 }
 
@@ -53,7 +55,7 @@ export interface UsersFile {
 export async function readUsersFile(
   entries: AsyncIterable<readonly FileKeyValue[]>,
   name: string,
-  unlisted: Unlisted,
+  unlisted: UnlistedPolicy,
 ): Promise<UsersFile> {
   const sections = await readSections(entries, name);
   const file = new FileValue(null, name);

@@ -1,4 +1,8 @@
-/** Describes a step in the words of the file. Different steps have different texts. */
+/**
+ * Returns the line that `walnut auth import` prints for one planned change, in the notation of the
+ * imported file. Different steps must have different texts, because the plan's fingerprint is a
+ * hash of these lines.
+ */
 import type { Step } from "./plan-steps.ts";
 import { permissionText, scalarText } from "./write-file.ts";
 

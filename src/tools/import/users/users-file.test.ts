@@ -8,7 +8,7 @@ import { prefixEnd } from "../../../base/key-ranges.ts";
 import { readKeyStream } from "../../key-files/read-keys.ts";
 import { type Access, ACCESS_TYPES, hasAnyKey, permissionsOf } from "./access.ts";
 import { checkSteps } from "./check-steps.ts";
-import { planSteps, type Unlisted } from "./plan-steps.ts";
+import { planSteps, type UnlistedPolicy } from "./plan-steps.ts";
 import { readUsersFile, type UsersFile } from "./read-file.ts";
 import { usersFileText } from "./write-file.ts";
 
@@ -22,7 +22,7 @@ users:
     roles: [shop]
 `;
 
-function read(content: string | Buffer, unlisted: Unlisted = "prune"): Promise<UsersFile> {
+function read(content: string | Buffer, unlisted: UnlistedPolicy = "prune"): Promise<UsersFile> {
   return readUsersFile(
     readKeyStream(Readable.from([Buffer.from(content)]), "users"),
     "users",

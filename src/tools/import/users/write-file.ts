@@ -1,4 +1,7 @@
-/** Writes users and roles as the YAML that `read-file.ts` reads. */
+/**
+ * Formats the output of `walnut auth export`: users and roles, as the YAML that `walnut auth
+ * import` reads (`read-file.ts`).
+ */
 import { isUtf8 } from "node:buffer";
 import { equalBytes } from "../../../base/binary/bytes.ts";
 import { isOpenPrefix } from "../../../base/input/open-prefix.ts";

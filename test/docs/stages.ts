@@ -10,6 +10,8 @@ export interface Stage {
 const pathsOf = (...names: readonly string[]): string[] => names.map((name) => `docs/${name}.md`);
 
 const SHARED_STAGES: readonly Stage[] = [
+  // The commands of etcdctl need a running server.
+  { pages: pathsOf("reference/differences"), before: "walnut" },
   // Pages whose commands need a running server. The last of them enables authentication.
   {
     pages: pathsOf(
@@ -17,7 +19,6 @@ const SHARED_STAGES: readonly Stage[] = [
       "operate/top",
       "develop/gateway",
       "recover/inspecting",
-      "reference/command",
       "operate/authentication",
     ),
     before: "walnut --enable-pprof",

@@ -1,4 +1,4 @@
-/** The examples of docs/develop/client.md are one program, which prints what the page says. */
+/** The examples of each page on the client are one program, which prints what the page says. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,15 +7,15 @@ import { Walnut } from "../../src/embedding/exports.ts";
 import { PROJECT } from "../support/binaries.ts";
 import { runScript, scriptsOf } from "./scripts.ts";
 
-const PAGE = "docs/develop/client.md";
-
-test("the program of docs/develop/client.md prints what the page says", async (t) => {
-  const dataDir = mkdtempSync(join(tmpdir(), "walnut-page-"));
-  const walnut = await Walnut.start({ dataDir });
-  t.after(async () => {
-    await walnut.stop();
-    rmSync(dataDir, { recursive: true });
+for (const page of ["docs/develop/client.md", "docs/reference/client.md"]) {
+  test(`the program of ${page} prints what the page says`, async (t) => {
+    const dataDir = mkdtempSync(join(tmpdir(), "walnut-page-"));
+    const walnut = await Walnut.start({ dataDir });
+    t.after(async () => {
+      await walnut.stop();
+      rmSync(dataDir, { recursive: true });
+    });
+    const [program] = scriptsOf(readFileSync(join(PROJECT, page), "utf8"), page);
+    await runScript(t, program!, walnut.clientUrls[0]);
   });
-  const [program] = scriptsOf(readFileSync(join(PROJECT, PAGE), "utf8"), PAGE);
-  await runScript(t, program!, walnut.clientUrls[0]);
-});
+}

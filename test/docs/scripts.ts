@@ -20,7 +20,11 @@ export interface Script {
  * The `js` blocks of these pages are one program, and their `text` blocks its output. All other
  * blocks stand alone.
  */
-const PROGRAMS = ["docs/develop/client.md", "docs/develop/testing-with-etcd.md"];
+const PROGRAMS = [
+  "docs/develop/client.md",
+  "docs/reference/client.md",
+  "docs/develop/testing-with-etcd.md",
+];
 
 /** What a block may use without declaring it, and the packages that this project does not install. */
 const CONTEXT = `

@@ -1,5 +1,5 @@
 /**
- * The recipe for OpenTelemetry in docs/develop/client.md makes a span for each call of both
+ * The recipe for OpenTelemetry in docs/reference/client.md makes a span for each call of both
  * clients, below the caller's span.
  */
 import assert from "node:assert/strict";
@@ -31,7 +31,7 @@ await server.stop();
 `;
 
 test("the recipe for OpenTelemetry records each call below the active span, without keys or values", async () => {
-  const page = readFileSync(join(PROJECT, "docs/develop/client.md"), "utf8");
+  const page = readFileSync(join(PROJECT, "docs/reference/client.md"), "utf8");
   const [, recipe] = /^```mjs\n([^]*?)^```/m.exec(page)!;
   const { code, stdout, stderr } = await run(
     process.execPath,

@@ -1,6 +1,6 @@
 /**
- * Walnut embedded in a program: the published package, the examples of `docs/develop/embedding.md`,
- * and members in this process.
+ * Walnut embedded in a program: the published package, the examples of the manual, and members in
+ * this process.
  */
 import assert from "node:assert/strict";
 import {
@@ -50,16 +50,20 @@ interface Example {
   readonly output: string;
 }
 
+const EXAMPLE_PAGES = ["docs/develop/embedding.md", "docs/reference/libraries.md"];
+
+/** Returns each `js` block of the pages, with the `text` block that must follow it. */
 function examples(): Example[] {
-  const page = readFileSync(join(PROJECT, "docs/develop/embedding.md"), "utf8");
-  return page
-    .split(/^## /m)
-    .slice(1)
-    .map((section) => ({
-      title: section.slice(0, section.indexOf("\n")),
-      code: /```js\n([^]*?)```/.exec(section)![1]!,
-      output: /```text\n([^]*?)```/.exec(section)![1]!,
-    }));
+  return EXAMPLE_PAGES.flatMap((path) => {
+    const page = readFileSync(join(PROJECT, path), "utf8");
+    const blocks = [...page.matchAll(/^```js\n([^]*?)^```(?:\n\n```text\n([^]*?)^```)?/gm)];
+    assert.ok(blocks.length > 0, `${path} has no example`);
+    return blocks.map(({ index, 1: code, 2: output }) => {
+      const title = `${path}:${page.slice(0, index).split("\n").length}`;
+      assert.ok(output !== undefined, `${title} does not show its output`);
+      return { title, code: code!, output };
+    });
+  });
 }
 
 test("the package as it is published has every export, its types and its command; the examples run on it", async (t) => {
@@ -115,7 +119,7 @@ test("the package as it is published has every export, its types and its command
     assert.ok(code.includes(`from "${path}"`), `the documentation has no example of ${path}`);
   }
   for (const [i, example] of all.entries()) {
-    await t.test(`docs/develop/embedding.md: ${example.title}`, () => {
+    await t.test(example.title, () => {
       const cwd = join(folder, `example-${i}`);
       mkdirSync(cwd);
       const file = join(folder, `example-${i}.mjs`);

@@ -318,10 +318,10 @@ test(
 );
 
 test(
-  "the commands of docs/recover/log.md print what the page shows",
+  "the commands of docs/reference/history.md print what the page shows",
   { skip: skipReason() },
   async () => {
-    await runPages(["docs/recover/log.md"]);
+    await runPages(["docs/reference/history.md"]);
   },
 );
 

@@ -15,8 +15,6 @@ const SHARED_STAGES: readonly Stage[] = [
   // Pages whose commands need a running server. The last of them enables authentication.
   {
     pages: pathsOf(
-      "reference/metrics",
-      "operate/top",
       "develop/gateway",
       "recover/inspecting",
       "operate/authentication",
@@ -35,16 +33,11 @@ const SHARED_STAGES: readonly Stage[] = [
   },
   // Pages on tools that read a directory.
   {
-    pages: pathsOf(
-      "operate/sizes",
-      "recover/diff",
-      "recover/export",
-      "operate/open",
-      "recover/doctor",
-      "operate/archive",
-    ),
+    pages: pathsOf("recover/diff", "recover/export", "recover/doctor"),
     before: "directory_with_copies",
   },
+  { pages: pathsOf("operate/backup", "reference/backup"), before: "directory_with_copies" },
+  { pages: pathsOf("reference/metrics"), before: "walnut" },
   // The later pages upgrade, copy and restore the cluster of the first.
   {
     pages: pathsOf(

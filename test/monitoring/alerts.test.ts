@@ -38,7 +38,7 @@ test("each alert links to the same page as its row, whose link another test foll
 });
 
 test("each cause of a stall has the section that its alert links to", () => {
-  const page = readFileSync(join(PROJECT, "docs/operate/incidents.md"), "utf8");
+  const page = readFileSync(join(PROJECT, "docs/operate/diagnosis.md"), "utf8");
   for (const cause of STALL_CAUSES) assert.ok(page.includes(`\n### ${cause}\n`), cause);
 });
 

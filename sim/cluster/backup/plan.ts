@@ -93,7 +93,7 @@ export function backupPlanOf(seed: number): BackupPlan {
       segmentBytes: 4096,
       snapshotCount: random.pick([10, 30]),
       catchUpEntries: random.pick([2, 20]),
-      // Twins are told apart only by logs that reach back (docs/operate/backup.md#limits).
+      // Twins are told apart only by logs that reach back (docs/internals/ownership.md#limits).
       ...(rival === "twin" ? { snapshotCount: 100_000 } : { segmentsKept: random.pick([1, 2]) }),
     },
     hasSeparateLog: random.oneIn(3),

@@ -132,7 +132,7 @@ test("awaitRestore forbids a new cluster, and mounts the key of another cluster'
   assert.ok(volumes.some(({ secret }) => secret?.secretName === "theirs"));
 });
 
-test("the rules have each alert that the backup's page recommends", async () => {
+test("the rules have each alert that the table of the backup's metrics recommends", async () => {
   const rulesWith = async (rehearsalInterval: string): Promise<string> => {
     const manifests = await render({
       alerts: { enabled: true },
@@ -142,8 +142,8 @@ test("the rules have each alert that the backup's page recommends", async () => 
       .spec.groups.flatMap(({ rules }) => rules.map(({ expr }) => expr))
       .join("\n");
   };
-  const table = readFileSync(join(PROJECT, "docs/operate/backup.md"), "utf8")
-    .split("\n## Metrics")[1]!
+  const table = readFileSync(join(PROJECT, "docs/reference/metrics.md"), "utf8")
+    .split("\n## Of the backup")[1]!
     .split("\n## ")[0]!;
   const recommended = [...table.matchAll(/^\| `(\w+)` +\|[^|]+\| \S/gm)].map(([, name]) => name!);
   assert.ok(recommended.includes("conditional_writes"), recommended.join());

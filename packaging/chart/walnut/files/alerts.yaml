@@ -56,7 +56,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} sees frequent elections. `walnut doctor` names their causes."
-          runbook_url: docs/operate/incidents.md
+          runbook_url: docs/operate/diagnosis.md#why-did-the-leader-change
       - alert: WalnutFrequentRestarts
         expr: changes(process_start_time_seconds{job="walnut"}[15m]) > 2
         labels: { severity: warning }
@@ -71,7 +71,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} was stalled for more than 10 seconds in 15 minutes. Main cause: {{ $labels.cause }}."
-          runbook_url: docs/operate/incidents.md#{{ $labels.cause }}
+          runbook_url: docs/operate/diagnosis.md#{{ $labels.cause }}
       # 0.128 is the bound of a bucket. One slow sync of an idle member says nothing about its disk.
       # The duration includes waiting for a processor, for which WalnutTooLittleCpu fires.
       - alert: WalnutSlowDisk
@@ -187,7 +187,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "No member uploads the log."
-          runbook_url: docs/operate/backup.md#metrics
+          runbook_url: docs/operate/monitoring.md#no-member-uploads-the-backup
       - alert: WalnutBackupLags
         expr: >-
           walnut_backup_lag_seconds{job="walnut"} > 10 unless on (job, instance)
@@ -235,4 +235,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The backup's store has no conditional writes, so two writers can overwrite each other's objects."
-          runbook_url: docs/operate/backup-stores.md#s3
+          runbook_url: docs/operate/backup-stores.md#choose-a-service

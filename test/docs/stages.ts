@@ -10,47 +10,24 @@ export interface Stage {
 const pathsOf = (...names: readonly string[]): string[] => names.map((name) => `docs/${name}.md`);
 
 const SHARED_STAGES: readonly Stage[] = [
-  // The commands of etcdctl need a running server.
+  // These pages need a running server.
   { pages: pathsOf("reference/differences"), before: "walnut" },
-  // Pages whose commands need a running server. The last of them enables authentication.
-  {
-    pages: pathsOf(
-      "develop/gateway",
-      "recover/inspecting",
-      "operate/authentication",
-    ),
-    before: "walnut --enable-pprof",
-  },
-  // Pages for a mishap each, on a directory with that mishap.
-  {
-    pages: pathsOf(
-      "recover/database-is-full",
-      "recover/key-is-gone",
-      "recover/member-does-not-start",
-      "recover/quorum-is-lost",
-    ),
-    before: "",
-  },
-  // Pages on tools that read a directory.
-  {
-    pages: pathsOf("recover/diff", "recover/export", "recover/doctor"),
-    before: "directory_with_copies",
-  },
+  { pages: pathsOf("develop/gateway", "reference/metrics"), before: "walnut" },
+  // The backup of an etcd needs a directory with copies of its database.
   { pages: pathsOf("operate/backup", "reference/backup"), before: "directory_with_copies" },
-  { pages: pathsOf("reference/metrics"), before: "walnut" },
   // The later pages upgrade, copy and restore the cluster of the first.
   {
     pages: pathsOf(
       "operate/production",
       "operate/upgrading",
-      "recover/drill",
-      "recover/back-to-a-moment",
+      "recover/restore",
+      "reference/recovery",
     ),
     before: "",
   },
   // Recipes for other programs.
   {
-    pages: pathsOf("start/kubernetes-store", "start/patroni", "start/apisix", "start/applications"),
+    pages: pathsOf("start/applications"),
     before: `walnut init prod "m1=127.0.0.1:$CLIENT_PORT:$PEER_PORT"
     until_interrupted m1 "$PROJECT/dist/package/walnut.cjs" --cluster-dir prod --name m1 --data-dir m1.etcd
     await walnut endpoint health --cluster-dir prod`,

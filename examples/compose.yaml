@@ -10,7 +10,7 @@ x-member: &member
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
-  # The server sizes its caches for it (docs/operate/memory-limit.md).
+  # The server sizes its caches for it (docs/reference/settings.md#memory).
   mem_limit: 1g
   healthcheck:
     # CMD, because the image has no shell.

@@ -2,7 +2,7 @@
  * Draws the table as an SVG bar chart. The length of a bar is the ratio of a server's figure to
  * etcd's, so rows with different units can be compared. The scale is linear and ends at 4; longer
  * bars are cut off. A line on a bar is the range over the rounds. Why no charting library is used:
- * docs/decisions/bench-picture.md.
+ * docs/decisions/dependencies.md#the-benchmark.
  */
 import { describeSpread } from "../figures.ts";
 import { describeRatio, type Row } from "./rows.ts";

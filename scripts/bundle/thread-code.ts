@@ -3,7 +3,7 @@
  * bundle that the thread needs, and a loader for them (`thread-loader.ts`).
  *
  * The script is a string in the package, which the bundler of a program copies like any other. That
- * bundler would leave a separate file behind (`docs/decisions/worker-thread.md`).
+ * bundler would leave a separate file behind (`docs/decisions/packaging.md#worker-threads`).
  */
 import { hash } from "node:crypto";
 import type { Files } from "./package-files.ts";

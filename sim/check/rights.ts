@@ -1,6 +1,6 @@
 /**
  * Checks that no client read or wrote anything without permission, given users and roles that are
- * as new as guaranteed (docs/operate/authentication.md).
+ * as new as guaranteed (docs/operate/tls.md#add-users).
  *
  * - a read was allowed by the users and roles at some time between its call and its response: those
  *   that the member had applied, and for a linearizable read, all that were committed before;

@@ -140,7 +140,7 @@ export class Operator {
       member.cluster.memberRemove(memberId).then((answer) => answer.members),
     );
     // The last voter may still need the removed one, which is left to end by itself
-    // (docs/operate/cluster.md).
+    // (docs/reference/autopilot.md#operating-without-autopilot).
     const isNeeded = members?.filter(({ isLearner }) => !isLearner).length === 1;
     if (members === undefined || isNeeded || members.some(({ id }) => id === memberId)) {
       this.#unanswered = true;

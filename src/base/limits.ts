@@ -207,7 +207,7 @@ export const APPLY_BACKLOG_MAX = 5_000;
 
 /**
  * A member whose WAL has a damaged end may have lost entries, so it withholds votes at first
- * (docs/decisions/damaged-end.md). After this many election timeouts without a leader, it votes for
+ * (docs/decisions/recovery.md#a-damaged-end). After this many election timeouts without a leader, it votes for
  * members that may have the lost entries. By then, undamaged members have had ten chances to win an
  * election.
  */

@@ -106,7 +106,7 @@ export interface ServerOptions {
   readonly unsafeNoFsync?: boolean | undefined;
   /**
    * Path of a file or named pipe that gets a JSON line for each request
-   * (docs/operate/request-log.md).
+   * (docs/reference/diagnosis.md#the-request-log).
    */
   readonly requestLog?: string | undefined;
   /**

@@ -361,7 +361,7 @@ test(
       "initial-cluster",
       "experimental-downgrade-check-time",
     ]);
-    different.add("cors"); // one of the safer defaults in docs/reference/versions.md
+    different.add("cors"); // one of the safer defaults in docs/reference/differences.md
     for (const [name, usual] of shown) {
       assert.ok(isFlagName(name), name);
       const ours =

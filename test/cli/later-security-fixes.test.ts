@@ -1,4 +1,4 @@
-/** Walnut is free of two faults that etcd has fixed in 3.7.5 (docs/operate/authentication.md). */
+/** Walnut is free of two faults that etcd has fixed in 3.7.5 (docs/operate/tls.md#add-users). */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { request } from "node:https";

@@ -1,4 +1,4 @@
-/** The commands on a database with a zeroed page (docs/recover/salvage.md). */
+/** The commands on a database with a zeroed page (docs/reference/recovery.md#salvage). */
 import assert from "node:assert/strict";
 import { execSync } from "node:child_process";
 import {

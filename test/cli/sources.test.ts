@@ -1,5 +1,5 @@
 /**
- * Each kind of source, given to each command that reads one (docs/recover/inspecting.md,
+ * Each kind of source, given to each command that reads one (docs/reference/recovery.md#low-level-commands,
  * "Sources").
  *
  * All sources have the key `color`: `green` at revision 2, `blue` at revision 3. The archive's

@@ -1,5 +1,5 @@
 /**
- * Which locks and elections exclude each other, as docs/develop/locks.md says: those of npm `etcd3`
+ * Which locks and elections exclude each other, as docs/develop/client.md#locks-and-elections says: those of npm `etcd3`
  * and `walnut/etcd3` on one side, the queues of the Lock and Election services, `walnut lock` and
  * `walnut/client` on the other.
  */

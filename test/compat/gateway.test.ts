@@ -284,7 +284,7 @@ test("websockets get the same answers as from etcd", { skip: skipReason() }, asy
       closeAfter: 1,
     },
     { path: "/v3/lease/keepalive", frames: ['{"ID":1}', '{"ID":2}'], closeAfter: 2 },
-    // etcd 3.7 never answers this one (docs/reference/versions.md).
+    // etcd 3.7 never answers this one (docs/reference/differences.md).
     ...(reference().version.startsWith("3.7.")
       ? []
       : [{ path: "/v3/kv/range", frames: ['{"key":"Zm9v"}'] }]),

@@ -1,6 +1,6 @@
 /**
  * What autopilot's compaction does to real clients whose watches have missed nothing:
- * docs/decisions/quiet-watches.md.
+ * docs/decisions/network.md#quiet-watches.
  */
 import assert from "node:assert/strict";
 import test from "node:test";

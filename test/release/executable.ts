@@ -280,7 +280,7 @@ test("the executable on a machine without Node", async (t) => {
     assert.equal((await archiver.stop()).code, 0, archiver.describe());
   });
 
-  // A pipe needs the library, which keeps its mode (docs/decisions/standard-streams.md).
+  // A pipe needs the library, which keeps its mode (docs/decisions/tricks.md#standard-streams).
   await t.test("a brief command whose output is no pipe writes no library", async () => {
     root.addProgram("/bin/sh");
     const changedAt = (): bigint => statSync(root.path("/tmp"), { bigint: true }).mtimeNs;

@@ -3,7 +3,7 @@
  * `crc32.Update`, each call continues the checksum of the bytes before.
  *
  * There are two implementations, and each is used for the sizes at which it is faster
- * (docs/decisions/checksums.md). Lookup tables in JavaScript serve very short inputs, and
+ * (docs/decisions/storage.md#checksums). Lookup tables in JavaScript serve very short inputs, and
  * WebAssembly (`crc32c-wasm.ts`) serves longer inputs. If WebAssembly is not available, the tables
  * serve all sizes.
  */

@@ -2,7 +2,7 @@
 import { secondsText } from "../display/durations.ts";
 import { type MemberEvent, STALL_CAUSES, type StallCause } from "./events.ts";
 
-/** The code of a cause. docs/operate/incidents.md describes each code. */
+/** The code of a cause. docs/operate/diagnosis.md#why-did-the-leader-change describes each code. */
 export type Cause = StallCause | "network" | "dns" | "crash" | "stop" | "transfer";
 
 /** The explanation of an election, a stall or the end of a member's run. */

@@ -1,6 +1,6 @@
 /**
  * Turns the records of the members into _incidents_: sentences that tell an operator what has
- * happened to the cluster, and why (docs/operate/incidents.md). `walnut doctor`, the page of
+ * happened to the cluster, and why (docs/operate/diagnosis.md#why-did-the-leader-change). `walnut doctor`, the page of
  * `walnut open` and the log of a member show them.
  *
  * No single member knows why the leader has changed. A follower only sees that the heartbeats have

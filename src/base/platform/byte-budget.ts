@@ -1,5 +1,5 @@
 /**
- * Limits the memory that the calls in progress use together (docs/operate/memory-limit.md).
+ * Limits the memory that the calls in progress use together (docs/reference/settings.md#memory).
  *
  * Without a limit, many large requests or responses at the same time could exceed the memory of the
  * process. So each large call has a reservation in a budget, which holds two kinds of bytes:

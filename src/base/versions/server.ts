@@ -2,7 +2,7 @@
  * The version that a member acts as, and the defaults that follow from it.
  *
  * This directory has the tables of what etcd 3.5, 3.6 and 3.7 do differently
- * (docs/reference/versions.md). Other modules read these tables, and never compare versions to
+ * (docs/reference/differences.md). Other modules read these tables, and never compare versions to
  * choose a behaviour.
  *
  * - The cluster version decides everything that reaches the log, `db` and other members:

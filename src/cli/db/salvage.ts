@@ -1,6 +1,6 @@
 /**
  * `walnut db salvage` writes what is left of a damaged snapshot or `db` to a new snapshot file
- * (docs/recover/salvage.md). The source is never changed.
+ * (docs/reference/recovery.md#salvage). The source is never changed.
  *
  * Exit codes: 0 if the file was written; 4 if it was not, because data is lost and `--accept-loss`
  * is missing; and 1 if the source has no damaged page, or the command has failed.

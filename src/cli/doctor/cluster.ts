@@ -1,6 +1,6 @@
 /**
  * `walnut doctor --endpoints` gathers the facts of a running cluster, has them judged, and prints
- * what to do (docs/operate/doctor-endpoints.md).
+ * what to do (docs/operate/diagnosis.md#is-the-cluster-healthy).
  */
 import type { ClusterFacts } from "../../tools/doctor/cluster/facts.ts";
 import { maybeDecision } from "../../tools/doctor/cluster/fold.ts";

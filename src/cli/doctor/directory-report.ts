@@ -1,5 +1,5 @@
 /**
- * Formats the verdict on one data directory as text and as JSON (docs/recover/doctor.md). Nothing
+ * Formats the verdict on one data directory as text and as JSON (docs/reference/recovery.md#walnut-doctor-dir). Nothing
  * here does I/O.
  *
  * The text names the member, lists the facts about its files, states the verdict in the sentences

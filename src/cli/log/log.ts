@@ -1,6 +1,6 @@
 /**
  * `walnut log` prints what has happened in a cluster, and who did it, from the write-ahead log of a
- * data directory, an archive or a backup (docs/recover/log.md). It changes nothing, so a member may
+ * data directory, an archive or a backup (docs/reference/history.md#walnut-log-and-walnut-history). It changes nothing, so a member may
  * be running on the directory.
  *
  * The log has the requests, but neither their outcomes nor their revisions. So `tools/history`

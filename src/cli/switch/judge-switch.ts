@@ -24,7 +24,7 @@ import { checkService } from "./service-check.ts";
 
 /**
  * The resident memory of a member that has just started is estimated from these two figures
- * (docs/operate/memory-limit.md).
+ * (docs/reference/settings.md#memory).
  */
 const EMPTY_MEMBER_BYTES = mebibytes(100);
 const BYTES_PER_KEY = 150;

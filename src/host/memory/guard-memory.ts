@@ -1,4 +1,4 @@
-/** Connects a `MemoryGuard` to the real process (docs/operate/memory-limit.md). */
+/** Connects a `MemoryGuard` to the real process (docs/reference/settings.md#memory). */
 import type { Log } from "../../base/platform/log.ts";
 import { NodeClock } from "../../base/platform/node/clock.ts";
 import { releaseGarbage } from "../../base/platform/node/process/garbage.ts";

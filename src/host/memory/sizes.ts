@@ -1,5 +1,5 @@
 /**
- * Divides a memory limit among the parts of a server (docs/operate/memory-limit.md).
+ * Divides a memory limit among the parts of a server (docs/reference/settings.md#memory).
  *
  * The program itself needs a fixed amount. The caches and the work in progress get fixed shares of
  * the rest. What they leave is for the key index, for connections and for garbage.

@@ -1,6 +1,6 @@
 /**
  * A member records recent events, such as stalls and leader changes, so that an incident can be
- * explained afterwards (docs/operate/incidents.md). This file gives the member what it needs for
+ * explained afterwards (docs/operate/diagnosis.md#why-did-the-leader-change). This file gives the member what it needs for
  * that, and serves the events at `GET /walnut/events`.
  *
  * The page is for clients that may read the member list. Only root sees the fields that name users

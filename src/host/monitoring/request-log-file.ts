@@ -1,5 +1,5 @@
 /**
- * Writes the request log to a file or a named pipe (docs/operate/request-log.md).
+ * Writes the request log to a file or a named pipe (docs/reference/diagnosis.md#the-request-log).
  *
  * A slow disk, or a pipe that nobody reads, must not slow the member down. So lines wait in memory
  * up to a limit, and further lines are dropped. The invariants are:

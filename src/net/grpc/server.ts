@@ -3,7 +3,7 @@
  * of each call, and carries messages and statuses between the clients and the handlers.
  *
  * It does not use `node:http2`, which needs several times the processor time for an empty call, and
- * whose texts, limits and memory use cannot be controlled (docs/decisions/grpc-transport.md).
+ * whose texts, limits and memory use cannot be controlled (docs/decisions/network.md#grpc).
  * Unknown methods and messages above the size limit are rejected with grpc-go's texts, which
  * clients of etcd expect.
  *

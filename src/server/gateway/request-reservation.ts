@@ -1,5 +1,5 @@
 /**
- * Makes a large request wait for memory (docs/operate/memory-limit.md).
+ * Makes a large request wait for memory (docs/reference/settings.md#memory).
  *
  * Under a memory limit, many large requests at once could exhaust the memory. So this class stands
  * between a request's body and its reader. A small body passes through. Once a body turns out to be

@@ -1,6 +1,6 @@
 /**
  * The JSON of the page `/walnut/usage`, which says who has used a member in the last seconds. The
- * member writes it, and `walnut top` reads it (docs/operate/top.md).
+ * member writes it, and `walnut top` reads it (docs/operate/diagnosis.md#who-causes-the-load).
  */
 
 /** The path of the page. The query `?seconds=N` selects how far back the report goes. */

@@ -1,5 +1,5 @@
 /**
- * Collects what `walnut top` shows: who causes the load of a running cluster (docs/operate/top.md).
+ * Collects what `walnut top` shows: who causes the load of a running cluster (docs/operate/diagnosis.md#who-causes-the-load).
  *
  * Each member counts only its own clients, so the reader polls every endpoint and adds up the
  * results. What it learns depends on the server:

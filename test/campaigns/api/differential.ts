@@ -70,7 +70,7 @@ async function compareServers(
   for (let number = 1; number <= options.requests; number++) {
     let request = nextRequest(random, view);
     // etcd then returns the hash of that compaction in place of the current one
-    // (docs/reference/versions.md).
+    // (docs/reference/differences.md).
     if (hasCompactedAtZero && request.method === "HashKV" && request.message["revision"] === 0) {
       request = { ...request, message: { revision: view.revision } };
     }

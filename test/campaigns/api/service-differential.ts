@@ -333,7 +333,7 @@ class ComparisonRun {
     const random = this.#random;
     const first = key(random);
     // Not for a range without an end, for which etcd 3.5.30 checks only the permission for the
-    // first key (docs/operate/authentication.md).
+    // first key (docs/operate/tls.md#add-users).
     const end = rangeEnd(random, first);
     const creation = {
       key: first,

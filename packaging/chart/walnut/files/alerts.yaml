@@ -62,7 +62,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has restarted {{ $value }} times in 15 minutes."
-          runbook_url: docs/operate/incidents.md#crash
+          runbook_url: docs/operate/diagnosis.md#crash
       # It fires for the total of a member's stalls, with the label of the largest cause.
       - alert: WalnutStalls
         expr: >-
@@ -131,7 +131,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The data of {{ $labels.instance }} fills more than 80 % of the quota."
-          runbook_url: docs/recover/database-is-full.md
+          runbook_url: docs/recover/damaged-disk.md#the-database-is-full
       # This alert and the next leave out members whose autopilot defragments them.
       - alert: WalnutFileNearQuota
         expr: >-
@@ -141,7 +141,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The database file of {{ $labels.instance }} has more than 80 % of the quota."
-          runbook_url: docs/recover/database-is-full.md
+          runbook_url: docs/recover/damaged-disk.md#the-database-is-full
       - alert: WalnutFragmented
         expr: >-
           etcd_mvcc_db_total_size_in_bytes{job="walnut"} - etcd_mvcc_db_total_size_in_use_in_bytes{job="walnut"}
@@ -151,7 +151,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "More than half of the database file of {{ $labels.instance }} is free pages."
-          runbook_url: docs/operate/cluster.md#compact-and-defragment
+          runbook_url: docs/reference/autopilot.md#compact-and-defragment
       - alert: WalnutPrefixQuotaNearlyFull
         expr: walnut_prefix_quota_used_bytes{job="walnut"} / (walnut_prefix_quota_limit_bytes{job="walnut"} > 0) > 0.8
         for: 10m
@@ -196,7 +196,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The backup is more than 10 seconds behind {{ $labels.instance }}."
-          runbook_url: docs/operate/backup.md#when-the-store-is-down
+          runbook_url: docs/operate/backup.md#when-the-backup-fails
       - alert: WalnutBackupRejected
         expr: walnut_backup_rejected{job="walnut"} == 1
         labels: { severity: critical }
@@ -209,7 +209,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The backup's task {{ $labels.task }} fails on {{ $labels.instance }}."
-          runbook_url: docs/operate/backup.md#when-the-store-is-down
+          runbook_url: docs/operate/backup.md#when-the-backup-fails
       - alert: WalnutBackupRehearsalFailed
         expr: walnut_backup_rehearsal_outcome{job="walnut", outcome="failed"} == 1
         labels: { severity: critical }
@@ -221,7 +221,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Entries or objects of the backup were lost. Some moments cannot be restored."
-          runbook_url: docs/operate/backup.md#when-the-store-is-down
+          runbook_url: docs/operate/backup.md#when-the-backup-fails
       # The number is twice the default of --backup-rehearsal-interval, in seconds.
       - alert: WalnutBackupRehearsalOverdue
         expr: walnut_backup_rehearsal_age_seconds{job="walnut"} > 172800

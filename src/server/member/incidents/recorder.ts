@@ -1,6 +1,6 @@
 /**
  * Records what happens to this member, so that an operator can later learn why there was an
- * election or a slow moment (docs/operate/incidents.md). It only observes, and never changes what
+ * election or a slow moment (docs/operate/diagnosis.md#why-did-the-leader-change). It only observes, and never changes what
  * the member does.
  *
  * The events are starts and ends, changes and transfers of the leadership, alarms, stalls of this

@@ -1,6 +1,6 @@
 /**
  * Decides by the quotas of its prefixes whether a write is proposed, waits or fails
- * (docs/decisions/prefix-quotas.md).
+ * (docs/decisions/storage.md#prefix-quotas).
  *
  * The size of a prefix changes only when a write is applied. A flood of concurrent writes could
  * therefore all pass the same check. So the bytes of admitted writes count as in flight until they

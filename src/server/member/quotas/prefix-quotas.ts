@@ -1,6 +1,6 @@
 /**
  * Prefix quotas keep one application from filling the database, which would stop all writes
- * (docs/decisions/prefix-quotas.md). etcd has no such feature.
+ * (docs/decisions/storage.md#prefix-quotas). etcd has no such feature.
  *
  * The member that receives a write checks it before it is proposed. `PrefixUse` knows the size of
  * each prefix, and `Admission` lets the write pass, wait or fail. This file connects them: it

@@ -5,7 +5,7 @@
  *
  * etcd's leader sends no heartbeats while its disk hangs, so the followers elect a new leader.
  * Walnut writes in the background, so its heartbeats go on, and raft notices nothing. A stall must
- * therefore be detected here and acted on (docs/recover/stalled-disk.md):
+ * therefore be detected here and acted on (docs/recover/damaged-disk.md#a-disk-hangs):
  *
  * - The member reports that it is not ready (`unlessStalled`).
  * - A leader transfers its leadership (`handover.ts`).

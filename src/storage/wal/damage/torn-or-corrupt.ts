@@ -19,7 +19,7 @@
  *
  * One doubt remains: if the last save was synced and then lost a sector, it looks like a torn
  * write. So the result, a `DamagedTail`, says what may have been lost.
- * `docs/decisions/damaged-end.md` explains what a member does about that.
+ * `docs/decisions/recovery.md#a-damaged-end` explains what a member does about that.
  */
 import { corruptionError } from "./corruption-error.ts";
 import { checksumText } from "../format/encoder.ts";

@@ -15,7 +15,7 @@
  *   time. Otherwise saves at full speed would wait for them.
  * - If a cut needs the file before it is filled, the rest stays a hole, which also reads as zeros.
  *
- * `docs/decisions/durable-writes.md` has the reasons.
+ * `docs/decisions/storage.md#durable-writes` has the reasons.
  */
 import { describeError } from "../../../base/errors.ts";
 import type { Clock } from "../../../base/platform/clock.ts";

@@ -1,6 +1,6 @@
 /**
  * Judges a running cluster of etcd or Walnut, for `walnut doctor --endpoints`
- * (docs/operate/doctor-endpoints.md).
+ * (docs/operate/diagnosis.md#is-the-cluster-healthy).
  *
  * `gather/` first reads the facts from the members. Everything else here only computes: each check
  * in `checks/` is a function from those facts to an `Outcome`, and this file combines the outcomes

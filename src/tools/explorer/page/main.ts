@@ -1,5 +1,5 @@
 /**
- * The script of the page that `walnut open` serves (docs/operate/open.md). It runs in the browser,
+ * The script of the page that `walnut open` serves (docs/operate/diagnosis.md#browse-a-cluster). It runs in the browser,
  * and uses no framework.
  *
  * The page has several views, such as the keys, the timeline or the cluster. The fragment of the

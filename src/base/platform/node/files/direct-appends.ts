@@ -2,7 +2,7 @@
  * Makes small durable appends cheap, by writing them with O_DIRECT onto blocks that were zeroed in
  * advance. The disk then receives a single write for each append. A write through the page cache
  * also wakes the kernel's own threads, and the first write to a block that is only reserved also
- * waits for the file system's journal (docs/decisions/durable-writes.md).
+ * waits for the file system's journal (docs/decisions/storage.md#durable-writes).
  *
  * O_DIRECT can write only whole blocks. So a write begins with the bytes that its first block
  * already has, as a write from the page cache does, and ends with zeros where the file has zeros.

@@ -3,7 +3,7 @@
  * `readNow`, `readCached`, `endOfData` and locking run on the calling thread.
  *
  * The WAL's hot path is `writeDurably`. It takes one of three ways, which have the same effect
- * (docs/decisions/durable-writes.md):
+ * (docs/decisions/storage.md#durable-writes):
  *
  * 1. A write and an fdatasync on the main descriptor. This always works, but takes two tasks in the
  *    thread pool.

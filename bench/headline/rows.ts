@@ -39,7 +39,7 @@ function compare(theirs: readonly number[], ours: readonly number[]): Comparison
 
 /**
  * The rows for the README in their order, with their titles there. A rate becomes a time, so that
- * less is better in each. The killed leader is last, because its ratio mostly measures etcd's
+ * less is better in each. The failed leader is last, because its ratios mostly measure etcd's
  * request timeout.
  */
 const HEADLINES = new Map([
@@ -49,11 +49,13 @@ const HEADLINES = new Map([
     "CPU time of a secure put, at 40 a second, after five minutes",
   ],
   ["three members on a busy host, one put in flight", "1,000 puts, one at a time, on a busy host"],
+  ["secure, at rest: anonymous memory", "memory of a single secure member at rest"],
   [
     "secure, three members, 40 puts/s: anonymous memory",
     "memory of a secure member after five minutes of puts",
   ],
   ["leader killed: the longest call", "the longest call when the leader is killed"],
+  ["leader silent: the longest call", "the longest call when the leader goes silent"],
 ]);
 
 /** In Markdown. */
@@ -70,11 +72,7 @@ export function headlinesOf(rows: readonly Row[], etcdName: string): string {
     const ratio = figures[1]! / figures[0]!;
     return `| ${[HEADLINES.get(title), ...cells, ratio.toFixed(2)].join(" | ")} |`;
   });
-  return [
-    `| three members; less is better | ${etcdName} | Walnut | ratio |`,
-    "|-|-:|-:|-:|",
-    ...lines,
-  ].join("\n");
+  return [`| less is better | ${etcdName} | Walnut | ratio |`, "|-|-:|-:|-:|", ...lines].join("\n");
 }
 
 export const describeRatio = (ratio: Spread): string =>

@@ -7,7 +7,7 @@ import { chmodSync, existsSync, readFileSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { PROJECT } from "../../packaging/release.ts";
 import { ServiceManager } from "../support/service-manager.ts";
-import { installLine } from "./readme.ts";
+import { installLine } from "./install-line.ts";
 import { host, type Program, Root } from "./root.ts";
 
 const NOTIFY_SOCKET = "/run/notify";
@@ -32,7 +32,7 @@ export class DebianMachine {
     return this.root.run(["sh", "-ec", line], { cwd: "/tmp", input: "y\n" });
   }
 
-  /** Installs a package with its line of the README, or with another one. */
+  /** Installs a package with its line of the manual, or with another one. */
   async install(path: string, line = installLine(path)): Promise<string> {
     this.root.write(`/tmp/${basename(path)}`, readFileSync(path));
     return this.shell(line);

@@ -143,7 +143,7 @@ async function onCleanMachine(
     },
   );
 
-  await t.test("the README's line installs the executable", async () => {
+  await t.test("the manual's line installs the executable", async () => {
     await machine.install(PACKAGES.packedExecutable);
     assert.match(await machine.shell("walnut history /var/lib/etcd/default a"), /\b1\b/);
   });

@@ -172,7 +172,7 @@ test("the npm package and the Debian package have the manual, without a broken l
     assert.ok(pages.includes("docs/internals/raft.md"), root);
     // No package has the source. This page says so, and `test/docs/links.test.ts` follows its links
     // in the checkout.
-    const intoSource = "docs/internals/watch-the-log.md: ../../src/";
+    const intoSource = "docs/start/watch-the-log.md: ../../src/";
     assert.deepEqual(
       brokenLinks(root, pages).filter((link) => !link.startsWith(intoSource)),
       [],

@@ -13,7 +13,7 @@ import { reference } from "../support/binaries.ts";
 import { AUTHORITY, Openssl } from "../support/openssl.ts";
 import { run, skipWithout } from "../support/tools.ts";
 import { unpackImage } from "./image-layout.ts";
-import { installLine } from "./readme.ts";
+import { installLine } from "./install-line.ts";
 import { host, type Program, type Start } from "./root.ts";
 
 const NODE_ADDRESS = "127.0.0.2";
@@ -179,7 +179,7 @@ test("the image has the public certificate authorities, with that of S3", () => 
   assert.ok(names.some((name) => name.includes("CN=Amazon Root CA 1")));
 });
 
-test("the README's line loads the image, and the tarball has the same image as the folder", async () => {
+test("the manual's line loads the image, and the tarball has the same image as the folder", async () => {
   assert.equal(skipWithout("podman", "podman"), false);
   // Podman's own folders are hidden by empty ones, so that the machine keeps no image.
   const isolate = "for folder in /var/lib /run /dev/shm; do mount -t tmpfs tmpfs $folder; done";

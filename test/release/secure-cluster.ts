@@ -1,6 +1,6 @@
 /**
- * The three commands of the README: from the executable in three network namespaces, and with the
- * Debian package.
+ * The three commands of `docs/start/install.md`: from the executable in three network namespaces,
+ * and with the Debian package.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -19,7 +19,7 @@ import { DebianMachine } from "./debian-machine.ts";
 import { host } from "./root.ts";
 
 const [INIT, START, CERTIFICATE] = /^walnut init prod.*\n.*\n.*/m
-  .exec(readFileSync(join(PROJECT, "README.md"), "utf8"))![0]
+  .exec(readFileSync(join(PROJECT, "docs/start/install.md"), "utf8"))![0]
   .split("\n")
   .map((line) => line.replace(/ +#.*/, "")) as [string, string, string];
 const WORKSTATION = "10.0.0.254";

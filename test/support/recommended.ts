@@ -1,5 +1,5 @@
 /**
- * The set-up that the README recommends: members from `walnut init` with mutual TLS,
+ * The set-up that the manual recommends: members from `walnut init` with mutual TLS,
  * authentication, autopilot and an encrypted backup.
  */
 import { mkdirSync } from "node:fs";

@@ -1,7 +1,7 @@
 /**
- * Makes the manual's pictures of the page. A real Kubernetes control plane runs on three members
+ * Makes the manual's picture of the Timeline. A real Kubernetes control plane runs on three members
  * with autopilot and a backup. One member has lost its disk, and a namespace is deleted. The manual
- * is part of the npm package, so reduce the pictures to 256 colours before you commit them.
+ * is part of the npm package, so reduce the picture to 256 colours before you commit it.
  *
  *     node test/campaigns/page/picture.ts BIN_DIR                                  `BIN_DIR` has kube-apiserver, kube-controller-manager and kubectl
  *     WALNUT_SCREENSHOTS=pictures node test/campaigns/page/picture.ts BIN_DIR      also writes every view, light and dark, wide and narrow
@@ -26,13 +26,9 @@ const REPLICAS = { api: 5, cache: 2, web: 6, worker: 3 };
 /** The chart of the writes has a bar for each second, so the Pods start one after another. */
 const POD_PAUSE_MS = 400;
 const PODS = idOf("/registry/pods/billing/");
-/** The files of the views that the manual shows. */
-const MANUAL: Readonly<Record<string, string>> = {
-  cluster: "operate/open-cluster.png",
-  value: "operate/open-keys.png",
-  sizes: "operate/open.png",
-  deletion: "recover/timeline.png",
-};
+/** The one view that the manual shows, and its file. */
+const MANUAL_VIEW = "deletion";
+const MANUAL_FILE = join(PROJECT, "docs/pictures/timeline.png");
 const MANUAL_HEIGHT_MAX = 945;
 /**
  * An expression that replaces the temporary data directory with the one that the manual's text
@@ -100,9 +96,9 @@ async function save(page: Page, name: string, action: string, ready: string): Pr
   await page.until(
     `document.querySelector("${ready}") && ![...document.querySelectorAll("td")].some((cell) => cell.textContent === "…")`,
   );
-  if (name in MANUAL) {
+  if (name === MANUAL_VIEW) {
     await page.evaluate(USUAL_PATH);
-    writeFileSync(join(PROJECT, "docs", MANUAL[name]!), await page.picture(MANUAL_HEIGHT_MAX));
+    writeFileSync(MANUAL_FILE, await page.picture(MANUAL_HEIGHT_MAX));
   }
   if (pictures === undefined) return;
   mkdirSync(pictures, { recursive: true });

@@ -15,7 +15,7 @@ export interface Verdict {
 }
 
 /** The page that names the hosts on which Walnut is worse than etcd. The README links to it. */
-export const LIMITS_PAGE = "docs/operate/hardened-hosts.md";
+export const LIMITS_PAGE = "docs/reference/systems.md";
 
 /** The section "Limits" of a page, on one line. */
 export function limitsIn(page: string): string {

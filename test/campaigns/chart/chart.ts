@@ -102,7 +102,7 @@ test("the chart has the version of the package", () => {
 });
 
 test("the manual's table has every value", () => {
-  const page = readFileSync(join(PROJECT, "docs/operate/kubernetes.md"), "utf8");
+  const page = readFileSync(join(PROJECT, "docs/reference/chart.md"), "utf8");
   const undocumented = (path: string, value: unknown): string[] => {
     if (page.includes(`| \`${path}\` `)) return [];
     const fields = typeof value === "object" ? Object.entries(value!) : [];

@@ -8,7 +8,7 @@ import { parse } from "yaml";
 import { PROJECT } from "../../support/binaries.ts";
 import type { ControlPlane } from "../../support/control-plane.ts";
 import { CHART, mustFind, renderAsGiven } from "./helm.ts";
-import { Section } from "./pods/manual.ts";
+import { CHART_REFERENCE, Section } from "./pods/manual.ts";
 
 /** Each real parent keeps values of its own under the alias. */
 const OF_PARENT = ["--set=etcd.prefix=/shop"];
@@ -136,8 +136,9 @@ test("the recipe for leaving Bitnami's chart renders, and keeps the URLs without
 });
 
 test("each recipe of the manual gives the Services that the parents address", async (t) => {
-  const page = readFileSync(join(PROJECT, "docs/operate/chart-as-dependency.md"), "utf8");
-  const recipes = [...page.matchAll(/^```yaml\n(.*?)^```/gms)].map(
+  const page = readFileSync(join(PROJECT, CHART_REFERENCE), "utf8");
+  const section = page.split("\n## As a dependency\n")[1]!.split("\n## ")[0]!;
+  const recipes = [...section.matchAll(/^```yaml\n(.*?)^```/gms)].map(
     ([, text]) => parse(text!) as object,
   );
   assert.equal(recipes.length, 3);

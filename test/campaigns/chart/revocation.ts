@@ -8,7 +8,7 @@ import type { ClusterReport } from "../../../src/tools/doctor/cluster/judge-clus
 import { SecureSite } from "../../support/secure-site.ts";
 import { type Manifest, PROGRAMS, render } from "./helm.ts";
 import { Members, type Secrets } from "./members.ts";
-import { manual, Section } from "./pods/manual.ts";
+import { CHART_REFERENCE, manual, Section } from "./pods/manual.ts";
 
 const SECRET = "walnut-authorities";
 
@@ -47,11 +47,12 @@ export async function revokeAsInManual(t: TestContext, kubeconfig: string): Prom
     `cd ${folder}; curl -sSf --noproxy '*' --cacert ca.crt --cert tls.crt --key tls.key ${urlOf(ordinal)}/version`;
 
   await site.must(
-    manual("Replace the authorities") + new Section("Revoke a certificate").inline("step revoke"),
+    manual("Replace the authorities", CHART_REFERENCE) +
+      new Section("Revoke a certificate", CHART_REFERENCE).inline("step revoke"),
   );
   // The list is binary, and must survive the download for a later revocation.
   await site.must(
-    `mv authorities first\n${manual("Replace the authorities")}cmp {first,authorities}/*.crl`,
+    `mv authorities first\n${manual("Replace the authorities", CHART_REFERENCE)}cmp {first,authorities}/*.crl`,
   );
   const updated = await secrets();
   const order = [1, 0, 2]; // at first, the pod in which doctor runs lacks the list

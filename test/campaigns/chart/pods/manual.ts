@@ -5,6 +5,9 @@ import { join } from "node:path";
 import { stepsOf } from "../../../docs/page.ts";
 import { PROJECT } from "../../../support/binaries.ts";
 
+/** The page with the chart's values, its security settings and the recipes for a dependency. */
+export const CHART_REFERENCE = "docs/reference/chart.md";
+
 /** The text of a page from a heading to the next one. */
 export class Section {
   readonly #place: string;

@@ -1,10 +1,8 @@
 /** A chart in the operator's folder `parent`, which has nothing but one dependency. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { Section } from "./manual.ts";
+import { CHART_REFERENCE, Section } from "./manual.ts";
 import type { Site } from "./site.ts";
-
-export const DEPENDENCY_PAGE = "docs/operate/chart-as-dependency.md";
 
 /**
  * Writes its `Chart.yaml`. @param entry of the dependency, in YAML; default: Walnut's chart under
@@ -12,7 +10,7 @@ export const DEPENDENCY_PAGE = "docs/operate/chart-as-dependency.md";
  */
 export function writeParent(
   site: Site,
-  entry = new Section("Replace the dependency", DEPENDENCY_PAGE).values,
+  entry = new Section("Replace the dependency", CHART_REFERENCE).values,
 ): void {
   for (const folder of ["charts", "templates"]) {
     mkdirSync(join(site.home, "parent", folder), { recursive: true });

@@ -14,8 +14,8 @@ import {
 } from "../../../../../src/client/exports.ts";
 import { PROJECT, reference } from "../../../../support/binaries.ts";
 import { writeEtcdImage } from "../etcd-image.ts";
-import { manual, Section } from "../manual.ts";
-import { DEPENDENCY_PAGE, writeParent } from "../parent-chart.ts";
+import { CHART_REFERENCE, manual, Section } from "../manual.ts";
+import { writeParent } from "../parent-chart.ts";
 import { issueCertificates } from "../secured-values.ts";
 import { DOMAIN, IMAGES, type Site } from "../site.ts";
 import { Workload, type Access } from "../workload.ts";
@@ -79,7 +79,7 @@ export async function adoptionAsDependency(site: Site, hasTls = false): Promise<
 
   // The chart of the tests works only in a release with the name `etcd`.
   const rename = (text: string): string => text.replaceAll(/\bshop(-etcd)?\b/g, "etcd");
-  const recipe = new Section("APISIX", DEPENDENCY_PAGE);
+  const recipe = new Section("APISIX", CHART_REFERENCE);
   const auth = "auth: { rootPasswordSecretName: walnut-root, jwt: { secretName: walnut-jwt } }";
   const [copyTokenKey] = /^kubectl get secret etcd-jwt-token .*\n.*/m.exec(
     manual("Move to Walnut", PAGE),
@@ -87,7 +87,7 @@ export async function adoptionAsDependency(site: Site, hasTls = false): Promise<
   const commands = [
     ...recipe.blocks,
     copyTokenKey,
-    manual("Replace the dependency", DEPENDENCY_PAGE),
+    manual("Replace the dependency", CHART_REFERENCE),
   ].map(rename);
   writeParent(site);
   site.write("walnut.yaml", `${rename(recipe.values)}  ${auth}\n`);

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { until } from "../../../../../src/base/test-support/until.ts";
 import { issueForShop } from "../certificates.ts";
-import { manual, Section } from "../manual.ts";
+import { CHART_REFERENCE, manual, Section } from "../manual.ts";
 import { issueCertificates, OWN_TLS } from "../secured-values.ts";
 import { REMOVE_RELEASE, REPOSITORY, ROLLOUT, type Site } from "../site.ts";
 import { withNewId, Workload, type Access } from "../workload.ts";
@@ -33,7 +33,7 @@ export async function commands(site: Site, protection: Protection): Promise<void
 
   if (access.user !== undefined) {
     await load.step("change the password", 3, async () => {
-      const command = new Section("Authentication").inline("user passwd");
+      const command = new Section("Authentication", CHART_REFERENCE).inline("user passwd");
       await site.shell(
         withUser(
           `echo ${NEW_PASSWORD} | kubectl exec -i walnut-0 -- ${command} --interactive=false`,

@@ -19,7 +19,7 @@ export async function earlierMoment(site: Site): Promise<void> {
   await inPod("del /shop/color");
   await pause(APART_MS);
 
-  const [check, restore] = new Section("Restore an earlier moment").blocks.map((block) =>
+  const [check, restore] = new Section("Restore an earlier point in time").blocks.map((block) =>
     block.replace("s3://bucket/prod", backupUrl).replace(/--to \S+/, `--to ${moment}`),
   );
   await site.shell(

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { until } from "../../../../../src/base/test-support/until.ts";
 import { PutRequest } from "../../../../../src/client/exports.ts";
 import { issueForShop } from "../certificates.ts";
-import { manual, Section } from "../manual.ts";
+import { CHART_REFERENCE, manual, Section } from "../manual.ts";
 import { ROOT } from "../secured-values.ts";
 import { DOMAIN, NEXT_TAG, REPOSITORY, ROLLOUT, UNINSTALL, type Site } from "../site.ts";
 import { PATIENCE, Workload, type Access } from "../workload.ts";
@@ -20,7 +20,7 @@ export async function mutualTls(site: Site): Promise<void> {
   );
 
   const secured = await load.step("turn mutual TLS on", 3, async () => {
-    await site.shell(manual("Turn it on for a running release"));
+    await site.shell(manual("Turn it on for a running release", CHART_REFERENCE));
     await renew(site, load);
   });
   assert.deepEqual(secured, founders);
@@ -35,7 +35,7 @@ export async function mutualTls(site: Site): Promise<void> {
 
   await load.step("replace the authorities", 3, async () => {
     const step = (args: string): Promise<string> =>
-      site.shell(`${manual("Replace the authorities")}step ${args}`);
+      site.shell(`${manual("Replace the authorities", CHART_REFERENCE)}step ${args}`);
     await step("add");
     await untilDoctorSays(site, /is safe to switch to the new peer/);
     await renew(site, load);
@@ -77,7 +77,7 @@ export async function mutualTls(site: Site): Promise<void> {
   await load.step("install with authorities from walnut init", 3, async () => {
     await site.shell(`${UNINSTALL}\nkubectl delete secret walnut-authorities\nrm -r authorities`);
     await site.shell(
-      `${manual("Your own Secret, and Argo CD")}${INSTALL},tls.authoritiesSecretName=walnut-authorities\n${ROLLOUT}`,
+      `${manual("Your own Secrets, and Argo CD", CHART_REFERENCE)}${INSTALL},tls.authoritiesSecretName=walnut-authorities\n${ROLLOUT}`,
     );
     await renew(site, load);
   });
@@ -92,7 +92,7 @@ async function renew(site: Site, load: Workload): Promise<void> {
 }
 
 async function untilDoctorSays(site: Site, expected: RegExp): Promise<void> {
-  const doctor = new Section("Replace the authorities").inline("walnut doctor");
+  const doctor = new Section("Replace the authorities", CHART_REFERENCE).inline("walnut doctor");
   let report = "";
   const says = async (): Promise<boolean> => {
     report = await site.shell(`${doctor} 2>&1 || true`); // a finding sets the exit code

@@ -37,7 +37,9 @@ export async function staticPod(site: Site): Promise<void> {
   await store.step(
     "write to etcd",
     ETCD_IMAGE,
-    new Section("Switch from etcd", "docs/start/kubernetes-store.md").inline("images import"),
+    new Section("Switch a control plane from etcd", "docs/reference/applications.md").inline(
+      "images import",
+    ),
   );
   const report = await checkSwitch("", [PACKAGES.executable]);
   assertProblems(report, []);

@@ -1,4 +1,4 @@
-# docs/operate/kubernetes.md describes each value.
+# docs/reference/chart.md describes each value.
 
 image:
   registry: "" # for a repository that names none

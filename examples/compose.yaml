@@ -1,4 +1,4 @@
-# Three members with autopilot on one machine (docs/start/packages.md#compose).
+# Three members with autopilot on one machine (docs/start/install.md#compose).
 #
 #   docker compose up --detach --wait
 #   etcdctl --endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379 endpoint health

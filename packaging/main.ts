@@ -1,6 +1,6 @@
 /**
  * `npm run package`: makes the npm tarball, the executable, the .deb and the image in
- * `dist/release`, from the built bundle (docs/start/packages.md). `--arm64` makes them for that
+ * `dist/release`, from the built bundle (docs/start/install.md). `--arm64` makes them for that
  * processor, too. It uses no network. Nothing in a package depends on the time, the user or the
  * folder of the build.
  */

@@ -207,9 +207,9 @@ export const APPLY_BACKLOG_MAX = 5_000;
 
 /**
  * A member whose WAL has a damaged end may have lost entries, so it withholds votes at first
- * (docs/decisions/recovery.md#a-damaged-end). After this many election timeouts without a leader, it votes for
- * members that may have the lost entries. By then, undamaged members have had ten chances to win an
- * election.
+ * (docs/decisions/recovery.md#a-damaged-end). After this many election timeouts without a leader,
+ * it votes for members that may have the lost entries. By then, undamaged members have had ten
+ * chances to win an election.
  */
 export const DAMAGED_END_VOTE_SOME_TIMEOUTS = 10;
 /**

@@ -1,6 +1,6 @@
 /**
- * Each kind of source, given to each command that reads one (docs/reference/recovery.md#low-level-commands,
- * "Sources").
+ * Each kind of source, given to each command that reads one
+ * (docs/reference/recovery.md#low-level-commands, "Sources").
  *
  * All sources have the key `color`: `green` at revision 2, `blue` at revision 3. The archive's
  * snapshot is of revision 2; its log has both.

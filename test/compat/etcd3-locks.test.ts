@@ -1,7 +1,7 @@
 /**
- * Which locks and elections exclude each other, as docs/develop/client.md#locks-and-elections says: those of npm `etcd3`
- * and `walnut/etcd3` on one side, the queues of the Lock and Election services, `walnut lock` and
- * `walnut/client` on the other.
+ * Which locks and elections exclude each other, as docs/develop/client.md#locks-and-elections says:
+ * those of npm `etcd3` and `walnut/etcd3` on one side, the queues of the Lock and Election
+ * services, `walnut lock` and `walnut/client` on the other.
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";

@@ -1,7 +1,7 @@
 /**
  * Each command and option of `etcdctl` 3.6 and 3.7 is run three times: etcdctl on etcd, `walnut` on
- * etcd, and etcdctl on Walnut. Output and exit code are the same. docs/reference/differences.md#the-commands lists
- * what differs on purpose.
+ * etcd, and etcdctl on Walnut. Output and exit code are the same.
+ * docs/reference/differences.md#the-commands lists what differs on purpose.
  */
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";

@@ -107,7 +107,7 @@ dashboard:
 fullnameOverride: ""
 selectorLabels: {}
 
-# For a dependency of another chart: docs/operate/chart-as-dependency.md.
+# For a dependency of another chart: docs/reference/chart.md#as-a-dependency.
 nameOverride: ""
 otherStatefulSets: []
 

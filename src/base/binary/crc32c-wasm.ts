@@ -1,6 +1,7 @@
 /**
  * Calculates CRC-32C in WebAssembly. From about fifty bytes on, which is the size of most records,
- * this is several times as fast as lookup tables in JavaScript (docs/decisions/storage.md#checksums).
+ * this is several times as fast as lookup tables in JavaScript
+ * (docs/decisions/storage.md#checksums).
  *
  * The module has no source file in another language, and no compiled file. It is assembled at run
  * time from the instructions at the end of this file, so the code that runs can be read here.

@@ -1,7 +1,8 @@
 /**
  * The events that a member records about itself, and their JSON format. The member serves its
  * record at `/walnut/events`, and keeps it in a file in its data directory
- * (docs/operate/diagnosis.md#why-did-the-leader-change). `incidents.ts` explains how the records are used.
+ * (docs/operate/diagnosis.md#why-did-the-leader-change). `incidents.ts` explains how the records
+ * are used.
  *
  * A _run_ is the time from a member's start to its end. All IDs are hexadecimal strings.
  */

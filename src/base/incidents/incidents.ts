@@ -1,7 +1,7 @@
 /**
  * Turns the records of the members into _incidents_: sentences that tell an operator what has
- * happened to the cluster, and why (docs/operate/diagnosis.md#why-did-the-leader-change). `walnut doctor`, the page of
- * `walnut open` and the log of a member show them.
+ * happened to the cluster, and why (docs/operate/diagnosis.md#why-did-the-leader-change). `walnut
+ * doctor`, the page of `walnut open` and the log of a member show them.
  *
  * No single member knows why the leader has changed. A follower only sees that the heartbeats have
  * stopped, and that looks the same after a stall, a crash and a partition. So each member records

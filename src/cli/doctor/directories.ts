@@ -1,6 +1,7 @@
 /**
  * `walnut doctor DIRECTORY…` examines each data directory, compares those of one cluster, repairs
- * them if `--fix` is given, and then prints a report (docs/reference/recovery.md#walnut-doctor-dir).
+ * them if `--fix` is given, and then prints a report
+ * (docs/reference/recovery.md#walnut-doctor-dir).
  *
  * Of several directories, the highest of these exit codes counts:
  *

@@ -1,6 +1,6 @@
 /**
- * Formats the verdict on one data directory as text and as JSON (docs/reference/recovery.md#walnut-doctor-dir). Nothing
- * here does I/O.
+ * Formats the verdict on one data directory as text and as JSON
+ * (docs/reference/recovery.md#walnut-doctor-dir). Nothing here does I/O.
  *
  * The text names the member, lists the facts about its files, states the verdict in the sentences
  * of `verdict-summary.ts`, and ends with the ways out.

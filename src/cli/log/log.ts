@@ -1,7 +1,7 @@
 /**
  * `walnut log` prints what has happened in a cluster, and who did it, from the write-ahead log of a
- * data directory, an archive or a backup (docs/reference/history.md#walnut-log-and-walnut-history). It changes nothing, so a member may
- * be running on the directory.
+ * data directory, an archive or a backup (docs/reference/history.md#walnut-log-and-walnut-history).
+ * It changes nothing, so a member may be running on the directory.
  *
  * The log has the requests, but neither their outcomes nor their revisions. So `tools/history`
  * reads it in up to three passes: for the revisions if they are asked for, for the outcomes, and

@@ -1,6 +1,7 @@
 /**
  * `walnut recover` writes the database as it was at a point of the log, as a snapshot from which a
- * new cluster can be started (docs/reference/history.md#walnut-recover). The source is never changed.
+ * new cluster can be started (docs/reference/history.md#walnut-recover). The source is never
+ * changed.
  *
  * Exit codes: 0 if the file was written; 4 if it was written, but from a member's `db` in which
  * corruption is suspected; and 1 if the point cannot be recovered, or the command has failed.

@@ -1,7 +1,7 @@
 /**
  * A member records recent events, such as stalls and leader changes, so that an incident can be
- * explained afterwards (docs/operate/diagnosis.md#why-did-the-leader-change). This file gives the member what it needs for
- * that, and serves the events at `GET /walnut/events`.
+ * explained afterwards (docs/operate/diagnosis.md#why-did-the-leader-change). This file gives the
+ * member what it needs for that, and serves the events at `GET /walnut/events`.
  *
  * The page is for clients that may read the member list. Only root sees the fields that name users
  * or keys, and the reasons for autopilot's actions.

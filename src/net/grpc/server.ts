@@ -3,9 +3,9 @@
  * of each call, and carries messages and statuses between the clients and the handlers.
  *
  * It does not use `node:http2`, which needs several times the processor time for an empty call, and
- * whose texts, limits and memory use cannot be controlled (docs/decisions/network.md#grpc).
- * Unknown methods and messages above the size limit are rejected with grpc-go's texts, which
- * clients of etcd expect.
+ * whose texts, limits and memory use cannot be controlled (docs/decisions/network.md#grpc). Unknown
+ * methods and messages above the size limit are rejected with grpc-go's texts, which clients of
+ * etcd expect.
  *
  * The server shares its thread with raft, and its memory with all clients. So no client may take
  * much of either:

@@ -3,7 +3,8 @@
  *
  * "Healthy" and "Nothing is lost" only mean that no check has failed, and some damage leaves no
  * trace in the files. But people delete their last good copy on these words. So each such verdict
- * comes with this list. `docs/reference/recovery.md#walnut-doctor-dir` has the table of all checks.
+ * comes with this list. `docs/reference/recovery.md#walnut-doctor-dir` has the table of all
+ * checks.
  */
 import type { DirectoryFacts } from "./read-directory.ts";
 import { hasOtherVoters } from "./rules/membership.ts";

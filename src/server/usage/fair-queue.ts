@@ -1,5 +1,6 @@
 /**
- * Shares the member's thread among the clients that read much (docs/operate/prefix-quotas.md#fair-sharing).
+ * Shares the member's thread among the clients that read much
+ * (docs/operate/prefix-quotas.md#fair-sharing).
  *
  * A member serves all clients on one thread. Cutting each large read into slices is not enough: a
  * client with a hundred reads would get a hundred slices in each event loop iteration, and a small

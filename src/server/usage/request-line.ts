@@ -1,5 +1,6 @@
 /**
- * Formats a line of the request log, which is one JSON object (docs/reference/diagnosis.md#the-request-log).
+ * Formats a line of the request log, which is one JSON object
+ * (docs/reference/diagnosis.md#the-request-log).
  *
  * Values and passwords must never reach the log. So of a request's content, a line shows only the
  * keys, and the name of a user who has logged in successfully.

@@ -1,6 +1,7 @@
 /**
  * A source is the argument that tells a command what to read: a data directory, an archive, a
- * single file, or the URL of a server or of a backup (docs/reference/recovery.md#low-level-commands, "Sources").
+ * single file, or the URL of a server or of a backup
+ * (docs/reference/recovery.md#low-level-commands, "Sources").
  *
  * All commands must agree on what an argument means, or one would accept a path that the next
  * rejects. So every command classifies its argument with `findSource`, and then asks

@@ -42,7 +42,8 @@ const MASKED_ANNOTATION = "masked by walnut, export with --show-secrets to apply
 
 /**
  * Returns the JSON line of a key-value, without a line end. It has at most one of the fields
- * `object`, `value` and `valueBase64`. `docs/reference/history.md#walnut-export` describes the fields.
+ * `object`, `value` and `valueBase64`. `docs/reference/history.md#walnut-export` describes the
+ * fields.
  */
 export function jsonLine(keyValue: ExportedKeyValue, options: ExportOptions = {}): string {
   const { key, createRevision, modRevision, version, lease } = keyValue;

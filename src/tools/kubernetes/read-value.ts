@@ -4,9 +4,9 @@
  *
  * Many etcd clusters hold the state of Kubernetes, which is unreadable without its API server, and
  * that server does not run when its etcd is broken. So this module decodes the objects itself, into
- * the JSON that the API would show (docs/decisions/dependencies.md#kubernetes-objects). An object is stored as
- * protobuf (`decode-object.ts`), as JSON or as CBOR (`decode-cbor.ts`), and may be compressed
- * (`compression-frame.ts`). An encrypted object is recognized, but never decrypted.
+ * the JSON that the API would show (docs/decisions/dependencies.md#kubernetes-objects). An object
+ * is stored as protobuf (`decode-object.ts`), as JSON or as CBOR (`decode-cbor.ts`), and may be
+ * compressed (`compression-frame.ts`). An encrypted object is recognized, but never decrypted.
  *
  * Any client can write any bytes, so a value that cannot be decoded gets the kind `damaged`, and
  * throws no error. The result still has its credentials. To show a value to people, use

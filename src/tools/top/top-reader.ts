@@ -1,5 +1,6 @@
 /**
- * Collects what `walnut top` shows: who causes the load of a running cluster (docs/operate/diagnosis.md#who-causes-the-load).
+ * Collects what `walnut top` shows: who causes the load of a running cluster
+ * (docs/operate/diagnosis.md#who-causes-the-load).
  *
  * Each member counts only its own clients, so the reader polls every endpoint and adds up the
  * results. What it learns depends on the server:

@@ -1,7 +1,7 @@
 /**
  * Records what happens to this member, so that an operator can later learn why there was an
- * election or a slow moment (docs/operate/diagnosis.md#why-did-the-leader-change). It only observes, and never changes what
- * the member does.
+ * election or a slow moment (docs/operate/diagnosis.md#why-did-the-leader-change). It only
+ * observes, and never changes what the member does.
  *
  * The events are starts and ends, changes and transfers of the leadership, alarms, stalls of this
  * member (`delays.ts`, `stall-events.ts`), and silences of its peers (`silences.ts`). They go to

@@ -4,7 +4,8 @@
  * Such a member may have lost a vote, or entries that it had acknowledged. Raft assumes that this
  * never happens, so the member could now help to elect a leader that lacks a committed entry. To
  * prevent that, it neither votes nor campaigns until the damage is repaired. It still accepts and
- * acknowledges entries. This is known as protocol-aware recovery (docs/decisions/recovery.md#a-damaged-end).
+ * acknowledges entries. This is known as protocol-aware recovery
+ * (docs/decisions/recovery.md#a-damaged-end).
  *
  * The damage is repaired when there is a leader, and one of these is true:
  *

@@ -1,6 +1,6 @@
 /**
- * The script of the page that `walnut open` serves (docs/operate/diagnosis.md#browse-a-cluster). It runs in the browser,
- * and uses no framework.
+ * The script of the page that `walnut open` serves (docs/operate/diagnosis.md#browse-a-cluster). It
+ * runs in the browser, and uses no framework.
  *
  * The page has several views, such as the keys, the timeline or the cluster. The fragment of the
  * URL names the current view (`address.ts`). For each view, the page fetches JSON from `walnut

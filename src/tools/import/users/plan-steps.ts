@@ -1,7 +1,7 @@
 /**
  * Plans the steps that make the users and roles of a cluster equal to those of a file
- * (docs/operate/users-in-git.md). `walnut auth import` calls `readUsersFile` and `readCluster`
- * first, and then `planSteps`, `checkSteps` and `applySteps`. Planning does no I/O.
+ * (docs/operate/import.md#users-and-roles). `walnut auth import` calls `readUsersFile` and
+ * `readCluster` first, and then `planSteps`, `checkSteps` and `applySteps`. Planning does no I/O.
  *
  * The Auth service changes one thing at a time, so clients see each state in between. The order of
  * the steps therefore keeps these invariants:

@@ -180,7 +180,10 @@ function readPermission(item: FileValue): Permission {
   return { type, ...range };
 }
 
-/** Reads the key range of a permission. `docs/operate/users-in-git.md` has a table of its forms. */
+/**
+ * Reads the key range of a permission. `docs/operate/import.md#users-and-roles` has a table of its
+ * forms.
+ */
 function readRange(item: FileValue, fields: ReadonlyMap<string, FileValue>): KeyRange {
   const [form, secondForm] = RANGE_FIELDS.filter((name) => fields.has(name));
   if (form === undefined || secondForm !== undefined) {

@@ -1,5 +1,6 @@
 /**
- * Keeps slow DNS from delaying connections more than necessary (docs/decisions/network.md#name-lookups).
+ * Keeps slow DNS from delaying connections more than necessary
+ * (docs/decisions/network.md#name-lookups).
  *
  * The system's resolver runs on a few threads, and its lookups cannot be canceled. Without a name
  * server they can last minutes, so a few dead names would delay all other names. A lookup therefore

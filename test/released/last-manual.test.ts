@@ -16,6 +16,7 @@ import { lastManual, manualRecordOf } from "./records.ts";
 
 /** An example of the last release that needs an upgrade step. */
 interface BrokenExample {
+  /** The page in the manual of that release, without `docs/` and `.md`. It may be gone by now. */
   readonly page: string;
   /** A part of the example. Without it, all examples of the page need the step. */
   readonly text?: string;
@@ -25,12 +26,12 @@ interface BrokenExample {
 
 const BROKEN_EXAMPLES: readonly BrokenExample[] = [
   {
-    page: "docs/recover/quorum-is-lost.md",
+    page: "recover/quorum-is-lost",
     text: "snapshot save survivor.db",
     step: "add `--allow-stale`",
   },
-  { page: "docs/start/apisix.md", text: "--readwrite /apisix", step: "add `--allow-open-prefix`" },
-  { page: "docs/start/applications.md", text: "--read traefik", step: "add `--allow-open-prefix`" },
+  { page: "start/apisix", text: "--readwrite /apisix", step: "add `--allow-open-prefix`" },
+  { page: "start/applications", text: "--read traefik", step: "add `--allow-open-prefix`" },
 ];
 
 const released = lastManual();
@@ -53,8 +54,12 @@ const presentExamples = new Set(
 const isChanged = (example: string): boolean =>
   !presentExamples.has(essenceOf(example, released.version));
 
-const isBroken = (page: string, example: string): boolean =>
-  BROKEN_EXAMPLES.some((broken) => broken.page === page && example.includes(broken.text ?? ""));
+const pathOf = (page: string): string => `docs/${page}.md`;
+
+const isBroken = (path: string, example: string): boolean =>
+  BROKEN_EXAMPLES.some(
+    (broken) => pathOf(broken.page) === path && example.includes(broken.text ?? ""),
+  );
 
 test("the recorded manual is that of the last release", () => {
   const [, version] = /^## ([\d.]+), .*\(`[\da-f]+`\)$/m.exec(changelog) ?? [];
@@ -87,8 +92,8 @@ test("a removed name counts as named only if it is code, whole or with a star", 
 test("the changelog has the step for each example that no longer runs", () => {
   for (const { page, text = "", step } of BROKEN_EXAMPLES) {
     const examples = [
-      ...(released.steps[page] ?? []).map(({ commands }) => commands),
-      ...released.scripts.filter((script) => script.page === page).map(({ code }) => code),
+      ...(released.steps[pathOf(page)] ?? []).map(({ commands }) => commands),
+      ...released.scripts.filter((script) => script.page === pathOf(page)).map(({ code }) => code),
     ];
     assert.ok(
       examples.some((example) => example.includes(text)),

@@ -1,7 +1,7 @@
 /**
  * The check `incidents` of `walnut doctor`: whether elections, crashes or stalls have been frequent
- * lately (docs/operate/incidents.md). A stall is a period in which a member's thread or disk is
- * late.
+ * lately (docs/operate/diagnosis.md#why-did-the-leader-change). A stall is a period in which a
+ * member's thread or disk is late.
  *
  * Members of Walnut record events, from which `base/incidents` builds incidents with their causes.
  * etcd records none, so for etcd only a few counters in its metrics are left.

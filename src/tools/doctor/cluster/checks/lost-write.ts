@@ -4,7 +4,7 @@
  * its snapshot.
  *
  * Unlike etcd, Walnut has checksums for the pages of `db`. A wrong page checksum shows that the
- * disk has lost a write (docs/recover/lost-write.md).
+ * disk has lost a write (docs/recover/damaged-disk.md#a-disk-has-lost-a-write).
  */
 import { type RespondingMember, type ClusterView, nameOf } from "../cluster-view.ts";
 import { hostPageOf } from "../facts.ts";

@@ -1,8 +1,8 @@
 /**
  * Protobuf stores only the numbers of fields. To show a Kubernetes object as JSON,
  * `decode-object.ts` needs their names and types, which this file looks up in a generated table
- * (docs/decisions/kubernetes-objects.md). A line of the table is parsed when an object first needs
- * it.
+ * (docs/decisions/dependencies.md#kubernetes-objects). A line of the table is parsed when an object
+ * first needs it.
  *
  * Each line describes a message. It has the message's name, and then its fields, such as
  * `1metadata!:meta/v1.ObjectMeta`. A field consists of its number, its name in JSON, a mark, a

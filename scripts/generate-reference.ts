@@ -60,7 +60,7 @@ function flagsPage(): string {
     "# Flags and commands",
     NOTE,
     "## Flags of the server",
-    "`walnut` without a command starts a server. Each flag can also be set by its variable, or in etcd's configuration file ([how](../operate/configuration.md)). A flag without a default is empty by default.",
+    "`walnut` without a command starts a server. Each flag can also be set by its variable, or in etcd's configuration file ([how](settings.md)). A flag without a default is empty by default.",
     ...serverFlagSections(),
     "### Accepted and ignored",
     "If one of these flags differs from its default, a warning in the log says why it has no effect.",
@@ -69,7 +69,7 @@ function flagsPage(): string {
     UNSUPPORTED_FLAGS_TEXT,
     reasonsTable(UNSUPPORTED_FLAGS),
     "## Commands",
-    "How they differ from those of `etcdctl` is in [The command as a client](command.md). The commands of `etcdctl` and `etcdutl` have these flags. Walnut's own commands have those for certificates, users, timeouts and the cluster directory if they connect to a server.",
+    "How they differ from those of `etcdctl` is in [Differences from etcd](differences.md#the-commands). The commands of `etcdctl` and `etcdutl` have these flags. Walnut's own commands have those for certificates, users, timeouts and the cluster directory if they connect to a server.",
     globalFlagsTable(),
     ...commandSections(),
   ].join("\n\n");

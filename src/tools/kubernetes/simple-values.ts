@@ -88,8 +88,9 @@ export function readSimpleValue(
 
 /** @throws KubernetesError if a field is stored with another wire type than its type has */
 export function expectWireType(found: number, expected: number, path: string): void {
-  if (found !== expected)
+  if (found !== expected) {
     throw damagedObjectError(path, `wire type ${found} instead of ${expected}`);
+  }
 }
 
 /** Converts a varint to an int64. The result is a bigint only if a number would lose digits. */
@@ -173,7 +174,8 @@ function secondsText(seconds: number, path: string): string {
 }
 
 function microsecondsText(nanoseconds: number | bigint, path: string): string {
-  if (nanoseconds < 0 || nanoseconds >= 1e9)
+  if (nanoseconds < 0 || nanoseconds >= 1e9) {
     throw damagedObjectError(path, `${nanoseconds} nanoseconds`);
+  }
   return String(Math.floor(Number(nanoseconds) / 1000)).padStart(6, "0");
 }

@@ -240,8 +240,9 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   #onAdvanced(changes: readonly Change<Value>[]): void {
     for (const change of changes) {
       // A listener may close the mirror, and no event may follow that.
-      if (!this.#closeController.signal.aborted)
+      if (!this.#closeController.signal.aborted) {
         callListeners(() => void this.emit("change", change));
+      }
     }
     this.#wakeWaiters();
   }

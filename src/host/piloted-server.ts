@@ -233,6 +233,7 @@ export class PilotedServer {
     const { emulate, electionMs } = this.#memberOptions;
     const ports = this.#resources.ports.serveStandIn({
       clock,
+      // A stranger is a client that lacks a certificate which the client port would accept.
       reason: (security, isStranger) => this.#journalPage.reason(security, isStranger),
       metricsPage: () => this.#resources.metrics.exposition(serverVersionOf(emulate, undefined)),
       monitoringEndpoints: this.#journalPage.endpoints(undefined),

@@ -463,7 +463,11 @@ export class RawNode {
 
   // ---- status ----
 
-  /** Whether this member's next election would skip terms to reach `campaignTermMin`. */
+  /**
+   * Whether this member's next election would raise its term by more than 1. That is so if the
+   * option `campaignTermMin`, the lowest term in which it may be a candidate, is above the next
+   * term.
+   */
   get wouldSkipTerms(): boolean {
     return this.#core.term + 1 < this.#core.config.campaignTermMin;
   }

@@ -34,8 +34,8 @@ export class OperationQueue {
 
   #enqueue<Result>(operation: () => Promise<Result>): Promise<Result> {
     const run = (): Promise<Result> => keepingProcessAlive(operation);
-    // The operation runs even if the previous operation has failed, whose own caller has that
-    // error.
+    // The operation runs even if the previous operation has failed. That error goes to the caller
+    // of the previous operation.
     const result = this.#lastOperation.then(run, run);
     this.#lastOperation = result;
     return result;

@@ -72,8 +72,8 @@ export async function historyOfFiles(
   }
 
   // An entry that `db` has applied is committed, even if the WAL does not show that.
-  const point = await readDatabasePoint(dependencies, dbPath).catch(ignoreFailure);
-  const { consistentIndex = 0, term = 0, revision = 0 } = point ?? {};
+  const databasePoint = await readDatabasePoint(dependencies, dbPath).catch(ignoreFailure);
+  const { consistentIndex = 0, term = 0, revision = 0 } = databasePoint ?? {};
   const commitIndex = Math.max(log?.hardState.commit ?? 0, consistentIndex);
   const lastIndex = Math.max(log?.lastIndex ?? 0, commitIndex);
 
@@ -103,11 +103,11 @@ export async function consistentIndexOfFiles(
   { disk, clock }: Pick<Platform, "disk" | "clock">,
   { dataDir, walDir }: Pick<MemberOptions, "dataDir" | "walDir">,
 ): Promise<number> {
-  const point = readDatabasePoint(
+  const pendingRead = readDatabasePoint(
     { disk, clock, log: silentLog },
     layoutOf(dataDir, walDir).dbPath,
   );
-  return (await point.catch(ignoreFailure))?.consistentIndex ?? 0;
+  return (await pendingRead.catch(ignoreFailure))?.consistentIndex ?? 0;
 }
 
 /** Returns the fields of a history that come from the notes. */

@@ -18,9 +18,10 @@ import type { AutopilotContext } from "../part.ts";
  * Counts the clients' writes after the entry `afterIndex`. It returns undefined if the log does not
  * reach back to that entry.
  *
- * @param forkTerm the term of that entry in a forced history. A forced start keeps uncommitted
- *   entries, in whose place a later leader may have committed different entries. So the writes of
- *   later terms count even at or before `afterIndex`.
+ * @param forkTerm the term that the entry `afterIndex` has in the history of the forced start. A
+ *   forced start keeps uncommitted entries, and in this log a later leader may have replaced them.
+ *   The forced history lacks those replacements. So a write with a higher term counts even if its
+ *   index is at or below `afterIndex`.
  */
 export type CountWrites = (afterIndex: number, forkTerm?: number) => Promise<number | undefined>;
 
@@ -73,7 +74,8 @@ export function countInLog(
   // For each pair of arguments: the last entry that was counted, and the writes up to that entry.
   const counts = new Map<string, { index: number; count: number }>();
 
-  // Goes back over the entries whose terms the forced history does not have.
+  // Returns the last index up to `afterIndex` that both histories share. An entry with a term above
+  // `forkTerm` is not in the forced history.
   const lastSharedIndex = (afterIndex: number, forkTerm: number): number => {
     let index = afterIndex;
     while ((log.maybeEntry(index)?.term ?? 0) > forkTerm) index--;
@@ -150,7 +152,10 @@ export function countInFiles(
   return async (afterIndex, forkTerm = Infinity) => {
     const key = `${afterIndex} ${forkTerm}`;
     if (!counts.has(key) && counts.size >= CACHED_COUNTS_MAX) counts.clear();
-    if (!counts.has(key)) counts.set(key, await count(afterIndex, forkTerm).catch(ignoreFailure));
+    if (!counts.has(key)) {
+      const writeCount = await count(afterIndex, forkTerm).catch(ignoreFailure);
+      counts.set(key, writeCount);
+    }
     return counts.get(key);
   };
 }

@@ -42,8 +42,10 @@ export interface BackupChoiceFacts extends QuorumFacts {
 }
 
 /**
- * Whether `continue` first asks through the store if the backup's cluster runs, and gives way if it
- * does. It does not ask after a fork, because there it must win against a side that runs.
+ * Whether the order `continue` first checks that the cluster which wrote the backup has stopped.
+ * The member asks through the backup storage, and does not serve if that cluster responds. There is
+ * no check after a fork, because the order must then take effect even if the other side still
+ * runs.
  */
 export const asksOwner = (cause: Wait["cause"]): boolean =>
   cause === "behind-backup" || cause === "replaced" || cause === "no-answer";
@@ -64,8 +66,8 @@ const QUESTIONS: Readonly<
     "set-aside": "If they need the backup's history",
     continue: "If they need this member's, as when a clone or a test wrote the backup",
   },
-  // Either side may be the restored one, because `continue` on an old disk replaces a restored
-  // cluster in turn.
+  // The question does not say which cluster was restored, because it may be either. A restored
+  // cluster replaces the original in the backup, but `continue` on an old disk replaces it again.
   replaced: {
     text: "Is the backup's cluster the one to keep, or did it take over by a test or a mistake?",
     "set-aside": "If the backup's cluster is the one to keep",
@@ -106,8 +108,8 @@ const HAND_OVER_AGAIN =
   "If the leader then reports that the cluster is not backed up, run the hand-over that it prints";
 
 /**
- * Returns the wait that offers the two choices. People take the first choice, so the order is that
- * of the least harm.
+ * Returns the decision to wait for a person, with the two choices. People tend to take the first
+ * choice, so the less harmful choice comes first.
  *
  * @param finding How the backup differs, as a clause.
  */
@@ -121,18 +123,21 @@ export function offerBesideBackup(
   const end = backup.end!;
 
   // 1. Recognize the special situations.
-  const decided = isRestoredAgain ? RESTORED_AGAIN : maybeEarlierDecision(facts, end, cause);
+  const earlierDecision = isRestoredAgain
+    ? RESTORED_AGAIN
+    : maybeEarlierDecision(facts, end, cause);
   const isElsewhere = isFromElsewhere(facts, end);
   const isRestorable = isRestorableAt(list.addresses, end.voters);
   // If a clone at other addresses wrote the backup, this may be the only disk from which the
-  // cluster can serve. So the number of writes does not rank the choices. A restore is no such
-  // accident.
-  const mayBeColdClone = isElsewhere && decided === undefined && cause !== "replaced";
-  const wrongId = maybeWrongId(facts, backup);
+  // cluster can serve. So the number of writes does not rank the choices. This does not apply to
+  // the cause `replaced`, because the other cluster was then restored, and is not an accidental
+  // clone.
+  const mayBeColdClone = isElsewhere && earlierDecision === undefined && cause !== "replaced";
+  const wrongIdBrief = maybeWrongId(facts, backup);
 
   // 2. Pick the question, and word the choice for each answer.
   let question = QUESTIONS[cause];
-  if (wrongId) question = QUESTIONS["wrong-id"];
+  if (wrongIdBrief) question = QUESTIONS["wrong-id"];
   else if (isRestoredAgain) question = QUESTIONS["restored-again"];
   else if (mayBeColdClone) question = QUESTIONS.elsewhere;
   const conflict = {
@@ -142,7 +147,7 @@ export function offerBesideBackup(
     question,
     isElsewhere,
     isRestorable,
-    hasWrongId: wrongId !== undefined,
+    hasWrongId: wrongIdBrief !== undefined,
   };
   const giveUp = giveUpProposal(conflict);
   const keep = keepProposal(conflict);
@@ -151,7 +156,7 @@ export function offerBesideBackup(
   //    backup's key, this member's data is the only choice.
   const prefersOwnData = hasHigherRevision(conflict) || Boolean(backup.counts?.damage);
   const ranked = sortByLoss(prefersOwnData ? [keep, giveUp] : [giveUp, keep]);
-  const firstKind = mayBeColdClone || wrongId ? "continue" : decided?.kind;
+  const firstKind = mayBeColdClone || wrongIdBrief ? "continue" : earlierDecision?.kind;
   const rankOf = ({ kind }: Proposal): number => (kind === firstKind ? 0 : 1);
   const choices = ranked
     .filter((each) => each === keep || !backup.lacksKey)
@@ -159,19 +164,21 @@ export function offerBesideBackup(
 
   // 4. Describe the situation.
   const advice =
-    decided?.sentence ?? maybeRepairAdvice(backup) ?? firstCheckAdvice(isElsewhere, isRestorable);
-  const handed =
+    earlierDecision?.sentence ??
+    maybeRepairAdvice(backup) ??
+    firstCheckAdvice(isElsewhere, isRestorable);
+  const handOverText =
     (end.successor ?? own.clusterId) === own.clusterId
       ? ""
       : `. It was handed over to ${end.successor}`;
   const brief: WaitBrief = {
-    finding: `${finding}${handed}. This member does not serve, and changes nothing`,
+    finding: `${finding}${handOverText}. This member does not serve, and changes nothing`,
     sides: [
       { ...ownSide(own), members: list.addresses.flatMap(({ peerUrls }) => peerUrls) },
       backupSide(end),
     ],
     question: `${describeLaterWrites(backup)}. ${question.text}`,
-    ...(wrongId ?? { advice }),
+    ...(wrongIdBrief ?? { advice }),
   };
   return offer(facts, cause, brief, choices);
 }
@@ -220,8 +227,8 @@ function keepProposal({ facts, backup, cause, question }: BackupConflict): Propo
   const voterCount = facts.members.filter(({ isLearner }) => !isLearner).length;
   if (voterCount > 1) warnings.push(NO_REVISION_BUMP);
   // If this log is too short to find the fork, the two may be one history after all. `continue`
-  // still reserves the backup for a different history. A leader whose longer log matches the backup
-  // is then rejected, and needs a second hand-over.
+  // still hands the backup over to a history that differs from the backup's. If a leader's longer
+  // log then matches the backup, its uploads are rejected until a second hand-over.
   if (cause === "forked" && hasOtherMembers && backupWrites === undefined) {
     warnings.push(HAND_OVER_AGAIN);
   }
@@ -357,23 +364,24 @@ function maybeEarlierDecision(
     members.map(({ id }) => memberIdText(id)),
   );
 
-  // Sort those members by the history that they gave up. Both histories list the member that a copy
-  // was made of, and only a forced start shows that its files had the other history.
-  const theirs = ofBackupMembers.filter(
+  // Sort those members by the history that they gave up. A member whose disk was copied is listed
+  // in both histories. It counts for the backup's history only if its files had a different number
+  // of forced starts than this member's.
+  const gaveUpBackupHistory = ofBackupMembers.filter(
     (each) =>
       !ofOwnMembers.includes(each) || each.report!.givenUp!.forkCount !== (own.forks?.length ?? 0),
   );
-  const ours = ofOwnMembers.filter((each) => !ofBackupMembers.includes(each));
+  const gaveUpOwnHistory = ofOwnMembers.filter((each) => !ofBackupMembers.includes(each));
 
-  if (theirs.length >= majorityOf(voters.length) && ours.length === 0) {
+  if (gaveUpBackupHistory.length >= majorityOf(voters.length) && gaveUpOwnHistory.length === 0) {
     return {
       kind: "continue",
-      sentence: `An operator has already set the backup's history aside on ${namesOf(theirs)}`,
+      sentence: `An operator has already set the backup's history aside on ${namesOf(gaveUpBackupHistory)}`,
     };
   }
-  if (ours.length === 0 || theirs.length > 0) return undefined;
+  if (gaveUpOwnHistory.length === 0 || gaveUpBackupHistory.length > 0) return undefined;
   return {
     kind: "set-aside",
-    sentence: `An operator has already set this member's history aside on ${namesOf(ours)}`,
+    sentence: `An operator has already set this member's history aside on ${namesOf(gaveUpOwnHistory)}`,
   };
 }

@@ -5,6 +5,9 @@
  *     DIR/autopilot-offer.json           what the member waits for, and the choices
  *     DIR/autopilot-order.KIND.STATE.AT  the order
  *
+ * KIND is the command, STATE identifies the situation that the person has seen, and AT is the time
+ * of the order (see `Order`).
+ *
  * An order is an empty file whose name says everything. So the member can take an order that
  * another user, such as root, has created, even if it may not read that file.
  */
@@ -25,20 +28,20 @@ const offerPath = (dataDir: string): string => joinPath(dataDir, "autopilot-offe
 const orderName = ({ kind, state, at }: Order): string =>
   `autopilot-order.${kind}.${state}${at === undefined ? "" : `.${at}`}`;
 
-const promise = object<Promised>({
+const promiseReader = object<Promised>({
   member: text as Reader<Promised["member"]>,
   backup: optional(text as Reader<"restored" | "continued">),
   lostWrites: optional(count),
   unlessOwnerRuns: flag,
 });
-const choice = object<Choice>({
+const choiceReader = object<Choice>({
   kind: text as Reader<OrderKind>,
   state: text,
   effect: text,
   command: text,
   when: optional(text),
   loses: optional(text),
-  promise: optional(promise),
+  promise: optional(promiseReader),
   losesNothing: optional(flag),
 });
 
@@ -48,13 +51,13 @@ const choice = object<Choice>({
  * @throws CodedError
  */
 export async function maybeReadOffer(disk: Disk, dataDir: string): Promise<Offer | undefined> {
-  const read = object<Offer>({
+  const offerReader = object<Offer>({
     reason: text,
     situation: optional(text),
     brief: optional(waitBrief),
-    choices: list(choice),
+    choices: list(choiceReader),
   });
-  const offer = await maybeReadJson(disk, offerPath(dataDir), read);
+  const offer = await maybeReadJson(disk, offerPath(dataDir), offerReader);
   if (offer === undefined) return undefined;
 
   // A choice becomes a file name. Root may run the command, and must not create a file wherever the

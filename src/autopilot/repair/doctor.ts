@@ -37,9 +37,11 @@ export interface Diagnosis {
    * the log, and `fix` stands for any other repair of doctor.
    */
   readonly losslessRepair: "rebuild" | "fix" | undefined;
-  /** This field and the following ones are undefined, or empty, if the files do not show them. */
+  /** The cluster ID, or undefined if the files do not show it. */
   readonly clusterId: bigint | undefined;
+  /** This member's ID, or undefined if the files do not show it. */
   readonly memberId: bigint | undefined;
+  /** The members of the cluster. The list is empty if the files do not show them. */
   readonly members: readonly Member[];
 }
 
@@ -64,9 +66,10 @@ export interface Doctor {
   /**
    * Examines the files of a stopped member, and changes nothing.
    *
-   * @param hasFailedToStart whether a start has just failed, so that going back to the previous
-   *   transaction of `db` is no way out
-   * @param appliedAtStop see `Suspicion`
+   * @param hasFailedToStart whether a start has just failed. If so, the verdict does not expect
+   *   that a start can get past a damaged `db` by going back to its previous transaction.
+   * @param appliedAtStop the last entry that the member had applied when it stopped, if that is
+   *   known
    * @throws CodedError for files that cannot be read
    */
   examine(

@@ -1,8 +1,8 @@
 /**
  * Keeps the data in `db` below the quota and within the disk, so that new writes reuse free pages
- * and the file does not grow. Writers can fill a quota between two rounds, so the size is checked
- * after each commit. While it is above the level for a compaction, the compactor repeats these
- * steps:
+ * and the file does not grow. Writers can fill a quota between two of autopilot's periodic checks,
+ * so the size is checked after each commit. While it is above the threshold for a compaction
+ * (`levels.ts`), the compactor repeats these steps:
  *
  * 1. Finish the compactions that are running, which may already free enough.
  * 2. Measure how much a compaction at each revision would free.
@@ -29,8 +29,8 @@ import type { SpacePeers } from "./space-peers.ts";
 import { WriteGate } from "./write-gate.ts";
 
 /**
- * The share of the time that is spent at most on measuring a full `db` in which nothing could be
- * freed. It is larger during an alarm, because writes are then rejected.
+ * If `db` is full and the last measurement found nothing to free, further measurements take at most
+ * this share of the time. The share is larger during an alarm, because writes are then rejected.
  */
 const MEASURING_SHARE = { calm: 0.05, alarm: 0.5 };
 /** How many times the watchers are checked during the longest wait of a compaction for them. */
@@ -327,14 +327,15 @@ export class QuotaCompactor implements QuotaGuard {
       const { revisions, isComplete } = await this.#peers.askForWatchers();
       if (!isComplete && platform.clock.now() < watcherDeadline) continue;
 
-      // Watchers that a compaction has passed already cannot be helped.
+      // Ignore a watcher whose revision is already compacted, because waiting cannot help it.
       const watched = [...revisions, space.watchedRevision ?? Infinity];
       const oldest = Math.min(...watched.filter((revision) => revision >= space.compactRevision));
       const decision = decide(oldest, platform.clock.now() >= watcherDeadline);
       if (decision.kind === "done" || decision.kind === "keep") return decision;
 
       if (decision.kind === "compact") {
-        // Give the first member a head start, so that usually only one compaction is proposed.
+        // One member, normally the leader, compacts first. The other members give it a head start,
+        // so that usually only one compaction is proposed.
         const headStartMs = this.#peers.isSelfFirst ? 0 : this.#delayMsMax / 4;
         proposeAt ??= platform.clock.now() + headStartMs;
         if (platform.clock.now() >= proposeAt) return decision;

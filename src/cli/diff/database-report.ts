@@ -13,7 +13,11 @@ import { DIFFERENCE_LABELS } from "./outcome.ts";
 /** The report lists at most this many changes of each database's first diverging revision. */
 const CHANGES_SHOWN_MAX = 3;
 
-/** Returns the lines before the keys: the two databases, and how their histories relate. */
+/**
+ * Returns the lines before the keys: the two databases, and how their histories relate.
+ *
+ * @param members set if `a` and `b` are two members whose contents differ after the same log entry
+ */
 export function summaryLines(
   a: DatabaseFile,
   b: DatabaseFile,

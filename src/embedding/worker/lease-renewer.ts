@@ -62,8 +62,8 @@ export class LeaseRenewer {
     const ttlMs = command.ttlSeconds * 1000;
     const receivedAt = this.#dependencies.clock.now();
     if (knownSession?.ttlMs === ttlMs) {
-      // The next renewal is not put off. After a block, the program may have read the response to a
-      // renewal that it sent long ago.
+      // The timer is not restarted, because the command does not prove a recent renewal. A program
+      // that was blocked may only now have read the response to a renewal that it sent long ago.
       knownSession.receivedAt = receivedAt;
       knownSession.sentAt = sentAt;
       return;

@@ -79,9 +79,10 @@ export class Router {
     const timeout = timeoutText === undefined ? undefined : parseTimeout(timeoutText);
     const timeoutMs = typeof timeout === "number" ? timeout : undefined;
 
-    const early = isGrpc ? maybeEarlyRejection(fields, hasValidType) : undefined;
+    const earlyRejection = isGrpc ? maybeEarlyRejection(fields, hasValidType) : undefined;
     const unsupportedEncoding = gzip || encoding === "identity" ? undefined : encoding;
-    const rejection = early?.error ?? this.#maybeRejection(path, unsupportedEncoding, timeoutMs);
+    const rejection =
+      earlyRejection?.error ?? this.#maybeRejection(path, unsupportedEncoding, timeoutMs);
 
     return {
       path,
@@ -92,7 +93,11 @@ export class Router {
       timeoutMs,
       headers: responseHeaders(responseType, gzip),
       trailersOnlyHeaders: [
-        { name: ":status", value: String(early?.httpStatus ?? 200), reused: early === undefined },
+        {
+          name: ":status",
+          value: String(earlyRejection?.httpStatus ?? 200),
+          reused: earlyRejection === undefined,
+        },
         { name: "content-type", value: responseType, reused: responseType === GRPC_TYPE },
       ],
     };

@@ -58,7 +58,10 @@ export class Http2Stream<User> {
 
   /** When the server received the request's headers, in whole seconds. */
   openedAt = 0;
-  /** Whether this side has sent content. A reset by the client is then no rapid reset. */
+  /**
+   * Whether this side has sent content. If so, the client may reset the stream without being
+   * suspected of a rapid reset attack.
+   */
   hasAnswered = false;
   /** The bytes that are reserved in the server's `HeaderMemory` for the request's fields. */
   fieldBytes = 0;
@@ -77,14 +80,26 @@ export class Http2Stream<User> {
   queuedBytes = 0;
   /** The share of `queuedBytes` that counts as memory: everything but `BodyOnDemand`. */
   heldBytes = 0;
-  /** The number of sweeps since the stream last sent queued data. */
+  /**
+   * The number of sweeps since the stream last sent queued data. A sweep is the server's periodic
+   * check for timeouts.
+   */
   idleSweeps = 0;
-  /** Whether the client has left the stream's window closed between two sweeps, and ever since. */
+  /**
+   * Whether the client has stopped reading. A sweep sets this if the stream's window is closed, and
+   * nothing was sent since the previous sweep. Sending queued data clears it.
+   */
   isUnread = false;
   queuedTrailers: OutgoingFields | undefined = undefined;
-  /** The queue size at which `send` returns false, if it is above `streamQueueMarkBytes`. */
+  /**
+   * This stream's own high-water mark: `send` returns false when the queue reaches this size. The
+   * connection's `streamQueueMarkBytes` applies instead if that is larger.
+   */
   queueMarkBytes = 0;
-  /** Whether the stream is in one of the sender's lists of streams that wait for `pump`. */
+  /**
+   * Whether the sender has scheduled the stream to send queued data, either in its round robin or
+   * in its priority list.
+   */
   inRing = false;
   /** Whether the stream's queue is sent before the queues of ordinary streams. */
   isUrgent = false;

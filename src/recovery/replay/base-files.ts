@@ -27,10 +27,14 @@ export interface Sources {
   readonly onProgress?: (progress: ReplayProgress) => void;
   /**
    * Called with the evidence of damage in each of a member's own databases. A database with a
-   * proven lost write is not used. An undo also calls it for a backup that it uses.
+   * proven lost write is not used. `walnut undo` also reports the evidence in each backup that it
+   * uses.
    */
   readonly onFindings?: (path: string, findings: Findings) => void;
-  /** Called for each database that was tried and then skipped for its damage, with a clause. */
+  /**
+   * Called for each database that was tried, and then skipped because it is damaged. `reason` is
+   * worded so that it can be part of a longer sentence.
+   */
   readonly onPassedOver?: ((reason: string) => void) | undefined;
 }
 
@@ -82,8 +86,8 @@ export async function findDatabases(
       if (findings.wrongSum === undefined) {
         found.push({ ...file, findings });
       } else {
-        // After a lost write, not even the consistent index can be trusted. So the log or another
-        // file is a better source.
+        // The page checksum proves that the disk has lost a write. After that, not even the
+        // consistent index can be trusted. So the log or another file is a better source.
         unusable.push(
           `${path} cannot be used: ${describeError(findings.wrongSum)}. To use it anyway, name it with --base`,
         );
@@ -154,7 +158,7 @@ export function liveCopyOf(scratchPath: string): string {
 }
 
 /**
- * Returns the last entry that the log's member has applied. The log's entries up to there are
+ * Returns the highest consistent index among the databases. The log's entries up to that index are
  * committed. A database that a leader has sent does not count, because it says nothing about the
  * entries in this log.
  */

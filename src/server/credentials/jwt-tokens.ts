@@ -6,9 +6,10 @@
  * roles invalidates all tokens.
  *
  * Other calls, such as those that manage users, still accept the token after a change, so that one
- * login can set up several users and roles. But a new password must end these calls, too. So a
- * token also has the claim `login`, which etcd ignores: a digest of the password's hash. Nobody can
- * test a guessed password against it, because the hash has a random salt.
+ * login can set up several users and roles. But when the user's password changes, these calls must
+ * reject the token, too. So a token also has the claim `login`, which etcd ignores: a digest of the
+ * password's hash. Nobody can test a guessed password against it, because the hash has a random
+ * salt.
  *
  * Verifying a signature takes tens of microseconds and a promise, so valid tokens are cached until
  * they expire.
@@ -55,6 +56,7 @@ export class JwtTokens implements Tokens {
     this.#keys = readJwtKeys(settings);
   }
 
+  /** Returns no prefix, because a signed token needs no random part that all members know. */
   newPrefix(): string {
     return "";
   }
@@ -127,6 +129,7 @@ export class JwtTokens implements Tokens {
     this.#cache.set(token, verified);
   }
 
+  /** Returns 0, because a member can verify a signed token without applying any entry first. */
   indexOf(): number {
     return 0;
   }

@@ -339,7 +339,8 @@ export class Membership {
       table.put(CLUSTER_BUCKET, CLUSTER_VERSION_KEY, utf8FromText(version));
       if (isDecidedVersion(version)) alignStorageVersion(table, version);
 
-      // After a cancelled downgrade, the next change of the version ends the return.
+      // After a cancelled downgrade, the cluster has yet to return to its earlier version
+      // (`returnsTo`). The next change of the version completes that, so the downgrade is cleared.
       const endsReturn = this.#downgrade.returnsTo !== undefined && version !== previousVersion;
       if (endsReturn) this.setDowngrade(NO_DOWNGRADE, table);
     }
@@ -374,7 +375,8 @@ export class Membership {
     const { id } = member;
     assertSameMember(change, member);
 
-    // Only a forced-voter entry can name a removed member. It undoes the removal.
+    // Only `--force-new-cluster` can add a removed member again (`forced-voter.ts`). Its entry
+    // undoes the removal.
     if (this.#removedIds.has(id)) {
       this.#removedIds.delete(id);
       table?.delete(MEMBERS_REMOVED_BUCKET, memberKey(id));

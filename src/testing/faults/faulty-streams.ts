@@ -128,7 +128,8 @@ class MessageQueue {
     if (effect === undefined) {
       onDue();
     } else {
-      // A reset aborts the delays but keeps streams open, so an abort delivers the message too.
+      // When a test calls `reset`, all delays are aborted, but streams stay open. So the message is
+      // also delivered if its delay is aborted.
       this.#delays.add(effect.ms, onDue, onDue);
     }
   }

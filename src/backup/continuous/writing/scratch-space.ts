@@ -1,6 +1,7 @@
 /**
- * The directory for the temporary copies of `db` that snapshots and rehearsals need. It is usually
- * on the member's own disk, which a copy must never fill.
+ * The directory for the temporary copies of `db` that are needed for a snapshot, and for a
+ * rehearsal, which is a test restore of the backup. The directory is usually on the member's own
+ * disk, which a copy must never fill.
  */
 import { humanBytes } from "../../../base/display/human-bytes.ts";
 import type { Disk } from "../../../base/platform/disk.ts";

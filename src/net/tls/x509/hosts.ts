@@ -20,7 +20,7 @@ export function isValidForHost(certificate: X509Certificate, host: string): bool
 }
 
 /** Matches a well-formed host name. */
-const HOST = /^[a-z\d_][a-z\d_-]*(?:\.[a-z\d_][a-z\d_-]*)*$/i;
+const HOST_NAME = /^[a-z\d_][a-z\d_-]*(?:\.[a-z\d_][a-z\d_-]*)*$/i;
 
 /**
  * Returns whether a DNS name from a certificate matches a host. A leading `*` matches exactly one
@@ -28,12 +28,12 @@ const HOST = /^[a-z\d_][a-z\d_-]*(?:\.[a-z\d_][a-z\d_-]*)*$/i;
  */
 function matchesHost(pattern: string, host: string): boolean {
   const name = host.replace(/\.$/, "");
-  const areWellFormed = HOST.test(name) && HOST.test(pattern.replace(/^\*\./, ""));
+  const areWellFormed = HOST_NAME.test(name) && HOST_NAME.test(pattern.replace(/^\*\./, ""));
   if (!areWellFormed) {
     return !["", "."].includes(host) && lowerCase(pattern) === lowerCase(host);
   }
-  const wanted = pattern.startsWith("*.") ? name.replace(/^[^.]+/, "*") : name;
-  return lowerCase(pattern) === lowerCase(wanted);
+  const matchingPattern = pattern.startsWith("*.") ? name.replace(/^[^.]+/, "*") : name;
+  return lowerCase(pattern) === lowerCase(matchingPattern);
 }
 
 /**
@@ -76,8 +76,8 @@ export function hostProblem(certificate: X509Certificate, host: string): string 
   if (isAddress && addresses.length === 0) {
     return `x509: cannot validate certificate for ${host} because it doesn't contain any IP SANs`;
   }
-  const valid = (isAddress ? addresses : names).join(", ");
-  return valid === ""
+  const validHosts = (isAddress ? addresses : names).join(", ");
+  return validHosts === ""
     ? `x509: certificate is not valid for any names, but wanted to match ${host}`
-    : `x509: certificate is valid for ${valid}, not ${host}`;
+    : `x509: certificate is valid for ${validHosts}, not ${host}`;
 }

@@ -1,9 +1,11 @@
 /**
- * Makes the best of a hole whose entries are in the log, but whose rows cannot be rebuilt, for
- * example because the outcome of one transaction is unknown.
+ * Guesses the rows of a hole, which is a range of revisions that no intact page has. The hole's
+ * window is the part of the log that made these revisions. Usually the rows are rebuilt exactly
+ * from its entries. That can fail, for example because the outcome of one transaction is unknown.
  *
  * The entries still show which keys they may have changed, and these keys become suspects in the
- * ledger. Some keys also get a guessed row, at a made-up revision within the hole:
+ * ledger, which records how certain each key is. Some keys also get a guessed row, at a made-up
+ * revision within the hole:
  *
  * - A key gets the value of its last put if it has no certain row, or if that put cannot have
  *   failed.
@@ -27,7 +29,10 @@ import type { Ledger } from "./ledger.ts";
 /** A hole that could not be rebuilt from its window. */
 export interface LostHole {
   readonly window: LogWindow;
-  /** The rows of the window that intact pages have, followed by the remnants of this hole. */
+  /**
+   * The rows of the window that intact pages have, followed by this hole's remnants, which are rows
+   * that cannot be trusted, such as those of damaged pages.
+   */
   readonly windowRows: readonly Row[];
   /** The hole's last main revision, or an upper bound for it. */
   readonly lastLostRevision: number;
@@ -67,7 +72,10 @@ export function putMatcherFor({ stored, isDeletion }: Row): (put: PutRequest) =>
 class RowGuesser {
   readonly #ledger: Ledger;
   readonly #hole: LostHole;
-  /** Whether the window has all entries of the hole, because it begins at an anchor. */
+  /**
+   * Whether the window has all entries of the hole, because it begins at an anchor: an entry whose
+   * revision is known.
+   */
   readonly #hasAllEntries: boolean;
   /** Whether the window has all entries, and a lost row can have replaced a row in the ledger. */
   readonly #mayReplaceRows: boolean;
@@ -85,9 +93,9 @@ class RowGuesser {
     this.#hasAllEntries = window.afterRevision !== undefined;
     this.#mayReplaceRows = this.#hasAllEntries && lastLostRevision > progress.finishedCompaction;
 
-    // A guess may replace a certain row only at the end of the applied log. Elsewhere, a later
-    // entry with a condition would put the guess in doubt, and the key would be lost instead of
-    // stale.
+    // A guessed row may replace a certain row only if the window ends with the last applied entry.
+    // Otherwise a later entry with a condition would put the guess in doubt. The key would then be
+    // reported as `lost`, which is worse than keeping its old value as `stale`.
     const isAtEndOfLog = window.lastIndex === progress.appliedIndex;
     this.#usesCertainWrites = isAtEndOfLog && !context.mayBeRejected;
     this.#certainWrites = new CertainWrites(window.entries, context.hasLease, (key) =>
@@ -147,8 +155,9 @@ class RowGuesser {
     const keepsCertainRow = slot !== NO_ROW && !ledger.doubts.has(slot) && !isPutCertain;
 
     if (keepsCertainRow || isPutInPages || !isLastHole) {
-      // Even before a finished compaction, a key that is known as deleted may exist: the compaction
-      // may have removed that deletion, and left only the lost put that created the key again.
+      // A key that the ledger shows as deleted may exist, because a lost put may have created it
+      // again. That holds even if the hole is older than the last finished compaction, which may
+      // have removed the deletion and kept only that put.
       const mayBeCreatedAgain = this.#hasAllEntries && !ledger.exists(slot);
       if (slot !== NO_ROW && (this.#mayReplaceRows || mayBeCreatedAgain)) this.#suspect(key);
     } else if (freeRevision === undefined || lastPut.put.ignoreValue) {

@@ -1,9 +1,10 @@
 /**
- * Lists the keys that a loss will affect later.
+ * Finds the keys that are right after a salvage, but may become wrong when the member starts.
  *
  * The log may have pending entries, which the damaged `db` had not applied yet. A start applies
  * them to the salvaged database. If such an entry depends on a lost or doubtful key, it may have
- * another outcome there than its client was told. So the keys that it writes get a fate, too.
+ * another outcome there than its client was told. So the keys that it writes get a fate in the
+ * report, too. A fate says what may be wrong with a key (`FATES` in `report.ts`).
  */
 import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.ts";
 import { hasKey, type KeyRange } from "../../../base/key-ranges.ts";
@@ -21,7 +22,9 @@ export class PendingEntries {
 
   /**
    * @param ledger must already have the fates that the loss itself causes
-   * @param areSmallBucketsExact if false, any entry may fail for a lost lease or permission
+   * @param areSmallBucketsExact whether nothing is lost in the buckets other than `key`, such as
+   *   those of leases and users. If false, any entry may fail because its lease or permission is
+   *   lost.
    */
   constructor(ledger: Ledger, areSmallBucketsExact: boolean) {
     this.#ledger = ledger;
@@ -42,7 +45,8 @@ export class PendingEntries {
       if (!hasSameOutcome) {
         ledger.assignFate(key, "stale");
       } else if (!this.#writtenKeys.has(key) && !this.#isKeyExact(key)) {
-        // The put stores the right value, but continues the versions of a doubtful row.
+        // The put stores the right value, but takes the version and the create revision from the
+        // key's earlier state, which may be wrong.
         ledger.assignFate(key, "renumbered");
       }
       this.#writtenKeys.set(key, put.lease);

@@ -1,5 +1,6 @@
 /**
- * Collects, in one pass over the log, what a salvage needs from it apart from the rows of holes:
+ * Collects facts for the salvage of a damaged `db`, in one pass over the log. It does not rebuild
+ * lost rows, which is the job of `rebuild.ts`. (A row is one put or deletion in the bucket `key`.)
  *
  * - The applied entries show whether authentication was on, and the TTLs of leases.
  * - The pending entries, which the damaged state had not applied yet, show which rows in the file
@@ -83,7 +84,7 @@ export class LogFacts {
    * A crash leaves the pages of such a transaction in the file, where a scan finds them. Their rows
    * must not be kept, because a start applies their entries again.
    *
-   * @param lostEndFrom the beginning of the tree's last gap, which has no end
+   * @param lostEndFrom the revision from which on the file's tree has lost all its rows
    */
   firstUncommittedRevision(rows: KnownRows, lostEndFrom: Revision): Revision {
     if (this.#pendingWriteCount === 0) return OPEN_END;
@@ -93,6 +94,7 @@ export class LogFacts {
     for (const row of rows.read(lostEndFrom)) {
       if (isHole(row)) continue;
       lastRevision = row.main;
+      // A `stored` row is in the tree, so its transaction was committed.
       if (row.trust === "stored" || suspectRevisions.at(-1) === row.main) continue;
       if (this.#mayBeFromPendingEntry(row)) suspectRevisions.push(row.main);
     }

@@ -11,8 +11,9 @@ import { identityOf } from "../rules/membership.ts";
 import { differencesOf } from "./digest.ts";
 import type { Comparison } from "./read-comparison.ts";
 
-/** How a member differs from the members that are right, or from some others if none is known. */
+/** How a member differs from a group of other members. */
 interface Disagreement {
+  /** The members that are right. If those are unknown, it is a group with another content. */
   readonly others: readonly Examined[];
   /** A phrase for each part of the content that differs. */
   readonly differences: string[];
@@ -44,7 +45,8 @@ export function agreementOf({ digests, replayed }: Comparison): Agreement {
   }
   if (groups.length < 2) return { outcome: "equal", right: groups[0] ?? [], different: new Map() };
 
-  // 2. Find the right group. A single member is no majority, even against a copy of itself.
+  // 2. Find the right group. At least two voters are assumed. Otherwise, if all directories are
+  //    copies of one member, each of them would count as a majority.
   const agreesWithLog = ([first]: Examined[]): boolean =>
     replayed !== undefined && differencesOf(digests.get(first!)!, replayed).length === 0;
   const groupOfLog = groups.find(agreesWithLog);

@@ -1,9 +1,14 @@
 /**
  * Chooses how to repair a data directory from its own files. The options are, in this order:
  *
- * 1. If `db` is damaged or foreign, and the log has everything, move `db` aside and keep the log.
+ * 1. If `db` is damaged or foreign (from another cluster), and the log has everything, move `db`
+ *    aside and keep the log.
  * 2. Begin with the intact state from which the log reaches furthest, and write a new log.
  * 3. Salvage the damaged `db`, but only if that keeps more entries than the other options.
+ *
+ * The options are compared by their `reach`: the index of the last entry that they keep. A member
+ * that may have lost entries or a vote must not vote until its log has reached the index
+ * `healedAt`.
  */
 import { EntryType } from "../../../base/proto/raft.ts";
 import { memberIds } from "../../../server/member/start/plan/member-ids.ts";
@@ -133,8 +138,9 @@ function maybeBetterSalvage(
 
   const reach = reachFrom(historyOf(facts)?.ranges ?? [], index);
   if (exactRecovery !== undefined) {
-    // If only the damaged `db` shows entries beyond the exact recovery, these may be very few. They
-    // must then outnumber the revisions that the salvage loses.
+    // The exact recovery may keep every entry that the other files show, so that only the damaged
+    // `db` has later entries. The salvage could then gain very few entries, and lose many older
+    // revisions. In that case, it is chosen only if it gains more entries than it loses revisions.
     const factsWithoutDamagedDb = { ...facts, remains: undefined, salvage: undefined };
     const keepsAllOtherEntries = exactRecovery.reach === lastKnownIndex(factsWithoutDamagedDb);
     const lostRanges = keepsAllOtherEntries ? (loss?.revisions ?? []) : [];
@@ -157,9 +163,11 @@ function maybeBetterSalvage(
 }
 
 /**
- * For a directory in which Walnut starts, returns the repair after which etcd starts, too. It does
- * what Walnut's start would do, where etcd cannot or may not. Nothing is lost by it. Returns
- * undefined if etcd needs no help.
+ * For a directory in which Walnut starts, returns the repair after which etcd starts, too. Walnut's
+ * start repairs some damage by itself, on which etcd's start may fail. This repair does the same
+ * work in advance, and loses nothing. Returns undefined if etcd needs no help.
+ *
+ * @param fallsBack whether Walnut's start goes back to the previous transaction of `db`
  */
 export function maybeRepairForEtcd(
   facts: DirectoryFacts,
@@ -197,10 +205,10 @@ export function isEtcdStuck(facts: DirectoryFacts): boolean {
 }
 
 /**
- * Whether `db` is outdated, and later files disagree with it on whether the cluster has an only
- * voter, or on who that is. Neither side proves anything: a logged change may have been rejected,
- * and another change may be lost. No repair is safe then, because it could drop the only copy of
- * some writes, or make a second leader.
+ * Whether `db` is outdated, and the later log entries or snapshots contradict it about a sole
+ * voter: whether the cluster has only one voter, or which member that is. Neither side proves
+ * anything: a logged change may have been rejected, and another change may be lost. No repair is
+ * safe then, because it could drop the only copy of some writes, or make a second leader.
  */
 export function areMembersInDoubt(facts: DirectoryFacts): boolean {
   const content = ownContentOf(facts);

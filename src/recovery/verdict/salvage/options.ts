@@ -5,8 +5,8 @@ import { membersOf } from "../rules/membership.ts";
 import { historyOf, ownContentOf } from "../rules/own-files.ts";
 
 /**
- * Returns the options with the log, unless that belongs to another member, and with the members and
- * the version of the cluster, in case that `db` has lost them.
+ * Returns the options for the salvage. They include the log, unless it belongs to another member.
+ * They also include the cluster's members and version, because `db` may have lost them.
  */
 export function salvageOptionsOf(facts: DirectoryFacts): SalvageOptions {
   const { layout, start } = facts;

@@ -87,6 +87,7 @@ export function rejectNestedPutsDuringAlarm(
   alarms: Pick<Alarms, "has">,
 ): void {
   if (!alarms.has(AlarmType.NOSPACE)) return;
+  // Version 3.5 charges nothing for nested transactions, so its cost shows only top-level puts.
   const hasTopLevelPut = costOfTxn(request, { clusterVersion: "3.5.0" }) > 0;
   if (!hasTopLevelPut && costOfTxn(request) > 0) throw noSpaceAlarmError();
 }

@@ -45,10 +45,12 @@ export function* scanIndex(index: KeyIndex, query: RangeQuery): CooperativeTask<
   const keysMax = scannedKeysMax(request);
 
   // The index knows the count at the newest revision. At an older revision, the scan must go on to
-  // the end of the range to count the keys. A piece of a stream needs no count.
+  // the end of the range to count the keys. A streamed range is read in pieces, which need no
+  // count.
   const knownCount = isNewest && !isPiece ? index.countAt(range, revision, true) : undefined;
   const mustCount = knownCount === undefined && !isPiece;
 
+  // The limit of a piece is small enough to allocate in full. A client's limit may be huge.
   const hasModerateLimit = isPiece && keysMax < Infinity;
   const capacity = hasModerateLimit
     ? keysMax

@@ -35,10 +35,12 @@ const ZERO_KEY_VALUE: KeyValue = {
 };
 
 /**
- * Returns whether all compares are true of the store as it is at the task's first step.
+ * Returns whether all compares are true. The task may pause, but it evaluates all compares at the
+ * revision that the store had when the task began.
  *
- * @param view reads the key-values for compares that have a `range_end`. If others may write
- *   between the steps, it must be a `Store.frozenView`, and the caller must have a `Store.hold`
+ * @param view reads the key-values for compares that have a `range_end`. If other requests may
+ *   write while the task pauses, it must be a `Store.frozenView`, and the caller must have a
+ *   `Store.hold`
  */
 export function* evaluateCompares(
   store: Store,
@@ -95,7 +97,8 @@ function* evaluateKeyCompare(
   compare: Compare,
 ): CooperativeTask<boolean> {
   store.counts.ranges++;
-  // No compaction has removed `revision`, so it also serves as the compact revision.
+  // The last argument is the compact revision. No compaction has removed `revision`, so it can be
+  // passed there too.
   const stored = yield* untilRead(() =>
     store.keyValueBefore(latin1FromBytes(compare.key), revision + 1, revision),
   );

@@ -128,7 +128,10 @@ export class LiveDelivery implements Observer {
     }
   }
 
-  /** Delays the watchers of a key that the open, large transaction has changed. */
+  /**
+   * Called for a key that a large transaction has changed, while that transaction is still open.
+   * The key's watchers are delayed: they leave the synced watchers, and wait until it has ended.
+   */
   onLargeChange(key: Uint8Array): void {
     this.#delayWatchersOf(key, this.#states.revision + 1);
   }
@@ -228,7 +231,7 @@ export class LiveDelivery implements Observer {
 
 /**
  * Looks up the previous key-values of some events. Returns true if any of them is in no cache, or
- * if they are so large that the events should be packed in several steps.
+ * if they are so large that encoding the events at once would hold up the event loop.
  */
 function arePreviousCostly(events: readonly WatchEvent[]): boolean {
   const isMeasured = events.length > UNMEASURED_EVENTS_MAX;

@@ -159,11 +159,11 @@ export class LogReader {
     fromIndex = 0,
     follow = false,
   }: { fromIndex?: number; follow?: boolean } = {}): Promise<void> {
-    const all = await listSegments(this.#disk, this.#directory);
-    if (all.length === 0) {
+    const segments = await listSegments(this.#disk, this.#directory);
+    if (segments.length === 0) {
       throw new WalError("WAL_NOT_FOUND", `there is no log in ${this.#directory}`);
     }
-    let unread = segmentsHolding(all, fromIndex);
+    let unread = segmentsHolding(segments, fromIndex);
     for (const { name } of unread) {
       const status = await this.#disk.stat(joinPath(this.#directory, name));
       this.#bytesTotal += status?.size ?? 0;
@@ -228,8 +228,8 @@ export class LogReader {
     if (this.#hasBegunSegment) this.#receiver.onPurged();
     // The checksum with which the purged segments have ended is unknown.
     this.#segmentReader.moveTo(0, undefined);
-    const all = await listSegments(this.#disk, this.#directory);
-    const remaining = all.filter(({ sequence }) => sequence > purged.sequence);
+    const segments = await listSegments(this.#disk, this.#directory);
+    const remaining = segments.filter(({ sequence }) => sequence > purged.sequence);
     if (remaining.length === 0) {
       throw new WalError("WAL_NOT_FOUND", `the log in ${this.#directory} has been removed`);
     }

@@ -20,8 +20,8 @@ import { isUnsupported } from "./failures.ts";
 import { hasS3Code, S3Error, type Purpose } from "./s3-error.ts";
 
 /**
- * S3 allows 10,000 parts, and each but the last must have at least 5 MiB. Some storages also want
- * them to have the same size.
+ * S3 allows 10,000 parts. Each part but the last must have at least 5 MiB, so `PART_BYTES_MIN` must
+ * not be lower. Some storages also require that these parts have the same size.
  */
 const PARTS_MAX = 10_000;
 const PART_BYTES_MIN = mebibytes(8);
@@ -51,13 +51,14 @@ export async function uploadInParts(
   address: ObjectAddress,
   blocks: AsyncIterable<Uint8Array>,
 ): Promise<void> {
-  const errorWith = (message: string): Error => connection.malformedResponseError(message, purpose);
+  const responseError = (message: string): Error =>
+    connection.malformedResponseError(message, purpose);
 
   // 1. Begin the upload.
   const { UploadId } = await connection.request(purpose, (client) =>
     client.send(new CreateMultipartUploadCommand({ ...address, ...connection.encryption })),
   );
-  if (UploadId === undefined) throw errorWith("the response has no ID for the upload");
+  if (UploadId === undefined) throw responseError("the response has no ID for the upload");
   const upload = { ...address, UploadId };
 
   const sendPart = async (PartNumber: number, Body: Uint8Array): Promise<CompletedPart> => {
@@ -66,7 +67,7 @@ export async function uploadInParts(
       (client) => client.send(new UploadPartCommand({ ...upload, PartNumber, Body })),
       PART_ATTEMPTS,
     );
-    if (ETag === undefined) throw errorWith("the response to a part has no ETag");
+    if (ETag === undefined) throw responseError("the response to a part has no ETag");
     return { PartNumber, ETag };
   };
 
@@ -75,7 +76,7 @@ export async function uploadInParts(
     // 2. Send the parts. Waiting for an earlier part limits the parts in flight, and so the memory.
     for await (const block of blocks) {
       if (sentParts.length === PARTS_MAX) {
-        throw errorWith(`the object needs more than ${PARTS_MAX} parts`);
+        throw responseError(`the object needs more than ${PARTS_MAX} parts`);
       }
       await sentParts.at(-PARTS_IN_FLIGHT);
       const part = sendPart(sentParts.length + 1, block);
@@ -93,7 +94,7 @@ export async function uploadInParts(
         client.send(new CompleteMultipartUploadCommand({ ...upload, MultipartUpload: partList })),
       PART_ATTEMPTS,
     );
-    if (ETag === undefined) throw errorWith("the response does not confirm the upload");
+    if (ETag === undefined) throw responseError("the response does not confirm the upload");
   } catch (error) {
     // The storage would keep a part that arrives after the abort, so all parts must end first.
     await Promise.allSettled(sentParts);

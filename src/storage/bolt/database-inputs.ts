@@ -34,7 +34,8 @@ export interface DatabaseSettings {
   readonly cacheBytes: number;
   /**
    * bbolt's `InitialMmapSize`. Here it affects only how the file grows: if it is over 16 MiB, even
-   * a small file grows by 16 MiB at a time. etcd sets 10 GiB.
+   * a small file grows by 16 MiB at a time. etcd sets 10 GiB with its default quota, and otherwise
+   * the quota plus a tenth.
    */
   readonly initialMapBytes: number;
   /**

@@ -1,6 +1,6 @@
 /**
  * Reads that check a log as strictly as opening it does, but keep no entries and change nothing:
- * etcd's `wal.Verify` and `ValidSnapshotEntries`.
+ * the counterparts of etcd's `wal.Verify` and `ValidSnapshotEntries`, which check less.
  */
 import { joinPath } from "../../base/platform/paths.ts";
 import { EMPTY_HARD_STATE, type EntryType, type HardState } from "../../base/proto/raft.ts";
@@ -43,7 +43,8 @@ export interface VerifyReport extends LogCounts {
 
 /**
  * Checks a log from a snapshot on as strictly as opening does, without keeping its entries. This is
- * etcd's `wal.Verify`.
+ * the counterpart of etcd's `wal.Verify`, which does not decode entries, and so misses a gap in
+ * their indexes.
  *
  * @throws WalError for any corruption. A torn end is no error, and is in the report
  */

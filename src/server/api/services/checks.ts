@@ -144,7 +144,8 @@ function checkKey(key: Uint8Array): void {
 
 /**
  * Checks a transaction and, recursively, the transactions in it. This is the counterpart of etcd's
- * `checkTxnRequest`, which has no limit on the nesting.
+ * `checkTxnRequest`. There, only the limit on operations bounds the nesting, because each level
+ * uses up at least one operation. Walnut also limits the number of levels.
  *
  * @param levelsLeft the number of levels that are still allowed, including this level
  */

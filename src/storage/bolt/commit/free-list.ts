@@ -72,8 +72,9 @@ export class FreeList {
   }
 
   /**
-   * Allocates the lowest run of consecutive free pages to a transaction, like bbolt's
-   * `freelist.allocate`. Returns the first id, or 0 if there is no such run.
+   * Allocates the lowest run of consecutive free pages to a transaction. Returns the first id, or 0
+   * if there is no such run. bbolt's free list of the type `array` chooses the same run. Its type
+   * `hashmap`, which etcd uses by default, takes any run that is long enough.
    */
   allocate(pageCount: number, txid: number): number {
     const searchStart = this.#searchStarts.get(pageCount) ?? 0;

@@ -7,8 +7,8 @@ import { BUCKETS } from "./backend.ts";
 import type { BoltEngine } from "./bolt-interface.ts";
 
 /**
- * etcd's `InitialMmapSize`. Walnut maps no memory, but this value also makes the file grow as
- * etcd's file does, by 16 MiB at a time.
+ * etcd's `InitialMmapSize`, which it uses with its default quota. Walnut maps no memory, but this
+ * value also makes the file grow as etcd's file does, by 16 MiB at a time.
  */
 const INITIAL_MAP_BYTES = gibibytes(10);
 

@@ -1,7 +1,8 @@
 /**
  * Checks that a log and the snapshot at which it is opened belong together. They do only if the log
- * has a record with the snapshot's index and term. etcd's `ReadAll` makes the same check, with
- * `ErrSnapshotMismatch` and `ErrSnapshotNotFound`.
+ * has a record with the snapshot's index and term. etcd's `ReadAll` also rejects another term
+ * (`ErrSnapshotMismatch`). But it reports a missing record (`ErrSnapshotNotFound`) only if the log
+ * is opened for reading, and not if it is opened for writing.
  */
 import type { WalSnapshot } from "../../../base/proto/wal.ts";
 import type { SnapshotPoint } from "../arguments.ts";

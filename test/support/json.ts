@@ -101,8 +101,8 @@ export function hasUnknownEnumValue(type: MessageType, message: Message): boolea
 }
 
 /**
- * A difference that `versions.md` names: the gateway stops reading JSON of over 4 MiB, which is a
- * message of over 3 MiB, and etcd reads it all.
+ * A difference that `differences.md` names: the gateway stops reading JSON of over 4 MiB, which is
+ * a message of over 3 MiB, and etcd reads it all.
  */
 export function isOversizedJson(reference: string, tested: string): boolean {
   const bytes = Number(/larger than max \((\d+) vs. 2097152/.exec(reference)?.[1]);

@@ -18,7 +18,7 @@ export interface Work {
   readonly name: string;
   /** Whether it runs with the counts n and 10 n. */
   readonly isCounted: boolean;
-  /** A longer turn of the event loop that `versions.md` names as a difference from etcd. */
+  /** A longer turn of the event loop that `differences.md` names as a difference from etcd. */
   readonly namedTurnMs?: Partial<Record<Setting["limits"], number>>;
   /** Fills an empty cluster. */
   prepare(scene: Scene): Promise<Act>;

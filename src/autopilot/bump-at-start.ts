@@ -1,7 +1,8 @@
 /**
- * Bumps the revision while a member starts, if its data directory has the note that writes were
- * lost. Clients may have seen the lost revisions, so the cluster must not use them again. Every
- * host does this, also without autopilot.
+ * After writes were lost, clients may have seen revisions that the cluster no longer has, so the
+ * cluster must not use them again. A note in the data directory records such a loss. If a starting
+ * member finds it, this file _bumps_ the revision: it makes the revision jump ahead. That also
+ * happens without autopilot.
  */
 import type { Platform } from "../base/platform/platform.ts";
 import { bumpRevisionIfNoted } from "../recovery/verdict/revision-bump.ts";

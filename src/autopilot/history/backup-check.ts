@@ -1,5 +1,7 @@
 /**
- * Compares a member's log with the backup, for a member that has files but no leader yet.
+ * Autopilot's check of the backup, for a member that has files but no leader yet. The backup's
+ * _owner_ is the one cluster that may write to it. A _run_ is one start of the member
+ * (`../run.ts`).
  *
  * A member on an old copy of its disk cannot tell from its files that it lacks writes, but the
  * backup can show it. `compareWithLog` makes that comparison. The other methods serve a member that
@@ -90,9 +92,10 @@ export interface BackupFacts extends BackupComparison {
 }
 
 /**
- * Returns the index that the member's log must reach according to this check of the backup. If the
- * histories conflict, no entry helps, so it returns an index that is never reached. It returns
- * undefined if the log lacks nothing, or if that is unknown.
+ * A member that is behind the backup waits until its log has the backup's last entry. This function
+ * returns the index of that entry. If the histories conflict, no entry can end the wait, so it
+ * returns an index that is never reached. It returns undefined if the log lacks nothing, or if that
+ * is unknown.
  */
 export function maybeAwaitedIndex({ relation, end }: Partial<BackupFacts> = {}):
   | number
@@ -141,8 +144,9 @@ export class BackupCheck {
       return facts;
     }
 
-    // The comparison has timed out. That must not withdraw the choices that a person was offered
-    // because of the last result.
+    // The comparison has timed out. If the previous one found the log behind the backup or in
+    // conflict with it, a person may be looking at the choices for that result. Repeat the result,
+    // so that those choices stay valid.
     if (maybeAwaitedIndex(this.#lastFacts) !== undefined) return this.#lastFacts!;
 
     const failure = {
@@ -172,9 +176,10 @@ export class BackupCheck {
   }
 
   /**
-   * Adds the state of the question to the backup's owner, for a member that is about to go on
-   * without the other voters. It asks only if the backup belongs to this cluster, and has no entry
-   * that the log lacks.
+   * A member that is about to go on without the other voters first asks, through the backup
+   * storage, whether its cluster still runs. This method adds the state of that question to the
+   * facts. It asks only if the backup belongs to this cluster, and has no entry that the log
+   * lacks.
    */
   async withOwnerState(facts: BackupFacts): Promise<BackupFacts> {
     const isOwnBackup = facts.end?.clusterId === memberIdText(this.#member.clusterId);
@@ -299,8 +304,9 @@ export class BackupCheck {
   }
 
   /**
-   * Polls the question to the owner, by default for this member's own cluster. For that cluster
-   * only a leader's response counts; for another cluster, that of any member.
+   * Checks whether the cluster with this ID has answered the question whether it still runs. The
+   * default is this member's own cluster, for which only a leader's answer counts. For another
+   * cluster, any member's answer counts.
    */
   #askOwner(clusterId?: string): Promise<Ownership["phase"] | Failure> {
     const ownId = memberIdText(this.#member.clusterId);

@@ -1,7 +1,8 @@
 /**
- * Decides which entries of the backup a member appends to its log, after a person has ordered it to
- * continue. The backup has only committed entries, so they count like a leader's: they may replace
- * the uncommitted end of the log.
+ * A member's log is behind the backup, and a person has run `walnut autopilot continue`. The member
+ * then first appends the entries that it lacks, and this file decides which those are. The backup
+ * has only committed entries, so they count like a leader's: they may replace the uncommitted end
+ * of the log.
  */
 import { equalBytes } from "../../base/binary/bytes.ts";
 import {

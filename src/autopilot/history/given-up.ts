@@ -1,9 +1,12 @@
 /**
- * Carries a person's `set-aside` on one member to the rest of a conflict between two histories.
+ * A cluster has split into two histories (see `own-history.ts`), and a person has given one up by
+ * running `walnut autopilot set-aside` on a member. This file makes the other members and the
+ * backup follow that decision.
  *
- * The member reports whose files were given up, so that no other member advises the person to drop
- * the side that was chosen. And if the backup has the history that was given up, the member hands
- * the backup over to the side that it will join.
+ * The member, which is now empty, records and reports whose files it had. So no other member
+ * advises the person to give up the remaining history too. And if the backup has the history that
+ * was given up, the member _hands the backup over_: it allows the remaining history to write to
+ * it.
  */
 import type { Disk } from "../../base/platform/disk.ts";
 import { joinPath } from "../../base/platform/paths.ts";
@@ -57,9 +60,10 @@ export async function maybeGivenUp(disk: Disk, layout: Layout): Promise<GivenUp 
 }
 
 /**
- * Whether a member whose history is given up must hand the backup over. It must if all members with
- * a leader have another history of this cluster, and the backup has this member's history beyond
- * the fork.
+ * This member's history is being given up, but the backup may contain it, and would then reject the
+ * uploads of the remaining history. Returns true if the member must hand the backup over: all
+ * members with a leader have another history of this cluster, and the backup has entries of this
+ * member from after the two diverged.
  *
  * @param leaderHistories the histories of the members that have a leader
  * @param isDecided whether a person has kept the other history on one of its members. That side may

@@ -1,6 +1,7 @@
 /**
- * Finds the members that have this cluster's ID, but another history. `own-history.ts` explains how
- * that comes about.
+ * After a forced start (as with `--force-new-cluster`), members can have the same cluster ID but
+ * different writes: two _histories_. Autopilot uses this file to recognize members of another
+ * history from their reports. `own-history.ts` has the background.
  */
 import { historyNamesDiffer, type LogPoint } from "../../storage/membership/forks.ts";
 import { type History, maybeForkFrom } from "../../backup/service/histories.ts";
@@ -57,9 +58,12 @@ export function maybeForkBetween(a: History, b: History): LogPoint | undefined {
 }
 
 /**
- * Returns the response of the member on which a person has given up the history `own`. Two people
- * may decide against each other. If any decision keeps this history, it therefore returns
- * undefined, and no member obeys.
+ * A person who settles a conflict between two histories does so on one member, which reports the
+ * decision. If a member reports that the history `own` was given up, this function returns its
+ * response.
+ *
+ * Two people may make opposite decisions on different members. To keep both histories from being
+ * given up, it returns undefined if any decision keeps `own`.
  *
  * @param ownDecision the decision that a person has made on this member, if any
  */

@@ -1,6 +1,7 @@
 /**
- * Describes the sides of a conflict for the person who must choose between them. A side is the data
- * of this member, of another member, or of the backup.
+ * When two copies of the data have diverged, autopilot asks a person which to keep. This file
+ * describes each copy, called a _side_, for that person. A side is the data of this member, of
+ * another member, or of the backup.
  */
 import { timeText, type Side } from "../../base/wait-brief.ts";
 import type { BackupComparison } from "../../backup/service/contract.ts";

@@ -1,7 +1,8 @@
 /**
- * Counts the clients' writes that a member's log has after a fork. They are what a person loses by
- * giving up this history. Indexes would be no measure, because they grow without clients, and
- * revisions miss the changes of users and leases.
+ * When two copies of a cluster's log have diverged, autopilot asks a person which to keep, and says
+ * what each choice loses. This file counts that loss: the client writes in a member's log after the
+ * _fork_, where the copies diverged. Indexes would be no measure, because they grow without
+ * clients, and revisions miss the changes of users and leases.
  */
 import type { Clock } from "../../base/platform/clock.ts";
 import type { Platform } from "../../base/platform/platform.ts";

@@ -1,6 +1,7 @@
 /**
- * The start of a member without data. This file does the I/O for `decideArrival`: it asks the
- * listed members, and carries out each decision, until the member knows its ID and its cluster.
+ * Starts a member with autopilot that has no data, which is called _arriving_. This file does the
+ * I/O for `decideArrival`: it asks the members on the configured list, and carries out each
+ * decision, until the member knows its ID and its cluster.
  */
 import { baseName } from "../../base/platform/paths.ts";
 import { isOlderVersion } from "../../base/versions/compare.ts";

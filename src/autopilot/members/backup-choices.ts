@@ -1,10 +1,19 @@
 /**
- * The choices of a member whose backup has another or a longer history than its own log: keep the
- * member's data (`continue`), or give it up for the backup's (`set-aside`).
+ * A member with autopilot restarts, and finds that the backup has entries that its log lacks, or a
+ * different history. It does not serve, and asks a person what to do. This file writes that
+ * question, and the two commands that answer it:
  *
- * A disk that was reverted to an old state leaves the same files as a clone that has written the
- * backup from this cluster's addresses. Only a person knows which has happened. So the member shows
- * the facts, asks a question, and calls no choice free of loss.
+ * - `walnut autopilot continue` keeps the member's data, and continues the backup from that data.
+ * - `walnut autopilot set-aside` moves the member's files away, to make way for the backup's data.
+ *
+ * The member cannot decide by itself, because two accidents look the same. Its disk may have been
+ * reverted to an old state, and then the backup is right. Or a clone (a cluster started from copies
+ * of the disks) may have written to the backup from the same addresses, and then the member is
+ * right. So the member shows the facts, and never claims that a choice loses nothing.
+ *
+ * Two more terms occur here. Only one cluster may write to a backup, and a _hand-over_ (`walnut
+ * archive hand-over`) names the cluster that may write next. A _revision bump_ makes the revision
+ * jump after writes were lost, so that no revision that clients have seen is used again.
  */
 import { majorityOf } from "../../base/majority.ts";
 import { shellWord } from "../../base/display/shell-word.ts";
@@ -29,7 +38,13 @@ import { isRestorableAt } from "../restore/decide-restore.ts";
 import { namesOf, type SurveyResponse } from "../survey.ts";
 import type { QuorumFacts } from "./decide-quorum.ts";
 
-/** The causes of the waits that a conflict with the backup leads to. */
+/**
+ * How the member's log differs from the backup:
+ *
+ * - `behind-backup`: the backup has entries after the end of the log.
+ * - `forked`: the two have diverged, so they are different histories.
+ * - `replaced`: another cluster has taken the backup over from this member's cluster.
+ */
 export type BackupCause = "behind-backup" | "forked" | "replaced";
 /** The last entry of the backup, with the cluster and the members that wrote it. */
 type BackupEnd = NonNullable<BackupFacts["end"]>;
@@ -37,7 +52,10 @@ type BackupEnd = NonNullable<BackupFacts["end"]>;
 export interface BackupChoiceFacts extends QuorumFacts {
   /** The client writes in the log that `own.revision` does not include yet, as after a crash. */
   readonly unappliedWrites?: number | undefined;
-  /** Whether a majority was just restored, and the backup belongs to an earlier restore. */
+  /**
+   * Whether a majority of the voters was just restored, while the backup was written by an earlier
+   * restored cluster with the same cluster ID.
+   */
   readonly isRestoredAgain: boolean;
 }
 
@@ -50,7 +68,10 @@ export interface BackupChoiceFacts extends QuorumFacts {
 export const asksOwner = (cause: Wait["cause"]): boolean =>
   cause === "behind-backup" || cause === "replaced" || cause === "no-answer";
 
-/** A question that only the person can answer (`text`), and the answer that leads to each command. */
+/**
+ * A question that only a person can answer (`text`). The other two fields say, for each command,
+ * which answer makes it the right one.
+ */
 type PersonQuestion = Readonly<Record<"text" | OrderKind, string>>;
 
 const QUESTIONS: Readonly<
@@ -66,8 +87,9 @@ const QUESTIONS: Readonly<
     "set-aside": "If they need the backup's history",
     continue: "If they need this member's, as when a clone or a test wrote the backup",
   },
-  // The question does not say which cluster was restored, because it may be either. A restored
-  // cluster replaces the original in the backup, but `continue` on an old disk replaces it again.
+  // A restored cluster takes the backup over from the original cluster. But the original takes it
+  // back if a person runs `continue` on its old disk. Either cluster may therefore be the one that
+  // was replaced, so the question does not say which of them was restored.
   replaced: {
     text: "Is the backup's cluster the one to keep, or did it take over by a test or a mistake?",
     "set-aside": "If the backup's cluster is the one to keep",
@@ -90,7 +112,10 @@ const QUESTIONS: Readonly<
   },
 };
 
-/** A fresh restore counts as a person's decision for the restored data. */
+/**
+ * A person who has just restored the members presumably wants the restored data. So `continue` is
+ * offered first, with this advice.
+ */
 const RESTORED_AGAIN = {
   kind: "continue",
   sentence:
@@ -100,8 +125,8 @@ const RESTORED_AGAIN = {
 
 const BEFORE_CONTINUE = "First stop any members that have the backup's data";
 /**
- * A warning for clusters of several voters, because a member can bump the revision only if it is
- * the sole voter.
+ * After `continue`, clients may have seen revisions that only the backup has. A sole voter bumps
+ * its revision, but a cluster of several voters cannot, so its choice carries this warning.
  */
 const NO_REVISION_BUMP = "Several voters go on without a revision bump, so restart the clients";
 const HAND_OVER_AGAIN =
@@ -128,18 +153,18 @@ export function offerBesideBackup(
     : maybeEarlierDecision(facts, end, cause);
   const isElsewhere = isFromElsewhere(facts, end);
   const isRestorable = isRestorableAt(list.addresses, end.voters);
-  // If a clone at other addresses wrote the backup, this may be the only disk from which the
-  // cluster can serve. So the number of writes does not rank the choices. This does not apply to
-  // the cause `replaced`, because the other cluster was then restored, and is not an accidental
-  // clone.
-  const mayBeColdClone = isElsewhere && earlierDecision === undefined && cause !== "replaced";
+  // Machines at other addresses have written the backup, and may be an accidental clone. This
+  // member may then have the only disk from which the real cluster can serve, so `continue` comes
+  // first, however many writes it loses. The cause `replaced` is excluded, because the other
+  // cluster was then restored, and is not a clone.
+  const mayBeCloneElsewhere = isElsewhere && earlierDecision === undefined && cause !== "replaced";
   const wrongIdBrief = maybeWrongId(facts, backup);
 
   // 2. Pick the question, and word the choice for each answer.
   let question = QUESTIONS[cause];
   if (wrongIdBrief) question = QUESTIONS["wrong-id"];
   else if (isRestoredAgain) question = QUESTIONS["restored-again"];
-  else if (mayBeColdClone) question = QUESTIONS.elsewhere;
+  else if (mayBeCloneElsewhere) question = QUESTIONS.elsewhere;
   const conflict = {
     facts,
     backup,
@@ -149,17 +174,19 @@ export function offerBesideBackup(
     isRestorable,
     hasWrongId: wrongIdBrief !== undefined,
   };
-  const giveUp = giveUpProposal(conflict);
-  const keep = keepProposal(conflict);
+  const setAsideProposal = proposeSetAside(conflict);
+  const continueProposal = proposeContinue(conflict);
 
-  // 3. Rank the choices by their loss, unless a special situation puts one first. Without the
-  //    backup's key, this member's data is the only choice.
+  // 3. Put the choice that loses less first, unless a situation from step 1 favors one. If this
+  //    member cannot decrypt the backup, it cannot restore it, so only `continue` is offered.
   const prefersOwnData = hasHigherRevision(conflict) || Boolean(backup.counts?.damage);
-  const ranked = sortByLoss(prefersOwnData ? [keep, giveUp] : [giveUp, keep]);
-  const firstKind = mayBeColdClone || wrongIdBrief ? "continue" : earlierDecision?.kind;
+  const proposalsByLoss = sortByLoss(
+    prefersOwnData ? [continueProposal, setAsideProposal] : [setAsideProposal, continueProposal],
+  );
+  const firstKind = mayBeCloneElsewhere || wrongIdBrief ? "continue" : earlierDecision?.kind;
   const rankOf = ({ kind }: Proposal): number => (kind === firstKind ? 0 : 1);
-  const choices = ranked
-    .filter((each) => each === keep || !backup.lacksKey)
+  const choices = proposalsByLoss
+    .filter((each) => each === continueProposal || !backup.lacksKey)
     .sort((a, b) => rankOf(a) - rankOf(b));
 
   // 4. Describe the situation.
@@ -189,16 +216,19 @@ interface BackupConflict {
   readonly backup: BackupFacts;
   readonly cause: BackupCause;
   readonly question: PersonQuestion;
-  /** See `isFromElsewhere`. */
+  /** Whether the backup was last written by machines that this member has never known. */
   readonly isElsewhere: boolean;
-  /** Whether autopilot would restore the backup at the listed addresses. */
+  /**
+   * Whether autopilot would restore the backup by itself once the members are empty. That depends
+   * on whether their configured addresses match those of the cluster that wrote it.
+   */
   readonly isRestorable: boolean;
-  /** See `maybeWrongId`. */
+  /** Whether a hand-over of the backup has named a member's ID instead of the cluster's ID. */
   readonly hasWrongId: boolean;
 }
 
 /** Returns the choice `set-aside`, which gives up this member's data for the backup's. */
-function giveUpProposal(conflict: BackupConflict): Proposal {
+function proposeSetAside(conflict: BackupConflict): Proposal {
   const { facts, cause, question, isElsewhere, isRestorable, hasWrongId } = conflict;
   const { counts } = conflict.backup;
   const restore = counts?.damage ? "may-restore" : "restores";
@@ -219,16 +249,17 @@ function giveUpProposal(conflict: BackupConflict): Proposal {
 }
 
 /** Returns the choice `continue`, which keeps this member's data, and continues the backup from it. */
-function keepProposal({ facts, backup, cause, question }: BackupConflict): Proposal {
+function proposeContinue({ facts, backup, cause, question }: BackupConflict): Proposal {
   const backupWrites = backup.counts?.backup;
   const hasOtherMembers = facts.members.length > 1;
 
   const warnings = [BEFORE_CONTINUE];
   const voterCount = facts.members.filter(({ isLearner }) => !isLearner).length;
   if (voterCount > 1) warnings.push(NO_REVISION_BUMP);
-  // If this log is too short to find the fork, the two may be one history after all. `continue`
-  // still hands the backup over to a history that differs from the backup's. If a leader's longer
-  // log then matches the backup, its uploads are rejected until a second hand-over.
+  // A log that is too short to compare may seem forked although it has the backup's history.
+  // `continue` then tells the backup to expect a different history. If a member with a longer log
+  // becomes the leader, and that log matches the backup, its uploads are rejected. The person must
+  // then hand the backup over a second time.
   if (cause === "forked" && hasOtherMembers && backupWrites === undefined) {
     warnings.push(HAND_OVER_AGAIN);
   }
@@ -248,15 +279,21 @@ function keepProposal({ facts, backup, cause, question }: BackupConflict): Propo
 }
 
 /**
- * Whether this member has a higher revision than the backup of the same cluster. Where the writes
- * cannot be counted, that still shows which history has had more. Even a log that seems to be
- * behind may end with a write of its own.
+ * Whether the backup belongs to this cluster, and this member has a higher revision than the
+ * backup.
+ *
+ * The choices are normally ranked by the number of writes that each loses. If those cannot be
+ * counted, the revisions still show which side has had more writes. This is checked even for a log
+ * that seems to be behind the backup, because it may end with a write that the backup lacks.
  */
 function hasHigherRevision({ facts, backup, cause }: BackupConflict): boolean {
   const { own } = facts;
   const end = backup.end!;
+  // A bump raises the revision without any write, so bumps past the backup's revision are
+  // subtracted.
   const ownBumps = (own.raises ?? []).filter(({ to }) => to > (end.revision ?? 0));
-  // Unapplied writes are only an estimate, so they count only after a known fork.
+  // After a crash, the log may have writes that the revision does not include yet. Their number is
+  // only an estimate, so it is added only if the histories are known to have forked.
   const unappliedWrites = cause === "forked" ? (facts.unappliedWrites ?? 0) : 0;
   const revision = revisionWithoutBumps(ownBumps, own.revision) + unappliedWrites;
   return end.clusterId === own.clusterId && revision > (end.revision ?? Infinity);
@@ -264,13 +301,14 @@ function hasHigherRevision({ facts, backup, cause }: BackupConflict): boolean {
 
 /** Whether the backup was last written by machines that this member has never known. */
 function isFromElsewhere({ self, list, members, own }: QuorumFacts, end: BackupEnd): boolean {
-  const known = [self, ...list.addresses, ...members].flatMap(({ peerUrls }) => peerUrls);
-  // A clone keeps a member's ID. If the backup's cluster has none of the IDs left, it is no clone:
-  // it has replaced its machines one at a time.
-  const hasRetired =
+  const knownUrls = [self, ...list.addresses, ...members].flatMap(({ peerUrls }) => peerUrls);
+  // Unknown addresses have two explanations. A clone runs on copied disks, so it has member IDs
+  // that this member knows. If the backup has this cluster's ID but none of those member IDs, the
+  // cluster itself has replaced all its machines, one at a time. That does not count as elsewhere.
+  const hasReplacedAllMembers =
     end.clusterId === own.clusterId &&
     end.memberIds?.every((id) => !members.some((each) => memberIdText(each.id) === id)) === true;
-  return !hasRetired && sharesNoAddress(known, end.voters.flat());
+  return !hasReplacedAllMembers && sharesNoAddress(knownUrls, end.voters.flat());
 }
 
 /** Says how many writes of the backup this member lacks, and when they were made. */
@@ -278,15 +316,16 @@ function describeLaterWrites({ counts, end }: BackupFacts): string {
   if (counts?.backup === undefined) {
     return `The backup's writes cannot be counted, and end at ${timeText(end!.at)}`;
   }
-  const lacked = `The backup has ${writesText(counts.backup)} that this member lacks`;
-  if (counts.backup === 0 || counts.backupSpan === undefined) return lacked;
+  const lackedWritesText = `The backup has ${writesText(counts.backup)} that this member lacks`;
+  if (counts.backup === 0 || counts.backupSpan === undefined) return lackedWritesText;
   const [from, to] = counts.backupSpan.map(timeText);
-  return `${lacked}, ${from === to ? `made at ${from}` : `made from ${from} to ${to}`}`;
+  return `${lackedWritesText}, ${from === to ? `made at ${from}` : `made from ${from} to ${to}`}`;
 }
 
 /**
- * Says what `set-aside` loses if the backup has all of this member's writes. That is not nothing:
- * the backup may also have a stranger's writes, which the cluster would then serve.
+ * Describes the loss of `set-aside` when the backup has every write of this member. The choice is
+ * still not harmless: a clone or a test may have added writes to the backup, which change or delete
+ * keys, and the restored cluster would serve the result.
  */
 function lossWithoutOwnWrites(cause: BackupCause, backupWrites: number | undefined): string {
   if (cause === "replaced") {
@@ -299,18 +338,21 @@ function lossWithoutOwnWrites(cause: BackupCause, backupWrites: number | undefin
 }
 
 /**
- * Returns the finding and the cure if a hand-over of the backup has named a member's ID instead of
- * its cluster's. The cure is offered only if the backup has no later writes, because on an old disk
- * it would drop them.
+ * A person may hand the backup over with a member's ID where the cluster's ID belongs. This
+ * function recognizes that mistake, and returns its description and the corrected command
+ * (`cure`).
+ *
+ * It returns undefined if the backup may have writes that this member lacks. The member's disk may
+ * then be old, and the corrected hand-over would drop those writes.
  */
 function maybeWrongId(
   { self, own, members }: QuorumFacts,
   { url, end, counts }: BackupFacts,
 ): Partial<WaitBrief> | undefined {
-  const named = members.find(({ id }) => memberIdText(id) === end!.successor);
-  if (named === undefined || counts?.backup !== 0) return undefined;
+  const namedMember = members.find(({ id }) => memberIdText(id) === end!.successor);
+  if (namedMember === undefined || counts?.backup !== 0) return undefined;
   return {
-    finding: `the backup at ${url} was handed over to ${end!.successor}, which is the ID of the member ${end!.successor === own.memberId ? self.name : namesOf([named])}, and not that of its cluster`,
+    finding: `the backup at ${url} was handed over to ${end!.successor}, which is the ID of the member ${end!.successor === own.memberId ? self.name : namesOf([namedMember])}, and not that of its cluster`,
     advice: "Repeat the hand-over with the cluster's ID. This member then serves all its data",
     cure: `walnut archive hand-over ${shellWord(url)} --cluster-id ${own.clusterId}`,
   };
@@ -343,8 +385,12 @@ function firstCheckAdvice(isElsewhere: boolean, isRestorable: boolean): string {
 }
 
 /**
- * Returns the choice that agrees with what a person has already given up on other members. It comes
- * first, whatever it loses, because opposite decisions on two members would give up both sides.
+ * A person may already have run `set-aside` on other members in this conflict. This function
+ * returns the command that agrees with that decision, and a sentence that says so. It returns
+ * undefined if there was no clear decision.
+ *
+ * That command is offered first, whatever it loses. Otherwise the person might give up one history
+ * on some members and the other history on the rest, and so give up both.
  */
 function maybeEarlierDecision(
   { own, members, responses }: QuorumFacts,
@@ -353,20 +399,21 @@ function maybeEarlierDecision(
 ): { readonly kind: OrderKind; readonly sentence: string } | undefined {
   // A member that is merely behind has the backup's history, so there are no sides to choose from.
   if (cause === "behind-backup" && memberIds.includes(own.memberId)) return undefined;
-  const gaveUp = (cluster: string, ids: readonly string[]): SurveyResponse[] =>
+  const membersSetAside = (cluster: string, ids: readonly string[]): SurveyResponse[] =>
     responses.filter(
       ({ report }) =>
         report?.givenUp?.clusterId === cluster && ids.includes(report.givenUp.memberId),
     );
-  const ofBackupMembers = gaveUp(clusterId, memberIds);
-  const ofOwnMembers = gaveUp(
+  const ofBackupMembers = membersSetAside(clusterId, memberIds);
+  const ofOwnMembers = membersSetAside(
     own.clusterId,
     members.map(({ id }) => memberIdText(id)),
   );
 
-  // Sort those members by the history that they gave up. A member whose disk was copied is listed
-  // in both histories. It counts for the backup's history only if its files had a different number
-  // of forced starts than this member's.
+  // Find out which history each of those members gave up. Usually its member ID tells. But a copied
+  // disk keeps its ID, so that ID occurs in both histories. Such a member counts for the backup's
+  // history if its files had gone through a different number of forced starts (as with
+  // `--force-new-cluster`) than this member's. Otherwise it counts for neither.
   const gaveUpBackupHistory = ofBackupMembers.filter(
     (each) =>
       !ofOwnMembers.includes(each) || each.report!.givenUp!.forkCount !== (own.forks?.length ?? 0),

@@ -1,6 +1,7 @@
 /**
- * The waits of a running cluster whose members differ from the list in a way that autopilot must
- * not correct. Each tells a person what is wrong, and what to do.
+ * Autopilot makes a running cluster match the configured list of members, but some differences are
+ * not safe to correct. It then _waits_: it changes nothing, and tells a person what is wrong and
+ * what to do. This file has those messages.
  */
 import { waitForPerson, type Wait } from "../journal.ts";
 import { isConclusive, namesOf, sharesUrl, type SurveyResponse } from "../survey.ts";

@@ -1,6 +1,8 @@
 /**
- * Settles a conflict between two histories of one cluster, as after a forced start during a
- * partition.
+ * During a partition, a person may force one member to go on alone (as with `--force-new-cluster`)
+ * while the others keep running. The cluster then has two _histories_, with the same cluster ID but
+ * different writes. The members of one history are a _side_, and the _fork_ is the last entry
+ * before they diverged. This file is how autopilot settles that conflict.
  *
  * Both sides may have acknowledged writes, and the histories cannot be merged, so a person must
  * give one up. One command on any member of either side is enough: that member reports the
@@ -38,7 +40,10 @@ export interface ConflictFacts extends Offerer {
 export interface SideCounts {
   /** The client writes on this side since the fork; undefined if they cannot be counted. */
   readonly ownWrites: number | undefined;
-  /** `Report.writes` of the other side; undefined if that side does not obey decisions. */
+  /**
+   * The number of client writes that the other side reports since the fork. It is undefined if that
+   * side would not move its files aside after a person's decision on this member.
+   */
   readonly other: { readonly count?: number | undefined } | undefined;
   /** How long this member reports a person's decision to the others. */
   readonly reportingMs: number;
@@ -98,8 +103,9 @@ export function conflictWait(
 
   const ranked = sortByLoss(isOwnSidePreferred(facts, history) ? choices.toReversed() : choices);
 
-  // A member that serves gets new entries all the time, so its offer is bound to the fork instead
-  // of the end of its log.
+  // An offer of choices normally becomes invalid when the member's log grows. But a member that
+  // serves gets new entries all the time, so this offer names the index of the fork instead of the
+  // end of the log.
   const atFork = {
     ...own,
     last: { ...own.last, index: maybeForkBetween(own, history)?.index ?? 0 },
@@ -108,9 +114,13 @@ export function conflictWait(
 }
 
 /**
- * Whether keeping this member's history comes first if the counts of writes do not decide. The
- * higher revision wins, without its bumps. With equal revisions, a side that does not serve loses,
- * and two serving sides compare a text that both see alike.
+ * Breaks the tie if the counts of writes do not rank the choices. Returns true if keeping this
+ * member's history is offered first.
+ *
+ * The side with the higher revision is preferred, not counting bumps (jumps of the revision without
+ * writes). If the revisions are equal, a member that does not serve prefers the other side. A
+ * member that serves compares the identifiers of the two sides, so that both sides reach the same
+ * result.
  */
 function isOwnSidePreferred(facts: ConflictFacts, other: MemberHistory): boolean {
   const { own } = facts;

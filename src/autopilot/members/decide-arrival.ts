@@ -1,6 +1,10 @@
 /**
- * Decides what a member without data does: join a cluster, restore the backup, bootstrap a new
- * cluster, or wait.
+ * A member with autopilot _arrives_ when it starts without data. This file decides what it does:
+ * join a cluster, restore the backup, bootstrap a new cluster, or wait.
+ *
+ * The _list_ names the members that the cluster should have (`../wanted-list.ts`). An empty member
+ * has no ID yet, so its process draws a random _number_, which becomes its member ID if a leader
+ * adds it.
  *
  * A wrong bootstrap is worse than an outage, because clients then take an empty cluster for theirs.
  * And an empty member may have voted before, so it must not take an ID that has been used. The
@@ -276,8 +280,9 @@ function objectionToBootstrap({
     );
   }
 
-  // The first member of a cluster that has grown often has only itself on its list. So it waits for
-  // one round of the other members, which is enough for them to find it.
+  // A cluster often starts with one member and grows, while that member's list still names only
+  // itself. If it then loses its disk, it has nobody to ask, and would bootstrap a second cluster.
+  // So it first listens for as long as the other members need to poll it once.
   const hasListenedForRound = listenedMs > timing.calmRoundMs + timing.busyRoundMs;
   if (list.addresses.length > 1 || hasListenedForRound) return undefined;
   return AGREEMENT;
@@ -299,8 +304,9 @@ function bootstrap(self: Self, cluster: RemoteCluster): Arrival {
  * no leader with autopilot can give it a new ID: the bootstrap was interrupted before the first
  * election, or no member has autopilot. Returns undefined if the ID may have been used.
  *
- * If there was no election, the ID has promised nothing. A member without autopilot only tells
- * whether the ID has ever served, which its client URLs show. etcd relies on that too.
+ * An ID is safe to take if it has never voted or acknowledged an entry, which is certain before the
+ * first election. Members without autopilot show only whether the ID has ever served: it then has
+ * client URLs. etcd relies on the same sign.
  */
 function joinAsListed(
   { self, responses }: ArrivalFacts,

@@ -1,19 +1,24 @@
 /**
- * The part of `decideReturn` that compares a member's log with the backup. It applies when the
- * responses of the other members have not settled the start, as after a restart of the whole
- * cluster. Then only the backup can show that the disks are old.
+ * A member with autopilot restarts with data, and must find out whether its disk is outdated
+ * (`decide-return.ts`). Sometimes the other members cannot tell, as after a restart of the whole
+ * cluster. Then only the backup can show it, so this file decides from a comparison of the member's
+ * log with the backup:
  *
  * | This member's history is           | Decision                                            |
  * | ---------------------------------- | --------------------------------------------------- |
  * | the same as the backup's, or ahead | no objection                                        |
  * | unrelated to the backup's          | no objection; the cluster serves without a backup   |
- * | unknown, because the store fails   | a short wait; see `unreadBackupWait` for exceptions |
+ * | unknown: the backup is unreadable  | a short wait; see `unreadBackupWait` for exceptions |
  * | behind the backup's                | wait, unless a member can supply the entries        |
  * | forked from the backup's           | wait: `forked`                                      |
  * | replaced by the backup's cluster   | wait: `replaced`                                    |
  *
- * The backup never decides alone, because a clone may have written it. A member takes entries from
- * it only on a person's order.
+ * A clone (a cluster started from copies of the disks) may have written the backup. So the member
+ * takes entries from it only on a person's _order_, which is the command `walnut autopilot
+ * continue`.
+ *
+ * In a _forced start_, the member removes all other members and becomes the only voter. It is
+ * requested by an order, or by the flag `--force-new-cluster`.
  */
 import { majorityOf } from "../../base/majority.ts";
 import { memberIdText, parseMemberId } from "../../storage/membership/member.ts";
@@ -53,14 +58,16 @@ export function decideByBackup(facts: ReturnFacts): ReturnDecision | undefined {
   if (backup === "none") return undefined;
   if (backup.owner === "asking") return BEFORE_FORCE;
 
-  // A backup that was ahead, and now seems to be empty, counts as unreadable.
+  // An earlier check found entries in the backup that this member lacks (`awaitedIndex`). If the
+  // backup now seems empty, that does not show that the member is up to date, so treat the backup
+  // as unreadable.
   const hasLostRecords = backup.end === undefined && facts.awaitedIndex !== undefined;
   const relation = hasLostRecords ? "unknown" : backup.relation;
   switch (relation) {
     case "same":
     case "ahead":
-      // Before a forced start, the member has asked through the store whether its cluster still
-      // runs. `rejected` means that the cluster has responded.
+      // Before a forced start, the member leaves a question in the backup storage, which its
+      // cluster answers if it still runs. `rejected` means that the cluster has answered.
       if (backup.owner !== "rejected" || facts.force === undefined) return undefined;
       return skipForceAsCutOff(`has responded through the backup at ${backup.url}`);
     case "unrelated":
@@ -70,8 +77,8 @@ export function decideByBackup(facts: ReturnFacts): ReturnDecision | undefined {
       return unreadBackupWait(facts, backup);
     case "behind":
       return decideWhenBehind(facts, backup);
-    // These two waits hold even if the backup has no writes: its cluster may be cut off from the
-    // store, and may have acknowledged some.
+    // The member waits in these two cases even if the backup shows no client writes. The backup's
+    // cluster may have acknowledged writes that it could not upload.
     case "forked":
       return backupWait(facts, backup, "forked", FORKED);
     case "replaced":
@@ -89,10 +96,11 @@ function skipForceAsCutOff(evidence: string): ReturnDecision {
 }
 
 /**
- * Decides when the backup cannot be read. A store must not keep a cluster down, so after a short
- * wait the member starts without the check, and this function returns undefined.
+ * Decides what to do when the backup cannot be read. A failure of the backup storage must not keep
+ * a cluster down. So after a short wait this function returns undefined, and the member starts
+ * without the check.
  *
- * In two cases the member waits for the store or a person instead: if a forced start would remove
+ * In two cases the member waits for the storage or a person instead: if a forced start would remove
  * other voters, and if an earlier check has found entries in the backup that no running member
  * supplies.
  */
@@ -100,8 +108,8 @@ function unreadBackupWait(facts: ReturnFacts, backup: BackupFacts): Wait | undef
   const { url, failure, owner, isSlow, isReached } = backup;
   const wouldForce = facts.force !== undefined && !facts.isOnlyVoter;
 
-  // A store that is slow, and not broken, gets more time if it has responded before, or if a forced
-  // start depends on it.
+  // Storage that is slow, but has not failed, gets more time if it has responded before, or if a
+  // forced start depends on it.
   const deservesLongWait = isSlow && (wouldForce || isReached);
   const timeoutMs = deservesLongWait ? OVERDUE_MS : STORE_TIMEOUT_MS;
   if (facts.waitedMs < timeoutMs) {
@@ -113,8 +121,8 @@ function unreadBackupWait(facts: ReturnFacts, backup: BackupFacts): Wait | undef
     awaitedIndex !== undefined && whoLacksEntry(facts, awaitedIndex) !== "supplied";
   if (!wouldForce && !mayLackEntries) return undefined;
 
-  // Offer to go on without the store. With `unasked`, the backup was read, and only the question to
-  // its owner could not be written.
+  // Offer to go on without the backup storage. `unasked` means that the backup could be read, but
+  // that the member could not write its question whether the backup's cluster still runs.
   const detail = failure?.detail ?? "it has lost its records";
   const isRead = owner === "unasked";
   const finding = isRead
@@ -157,7 +165,8 @@ function decideWhenBehind(facts: ReturnFacts, backup: BackupFacts): ReturnDecisi
   const end = backup.end!;
   const wait = (clause: string): Wait => backupWait(facts, backup, "behind-backup", clause);
 
-  // 1. The backup may show that this member's cluster is not the one that has gone on.
+  // 1. The backup may have been written by an earlier restored cluster with the same ID, or by a
+  //    cluster that no longer has this member.
   if (isRestoredAgain(facts, backup)) return wait(FORKED);
   const isMember = members.some(({ id }) => id === parseMemberId(own.memberId));
   if (isMember && end.memberIds?.includes(own.memberId) === false) {
@@ -171,9 +180,9 @@ function decideWhenBehind(facts: ReturnFacts, backup: BackupFacts): ReturnDecisi
     return wait("shows that the cluster has gone on without a majority of its voters");
   }
 
-  // 3. If no majority is known to lack them, a missing member may have them, so this is a lost
-  //    quorum. But once a person has set one member aside, the same command must work on the
-  //    others.
+  // 3. No running member has the entries, but a voter that is down may have them. The member then
+  //    treats the situation as a lost quorum. The exception is that a person has already run
+  //    `set-aside` on another member: this member must then offer that command too.
   const isAnyMemberSetAside = responses.some(
     (each) => isEmpty(each) && each.report!.givenUp?.clusterId === own.clusterId,
   );
@@ -182,7 +191,8 @@ function decideWhenBehind(facts: ReturnFacts, backup: BackupFacts): ReturnDecisi
     return { ...decideLeaderless(facts, backup), changedAt: end.at };
   }
 
-  // 4. Only the backup has the entries. It takes an order to use them; the flag is not enough.
+  // 4. Only the backup has the entries. The member takes them only after
+  //    `walnut autopilot continue`; `--force-new-cluster` is not enough.
   if (force === "flag") {
     return { kind: "skip-force", reason: "the backup has entries that this member lacks" };
   }
@@ -202,8 +212,9 @@ function decideWhenBehind(facts: ReturnFacts, backup: BackupFacts): ReturnDecisi
 }
 
 /**
- * Finds out who lacks the entry at `index`, which this member does not have. Only a running member
- * counts as having it, because that member has passed this check.
+ * The backup has the entry at `index`, and this member lacks it. This function finds out whether
+ * raft can be relied on to bring it. Only a running member counts as having the entry, because a
+ * member that is still starting has not passed its own check of the backup.
  *
  * - `majority`: a majority of the voters lacks it, or this member is or will be the only voter. A
  *   leader could then be elected without the entry.
@@ -243,8 +254,9 @@ function isMajority({ members }: ReturnFacts, ids: readonly string[]): boolean {
 }
 
 /**
- * Whether a majority was just restored, and the backup belongs to an earlier restore with the same
- * cluster ID. A member was just restored if it has keys before its first election.
+ * Whether a majority of the voters was just restored, while the backup was written by an earlier
+ * restored cluster with the same cluster ID. A freshly restored member is recognized by having keys
+ * although its log is still in term 1, before any election.
  */
 function isRestoredAgain(facts: ReturnFacts, { end }: BackupFacts): boolean {
   const isJustRestored = ({ last, revision }: MemberHistory): boolean =>

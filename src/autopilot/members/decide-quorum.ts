@@ -1,6 +1,6 @@
 /**
- * Decides what a member without a leader tells a person, and whether it may go on alone if that
- * person says so.
+ * A member with autopilot has had no leader for a while. This file decides what it tells a person,
+ * and whether it offers to go on alone if that person runs `walnut autopilot continue`.
  *
  * Going on alone is a _forced start_, like etcd's `--force-new-cluster`: the member removes all
  * other members, and becomes the only voter. It never does that by itself, because a lost quorum
@@ -81,8 +81,9 @@ export function silentVoters(facts: QuorumFacts): Member[] {
 /**
  * Returns why this member must not go on alone; undefined if it may.
  *
- * @param yieldsTo Whether this member gives way to the member of a response if that member has an
- *   equal log and a lower ID. This rule keeps two members from both going on alone.
+ * @param yieldsTo Breaks a tie. If two survivors have equal logs, only one may go on alone, so the
+ *   member with the higher ID gives way. It does so only to members for whose response this
+ *   function returns true.
  */
 export function objectionToForce(
   facts: QuorumFacts,

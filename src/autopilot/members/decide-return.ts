@@ -1,5 +1,10 @@
 /**
- * Decides whether a member that starts with data may take part in raft.
+ * A member with autopilot _returns_ when it starts with data. This file decides whether it may take
+ * part in raft, or must first wait for other members or for a person.
+ *
+ * A _listed_ member is one on the configured list of members (`../wanted-list.ts`). A _forced
+ * start_ makes a member the only voter, as `--force-new-cluster` does. It can split a cluster into
+ * two _histories_, which have the same cluster ID but different writes.
  *
  * Its directory may be an old copy, which has forgotten entries that it acknowledged, or its
  * history may have been replaced since. From the inside, such a directory looks like one that was
@@ -95,8 +100,8 @@ export function decideReturn(allFacts: ReturnFacts): ReturnDecision {
 }
 
 /**
- * Leaves out this member's own response and, while its own history serves, the responses from other
- * histories.
+ * Returns the responses that the decision uses. This member's own response is left out. If a member
+ * with this member's history has a leader, the members with other histories are left out too.
  */
 function relevantResponses({ self, own, responses }: ReturnFacts): SurveyResponse[] {
   const isSelf = (response: SurveyResponse): boolean =>
@@ -200,8 +205,9 @@ function copyWait({ own, members, responses }: ReturnFacts): Wait | undefined {
 }
 
 /**
- * Cancels a requested forced start if `objectionToForce` finds a reason against it. Among equal
- * logs, this member yields only to a member that is still starting too.
+ * Cancels a requested forced start if `objectionToForce` finds a reason against it. One such reason
+ * is another member with an equal log and a lower ID, but here only if that member is still
+ * starting too.
  */
 function skipNeedlessForce(facts: ReturnFacts): ReturnDecision | undefined {
   if (facts.force === undefined) return undefined;
@@ -237,9 +243,9 @@ function decideByMembers(facts: ReturnFacts): ReturnDecision | undefined {
   const outdated = maybeOutdated(facts, sameHistoryPeers);
   if (outdated !== undefined) return outdated;
 
-  // 3. Join a cluster that serves without a check of the backup, so that a failing store never
-  //    stops it. A member without the part `members` does not report where its log ends, and counts
-  //    as serving.
+  // 3. If the cluster serves, start without a check of the backup, so that a failure of the backup
+  //    storage never keeps a member out. A peer whose autopilot does not manage members reports no
+  //    history, and is assumed to serve.
   const isServed = sameHistoryPeers.some(
     (response) => hasLeader(response) || response.report?.history === undefined,
   );
@@ -255,7 +261,8 @@ function decideByMembers(facts: ReturnFacts): ReturnDecision | undefined {
   );
   if (successor !== undefined) return otherSideWait(facts, "replaced", successor);
 
-  // 5. A member that needs no votes would serve whatever it has, so it must be more careful.
+  // 5. A sole voter needs no votes, so no election would stop it from serving old data. It must
+  //    therefore also check the listed members that have another cluster, or are silent.
   if (!wouldServeAlone) return undefined;
   if (foreign.length > 0) return twoClustersWait([self, ...foreign]);
   return silentMembersWait(facts);
@@ -268,8 +275,8 @@ function isForcedOut(own: MemberHistory, response: SurveyResponse): boolean {
 }
 
 /**
- * Decides if another history of this cluster has a leader. This member's files are outdated if that
- * history contains all their entries. Otherwise a person must choose.
+ * Decides what to do when another history of this cluster has a leader. This member's files are
+ * outdated if that history contains all their entries. Otherwise a person must choose.
  *
  * @param peers The running members with this member's cluster ID.
  */

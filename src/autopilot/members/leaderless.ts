@@ -1,7 +1,8 @@
 /**
- * The rounds of a member that runs without a leader. This file does the I/O for `decideLeaderless`,
- * and carries out a person's order. At first the member assumes an ordinary election, and only
- * later asks for a person.
+ * What autopilot does periodically while its member runs without a leader. At first it assumes an
+ * ordinary election, and only later asks for a person. This file does the I/O for
+ * `decideLeaderless`, and carries out the `walnut autopilot` command with which the person
+ * answers.
  */
 import { MemberError } from "../../server/member/errors.ts";
 import type { Member } from "../../server/member/member.ts";

@@ -1,7 +1,8 @@
 /**
- * The start of a member that has data. This file does the I/O for `decideReturn`: it asks the other
- * members and the backup, carries out each decision and each order of a person, and repeats that
- * until the member may start, or the run ends.
+ * Starts a member with autopilot that has data, which is called _returning_. The data may be
+ * outdated, so the member first checks it. This file does the I/O for `decideReturn`: it asks the
+ * other members and the backup, and carries out each decision and each `walnut autopilot` command
+ * of a person. It repeats that until the member may start, or this start is canceled.
  */
 import { BackupError } from "../../backup/service/errors.ts";
 import { AT_START, step } from "../../backup/service/ownership.ts";

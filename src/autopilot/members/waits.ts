@@ -1,6 +1,7 @@
 /**
- * The waits that several decisions of the part `members` have in common, and the tests on responses
- * that they share.
+ * When autopilot cannot safely start, add or remove a member, it returns a _wait_: a decision not
+ * to act, with the reason (`../journal.ts`). This file has the waits that several decisions in this
+ * directory share, and their common checks of other members' responses.
  */
 import { groupsOf } from "../../base/majority.ts";
 import { ownSide, peerSide } from "../history/sides.ts";

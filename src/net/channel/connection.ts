@@ -1,5 +1,6 @@
 /**
- * One connection of a client to a server. It joins the socket with the HTTP/2 state machine
+ * One connection of Walnut's gRPC client to a server. A `Channel` (`channel.ts`) opens and replaces
+ * it. The connection joins the socket with the HTTP/2 state machine
  * (`net/http2/client-connection.ts`), and passes the events of each stream to that stream's call.
  *
  * Invariants:
@@ -173,7 +174,8 @@ export class Connection implements Http2ClientListener<StreamListener> {
    * Lets the server send more on a stream.
    *
    * @param unreadBytes what the call has received but its user has not read, which narrows the
-   *   window. A negative number widens the window, for data that the call awaits in any case.
+   *   window. A negative number widens the window by that much, so that the rest of an incomplete
+   *   message can arrive at once.
    */
   refillWindow(stream: ClientStream, unreadBytes: number): void {
     this.#http2.refill(stream, unreadBytes);

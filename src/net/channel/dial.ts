@@ -1,6 +1,6 @@
 /**
- * Opens the socket of a client's connection: over TCP to any address of a name, to a Unix socket,
- * through a proxy, and with TLS.
+ * Opens the socket for a connection of Walnut's gRPC client: over TCP to any address of a name, to
+ * a Unix socket, through a proxy, and with TLS.
  *
  * If only one side uses TLS, a server usually just closes the connection. So this file can also
  * probe a port with a second connection, which lets an error name the real cause.

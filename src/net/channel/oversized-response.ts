@@ -1,10 +1,10 @@
 /**
- * The response of a unary call that is too large to be held in memory. The caller reads it in
- * chunks while it arrives.
+ * A response that is too large for the gRPC client to hold in memory (see `Oversize` in
+ * `unary-call.ts`). The caller reads it in chunks while it arrives.
  *
  * Invariants:
  *
- * - The server can be at most one window ahead of the reader.
+ * - The server can be at most one HTTP/2 flow-control window ahead of the reader.
  * - The chunks end without an error only if the message is complete and the call has succeeded.
  */
 import { Readable } from "node:stream";
@@ -36,7 +36,8 @@ export class OversizedResponse {
         done(error);
       },
     });
-    // A loop over the chunks throws the error, even if it begins later. So the event is ignored.
+    // The `error` event can be ignored, because a loop over the chunks throws the same error, even
+    // if that loop begins after the failure.
     this.chunks.on("error", () => undefined);
   }
 

@@ -1,4 +1,4 @@
-/** A unary or streaming call as its channel sees it, while it waits for a stream. */
+/** A call of the gRPC client, as its `Channel` sees it while the call waits for a stream. */
 import type { Connection } from "./connection.ts";
 import type { RequestHeaders } from "./request-headers.ts";
 

@@ -1,6 +1,7 @@
 /**
- * The client's timers. A program's tests may replace the global timers and `process.nextTick` with
- * fakes. The client must keep working then, so it uses only the real functions, through this file.
+ * The timers of Walnut's gRPC client. The tests of a program that uses the client may replace the
+ * global timers and `process.nextTick` with fakes. The client must keep working then, so it uses
+ * only the real functions, through this file.
  */
 import process from "node:process";
 import { TIMER_MS_MAX } from "../../base/units.ts";
@@ -51,7 +52,7 @@ export const realClock: Clock = {
 
 /**
  * Runs `start` with Node's own `process.nextTick`. A socket uses that function when it is opened
- * and when it starts reading, and would wait forever for a fake.
+ * and when it starts reading, and would wait forever if a fake never ran its callback.
  */
 export function withNextTick<Result>(start: () => Result): Result {
   const current = currentNextTick();

@@ -1,6 +1,7 @@
 /**
- * Builds the headers of a channel's requests. Most calls of a method have the same headers. So the
- * last list of each method is cached, and with it that list's HPACK encoding.
+ * Builds the HTTP/2 headers for the requests of Walnut's gRPC client. Most calls of a method have
+ * the same headers. So the last list of each method is cached, and with it that list's HPACK
+ * encoding.
  */
 import { type OutgoingField, OutgoingFields } from "../http2/fields.ts";
 

@@ -1,7 +1,7 @@
 /**
- * Finds the status of a client's call. It is normally in the server's trailers. If the call has
- * ended without them, the status is derived from what has ended it: the error page of a proxy, a
- * reset of the stream, or the loss of the connection.
+ * Finds the status with which a call of Walnut's gRPC client has ended. It is normally in the
+ * server's trailers. If the call has ended without them, the status is derived from what has ended
+ * it: the error page of a proxy, a reset of the stream, or the loss of the connection.
  */
 import { textFromUtf8 } from "../../base/binary/text.ts";
 import { GrpcError, GrpcStatus } from "../grpc/status.ts";
@@ -9,7 +9,10 @@ import type { EarlyEnd } from "../http2/client-listener.ts";
 import type { FieldBlock } from "../http2/fields.ts";
 import { ErrorCode } from "../http2/frames.ts";
 
-/** Marks trailers that report success. HTTP/2 passes the same block for each successful call. */
+/**
+ * Is stored in the `memo` of trailers that report success. The HPACK decoder returns the same
+ * `FieldBlock` for repeated trailers, so they need to be read only once.
+ */
 const OK = Symbol("ok");
 
 /** gRPC's table for responses that have an HTTP status, but no gRPC status. */

@@ -1,7 +1,7 @@
 /**
- * A client's call with any number of messages in both directions. Its user writes requests with
- * `write`, and reads the responses by iterating over the call. Unlike a unary call, it is never
- * sent again.
+ * A call of Walnut's gRPC client with any number of messages in both directions. Its user writes
+ * requests with `write`, and reads the responses by iterating over the call. Unlike a unary call,
+ * it is never sent again.
  *
  * Invariants:
  *
@@ -213,8 +213,8 @@ export class StreamCall
       return;
     }
 
-    // The later reader gets the error of a decompression. Until then, it must not count as
-    // unhandled.
+    // If the decompression fails, the reader of this message gets the error later. Until then, Node
+    // must not report an unhandled rejection.
     if (message instanceof Promise) message.catch(() => undefined);
     this.#unreadMessages.push({ message, bytes: received.length });
     this.#unreadBytes += received.length;

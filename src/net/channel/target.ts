@@ -1,4 +1,7 @@
-/** Parses the address of a channel's server: `host`, `host:port`, `[IPv6]:port` or `unix:path`. */
+/**
+ * Parses the address to which the gRPC client connects: `host`, `host:port`, `[IPv6]:port` or
+ * `unix:path`.
+ */
 
 export type Target =
   | { readonly kind: "tcp"; readonly host: string; readonly port: number }

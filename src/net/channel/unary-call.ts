@@ -1,6 +1,6 @@
 /**
- * A client's call with one request and one response. It ends once, at the latest when its deadline
- * has passed.
+ * A call of Walnut's gRPC client with one request and one response. It ends once, at the latest
+ * when its deadline has passed.
  *
  * If the server refuses the call's stream, it has not processed the request, so the call sends the
  * request again. The call never does so after any other failure.
@@ -96,7 +96,10 @@ export class UnaryCall<Response> implements StreamListener, QueuedCall {
   /** The complete message of the response. It waits here for the trailers. */
   #message: Uint8Array | undefined;
   #isMessageCompressed = false;
-  /** Once it is set, `response` is resolved, and this object gets the data and the call's end. */
+  /**
+   * Is set if the caller takes the response as chunks. `response` is then already resolved, so
+   * further data and the call's result go to the `OversizedResponse`.
+   */
   #oversized: OversizedResponse | undefined;
 
   constructor(request: UnaryRequest<Response>, resend: (call: QueuedCall) => void) {

@@ -1,11 +1,11 @@
 /**
- * Keeps the deadlines of many calls on a single timer. Nearly every call of an etcd client has a
- * deadline, and few deadlines ever expire. Here, setting and canceling a deadline costs a few
- * writes, and needs neither a timer nor an allocation.
+ * Keeps the deadlines of all calls of the gRPC server on a single timer. Nearly every call of an
+ * etcd client has a deadline, and few deadlines ever expire. Here, setting and canceling a deadline
+ * costs a few writes, and needs neither a timer nor an allocation.
  *
- * This is a timing wheel. Time is divided into ticks of `TICK_MS`, which take the slots in
- * rotation. Each slot has a linked list of the entries that are due in its ticks. An entry that is
- * more than one rotation away simply stays in its slot until it is due.
+ * This is a timing wheel. Time is divided into ticks of `TICK_MS`, and tick N belongs to slot `N %
+ * SLOT_COUNT`. Each slot has a linked list of the entries that are due in its ticks. An entry that
+ * is more than one rotation away simply stays in its slot until it is due.
  *
  * Invariants:
  *

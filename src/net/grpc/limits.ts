@@ -1,6 +1,6 @@
 /**
- * The timeouts, in milliseconds, and the memory limits of a client connection.
- * `net/http2/limits.ts` has the limits that need no clock.
+ * The timeouts, in milliseconds, and the memory limits that the gRPC server applies to a client
+ * connection. `net/http2/limits.ts` has the limits that need no clock.
  *
  * Like etcd, the server does not close a connection for being idle: a client may keep it open for
  * days, and keepalive pings check that the client is alive. So each timeout applies only while the

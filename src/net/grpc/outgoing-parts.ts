@@ -1,9 +1,12 @@
 /**
- * Wraps a message in parts while it is sent, and observes how far the client has read. gRPC calls
- * and the JSON gateway both use it, for two purposes:
+ * Wraps a `MessageInParts`, which is a large response that is generated while it is sent, and
+ * observes how far the client has read. gRPC calls and the JSON gateway both use it, for two
+ * purposes:
  *
- * - The message's reservation must be told of each progress, or the budget revokes it.
- * - The call must learn how the sending has ended and how much was sent, for its meter.
+ * - Progress must be reported to the message's reservation in the server's memory budget. Otherwise
+ *   the client seems to have stalled, and the budget may revoke the reservation.
+ * - The call must learn how the sending has ended and how much was sent, to record the client's
+ *   usage (`CallMeter`).
  */
 import { PROGRESS_BYTES } from "../../base/platform/byte-budget.ts";
 import type { MessageInParts } from "./handler.ts";

@@ -91,7 +91,7 @@ export class Exchange {
 
   /**
    * Checks the timeouts. If the client has stopped sending its body, the reader of the body gets an
-   * error. If it has stopped reading its response, it is disconnected.
+   * error. If the client has stopped reading its response, it is disconnected.
    */
   sweep(now: number): void {
     const { requestStallMs, answerStallMs } = this.#host.limits;

@@ -1,6 +1,6 @@
 /**
- * Limits the time that the requests of all clients take in one event loop iteration, because the
- * same thread must also send raft's heartbeats.
+ * Limits the time that the HTTP requests of all clients take in one event loop iteration, because
+ * the same thread must also send raft's heartbeats.
  *
  * A reader calls `maybeWait` before it processes a piece of input. The first call of an iteration
  * starts a time slice. Once that slice is over, readers wait in a queue, and each later iteration

@@ -1,6 +1,7 @@
 /**
- * The body of a response that has no end. The handler writes pieces for as long as the connection
- * lasts, and each piece is sent at once, as one chunk.
+ * The body of an HTTP/1.1 response that has no end, such as a stream of raft messages to a peer.
+ * The handler writes pieces for as long as the connection lasts, and each piece is sent at once, as
+ * one chunk.
  *
  * A chunk consists of a size line, the piece and a line break. A small piece is copied between
  * these two, because one write costs less than three. A large piece is written without a copy.

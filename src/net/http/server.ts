@@ -6,7 +6,8 @@
  * the port passes sockets to `accept`. A request then takes these steps:
  *
  * 1. An `Http1Connection` reads its head. If it asks for another protocol, such as a websocket, and
- *    the gate has no objection, the `upgrade` handler may take over the socket.
+ *    the gate (an optional access check, `HttpGate`) allows it, the `upgrade` handler may take over
+ *    the socket.
  * 2. `answer` parses the target, and lets the gate check the request. A plain HTTP request that has
  *    arrived over HTTP/2 enters here, too.
  * 3. The handler of the path returns a response: as a whole, or in parts while it reads the body.

@@ -1,5 +1,5 @@
 /**
- * Lets the reader of a request and the writer of its response wait for their socket.
+ * Lets the reader of an HTTP/1.1 request and the writer of its response wait for their socket.
  *
  * Each of them waits in a loop, and checks its own condition after every wake-up. So one kind of
  * wake-up serves for all events: new input, space for output, a timeout, and a disconnect.

@@ -270,7 +270,7 @@ export class Http2ClientConnection<User> {
    * `streamWindowBytes`. An increment of less than half of that size is not worth a frame.
    *
    * @param unreadBytes the data that the owner has received but not consumed. A negative number
-   *   stands for data that the owner awaits in any case, and enlarges the window.
+   *   enlarges the window by that much, for example for the rest of a large message.
    */
   refill(stream: Http2Stream<User>, unreadBytes: number): void {
     if (stream.closed || stream.remoteEnded) return;

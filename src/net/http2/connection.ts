@@ -732,8 +732,9 @@ export class Http2Connection<User> {
       }
     }
 
-    // 3. Check that the server has capacity. A client that obeys the limit of streams sends nothing
-    //    beyond it, so the use of the last slot is the only evidence that requests are waiting.
+    // 3. Check that the server has capacity. A client that obeys the limit of streams queues
+    //    further requests itself, where the server cannot see them. So the limit is reported as
+    //    soon as the last slot is taken.
     const freeSlots = this.#limits.streamsMax - this.#streams.size - this.#heldStreamCount;
     if (freeSlots <= 1) this.#listener.onLimit?.("streams");
     if (freeSlots <= 0) return this.#rejectRequest(streamId, ended, ErrorCode.refusedStream);
@@ -829,8 +830,9 @@ export class Http2Connection<User> {
       return;
     }
 
-    // 4. Grant the padding again, since the listener sees only the content. Padding is free as long
-    //    as the client reads these WINDOW_UPDATEs, which a charge of 0 checks.
+    // 4. Grant the padding again, since the listener sees only the content. Padding costs nothing
+    //    in the budget. The charge of 0 only ends the connection of a client that lets these
+    //    WINDOW_UPDATEs pile up unread.
     if (contentBytes < payloadBytes) {
       this.allow(stream, payloadBytes - contentBytes);
       this.#chargeControl(0);

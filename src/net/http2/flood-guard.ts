@@ -14,7 +14,10 @@ import type { Http2Limits } from "./limits.ts";
 /** The cost of a frame in the budget for control frames. `Http2Limits.controlsBurst` says why. */
 export const ControlCost = { settings: 20, ping: 5, other: 1 } as const;
 
-/** The bursts and `outputBytesMax` in `Http2Limits` are meant for up to this many open streams. */
+/**
+ * The sizes of the two token buckets (their bursts) and `outputBytesMax` in `Http2Limits` are meant
+ * for up to this many open streams. With more streams, they grow in proportion.
+ */
 const STREAMS_PER_BURST = 1_000;
 
 /** A sent DATA frame may cause two WINDOW_UPDATEs: for its stream, and for the connection. */
@@ -23,8 +26,8 @@ const REFUND_PER_DATA_FRAME = 2;
 /** The two budgets of a connection. Times are in milliseconds. */
 export class FloodGuard {
   readonly #limits: Http2Limits;
-  readonly #resets: Budget;
-  readonly #controls: Budget;
+  readonly #resetBudget: Budget;
+  readonly #controlBudget: Budget;
 
   /** The most streams that have been open at once, and at least `STREAMS_PER_BURST`. */
   #budgetedStreams = STREAMS_PER_BURST;
@@ -35,8 +38,8 @@ export class FloodGuard {
 
   constructor(limits: Http2Limits, now: number) {
     this.#limits = limits;
-    this.#resets = new Budget(limits.resetsBurst, limits.resetsPerSecond, now);
-    this.#controls = new Budget(limits.controlsBurst, limits.controlsPerSecond, now);
+    this.#resetBudget = new Budget(limits.resetsBurst, limits.resetsPerSecond, now);
+    this.#controlBudget = new Budget(limits.controlsBurst, limits.controlsPerSecond, now);
   }
 
   /** The limit for output that the socket has not accepted. It grows with the bursts. */
@@ -61,16 +64,16 @@ export class FloodGuard {
   onStreamOpened(openStreamCount: number): void {
     if (openStreamCount <= this.#budgetedStreams) return;
     this.#budgetedStreams++;
-    this.#resets.grow(this.#limits.resetsBurst / STREAMS_PER_BURST);
-    this.#controls.grow(this.#limits.controlsBurst / STREAMS_PER_BURST);
+    this.#resetBudget.grow(this.#limits.resetsBurst / STREAMS_PER_BURST);
+    this.#controlBudget.grow(this.#limits.controlsBurst / STREAMS_PER_BURST);
   }
 
   /** Refunds both budgets for a complete response. */
   onResponseSent(): void {
-    this.#resets.refund(1);
+    this.#resetBudget.refund(1);
     // The client's RST_STREAM may cross the end of the response, and then arrives on a closed
     // stream, where it counts as a control frame.
-    this.#controls.refund(ControlCost.other);
+    this.#controlBudget.refund(ControlCost.other);
   }
 
   /**
@@ -85,7 +88,7 @@ export class FloodGuard {
 
   /** Charges the budget for reset streams. Returns false if it is exhausted. */
   spendReset(cost: number, now: number): boolean {
-    return this.#resets.spend(cost, now);
+    return this.#resetBudget.spend(cost, now);
   }
 
   /**
@@ -95,9 +98,9 @@ export class FloodGuard {
    *   acknowledge them with WINDOW_UPDATEs, so each of them earns a refund.
    */
   spendControl(cost: number, dataFramesSent: number, now: number): boolean {
-    this.#controls.refund((dataFramesSent - this.#refundedDataFrames) * REFUND_PER_DATA_FRAME);
+    this.#controlBudget.refund((dataFramesSent - this.#refundedDataFrames) * REFUND_PER_DATA_FRAME);
     this.#refundedDataFrames = dataFramesSent;
-    return this.#controls.spend(cost, now);
+    return this.#controlBudget.spend(cost, now);
   }
 }
 

@@ -1,7 +1,7 @@
 /**
- * The limits of a single connection, with their reasons. Several of them stop a known attack, whose
- * name is given. `flood-guard.ts` explains the two budgets, and `net/grpc/limits.ts` has the
- * timeouts.
+ * The limits of a single HTTP/2 connection, with their reasons. Several of them stop a known
+ * attack, whose name is given. `flood-guard.ts` explains the budgets for reset streams and for
+ * control frames, and `net/grpc/limits.ts` has the timeouts.
  */
 import { invariant } from "../../base/errors.ts";
 import { kibibytes, mebibytes } from "../../base/units.ts";

@@ -1,7 +1,7 @@
 /**
- * Counts the memory that the output queues of a connection's streams take: in total, and for each
- * `Http2Stream.group`. The connection's owner uses these sizes to hold back or reset the streams of
- * a client that does not read.
+ * Counts the memory that the output queues of an HTTP/2 connection's streams take: in total, and
+ * for each `Http2Stream.group`. The gRPC server uses one group for each method. The connection's
+ * owner uses these sizes to hold back or reset the streams of a client that does not read.
  *
  * Invariant: `total.bytes` is the sum of `heldBytes` over all streams, and of `bytes` over all
  * groups.
@@ -10,7 +10,7 @@
 /** The size of the queued data of a set of streams. */
 export interface QueueSize {
   bytes: number;
-  /** The part of `bytes` that belongs to streams with `isUnread`. */
+  /** The part of `bytes` that belongs to streams that the client does not read (`isUnread`). */
   unreadBytes: number;
 }
 

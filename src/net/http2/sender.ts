@@ -1,13 +1,13 @@
 /**
- * The output of a connection, for clients and servers. The sender collects frames in one buffer
- * until the socket can accept them.
+ * The output of an HTTP/2 connection, for clients and servers. The sender collects frames in one
+ * buffer until the socket can accept them.
  *
  * Usually a message goes straight into the buffer. If it is larger than a frame, if it exceeds one
  * of the other side's flow-control windows, or if the buffer is full, it waits in the queue of its
  * stream instead. `pump` later serves the streams round-robin, one frame at a time, so that a large
  * response does not delay the small ones. A stream with a queue is in one of these states:
  *
- * - It is in `#roundRobin`, and waits for its slot, in which it may send one DATA frame.
+ * - It is in `#roundRobin`, and waits for its slot, which is its chance to send one DATA frame.
  * - It is in `#priorityStreams`, which are served first while the connection's window is open.
  * - It is in neither list, because its own window is closed or its `BodyOnDemand` has no data.
  *   `growStreamWindow` or `resume` schedules it again.
@@ -317,8 +317,8 @@ export class Sender<User> {
       if (hasSent) {
         this.#schedule(stream);
       } else if (this.#connectionWindow <= 0) {
-        // The stream has lost its slot to the connection's window, so it goes first when that
-        // opens.
+        // The stream could not use its slot, because the connection's window is closed. So it goes
+        // first when that window opens.
         stream.inRing = true;
         this.#priorityStreams.push(stream);
       }
@@ -344,7 +344,7 @@ export class Sender<User> {
 
   /**
    * Marks a stream as unread if its window is closed and it has sent nothing since the previous
-   * sweep. Call it at regular intervals for each stream with queued data.
+   * call. Call it at regular intervals for each stream with queued data.
    */
   sweep(stream: Http2Stream<User>): void {
     const isIdleSinceLastSweep = stream.idleSweeps > 0;

@@ -30,7 +30,7 @@ export class CertificateFiles {
   /** The contents of the files at the last attempt to load them, even if that has failed. */
   #contents: readonly Buffer[];
   /** The certificates in use. */
-  #loaded: LoadedCertificates;
+  #certificates: LoadedCertificates;
   /** When the daily issuing of certificates last ran, in milliseconds since 1970. */
   #issuedAt = wallNow();
   /** The last error that was logged, so that an error is logged once, and not for every connection. */
@@ -42,15 +42,16 @@ export class CertificateFiles {
     this.#log = log;
     this.#files = new ReloadingFiles(sourcesOf(settings));
     this.#contents = this.#files.current();
-    this.#loaded = loadCertificates(settings, this.#contents);
+    this.#certificates = loadCertificates(settings, this.#contents);
     this.#warnOfFaults();
   }
 
   /**
    * Checks the files for changes without waiting for a handshake, but only if the member issues its
-   * own certificates. The files of a cluster directory may record the removal of a CA, which an
-   * idle member must learn. Other files are reloaded only for a handshake, because a poll could
-   * catch a certificate without its new key.
+   * own certificates. Such a member's file of CAs may record that a CA was removed
+   * (`revocation/removed-authorities.ts`), and the member must learn that even while it is idle.
+   * Other files are reloaded only for a handshake, because a poll could read a new certificate
+   * before its new key is in place.
    */
   poll(): void {
     if (this.#settings.issuing !== undefined) this.current();
@@ -61,23 +62,23 @@ export class CertificateFiles {
    * until an issued certificate is a day old. Callers compare it to detect a change.
    */
   current(): LoadedCertificates {
-    // Adding nothing repeats a failed write of the record of removed CAs.
+    // If saving the record of removed CAs has failed, a call with an empty list retries it.
     this.#settings.removedAuthorities?.remember([]);
     // Issue before reloading, so that issuing continues while the files are unreadable.
     this.#maybeReissue();
     this.#maybeReload();
-    return this.#loaded;
+    return this.#certificates;
   }
 
   /** Issues new certificates once a day, and also after the clock was set back by a day. */
   #maybeReissue(): void {
-    const { ownAuthorities } = this.#loaded;
+    const { ownAuthorities } = this.#certificates;
     if (ownAuthorities === undefined) return;
     if (Math.abs(wallNow() - this.#issuedAt) < DAY_MS) return;
 
     this.#issuedAt = wallNow();
     try {
-      this.#loaded = { ...this.#loaded, ...issuePairs(ownAuthorities, this.#settings) };
+      this.#certificates = { ...this.#certificates, ...issuePairs(ownAuthorities, this.#settings) };
       this.#log.info("renewed certificates", this.#logFields);
     } catch (error) {
       this.#log.error("failed to issue a certificate", {
@@ -93,7 +94,7 @@ export class CertificateFiles {
       const contents = this.#files.current();
       if (contents === this.#contents) return;
       this.#contents = contents;
-      this.#loaded = loadCertificates(this.#settings, contents);
+      this.#certificates = loadCertificates(this.#settings, contents);
       this.#loggedError = undefined;
       this.#log.info("renewed certificates", this.#logFields);
       this.#warnOfFaults();
@@ -111,7 +112,7 @@ export class CertificateFiles {
 
   /** Logs what is wrong with the certificates. None of these faults stops the member. */
   #warnOfFaults(): void {
-    const { server, client } = this.#loaded;
+    const { server, client } = this.#certificates;
     const pairs = [...new Set([server, client])].filter((pair) => pair !== undefined);
     const memberCertificates = pairs.map(({ cert }) => summaryOfPem(cert));
 
@@ -130,7 +131,7 @@ export class CertificateFiles {
     }
 
     for (const { message, error } of ownCertificateFaults(
-      this.#loaded,
+      this.#certificates,
       this.#settings,
       wallNow(),
     )) {
@@ -140,7 +141,7 @@ export class CertificateFiles {
 
   /** Returns the certificates that deserve a warning if they have expired or are not valid yet. */
   #certificatesThatMustBeValid(memberCertificates: CertificateSummary[]): CertificateSummary[] {
-    const { authorities, ownAuthorities } = this.#loaded;
+    const { authorities, ownAuthorities } = this.#certificates;
     const trusted = authorities.pem.map(summaryOfPem);
 
     // An issued certificate is valid whenever its CA is.

@@ -1,6 +1,6 @@
 /**
- * Keeps in-memory copies of files that are on a network file system, and refreshes them in the
- * background.
+ * Keeps in-memory copies of certificates, keys and revocation lists that are on a network file
+ * system, and refreshes them in the background.
  *
  * A local file is checked with a synchronous `stat` before each handshake. That is safe, because
  * the metadata of a local file in use stays in the kernel's memory. On a network file system, even

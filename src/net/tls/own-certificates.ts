@@ -107,8 +107,9 @@ function trustProblem(
   }
 
   // Which CAs a client trusts is unknown, because the port's file is for the clients' own
-  // certificates. So follow the chain as far as it is at hand, and trust its end. The system's CAs
-  // are not consulted, because they take long to load.
+  // certificates. So if that file has the issuer of the last certificate that is sent, verify with
+  // the file. Otherwise treat that last certificate as trusted. The system's CAs are not consulted,
+  // because they take long to load.
   const known = hasAuthorityFile ? authorities.trusted : new TrustedCertificates([]);
   const last = sent.at(-1)!;
   const hasIssuer = known

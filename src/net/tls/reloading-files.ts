@@ -1,5 +1,6 @@
 /**
- * Provides the current contents of files that may be replaced at any time.
+ * Provides the current contents of TLS files (certificates, keys and revocation lists), which may
+ * be replaced at any time.
  *
  * Before each use, the files' metadata are compared with those at the last read, and the files are
  * read again only if they differ. There are three exceptions:

@@ -1,6 +1,6 @@
 /**
- * Finds the validity periods of the certificates of a port that a person has to renew, for the
- * metrics.
+ * Finds the validity periods of a port's certificates, for the metrics. It reports only the
+ * certificates that a person has to renew, and not those that the member issues for itself.
  */
 import { X509Certificate } from "node:crypto";
 import type { LoadedCertificates } from "./loaded-certificates.ts";

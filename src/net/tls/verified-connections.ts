@@ -6,8 +6,9 @@
  *   closed when their certificate is revoked, or when its CA is no longer trusted.
  * - `walnut doctor` and other commands ask which certificates are in use.
  *
- * Invariant: a file that is in the middle of being copied closes no connection. The trusted CAs
- * must be the same at two checks in a row, and a revocation list must be valid.
+ * Invariant: a file that is in the middle of being copied closes no connection. So changed CAs take
+ * effect here only when two checks in a row have read the same CAs, and a revocation list only when
+ * it can be parsed.
  */
 import type { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
@@ -59,7 +60,7 @@ export class VerifiedConnections {
 
   /** The certificates with open connections, by their purpose and the fingerprints of their chain. */
   readonly #openUses = new Map<string, CertificateUse>();
-  readonly #bySocket = new WeakMap<TLSSocket, CertificateUse>();
+  readonly #usesBySocket = new WeakMap<TLSSocket, CertificateUse>();
   /**
    * The certificates that clients have used recently, by fingerprint, with the oldest first. Many
    * clients connect for each request, so the open connections alone would miss them.
@@ -93,7 +94,7 @@ export class VerifiedConnections {
     const id = [purpose, ...sent.map(({ fingerprint256 }) => fingerprint256)].join();
     const use = this.#openUses.getOrInsertComputed(id, () => newUse(sent, purpose, trusted));
     use.sockets.add(socket);
-    this.#bySocket.set(socket, use);
+    this.#usesBySocket.set(socket, use);
     this.#remember(use, socket);
 
     this.#timer ??= setInterval(() => this.closeUntrusted(), CHECK_INTERVAL_MS).unref();
@@ -112,7 +113,7 @@ export class VerifiedConnections {
    * was not verified.
    */
   tokenUsersOf(socket: TLSSocket): Set<string> | undefined {
-    return this.#bySocket.get(socket)?.tokenUsers;
+    return this.#usesBySocket.get(socket)?.tokenUsers;
   }
 
   /**
@@ -187,8 +188,9 @@ export class VerifiedConnections {
   }
 
   /**
-   * Describes the port for the security page: the CAs whose keys the member has, the revocations,
-   * and the unrevoked certificates that are in use or were used in the last day.
+   * Describes the port for the security page (`base/reports/security-page.ts`), which `walnut
+   * doctor` reads: the CAs whose keys the member has, the revocations, and the unrevoked
+   * certificates that are in use or were used in the last day.
    */
   report(): PortCertificates {
     this.revocations.reload();
@@ -223,8 +225,9 @@ export class VerifiedConnections {
     const { ca: canSign, fingerprint256 } = use.sent[0]!;
     // Bun and Deno return undefined for an empty subject.
     const subject = (use.sent[0]!.subject as string | undefined) ?? "";
-    // Each run of a command issues a new certificate for itself. These share one entry for each
-    // subject, because they would otherwise push out the certificates of real clients.
+    // Each run of a `walnut` command issues a new certificate for itself. These certificates share
+    // one entry for each subject, because they would otherwise push out the certificates of real
+    // clients.
     const key = subject.includes(`O=${COMMAND_ORGANIZATION}`) ? subject : fingerprint256;
     const previous = this.#recentUses.get(key);
     if (previous?.sent[0]!.fingerprint256 === fingerprint256) {

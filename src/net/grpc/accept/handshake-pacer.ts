@@ -27,7 +27,10 @@ import { IS_NODE } from "../../../base/platform/node/runtime.ts";
  */
 export const STEPS_PER_ITERATION = 4;
 
-/** Many more sockets resume than can take a step, so that the queue quickly passes silent clients. */
+/**
+ * How many queued sockets resume reading in one iteration. That is far more than
+ * `STEPS_PER_ITERATION`, so that clients which have sent nothing leave the queue quickly.
+ */
 const RESUMED_PER_ITERATION = 64;
 
 /**
@@ -52,11 +55,11 @@ interface SocketWithHandle {
 
 export class HandshakePacer {
   /** The sockets that are in a handshake, and read freely. */
-  readonly #reading = new Set<Socket>();
+  readonly #readingSockets = new Set<Socket>();
   /** The sockets that were stopped, in the order in which they resume. */
   readonly #queue = new Set<Socket>();
   /** The first sockets of the queue, which read in this iteration. They are still in the queue. */
-  #resumed: Socket[] = [];
+  #resumedSockets: Socket[] = [];
 
   /** The number of steps in this iteration. */
   #stepCount = 0;
@@ -74,14 +77,14 @@ export class HandshakePacer {
 
   /** Adds a connection that has just been accepted. */
   add(socket: Socket): void {
-    this.#reading.add(socket);
+    this.#readingSockets.add(socket);
     this.#arrivalCount++;
     this.#scheduleIterationEnd();
   }
 
   /** Removes a connection that is closed, has finished its handshake, or needs no handshake. */
   remove(socket: Socket): void {
-    this.#reading.delete(socket);
+    this.#readingSockets.delete(socket);
     const wasQueued = this.#queue.delete(socket);
     if (wasQueued) resumeReading(socket);
   }
@@ -93,16 +96,16 @@ export class HandshakePacer {
     if (this.#stepCount < STEPS_PER_ITERATION) return;
 
     // The resumed sockets have not had a whole iteration, so they stay at the front of the queue.
-    for (const socket of this.#resumed) {
+    for (const socket of this.#resumedSockets) {
       if (this.#queue.has(socket)) stopReading(socket);
     }
-    this.#resumed = [];
+    this.#resumedSockets = [];
 
-    for (const socket of this.#reading) {
+    for (const socket of this.#readingSockets) {
       stopReading(socket);
       this.#queue.add(socket);
     }
-    this.#reading.clear();
+    this.#readingSockets.clear();
   }
 
   #scheduleIterationEnd(): void {
@@ -118,20 +121,20 @@ export class HandshakePacer {
     this.#previousArrivalCount = this.#arrivalCount;
 
     // The sockets that could read for this whole iteration leave the queue.
-    for (const socket of this.#resumed) {
+    for (const socket of this.#resumedSockets) {
       const wasQueued = this.#queue.delete(socket);
-      if (wasQueued) this.#reading.add(socket);
+      if (wasQueued) this.#readingSockets.add(socket);
     }
 
     // The next sockets of the queue may read in the coming iteration.
-    this.#resumed = [];
+    this.#resumedSockets = [];
     for (const socket of this.#queue) {
       resumeReading(socket);
-      this.#resumed.push(socket);
-      if (this.#resumed.length === RESUMED_PER_ITERATION) break;
+      this.#resumedSockets.push(socket);
+      if (this.#resumedSockets.length === RESUMED_PER_ITERATION) break;
     }
 
-    if (this.#resumed.length > 0 || this.#arrivalCount > 0) this.#scheduleIterationEnd();
+    if (this.#resumedSockets.length > 0 || this.#arrivalCount > 0) this.#scheduleIterationEnd();
   }
 }
 

@@ -1,7 +1,7 @@
 /**
- * A connection and its parts, as its calls see them. The classes in `../connection/` implement
- * these interfaces. The type parameter `Call` stands for the class of the calls, which this file
- * cannot import without a cycle.
+ * A connection of the gRPC server and its parts, as the connection's calls see them. The classes in
+ * `../connection/` implement these interfaces. The type parameter `Call` stands for the class of
+ * the calls, which this file cannot import without a cycle.
  */
 import type { LogFields } from "../../../base/platform/log.ts";
 import type { WorkMemory } from "../../../base/platform/work-memory.ts";
@@ -76,7 +76,7 @@ export interface CallConnection<Call> extends StreamConnection {
   readonly repeatableMemory: RepeatableMemory;
   readonly admission: CallAdmission<Call>;
   readonly requestMemory: CallRequestMemory<Call>;
-  /** The budgets of the memory limit. Undefined without a memory limit. */
+  /** The memory that the large calls of all connections share. Undefined without a memory limit. */
   readonly memory: WorkMemory | undefined;
 
   /** Returns the exact time, whereas `now` may be old. */
@@ -129,7 +129,10 @@ export interface CallAdmission<Call> {
    * responded.
    */
   admit(call: Call, request: Uint8Array): void;
-  /** Counts a call of a method with large responses that starts (1) or stops (-1) running. */
+  /**
+   * Counts that a call starts (1) or stops (-1) running. Only methods with large responses are
+   * counted.
+   */
   countRunning(path: string, change: 1 | -1): void;
   /** Whether so much data waits for the client that this method should generate no more. */
   isCongested(path: string): boolean;

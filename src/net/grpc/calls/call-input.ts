@@ -3,6 +3,10 @@
  * and queues them while the call cannot take them. It also manages the stream's receive window,
  * which decides how much more the client may send.
  *
+ * The window opens for the rest of a large message only when the connection has set memory aside
+ * for it, which is called a grant (`../connection/request-memory.ts`). A complete request that may
+ * not run yet is called parked (`../connection/admission.ts`).
+ *
  * Invariant: the call gets its messages in the order in which they were sent, even if some are
  * compressed, and it gets the end of the input after them.
  */
@@ -175,8 +179,8 @@ export class CallInput<Call extends ReceivingCall> {
     // grant, nothing would release that grant.
     if (this.isAwaitingGrant) return;
 
-    // A message may take one more window without a grant. But a request that needs a reservation
-    // must hold at most one window while it waits.
+    // A message may take one more window without a grant. But a request that needs a reservation in
+    // the server's memory budget must hold at most one window while it waits.
     const windowBytes = call.stream.receiveWindow;
     const fullWindowBytes = this.#connection.streamWindowBytes;
     const extraBytesWithoutGrant = call.needsReservation ? 0 : fullWindowBytes;

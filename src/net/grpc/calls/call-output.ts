@@ -1,7 +1,7 @@
 /**
- * Sends the messages of a gRPC call: it gives them their prefixes, compresses them if the client
- * compresses, and queues them on the call's stream. A unary call needs no `CallOutput` unless its
- * response is compressed or in parts.
+ * Sends the server's messages on a gRPC call: it gives them their prefixes, compresses them if the
+ * client compresses, and queues them on the call's stream. A unary call needs no `CallOutput`
+ * unless its response is compressed or in parts.
  *
  * There are several ways to send, which differ in how much they copy and keep in memory:
  *
@@ -285,8 +285,9 @@ export class CallOutput<Call extends SendingCall> implements MessageSender, Repe
     for (const message of messages) call.countSent(totalBytes(message));
     const pieces = framedPieces(messages);
 
-    // 1. Queue as much as fills the client's window. Then only a client that really reads on can
-    //    cause the messages to be generated again.
+    // 1. Queue as much as fills the client's window. The stream asks for the rest only while that
+    //    window is open. So once the window is full, the client must read before the messages are
+    //    generated again.
     const hasMemoryLimit = this.#connection.memory !== undefined;
     const queuedBytesMax = hasMemoryLimit ? QUEUED_REPEATABLE_BYTES : Infinity;
     const fittingBytes = Math.min(this.#freeWindowBytes, queuedBytesMax, totalBytes(pieces));

@@ -4,15 +4,18 @@
  *
  * Most calls are one small request in one frame, with one response. Such a call needs only this
  * object, and writes its response directly to the connection's output. Everything else is created
- * on first use: the abort signal, the meter, a `CallInput` for input that is more than one plain
- * frame, and a `CallOutput` for output that is more than one plain message. For the same reason,
- * the call is its own entry in the deadline wheel.
+ * on first use: the abort signal, the meter (which records the client's usage), a `CallInput` for
+ * input that is more than one plain frame, and a `CallOutput` for output that is more than one
+ * plain message. For the same reason, the call is its own entry in the server's list of deadlines
+ * (`../deadline-wheel.ts`).
  *
  * A request may have to wait three times before its handler runs:
  *
- * 1. A large message waits for a grant of its connection (`../connection/request-memory.ts`).
+ * 1. A large message waits for a grant, which is memory that its connection sets aside for it
+ *    (`../connection/request-memory.ts`).
  * 2. Under a memory limit, a large request waits for a reservation in the server's budget.
- * 3. A complete request is parked while its method is congested, or has too many running calls
+ * 3. A complete request is parked (queued) while its method has too many running calls, or is
+ *    congested, which means that the client has not read enough of its responses
  *    (`../connection/admission.ts`).
  *
  * Invariants:
@@ -282,7 +285,8 @@ export class ServerCall
         return;
       }
 
-      // The usual request is one uncompressed message that fills its frame. It needs no input.
+      // The usual request is one uncompressed message that fills its frame. It needs no
+      // `CallInput`.
       const size = end - start - PREFIX_BYTES;
       const isOnePlainMessage =
         this.#input === undefined &&
@@ -373,8 +377,9 @@ export class ServerCall
   }
 
   /**
-   * Admits a large, complete request once it has a reservation. The call has no reservation yet if
-   * the request needed no grant, and too small a reservation if the request was compressed.
+   * Admits a large, complete request once it has a reservation. A new reservation is needed in two
+   * cases. A request that needed no grant has no reservation yet. And a compressed request has
+   * reserved only its compressed size.
    */
   #admitWithReservation(request: Uint8Array): void {
     const isFullyReserved = this.#reservation !== undefined && !this.#route.gzip;

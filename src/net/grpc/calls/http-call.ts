@@ -44,7 +44,7 @@ export class HttpCall {
   readonly stream: CallStream;
   readonly #connection: HttpCallConnection<HttpCall>;
   readonly #bodyBytesMax: number;
-  readonly #disconnected = new AbortController();
+  readonly #disconnectController = new AbortController();
 
   /** The received pieces of the request's body that the handler has not taken yet. */
   #bodyPieces: Uint8Array[] = [];
@@ -97,7 +97,7 @@ export class HttpCall {
       method,
       peer: this.#connection.peer,
       security: this.#connection.security,
-      signal: this.#disconnected.signal,
+      signal: this.#disconnectController.signal,
       header: (name) => fields.get(name === "host" ? ":authority" : name) ?? fields.get(name),
       body: () => this.#readWholeBody(),
       pieces: (mustClientSend) => this.#readBodyPieces(mustClientSend),
@@ -151,7 +151,7 @@ export class HttpCall {
 
   /** Called when the stream was reset or the connection was lost. */
   abort(): void {
-    this.#disconnected.abort(new Error("the client has disconnected"));
+    this.#disconnectController.abort(new Error("the client has disconnected"));
     this.#wakeWaiters();
   }
 
@@ -200,9 +200,9 @@ export class HttpCall {
   }
 
   /**
-   * Refills the client's window when half of it is used. The window stays small until a whole
-   * window has been consumed, because the handler may be waiting for memory until then. It is small
-   * again once the response has sent content.
+   * Refills the client's window when half of it is used. The window grows to `WIDE_WINDOW_BYTES`
+   * only after a whole ordinary window has been consumed, because the handler may be waiting for
+   * memory until then. It returns to its ordinary size once the response has sent content.
    */
   #refillWindow(): void {
     const { streamWindowBytes } = this.#connection;

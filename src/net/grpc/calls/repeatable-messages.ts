@@ -1,11 +1,13 @@
 /**
- * Repeatable messages are messages that their handler can generate again. Watch events are an
- * example, because they are also in the history.
+ * Limits the memory that the gRPC server uses for repeatable messages, which are unsent messages
+ * that their handler can generate again. Watch events are an example, because they can be read
+ * again from the MVCC history.
  *
  * A client may stop reading in the middle of a large message, on thousands of streams. Keeping all
  * these messages would fill the memory, and waiting for that memory would let the unread streams
  * block the other streams. So the unsent part of a repeatable message stays in memory only while
- * there is space. Otherwise it is dropped, and generated again when the client reads on.
+ * there is space. Otherwise it is dropped, and generated again when the client resumes reading. A
+ * sweep, in the table below, is the server's periodic check of its connections.
  *
  * ```text
  * state    meaning                                  next state

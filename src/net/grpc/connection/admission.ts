@@ -1,8 +1,9 @@
 /**
- * Decides which calls of a connection may run now.
+ * Decides which calls on a connection of the gRPC server may run now.
  *
  * A small request can cause a large response, so a client that sends faster than it reads could
- * fill the server's memory. A call is therefore parked, and its handler does not run yet, while:
+ * fill the server's memory. A call is therefore parked (it waits in a queue, and its handler does
+ * not run yet) while:
  *
  * - its method is congested, which means that the client has not read enough of its responses; or
  * - its method has large responses, and `runningCallsMax` calls of it are running.
@@ -20,8 +21,9 @@ import type { RequestMemory } from "./request-memory.ts";
 import { findExcessStreams } from "./unread-streams.ts";
 
 /**
- * The share of `queuedBytesMax` that each method may still use on a full connection. Without it, a
- * client that keeps reading large ranges would get no events, and its writes would wait.
+ * The share of `queuedBytesMax` that each method may still use when the connection as a whole
+ * exceeds that limit (`isFull`). Without it, a client that keeps reading large ranges would get no
+ * events, and its writes would wait.
  */
 const METHOD_SHARE = 1 / 16;
 
@@ -87,7 +89,8 @@ export class Admission implements CallAdmission<ServerCall> {
       return;
     }
 
-    // A large request keeps its grant while it is parked, so it is not counted a second time.
+    // A large request keeps its grant (see `request-memory.ts`) while it is parked, so it is not
+    // counted a second time.
     this.#requestMemory.setHeldBytes(call, call.grantedBytes > 0 ? 0 : request.length);
     const wasRejected = !call.isRunning;
     if (wasRejected) return;
@@ -163,7 +166,10 @@ export class Admission implements CallAdmission<ServerCall> {
     }
   }
 
-  /** Finds the unread streams above `unreadBytesMax`, and resets those that have stalled. */
+  /**
+   * Finds the unread streams above `unreadBytesMax` (see `unread-streams.ts`), and resets those
+   * that have stalled. The connection calls it every `sweepMs`.
+   */
   sweep(now: number): void {
     const { unreadBytesMax, sweepMs } = this.#settings.limits;
     const unreadStreams = this.#http2.sweepQueues();
@@ -192,8 +198,8 @@ export class Admission implements CallAdmission<ServerCall> {
   /** Returns how long a method's streams above the limit may stay unread before they are reset. */
   #unreadStallMs(method: string, streamCount: number): number {
     const { unreadStallMs, connectionStallMs, runningCallsMax } = this.#settings.limits;
-    // Requests that are not gRPC have no method and cannot be parked, so their number would keep
-    // growing.
+    // Requests that are not gRPC have no method and cannot be parked. Their number would keep
+    // growing, so they are reset at once when there are too many.
     if (method === "" && streamCount > runningCallsMax) return 0;
     const areCallsWaiting = this.#parkedCalls?.has(method) === true;
     return areCallsWaiting ? unreadStallMs : connectionStallMs;

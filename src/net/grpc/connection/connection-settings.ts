@@ -35,11 +35,12 @@ export interface ConnectionSettings {
   readonly buffers: BufferPool;
   /** Counts large metadata against `GrpcLimits.fieldBytesMax`. */
   readonly fieldMemory: HeaderMemory;
-  /** The budgets of the memory limit. Undefined without a memory limit. */
+  /** The memory that the large calls of all connections share. Undefined without a memory limit. */
   readonly memory: WorkMemory | undefined;
   /**
-   * Under a memory limit, the repeatable messages of all connections share this memory. Without a
-   * limit it is undefined, and each connection has its own.
+   * Under a memory limit, the messages that can be generated again, such as watch events, share
+   * this memory across all connections. Without a limit it is undefined, and each connection has
+   * its own.
    */
   readonly repeatableMemory: RepeatableMemory | undefined;
   readonly traffic: Traffic;

@@ -1,6 +1,6 @@
 /**
- * One client connection. It does the I/O, and joins the socket, the HTTP/2 state machine
- * (`net/http2/connection.ts`) and the calls.
+ * The gRPC server's side of one client connection. It does the I/O, and joins the socket, the
+ * HTTP/2 state machine (`net/http2/connection.ts`) and the calls.
  *
  * All output of one event loop iteration is sent in one write. Responses that handlers give at once
  * are written when the input has been processed, and later responses at the end of their iteration.
@@ -107,7 +107,7 @@ export class GrpcConnection
   readonly meters: ConnectionMeters | undefined;
   readonly requestMemory: RequestMemory;
   readonly admission: Admission;
-  /** When the current input arrived, or when the last sweep ran. It saves reading the clock. */
+  /** When the current input arrived, or when `sweep` last ran. It saves reading the clock. */
   now: number;
 
   readonly #host: ConnectionHost;
@@ -137,7 +137,10 @@ export class GrpcConnection
   #writeBuffer: Uint8Array = NO_BYTES;
   readonly #onWritten = (): void => this.#finishWrite();
 
-  /** While large responses are sent, the meter of the newest. It schedules the queued data. */
+  /**
+   * While large responses are being sent, the meter of the call with the newest such response. It
+   * decides when the queued data is sent, so that clients share the server fairly.
+   */
   #schedulingMeter: CallMeter | undefined;
   /** Whether a meter has been asked for a slot to send in, and has not granted it yet. */
   #isAwaitingSendSlot = false;

@@ -1,5 +1,6 @@
 /**
- * The connections that wait for a later time slice.
+ * The connections of the gRPC server that wait for a later time slice. All connections share one
+ * slice in each event loop iteration, and pause when it is used up (`../server.ts`).
  *
  * Many clients may connect or disconnect at once, and they must not delay the clients that are
  * already being served. So established connections have a queue of their own, and the two queues
@@ -14,13 +15,13 @@ export interface Pausable {
 }
 
 export class PausedConnections {
-  readonly #established = new Fifo<Pausable>();
-  readonly #newOrEnding = new Fifo<Pausable>();
+  readonly #establishedQueue = new Fifo<Pausable>();
+  readonly #newOrEndingQueue = new Fifo<Pausable>();
   /** Which queue was served last. It is kept, because a slice may resume only one connection. */
   #wasLastEstablished = false;
 
   add(connection: Pausable): void {
-    const queue = connection.isEstablished ? this.#established : this.#newOrEnding;
+    const queue = connection.isEstablished ? this.#establishedQueue : this.#newOrEndingQueue;
     queue.push(connection);
   }
 
@@ -29,8 +30,8 @@ export class PausedConnections {
    * not reached stays ahead of the connections that pause again.
    */
   resumeUntil(isSliceOver: () => boolean): void {
-    let establishedLeft = this.#established.size;
-    let newOrEndingLeft = this.#newOrEnding.size;
+    let establishedLeft = this.#establishedQueue.size;
+    let newOrEndingLeft = this.#newOrEndingQueue.size;
 
     while (establishedLeft + newOrEndingLeft > 0 && !isSliceOver()) {
       // Switch to the other queue, unless it has no connection left.
@@ -41,10 +42,10 @@ export class PausedConnections {
 
       if (isEstablishedNext) {
         establishedLeft--;
-        this.#established.shift()!.resume();
+        this.#establishedQueue.shift()!.resume();
       } else {
         newOrEndingLeft--;
-        this.#newOrEnding.shift()!.resume();
+        this.#newOrEndingQueue.shift()!.resume();
       }
     }
   }

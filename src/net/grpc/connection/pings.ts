@@ -1,6 +1,7 @@
 /**
- * The pings of a connection, in both directions. As in grpc-go, the server disconnects a client
- * that sends too many pings, and a silent client that does not respond to a keepalive ping.
+ * The HTTP/2 pings on a connection of the gRPC server, in both directions. As in grpc-go, the
+ * server disconnects a client that sends too many pings, and a silent client that does not respond
+ * to a keepalive ping.
  */
 import type { Http2Connection } from "../../http2/connection.ts";
 import { ErrorCode } from "../../http2/frames.ts";

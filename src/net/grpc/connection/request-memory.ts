@@ -1,12 +1,12 @@
 /**
- * Limits the memory of a connection's requests that are incomplete, or that wait to be run. A
- * request counts in two ways:
+ * Limits the memory that one connection of the gRPC server uses for requests that are incomplete,
+ * or that wait to be run. A request counts in two ways:
  *
  * - Held bytes are what a client has sent within the ordinary window of its stream. The server
  *   cannot prevent that, so a call that would exceed `requestBytesMax` is rejected.
- * - A grant covers the rest of a large message. The client can send that rest only after the server
- *   has enlarged the window, so a call that would exceed `gatheredBytesMax` simply waits. Each
- *   message is granted as a whole, in the order of arrival.
+ * - A grant is memory that is set aside for the rest of a large message. The client can send that
+ *   rest only after the server has enlarged the window, so a call that would exceed
+ *   `gatheredBytesMax` simply waits. Each message is granted as a whole, in the order of arrival.
  */
 import { Fifo } from "../../../base/collections/fifo.ts";
 import { SMALL_REQUEST_BYTES } from "../../../base/platform/work-memory.ts";

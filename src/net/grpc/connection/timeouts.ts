@@ -1,7 +1,8 @@
 /**
  * Ends a connection or a call whose client has stalled: before its first request, in the middle of
- * a frame or a request, or while a response waits to be read. Each sweep of the connection runs
- * these checks, so they need no timers. `GrpcLimits` explains each timeout.
+ * a frame or a request, or while a response waits to be read. The gRPC server runs these checks for
+ * all its connections every `sweepMs` (a sweep), so they need no timers of their own. `GrpcLimits`
+ * explains each timeout.
  */
 import type { Http2Connection } from "../../http2/connection.ts";
 import { ErrorCode } from "../../http2/frames.ts";

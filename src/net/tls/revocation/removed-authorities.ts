@@ -6,9 +6,9 @@
  *
  *     # removed authority: SHA-256 OF THE CERTIFICATE
  *
- * A member remembers each such line, and rejects a file that contains that certificate. It does not
- * infer a removal from a certificate that is missing: after a copy of the wrong file, it would then
- * reject the right one for ever.
+ * A member remembers each such line, and rejects a file that contains that certificate. A
+ * certificate that is merely missing from the file does not count as removed. Otherwise, once the
+ * wrong file had been copied by mistake, the member would reject the right file forever.
  */
 import { createHash } from "node:crypto";
 import { decodeTextFile } from "../../../base/input/text-file.ts";

@@ -4,9 +4,9 @@
  *
  * - The configured list (`--client-crl-file` or `--peer-crl-file`) must exist. As in etcd, only its
  *   current content counts.
- * - The optional lists, such as that of a cluster directory, may be missing. A serial number that
- *   has once been in such a list stays revoked, so that a copy of an older directory makes no
- *   certificate valid again.
+ * - The optional lists, such as the list in the directory of `--cluster-dir`, may be missing. A
+ *   serial number that has once been in such a list stays revoked, so that a copy of an older
+ *   directory makes no certificate valid again.
  *
  * While any list is unreadable, every new client that needs a certificate is rejected, because the
  * list could contain any certificate.
@@ -28,7 +28,7 @@ export class Revocations {
   readonly #configuredList: RevocationList | undefined;
   readonly #optionalLists: readonly OptionalList[];
   /** All serial numbers that the optional lists have ever contained. */
-  readonly #known: KnownRevocations;
+  readonly #knownRevocations: KnownRevocations;
   readonly #log: Pick<Log, "warn">;
   /** The content of each optional list at the last `reload`, by which a change is detected. */
   #lastListed: readonly ReadonlySet<string>[] = [];
@@ -42,7 +42,7 @@ export class Revocations {
     this.#configuredList =
       revocationList === undefined ? undefined : new RevocationList(revocationList);
     this.#optionalLists = [paths].flat().map((path) => new OptionalList(path));
-    this.#known = knownRevocations;
+    this.#knownRevocations = knownRevocations;
     this.#log = log;
   }
 
@@ -71,21 +71,22 @@ export class Revocations {
     this.#lastListed = this.#optionalLists.map(({ listed }) => listed);
     const newSerials = changed
       .flatMap(({ listed }) => [...listed])
-      .filter((serial) => !this.#known.serials.has(serial));
-    this.#known.remember(newSerials);
+      .filter((serial) => !this.#knownRevocations.serials.has(serial));
+    this.#knownRevocations.remember(newSerials);
 
-    if (changed.length > 0 && optionalProblem === undefined) this.#warnOfLost(changed[0]!.path);
+    if (changed.length > 0 && optionalProblem === undefined)
+      this.#warnOfLostSerials(changed[0]!.path);
     return configuredProblem ?? optionalProblem;
   }
 
   /** Returns the known serial numbers that no optional list contains any more. */
   #lostSerials(): string[] {
-    return [...this.#known.serials].filter(
+    return [...this.#knownRevocations.serials].filter(
       (serial) => !this.#optionalLists.some(({ listed }) => listed.has(serial)),
     );
   }
 
-  #warnOfLost(path: string): void {
+  #warnOfLostSerials(path: string): void {
     const certificates = this.#lostSerials().length;
     if (certificates === 0) return;
     this.#log.warn(
@@ -103,9 +104,10 @@ export class Revocations {
    * `reload`, or undefined if none was.
    */
   maybeRevoked(certificates: readonly X509Certificate[]): string | undefined {
-    const lists = [this.#configuredList?.serials ?? NO_SERIALS, this.#known.serials].filter(
-      ({ size }) => size > 0,
-    );
+    const lists = [
+      this.#configuredList?.serials ?? NO_SERIALS,
+      this.#knownRevocations.serials,
+    ].filter(({ size }) => size > 0);
     if (lists.length === 0) return undefined;
     return certificates
       .map(serialOf)

@@ -127,7 +127,7 @@ class ChainSearch {
   readonly #purpose: Purpose;
   readonly #now: Date;
   /** The number of candidates that the whole search has tried. */
-  #checks = 0;
+  #signatureCheckCount = 0;
 
   constructor(
     intermediates: readonly ParsedCertificate[],
@@ -152,8 +152,8 @@ class ChainSearch {
     const last = chain.at(-1)!;
     let lastProblem: string | undefined;
     for (const { certificate, position } of this.#candidatesFor(last)) {
-      this.#checks++;
-      if (this.#checks > SIGNATURE_CHECKS_MAX) {
+      this.#signatureCheckCount++;
+      if (this.#signatureCheckCount > SIGNATURE_CHECKS_MAX) {
         return "x509: signature check attempts limit reached while verifying certificate chain";
       }
       if (chain.some((link) => isSameAuthority(link, certificate))) continue;

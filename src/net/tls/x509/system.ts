@@ -5,15 +5,15 @@ import type { ParsedCertificate } from "./parsed-certificate.ts";
 import { pemBlocksOfText } from "./pem.ts";
 import { TrustedCertificates } from "./trusted.ts";
 
-let loaded: TrustedCertificates | undefined;
+let cachedAuthorities: TrustedCertificates | undefined;
 
 /**
  * Returns the system's CAs. As in Go, they are loaded at their first use and then kept, so a change
  * takes effect only after a restart.
  */
 export function systemAuthorities(): TrustedCertificates {
-  loaded ??= parseAuthorities(readSystemAuthorities());
-  return loaded;
+  cachedAuthorities ??= parseAuthorities(readSystemAuthorities());
+  return cachedAuthorities;
 }
 
 /**

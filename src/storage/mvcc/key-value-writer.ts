@@ -1,6 +1,7 @@
 /**
- * Writes one change to everything that must agree about it: the key index, the bucket `key`, the
- * leases and the live sizes. The caller chooses the change's revision, and notifies the watchers.
+ * Applies one put or deletion to all parts of the store: the key index, the bucket `key`, the
+ * leases, and the sizes that the quotas of key prefixes use (`LiveSizes`). The caller chooses the
+ * change's revision, and notifies the watchers.
  */
 import { EMPTY_BYTES } from "../../base/binary/bytes.ts";
 import { invariant } from "../../base/errors.ts";
@@ -26,7 +27,10 @@ export class KeyValueWriter {
   readonly #index: KeyIndex;
   readonly #backend: Backend;
   readonly #leases: LeaseAttacher;
-  /** The buffers for the keys of rows. They can be reused, because the backend copies each key. */
+  /**
+   * The buffers for encoded revisions, which are the keys of the bucket `key`. They can be reused,
+   * because the backend copies each key.
+   */
   readonly #revisionScratch = new Uint8Array(REVISION_BYTES);
   readonly #tombstoneScratch = new Uint8Array(TOMBSTONE_BYTES);
 

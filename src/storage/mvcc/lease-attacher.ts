@@ -8,7 +8,7 @@
 export interface LeaseAttacher {
   /** Whether the lease exists. */
   has(lease: bigint): boolean;
-  /** Whether any key is attached to a lease. If not, the store saves the calls of `detach`. */
+  /** Whether any key is attached to a lease. If not, the store skips the calls of `detach`. */
   readonly hasAttachedKeys: boolean;
   /**
    * Attaches a key to a lease, and detaches it from any other lease. Returns false if the lease

@@ -38,9 +38,10 @@ export interface ReadView {
    */
   range(range: TextKeyRange, options?: RangeOptions): RangeResult;
   /**
-   * Reads a range that may have many keys, as a cooperative task, and leaves the key-values
-   * encoded. The revision is chosen at this call, and the first step must follow at once. Others
-   * may write between the steps, but the caller must keep compactions away (`Store.hold`).
+   * Reads a range that may have many keys, and leaves the key-values encoded. It returns a
+   * cooperative task: a generator that pauses between short steps. The revision is chosen at this
+   * call, and the first step must follow at once. Others may write between the steps, but the
+   * caller must make compactions wait (`Store.hold`).
    *
    * @throws MvccError as `range` does
    */
@@ -51,5 +52,5 @@ export interface ReadView {
   ): CooperativeTask<EncodedRange>;
 }
 
-/** A view that offers only the cooperative read. */
+/** A view that offers only `read`, which can pause. */
 export type CooperativeView = Pick<ReadView, "read">;

@@ -4,8 +4,8 @@
  *
  * The observer normally gets the changes of a transaction as objects. A large transaction, such as
  * the deletion of a million keys, would cause long garbage collections that way. So beyond
- * `KEPT_CHANGES_MAX` changes, the observer only sees the keys pass by, and reads the changes from
- * the history later.
+ * `KEPT_CHANGES_MAX` changes, the observer gets only the changed keys, one at a time, and later
+ * reads the changes from the history in `db`.
  */
 import { WATCH_SCAN_ROWS_MAX } from "../../base/limits.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";

@@ -21,8 +21,8 @@
  * - The index knows exactly the revisions that `db` holds, except for the rows that a running
  *   compaction has yet to delete.
  * - There is one write transaction at a time. Either it ends synchronously after its first change,
- *   or its owner keeps commits (`Backend.beginLongChange`) and new reads away until it ends. A
- *   cooperative read that began earlier continues, and does not see the transaction's changes.
+ *   or its owner blocks commits (`Backend.beginLongChange`) and new reads until it ends. A long
+ *   read that began earlier continues, and does not see the transaction's changes.
  * - A read sees every transaction that ended before the read began.
  *
  * A synchronous read that needs an uncached page blocks the event loop. To avoid that, a caller
@@ -126,8 +126,8 @@ export interface StoreOptions extends CompactionOptions {
    */
   readonly defersOrder?: boolean;
   /**
-   * Whether a read that brings no memory reservation, such as a read inside a write, leaves a large
-   * result in `db` until the result is used.
+   * Whether a large result stays in `db` until it is used. This applies only to reads whose caller
+   * has reserved no memory, such as a read inside a write.
    */
   readonly savesMemory?: boolean;
 }
@@ -272,7 +272,7 @@ export class Store implements ReadView {
   }
 
   /**
-   * The revision from which on `db` still has the complete history. It is below `compactRevision`
+   * `db` still has the complete history from this revision on. This is below `compactRevision`
    * while a compaction is queued, or waits for watchers.
    */
   get completeFrom(): number {
@@ -458,18 +458,18 @@ export class Store implements ReadView {
    * own. The view does not check revisions: the caller must check each one, and `hold` the oldest.
    */
   frozenView(): CooperativeView {
-    const current = this.#revision;
+    const currentRevision = this.#revision;
     const sharedReservation = this.#newReservation();
     return {
-      read: (span, request, options) => {
-        const at = request.revision > 0 ? request.revision : current;
-        const isNewest = at === this.#revision && this.#transaction === undefined;
+      read: (range, request, options) => {
+        const revision = request.revision > 0 ? request.revision : currentRevision;
+        const isNewest = revision === this.#revision && this.#transaction === undefined;
         const reservation = options?.reservation ?? sharedReservation;
         return this.#startRead({
-          range: span,
-          revision: at,
+          range,
+          revision,
           isNewest,
-          currentRevision: current,
+          currentRevision,
           request,
           reservation,
         });
@@ -487,24 +487,24 @@ export class Store implements ReadView {
     return this.#compactor.waits.hold(revision > 0 ? revision : this.#revision);
   }
 
-  /** Checks the request's revision against `current`, and starts the read. */
+  /** Checks the request's revision against `currentRevision`, and starts the read. */
   #readAt(
-    span: TextKeyRange,
+    range: TextKeyRange,
     request: RangeRequest,
-    current: number,
+    currentRevision: number,
     {
       isPiece = false,
       reservation = this.#newReservation(),
       belongsToWrite = false,
     }: ReadOptions = {},
   ): CooperativeTask<EncodedRange> {
-    const at = this.#resolveRevision(request.revision, current);
-    const isNewest = at === current;
+    const revision = this.#resolveRevision(request.revision, currentRevision);
+    const isNewest = revision === currentRevision;
     return this.#startRead({
-      range: span,
-      revision: at,
+      range,
+      revision,
       isNewest,
-      currentRevision: current,
+      currentRevision,
       request,
       isPiece,
       reservation,
@@ -544,8 +544,8 @@ export class Store implements ReadView {
   // ---- writes ----
 
   /**
-   * Begins a write transaction. For as long as there are `pendingChanges`, the caller must keep new
-   * reads away. It must also keep commits away, unless `db` is only a scratch file.
+   * Begins a write transaction. For as long as there are `pendingChanges`, the caller must let no
+   * new read begin. It must also block commits, unless `db` is only a scratch file.
    */
   write(): WriteTxn {
     invariant(this.#transaction === undefined, "one write transaction at a time");
@@ -586,8 +586,9 @@ export class Store implements ReadView {
   }
 
   /**
-   * Like `isPreviousObserved`, for a deletion in the open transaction. It is false if the deletion
-   * makes or finds the transaction large, because the observer then reads the changes later.
+   * Like `isPreviousObserved`, for a deletion in the open transaction. It is false if the
+   * transaction has more than `KEPT_CHANGES_MAX` changes with this deletion, because the observer
+   * then reads the changes later.
    */
   deletionReadsPreviousKeyValue(key: Uint8Array): boolean {
     return this.pendingChanges < KEPT_CHANGES_MAX && this.isPreviousObserved(key);
@@ -610,8 +611,10 @@ export class Store implements ReadView {
       writer: this.#writer,
       counts: this.counts,
       compactRevision: () => this.compactRevision,
-      range: (range, options, current) => this.#decodeRange(range, options, current),
-      read: (range, request, current) => this.#readInTransaction(range, request, current),
+      range: (range, options, currentRevision) =>
+        this.#decodeRange(range, options, currentRevision),
+      read: (range, request, currentRevision) =>
+        this.#readInTransaction(range, request, currentRevision),
       deletionReadsPrevious: (key) => this.deletionReadsPreviousKeyValue(key),
       fetchNewest: (key) => this.fetchKeyValue(key),
       onLargeChange: (key) => this.#observer?.onLargeChange?.(key),
@@ -622,14 +625,14 @@ export class Store implements ReadView {
   #readInTransaction(
     range: TextKeyRange,
     request: RangeRequest,
-    current: number,
+    currentRevision: number,
   ): CooperativeTask<EncodedRange> {
     this.#transactionReservation ??= this.#newReservation();
     const options: ReadOptions = {
       belongsToWrite: true,
       reservation: this.#transactionReservation,
     };
-    return this.#readAt(range, request, current, options);
+    return this.#readAt(range, request, currentRevision, options);
   }
 
   #endTransaction(changeCount: number, changes: readonly Change[] | undefined): number {
@@ -679,7 +682,7 @@ export class Store implements ReadView {
   /**
    * Finishes the requested compactions urgently, and lets them wait only 2 s for the unsent
    * responses of reads. Such a response then fails if one of its keys has changed since it began.
-   * The response to a write keeps its usual time.
+   * The wait for the response to a write is not shortened.
    */
   forceCompactions(): Promise<void> {
     return this.#compactor.force();

@@ -61,7 +61,10 @@ export class WriteTxn implements ReadView {
   readonly #owner: WriteTxnOwner;
   /** The value of `OperationCounts.operations` when the transaction began. */
   readonly #operationsBefore: number;
-  /** The changes so far, for the observer. It is undefined once the transaction is large. */
+  /**
+   * The changes so far, for the store's observer, which notifies the watchers. It is undefined once
+   * the transaction is large: it then has more than `KEPT_CHANGES_MAX` changes.
+   */
   #changes: Change[] | undefined = [];
   #changeCount = 0;
   #hasEnded = false;

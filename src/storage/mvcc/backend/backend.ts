@@ -120,8 +120,9 @@ export class Backend implements BucketWriter {
   /** Called once, when a commit fails. */
   onFailure: (error: BackendError) => void;
   /**
-   * The corruption that a check of the stored file has found: a wrong page checksum, or a damaged
-   * page. The code that runs the check sets this field.
+   * The corruption that a check of the stored file has found: a damaged page, or a wrong page
+   * checksum (`wrong-sum`), which means that the disk has lost a write. The code that runs the
+   * check sets this field.
    */
   foundDamage: "wrong-sum" | "page" | undefined;
 
@@ -243,7 +244,7 @@ export class Backend implements BucketWriter {
 
   /**
    * Identifies the disk write that commits are waiting for, or is undefined if they wait for none.
-   * The number changes whenever a write completes, so a number that stays reveals a stalled disk.
+   * The number changes whenever a write completes, so an unchanged number reveals a stalled disk.
    * All final writes of a defragmentation count as one write, `DEFRAGMENTATION_WRITE`.
    */
   get diskWrite(): number | undefined {
@@ -333,9 +334,9 @@ export class Backend implements BucketWriter {
   }
 
   /**
-   * Reads the pages that a put or a deletion of this key will need. Run as a non-blocking read, it
-   * lets a writer wait for the disk before its first change. Small buckets and appended keys need
-   * no such call, because their pages stay in memory.
+   * Reads the pages that a put or a deletion of this key will need. A writer runs this as a
+   * non-blocking read (`bolt/page-miss.ts`), so that it waits for the disk before its first change.
+   * Small buckets and appended keys need no such call, because their pages stay in memory.
    */
   prepare(bucket: string, key: Uint8Array): void {
     this.#batch.bucket(bucket)?.prepare?.(key);
@@ -458,8 +459,8 @@ export class Backend implements BucketWriter {
     const nextKey = batch.bucket(bucket)?.pruneLent(from, to, decideAndCount, onLeafEnd);
 
     if (batch.writeCount > writeCountBefore) {
-      // The rows that stay count, too. Deleting a small row changes the whole page, which that row
-      // may share with large rows.
+      // The size of the kept rows is included. Deleting even a small row keeps its whole page in
+      // memory until the commit, and that page may also hold large rows.
       batch.prunedBytes += walkedBytes;
       this.#committer.schedule();
     }

@@ -35,7 +35,7 @@ export interface BoltEngine {
   ): Promise<void>;
 }
 
-/** Connects a copy to its source database, which is still being written to. */
+/** Connects the copy of a defragmentation to its source, which is still being written to. */
 export interface LiveSource {
   /** Returns the number of writes to the source so far. The copy pauses to leave time for them. */
   readonly writes: () => number;
@@ -197,7 +197,7 @@ export interface BoltBucket {
   forEachInPlace(from: Uint8Array, visit: KeyValueVisitor): void;
   /**
    * Like `forEachInPlace`, but the bytes are only borrowed: the next leaf may be read into the same
-   * buffer. So `visit` must copy what it keeps, unless `onLeafEnd` is its last use.
+   * buffer. So `visit` must copy any bytes that it needs after the next call of `onLeafEnd`.
    *
    * @param onLeafEnd called after the keys of each leaf. Their bytes are valid until it returns
    */

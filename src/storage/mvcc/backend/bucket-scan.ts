@@ -1,9 +1,10 @@
 /**
- * Scans a large bucket without blocking the event loop.
+ * Scans a large bucket of `db` without blocking the event loop.
  *
- * The scan is a cooperative task. Each step walks a limited number of rows, and remembers the key
- * at which the next step begins. A step also ends at an uncached page, and the task then yields the
- * promise of that page's read.
+ * The scan is a cooperative task: a generator that pauses between short steps. Each step walks a
+ * limited number of rows (keys with their values), and remembers the key at which the next step
+ * begins. A step also ends at an uncached page, and the task then yields the promise of that page's
+ * read.
  */
 import { EMPTY_BYTES } from "../../../base/binary/bytes.ts";
 import type { CooperativeTask } from "../../../base/cooperative-task.ts";

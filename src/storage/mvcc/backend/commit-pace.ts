@@ -1,9 +1,10 @@
 /**
- * Decides how long a batch stays open before it is committed. etcd waits a fixed 100 ms by default.
+ * Decides how long the backend collects writes in one bolt transaction, the batch, before it
+ * commits them to `db`. etcd waits a fixed 100 ms by default.
  *
- * A commit costs as much as dozens of writes, and the log has already made those writes durable. So
- * steady writes are committed only once a second. Occasional writes are still committed after 100
- * ms, so that the tools that read `db` see them soon.
+ * A commit costs as much as dozens of writes, and the write-ahead log has already made those writes
+ * durable. So steady writes are committed only once a second. Occasional writes are still committed
+ * after 100 ms, so that the tools that read `db` see them soon.
  *
  * A token bucket tells the two cases apart: each prompt commit takes a token, and time refills the
  * bucket.

@@ -1,11 +1,12 @@
 /**
- * Decides when the backend's open batch is committed, and runs one commit at a time.
+ * Decides when the backend commits its open batch, the bolt transaction that collects the writes to
+ * `db`. It runs one commit at a time.
  *
  * A commit is due when the batch's timer fires, when the batch is full, or when a caller asks for
  * it. A commit that is due waits while:
  *
  * - the previous commit is not durable yet;
- * - a long change is half written (`beginLongChange`);
+ * - a change that takes several event loop iterations is half written (`beginLongChange`);
  * - a defragmentation is replacing the file (`suspend`).
  *
  * The batch stays open meanwhile, and keeps growing. To limit its size, writers call
@@ -247,8 +248,8 @@ export class Committer {
       durable = this.#batch.commit();
       this.#batch.beginNext();
     } catch (error) {
-      // If the commit has failed at once, `beginNext` has thrown the same error. So the commit's
-      // own rejection can be dropped.
+      // If `commit` has failed at once, `beginNext` has thrown the same error, which is reported
+      // below. So the rejection of `durable` can be dropped.
       durable?.catch(() => undefined);
       return Promise.reject(this.fail(error));
     }

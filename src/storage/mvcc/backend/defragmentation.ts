@@ -11,8 +11,8 @@
  * 3. The backend's commits are suspended, and the copy applies the rest. Writers soon have to wait
  *    in this phase, so a defragmentation ends under any load.
  *
- * Changes that are made after the copy's last commit stay in the record. The backend applies them
- * to its first batch in the new file.
+ * Changes that are made after the copy's last commit stay recorded in `MissedChanges`. The backend
+ * applies them to its first batch in the new file.
  */
 import { SLICE_MS_MAX } from "../../../base/limits.ts";
 import { BackgroundPacer } from "../../../base/platform/background-pacer.ts";
@@ -64,9 +64,15 @@ export interface CopySource {
   readonly onChecksumMismatch: () => void;
   /** Resolves when no commit of the backend is running, and none will start. */
   suspendCommits(): Promise<void>;
-  /** Returns a promise for the end of the backend's long change, or undefined if there is none. */
+  /**
+   * Returns a promise for the end of a change that takes several event loop iterations
+   * (`Backend.beginLongChange`), or undefined if no such change is being written.
+   */
   longChange(): Promise<void> | undefined;
-  /** Writes what belongs into every commit, and then calls `copy.applyAll` without a pause. */
+  /**
+   * Runs the commit hook, which writes the consistent index, and then calls `copy.applyAll` without
+   * a pause.
+   */
   finish(copy: CopyUpdater): void;
 }
 

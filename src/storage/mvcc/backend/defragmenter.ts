@@ -9,8 +9,8 @@
  * new file    +-- copy -- catch up ------------ last changes, sync, rename -----+-- changes, commits
  * ```
  *
- * `defragmentation.ts` writes the copy. This file has the order of the effects around it. The
- * rename is the point of no return: a failure before it leaves `db` unchanged and in use, and a
+ * `defragmentation.ts` writes the copy. This file runs the steps before and after that, in order.
+ * The rename is the point of no return: a failure before it leaves `db` unchanged and in use, and a
  * failure after it stops the backend.
  */
 import { describeError } from "../../../base/errors.ts";
@@ -46,11 +46,17 @@ export interface BatchControl {
   pinAndRecord(): Promise<RecordedRead>;
   /** Resolves when no commit is running. No commit starts until `switchTo` or `resume`. */
   suspendCommits(): Promise<void>;
-  /** Returns a promise for the end of the backend's long change, or undefined if there is none. */
+  /**
+   * Returns a promise for the end of a change that takes several event loop iterations
+   * (`Backend.beginLongChange`), or undefined if no such change is being written.
+   */
   longChange(): Promise<void> | undefined;
   /** Runs the backend's commit hook, which writes the consistent index. */
   beforeCommit(): void;
-  /** Continues the open batch in the new file, resumes commits, and retires the old file. */
+  /**
+   * Continues the open batch in the new file, resumes commits, and closes the old file once its
+   * last read has ended.
+   */
   switchTo(database: BoltDatabase, missed: MissedChanges): Promise<void>;
   /** Makes the backend reject all further writes. Returns the error that they get. */
   fail(cause: unknown): BackendError;

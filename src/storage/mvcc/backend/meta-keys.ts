@@ -27,8 +27,8 @@ export const META_KEYS = {
    */
   unknownCompaction: bytesFromLatin1("walnutUnknownCompactRev"),
   /**
-   * Says that a salvage may have lost an `auth enable`. It stays until an operator has decided
-   * about authentication. etcd ignores it.
+   * Says that this file was salvaged from a damaged `db`, and that an `auth enable` may have been
+   * lost. The key stays until an operator has decided about authentication. etcd ignores it.
    */
   lostAuth: bytesFromLatin1("walnutLostAuth"),
 } as const;

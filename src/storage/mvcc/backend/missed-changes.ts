@@ -3,10 +3,10 @@
  * while it copies the file. The copy has only what a pinned read transaction sees, so it misses
  * every change that is made after that transaction began.
  *
- * Keeping all these changes in memory could take too much of it. But the bucket `key` is a log of
- * revisions, so nearly every change is a put after the last key of that bucket. Such puts are not
- * recorded, because they can be read from `db` later. All other changes are recorded in order:
- * changes of other buckets, and changes up to the last key that the copy has.
+ * These changes may be too many to keep in memory. But the bucket `key` is a log of revisions, so
+ * nearly every change is a put after the last key of that bucket. Such puts are not recorded,
+ * because they can be read from `db` later. All other changes are recorded in order: changes of
+ * other buckets, and changes up to the last key that the copy has.
  *
  *     db      ══════════════ last copied key ──── is read from db later ────▶
  *     copy    ══════════════ last copied key      + the recorded changes
@@ -50,7 +50,10 @@ const STEP_BYTES = kibibytes(64);
  * them, so that it is certain to end.
  */
 const COPY_SPEEDUP_MIN = 2;
-/** This many puts are allowed on top of that, so that a few slow first steps do not end it. */
+/**
+ * Clients may make this many more puts than `COPY_SPEEDUP_MIN` allows, so that a few slow first
+ * steps do not end `appendedKeySource`.
+ */
 const TOLERATED_PUTS = 10_000;
 
 export class MissedChanges {

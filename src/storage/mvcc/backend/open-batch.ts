@@ -18,8 +18,8 @@ export class OpenBatch {
   /** The bytes of the keys and values that were put. The backend adds to it. */
   putBytes = 0;
   /**
-   * The memory of the rows among which `Backend.prune` has deleted. Their pages stay in memory
-   * until the commit.
+   * The memory of all rows that `Backend.prune` has walked in calls that deleted a row. Their pages
+   * stay in memory until the commit.
    */
   prunedBytes = 0;
 

@@ -9,7 +9,10 @@ import { corruptDatabaseError, RESTORE_ADVICE } from "../errors.ts";
 import { META_KEYS } from "../backend/meta-keys.ts";
 import { isRevisionKey, mainOf } from "../revisions/revision.ts";
 
-/** Each mark is a main revision, or undefined if `db` does not have that mark. */
+/**
+ * The values of these two keys, called marks. Each mark is a main revision, or undefined if `db`
+ * does not have that mark.
+ */
 export interface CompactionMarks {
   /** The revision of the last compaction that was requested. */
   readonly scheduled: number | undefined;

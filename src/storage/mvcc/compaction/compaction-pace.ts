@@ -1,5 +1,5 @@
 /**
- * Decides how long a compaction pauses after each batch.
+ * Decides how long a compaction pauses after each batch of deletions from `db`.
  *
  * etcd makes a fixed pause, by default 10 ms. But large values make a batch long, and that pause
  * would then leave clients' writes only half of the time. So while clients write, Walnut extends

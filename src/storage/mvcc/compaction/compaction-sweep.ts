@@ -1,7 +1,8 @@
 /**
- * The part of a compaction that deletes rows from `db`. It walks the bucket `key` from its first
- * row up to the compact revision, in batches, and deletes every row that the key index has not
- * kept. On the way it hashes the rows for `HashKV`.
+ * The sweep is the part of a compaction that deletes old revisions from `db`, where each revision
+ * is one row. It walks the bucket `key` from its first row up to the compact revision, in batches,
+ * and deletes every row whose revision is gone from the key index, which was compacted first. On
+ * the way it hashes the rows for `HashKV`.
  */
 import { COMPACTION_BATCH_BYTES_MAX } from "../../../base/limits.ts";
 import type { Clock } from "../../../base/platform/clock.ts";
@@ -66,8 +67,8 @@ export class CompactionSweep {
   }
 
   /**
-   * Runs the next batch as a non-blocking read, and returns whether more batches follow. After a
-   * `PageMiss`, the caller waits for the page and calls this again.
+   * Runs the next batch, and returns whether more batches follow. A `PageMiss` means that the batch
+   * needs a page from the disk. The caller then waits for the page and calls this again.
    */
   runBatch(): "more" | "finished" | PageMiss {
     const startedAt = this.#clock.now();

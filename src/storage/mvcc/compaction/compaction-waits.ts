@@ -5,10 +5,10 @@
  * from the live store, so a compaction could delete rows under a reader. Three kinds of readers
  * delay a compaction:
  *
- * - A read that runs in time slices takes a hold. The server itself ends that read, so a compaction
- *   waits for a hold without a limit.
- * - A response that is read from `db` while it is sent has a revision pin. Its client sets the
- *   pace, so the wait has limits.
+ * - A read that takes several event loop iterations registers its revision, which is called a hold.
+ *   The server itself ends that read, so a compaction waits for a hold without a limit.
+ * - A response that is read from `db` while it is sent has a revision pin, which is like a hold but
+ *   can expire (`revision-pins.ts`). Its client sets the pace, so the wait has limits.
  * - A watcher that has fallen behind gets a limited time to catch up.
  *
  * The limits exist because a server that cannot compact runs out of space.
@@ -69,7 +69,10 @@ export class CompactionWaits {
    * the response to a write may be the only copy of what the write has deleted.
    */
   readonly writePins: RevisionPins;
-  /** Asks the watchers. It is undefined while the store has no watchers attached. */
+  /**
+   * Asks the watchers whether they still need the history. It is undefined while the store has no
+   * watchers attached.
+   */
   needsHistory: NeedsHistory | undefined;
 
   readonly #clock: Clock;
@@ -117,8 +120,8 @@ export class CompactionWaits {
     for (let polls = 0; polls < LONG_WAIT_POLLS; polls++) {
       if (compactor.isClosed || compactor.unfinishedCount > UNFINISHED_COMPACTIONS_MAX) return;
 
-      // The short wait of slow clients runs only while no watcher is waiting for the server. A
-      // client must not lose time that the server has used.
+      // Watchers with a full stream get `SHORT_WAIT_POLLS`. A poll counts against that limit only
+      // if the server itself delays no watcher, so that its delays do not use up a client's time.
       const isServerBehind = this.isNeededByWatchers(revision, false);
       if (!isServerBehind) {
         if (pollsForFullReceivers >= SHORT_WAIT_POLLS || compactor.isUrgent) return;
@@ -150,7 +153,7 @@ export class CompactionWaits {
       if (polls < LONG_WAIT_POLLS || compactor.isClosed) continue;
 
       this.readPins.revokeBelow(revision);
-      // One slow client must not stop every writer.
+      // A full `db` rejects all writes, and one slow client must not cause that.
       if (compactor.isNearlyFull) this.writePins.revokeBelow(revision);
     }
   }

@@ -2,13 +2,13 @@
  * Compaction removes the revisions that no read at the compact revision or later can see.
  *
  * A request such as `compact(90)` takes effect at once: reads below revision 90 are rejected, and
- * the mark `scheduledCompactRev = 90` goes into the open batch. The removal runs in the background
- * (`Compactor.#run`), and ends by writing `finishedCompactRev = 90`. Compactions run one after
- * another.
+ * the mark `scheduledCompactRev = 90` is put into the bucket `meta`. The removal runs in the
+ * background (`Compactor.#run`), and ends by writing `finishedCompactRev = 90`. Compactions run one
+ * after another.
  *
- * The danger is a crash that leaves a history with holes, which a restarted member would serve as
- * if it were complete. So the scheduled mark is durable before the first row is deleted. A restart
- * that finds the scheduled mark above the finished mark repeats the work; deleting twice is
+ * The danger is a crash that leaves a partly deleted history, which a restarted member would serve
+ * as if it were complete. So the scheduled mark is durable before the first row is deleted. A
+ * restart that finds the scheduled mark above the finished mark repeats the work; deleting twice is
  * harmless.
  *
  * etcd commits after each batch of deletions, because it holds its lock during the batch. In
@@ -40,9 +40,9 @@ export interface CompactionOptions {
   /** The pause between two batches: etcd's `--experimental-compaction-sleep-interval`. */
   readonly compactionPauseMs?: number;
   /**
-   * The size of the data from which on `db` counts as nearly full. A compaction then waits no
-   * longer for the response to a write than for the response to a read. By default, `db` never
-   * counts as nearly full.
+   * `db` counts as nearly full once its data has this size. A compaction then waits no longer for
+   * the response to a write than for the response to a read. By default, `db` never counts as
+   * nearly full.
    */
   readonly nearlyFullBytes?: number;
   /** Called after each finished compaction. */
@@ -221,7 +221,7 @@ export class Compactor implements WaitingCompactor {
     }
     if (waits.isNeededByResponses(revision)) await waits.waitForResponses(revision);
 
-    // 4. Compact the key index, which tells the revisions that must stay in `db`.
+    // 4. Compact the key index, and collect the revisions that must stay in `db`.
     const keep = new RevisionSet();
     const indexStartedAt = clock.now();
     await indexScans.compact(revision, keep);

@@ -2,8 +2,9 @@
  * A revision pin asks compactions to wait for a response that is read from `db` while it is sent.
  *
  * The client decides how fast such a response is read. It may stop reading, or may have gone before
- * the response begins. So unlike a hold (`compaction-waits.ts`), a pin expires when it is not used,
- * and a compaction that has waited long enough can revoke it.
+ * the response begins. So a pin expires when it is not used, and a compaction that has waited long
+ * enough can revoke it. That is the difference from a hold (`compaction-waits.ts`), for which a
+ * compaction waits without a limit.
  */
 import type { Clock } from "../../../base/platform/clock.ts";
 import { compactedError, MvccError } from "../errors.ts";

@@ -144,7 +144,7 @@ export class HistoryHashes {
 }
 
 /**
- * Checks that a store still has, and already has, the revision that `HashKV` asks for.
+ * Checks that the revision that `HashKV` asks for is neither compacted nor in the future.
  *
  * @throws MvccError `MVCC_COMPACTED`, `MVCC_FUTURE_REVISION`
  */

@@ -1,5 +1,5 @@
 /**
- * Computes CRC-32C over a series of keys and values.
+ * Computes CRC-32C over a series of keys and values of `db`, for `Hash` and `HashKV`.
  *
  * In a leaf page, the keys and values follow each other without a gap. So `add` only extends a
  * pending range of bytes, and `flush` checksums the whole range in one call.

@@ -3,7 +3,7 @@
  * keys are attached to which lease. It scans the bucket `key` once, in the order of the revisions,
  * and checks each row on the way. It is the counterpart of the scan in etcd's `store.restore`.
  *
- * In this file, a row is an entry of that bucket, and not a row of the key index.
+ * In this file, a row is an entry of that bucket: a revision with its key-value.
  */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 import type { Log } from "../../../base/platform/log.ts";

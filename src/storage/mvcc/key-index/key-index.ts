@@ -64,7 +64,10 @@ export type KeyVisitor<Result> = (row: number, main: number, sub: number) => Res
  */
 export type ScanPosition = string | number;
 
-/** The rows that one call of `compactSlice` or `keepSlice` processes. */
+/**
+ * A slice is a part of a scan of all keys: the rows that one call of `compactSlice` or `keepSlice`
+ * processes.
+ */
 interface Slice {
   readonly rows: Iterable<number>;
   /** Where the next slice begins. Undefined if this is the last slice. */

@@ -1,5 +1,6 @@
 /**
- * The rows of the key index, sorted by key. Only ranges of keys need this order.
+ * The keys of the key index in sorted order, which only ranges of keys need. Each key is
+ * represented by the number of its row in the index (`key-rows.ts`).
  *
  * A server builds the order when it starts, and then inserts each new key at once. An offline
  * command, such as a replay of the log, may keep the rows in a file that does not fit into memory.
@@ -7,7 +8,8 @@
  * range. So the work is put off in three ways:
  *
  * - Nothing is sorted until somebody calls `build` or needs the order.
- * - Until then, the first few ranges that are read in slices get a small order of their own.
+ * - Until then, each of the first few ranges that `KeyIndex.visitSliceAt` reads gets a small order
+ *   that holds only its own keys.
  * - Once the order is built, new rows may wait in `UnsortedRows`, and are inserted as a sorted
  *   batch.
  */

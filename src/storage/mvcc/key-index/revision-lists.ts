@@ -1,6 +1,7 @@
 /**
- * The earlier revisions of all keys, outside the garbage-collected heap. A key that has changed has
- * an ascending list of revisions (main, sub) here. Its newest revision is in its row instead.
+ * The part of the key index that stores all revisions of each key except the newest, outside the
+ * garbage-collected heap. A key that has changed has an ascending list of revisions (main, sub)
+ * here. Its newest revision is in `KeyRows` instead.
  *
  * Memory comes in slabs of 64 KiB, which are divided into cells of 16 bytes. An address is a 31-bit
  * number: the number of a slab, followed by 12 bits for a cell of that slab.

@@ -1,5 +1,6 @@
 /**
- * New rows of the key index that wait to be inserted into its order (see `key-order.ts`).
+ * New keys that wait to be inserted into the sorted order of the key index (see `key-order.ts`).
+ * Each key is represented by the number of its row in the index.
  *
  * Inserting a single row among millions reads memory all over the index. If a batch is sorted
  * first, each search finds most of what it reads in the processor's cache.

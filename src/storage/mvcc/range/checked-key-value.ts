@@ -12,7 +12,7 @@ import type { RangeSource } from "./range-query.ts";
 /** The tag of the field `key`, which is the first field of an encoded `KeyValue`. */
 const TAG_KEY = 0x0a;
 
-/** Whether an encoded `KeyValue` has the key of a row of the index. */
+/** Whether an encoded `KeyValue` has the key that the key index stores in `row`. */
 export function isKeyValueOf(index: KeyIndex, row: number, keyValue: Uint8Array): boolean {
   const keyLength = index.keyLength(row);
   if (keyValue[0] !== TAG_KEY) return false;

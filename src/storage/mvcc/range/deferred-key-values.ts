@@ -1,10 +1,11 @@
 /**
- * The key-values of a response that does not fit into its memory reservation.
+ * The key-values of a range that are too large for the memory that is reserved for its response.
  *
  * A gRPC message begins with its length, which must be known before anything is sent. So the range
  * has read all key-values once, but has kept only their sizes. The key-values are read from `db`
  * again, part by part, while the response is sent. A stored revision never changes, so both reads
- * find the same bytes. A revision pin asks compactions to wait in the meantime.
+ * find the same bytes. A revision pin (`compaction/revision-pins.ts`) asks compactions to wait in
+ * the meantime.
  */
 import { WireReader } from "../../../base/binary/wire.ts";
 import { invariant } from "../../../base/errors.ts";

@@ -1,7 +1,7 @@
 /**
- * A memory reservation of a fixed size, for the key-values of one response. A range that exceeds it
- * only measures its key-values, and reads them again while they are sent. So a response that is too
- * large to be sent is never built.
+ * A fixed budget of memory for the key-values of one response. A range that exceeds the budget
+ * keeps only the sizes of its key-values, and reads them from `db` again while they are sent. So a
+ * response that is too large to be sent is never built.
  */
 import type { KeyValueReservation } from "./range-query.ts";
 

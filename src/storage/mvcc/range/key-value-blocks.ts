@@ -266,8 +266,9 @@ export class KeyValueBlocks {
 
   /**
    * Returns a block for at least `fieldBytes`. A medium-sized response, and a part of a long
-   * response, use spare blocks. Other blocks grow slowly and are sized for a whole number of such
-   * fields, because even unused space brings the next garbage collection nearer.
+   * response, use spare blocks. Any other block gets a size that grows slowly with the response,
+   * and is a multiple of `fieldBytes`. That avoids unused space, which would also bring the next
+   * garbage collection nearer.
    */
   #allocateBlock(fieldBytes: number): Uint8Array {
     const beginsPart = this.#isPartOfLongResponse && this.#bytes === 0;

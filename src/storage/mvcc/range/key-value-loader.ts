@@ -1,14 +1,15 @@
 /**
- * The third phase of a range: it reads the key-values of the found keys from `db`. See
- * `range-reader.ts` for all phases.
+ * The third phase of a `Range` request: for the keys that were found in the key index, it reads the
+ * key-values from `db`. See `range-reader.ts` for all phases.
  *
  * `db` is ordered by revision, so the keys of a range may be scattered over the whole file. The
  * loader therefore reads them in the order of their revisions, and so reads each page only once. It
  * copies the key-values into blocks, and records the address of each for the response.
  *
- * The blocks are charged to the response's memory reservation. If that runs out, the loader
- * discards the blocks, and only measures the remaining key-values. It then reads all of them a
- * second time, in small parts, while the response is sent (see `DeferredKeyValues`).
+ * Each response has a budget of memory, its reservation, to which the blocks are charged. If that
+ * runs out, the loader discards the blocks, and only measures the remaining key-values. It then
+ * reads all of them a second time, in small parts, while the response is sent (see
+ * `DeferredKeyValues`).
  *
  * Two kinds of index occur here. A position is an index into `FoundKeys`, and a slot is an index
  * into the response: `order[slot]` is the position of the key that belongs into that slot.
@@ -81,9 +82,9 @@ export class KeyValueLoader {
   /** How many bytes of the current blocks are charged to the reservation. */
   #reservedBytes = 0;
   /**
-   * Whether the first read has ended with a deferred result. Each load from then on reads one part
-   * for the sender. Such a load cannot pause, so it blocks on a missing page. It is not charged to
-   * the reservation.
+   * Whether the key-values did not fit into memory, and are now read a second time. Each load then
+   * reads the next part of the response that is being sent. Such a load cannot pause, so it blocks
+   * on a missing page. It is not charged to the reservation.
    */
   #isSecondRead = false;
 

@@ -1,5 +1,5 @@
 /**
- * The store's synchronous reads of a few key-values. Each read finds a key's revision in the key
+ * Reads a few key-values from the store synchronously. Each read finds a key's revision in the key
  * index, and then gets the row of that revision from the bucket `key`. `range-reader.ts` reads
  * ranges of any size. A parameter or variable named `row` is a row of the key index, not of the
  * bucket.
@@ -94,7 +94,7 @@ export class KeyValueReader {
 
   /**
    * Reads the newest key-values of a range, if that is quick. It gives up and returns undefined if
-   * the range has too many keys or bytes, takes half a time slice, or needs an uncached page.
+   * the range has too many keys or bytes, takes half of `SLICE_MS_MAX`, or needs an uncached page.
    *
    * @param limit the most key-values to return, or 0 for all
    */

@@ -1,6 +1,7 @@
 /**
- * The two forms of a range's result that is in memory: key-values in blocks, and a single buffer
- * for a small result. `DeferredKeyValues` is the third form, for a result that stays in `db`.
+ * The encoded key-values of a `Range` response, when they are in memory. They have one of two
+ * forms: blocks (`key-value-blocks.ts`), or a single buffer for a small result. `DeferredKeyValues`
+ * is the third form, for a result that stays in `db`.
  */
 import { WireReader } from "../../../base/binary/wire.ts";
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.ts";

@@ -23,7 +23,10 @@ export const KEYS_PER_STEP = 512;
 /** The memory that a range needs for each key that it collects, apart from the key-values. */
 export const BYTES_PER_SCANNED_KEY = 64;
 
-/** The memory reservation of a response. It decides whether the key-values may stay in memory. */
+/**
+ * A response's budget of memory. Key-values that exceed it are not kept, but are read from `db`
+ * again while they are sent.
+ */
 export type KeyValueReservation = Pick<Reservation, "tryKeep" | "giveBack">;
 
 /** The parts of the store that a range reads from. */
@@ -50,7 +53,10 @@ export interface ReadOptions {
    * the largest response needs, unless the store was opened to save memory.
    */
   readonly reservation?: KeyValueReservation | undefined;
-  /** Whether the range belongs to a write. Its client cannot repeat it if the response fails. */
+  /**
+   * Whether the range is read inside a write transaction. The client cannot repeat such a read if
+   * the response fails, so compactions wait longer for it.
+   */
   readonly belongsToWrite?: boolean;
 }
 

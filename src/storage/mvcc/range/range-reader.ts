@@ -3,7 +3,8 @@
  * filtering, sorting and limiting that etcd's server does afterwards.
  *
  * A range may have millions of keys, and the member has one thread. So the read is a cooperative
- * task that pauses often, and writes may happen during its pauses. It has three phases:
+ * task: a generator that pauses between short steps. Writes may happen during its pauses. It has
+ * three phases:
  *
  * 1. Scan the key index for each key's revision, and apply the filters (`range-scan.ts`).
  * 2. Sort the keys (`range-sort.ts`), and apply the limit.
@@ -20,8 +21,9 @@
  * - The response is the same as etcd's, down to the order of equal elements. `isSorted` describes
  *   an exception.
  * - Memory use follows the size of the response, plus `BYTES_PER_SCANNED_KEY` for each key. Only a
- *   sort by value loads more key-values than it returns. Key-values that exceed the response's
- *   memory reservation are only measured, and are read again while they are sent.
+ *   sort by value loads more key-values than it returns. If the key-values exceed the memory that
+ *   is reserved for the response, only their sizes are kept, and they are read again while they are
+ *   sent.
  */
 import {
   RangeRequest_SortOrder as Order,

@@ -1,6 +1,6 @@
 /**
- * The first phase of a range: it scans the key index for the keys of the range and their revisions,
- * and applies the request's filters. See `range-reader.ts` for all phases.
+ * The first phase of a `Range` request: it scans the key index for the keys of the range and their
+ * revisions, and applies the request's filters. See `range-reader.ts` for all phases.
  */
 import { StoredKeyValue } from "../../../base/proto/fast/stored-key-value.ts";
 import { RangeRequest_SortTarget as Target } from "../../../base/proto/generated/etcdserverpb/kv.ts";
@@ -50,7 +50,8 @@ export function* scanIndex(index: KeyIndex, query: RangeQuery): CooperativeTask<
   const knownCount = isNewest && !isPiece ? index.countAt(range, revision, true) : undefined;
   const mustCount = knownCount === undefined && !isPiece;
 
-  // The limit of a piece is small enough to allocate in full. A client's limit may be huge.
+  // The limit of a piece is small, so arrays for that many keys can be allocated. A client's limit
+  // may be huge.
   const hasModerateLimit = isPiece && keysMax < Infinity;
   const capacity = hasModerateLimit
     ? keysMax

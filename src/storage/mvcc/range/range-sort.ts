@@ -1,5 +1,6 @@
 /**
- * The second phase of a range: it sorts the found keys. See `range-reader.ts` for all phases.
+ * The second phase of a `Range` request: it sorts the keys that were found in the key index. See
+ * `range-reader.ts` for all phases.
  *
  * The keys themselves do not move. A sort produces an order: an array with the positions of the
  * keys in `FoundKeys`, in the order of the response. An index into an order is called a slot.

@@ -1,6 +1,7 @@
 /**
- * The short path for a range of a few keys, which is read at once. A transaction may have thousands
- * of small ranges, and the arrays and steps of the general path would cost more than their reads.
+ * The fast path for a `Range` request of a few keys, which is read without a pause. A transaction
+ * may have thousands of small ranges, and the arrays and steps of the general path
+ * (`range-reader.ts`) would cost more than their reads.
  */
 import { tryNonBlocking, PageMiss } from "../../bolt/page-miss.ts";
 import { BUCKETS } from "../backend/backend.ts";

@@ -1,7 +1,7 @@
 /**
- * Speeds up a sort by value. The head of a value is a number made of its first bytes, after the
- * prefix that all values share. The sort compares the heads, which are adjacent in memory, and
- * reads two values only if their heads are equal.
+ * Speeds up a `Range` request that sorts by value. The head of a value is a number made of its
+ * first bytes, after the prefix that all values share. The sort compares the heads, which are
+ * adjacent in memory, and reads two values only if their heads are equal.
  *
  * Invariant: a value with a smaller head is smaller.
  */

@@ -97,8 +97,8 @@ function* evaluateKeyCompare(
   compare: Compare,
 ): CooperativeTask<boolean> {
   store.counts.ranges++;
-  // The last argument is the compact revision. No compaction has removed `revision`, so it can be
-  // passed there too.
+  // The state at `revision` is the state before `revision + 1`. The last argument overrides the
+  // compact revision: a compaction may have been requested since, but has not removed `revision`.
   const stored = yield* untilRead(() =>
     store.keyValueBefore(latin1FromBytes(compare.key), revision + 1, revision),
   );

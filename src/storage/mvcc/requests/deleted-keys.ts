@@ -2,8 +2,8 @@
  * Tells which keys the operations of a transaction would have deleted so far, without running those
  * operations. The last operation that touches a key decides: a put undoes earlier deletions.
  *
- * A transaction is checked before it runs. A put that keeps its key's value or lease needs that
- * key, so the check must know whether an earlier operation deletes it.
+ * A transaction is checked before it runs. A put with `ignore_value` or `ignore_lease` needs its
+ * key to exist, so the check must know whether an earlier operation deletes it.
  */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 import type { RequestOp } from "../../../base/proto/generated/etcdserverpb/kv.ts";

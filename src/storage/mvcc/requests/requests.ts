@@ -6,7 +6,8 @@
  *
  * The name of a function says how it runs:
  *
- * - `…InSteps` returns a cooperative task, which its caller drives (`base/cooperative-task.ts`).
+ * - `…InSteps` returns a cooperative task, a generator that pauses between short steps. Its caller
+ *   drives it (`base/cooperative-task.ts`).
  * - `…InSlices` drives such a task itself, lets the event loop run in between, and makes
  *   compactions wait meanwhile.
  * - `…InTxn` applies one operation inside a write transaction that its caller has begun.

@@ -3,8 +3,8 @@
  * back. The checks run in etcd's order, so that a transaction with several faults gets the same
  * error as from etcd.
  *
- * Walnut makes one check more than etcd. It rejects a put that keeps the value or the lease of a
- * key that an earlier operation deletes. etcd misses that case if the deletion is in a nested
+ * Walnut makes one check more than etcd. It rejects a put with `ignore_value` or `ignore_lease` if
+ * an earlier operation deletes its key. etcd misses that case if the deletion is in a nested
  * transaction. It then panics, and again at every start, because the entry stays in its log.
  */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
@@ -21,7 +21,8 @@ import type { Store } from "../store.ts";
 const CHECKS_PER_STEP = 256;
 
 /**
- * Checks the flattened operations of a transaction against the current store.
+ * Checks the operations that a transaction will run, including those of nested transactions,
+ * against the current store.
  *
  * @throws MvccError `LEASE_NOT_FOUND`, `KEY_NOT_FOUND`, `MVCC_COMPACTED`, `MVCC_FUTURE_REVISION`
  */

@@ -78,7 +78,8 @@ export function* applyTxnInSteps(
   // is written out here, because a function of its own would cost another generator.
   const put = maybeSinglePut(succeeded ? request.success : request.failure);
   if (put !== undefined) {
-    // `applyPut` checks the lease, too, but a rejected transaction must not be counted.
+    // `applyPut` checks the lease, too, but only after `endGroup`, and the metrics must not count a
+    // rejected transaction.
     checkLease(store, put.lease);
     store.counts.endGroup(operationsBefore);
     if (readsPreviousKeyValue(store, put)) yield* store.fetchKeyValue(put.key);

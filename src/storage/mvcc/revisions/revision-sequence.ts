@@ -1,5 +1,6 @@
 /**
- * Detects lost writes from the order of the rows in the bucket `key`.
+ * Detects writes that the disk has lost, from the order of the revisions in the bucket `key` of
+ * `db`. That bucket has one row for each revision.
  *
  * Above the compact revision, a server stores a row for every change. So the main revisions follow
  * each other without a gap, and so do the sub revisions of each transaction. If a disk loses the
@@ -24,7 +25,7 @@ export class RevisionSequence {
   #lastMain = 0;
   #lastSub = 0;
 
-  /** @param compactRevision that of the last compaction that was requested, or 0 without one */
+  /** @param compactRevision the revision of the last requested compaction, or 0 for none */
   constructor(compactRevision: number) {
     this.#compactRevision = Math.max(FIRST_REVISION, compactRevision);
   }

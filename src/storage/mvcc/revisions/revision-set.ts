@@ -1,7 +1,8 @@
 /**
  * A compact set of revisions. A compaction uses it for the millions of revisions that it keeps.
  *
- * Each revision is one bit. Main revisions are divided into pages, and each page has two parts:
+ * Each revision is one bit. Main revisions are divided into runs of 65,536, here called pages
+ * (unrelated to the pages of `db`). Each page has two parts:
  *
  * - A bitmap for the revisions with sub revision 0. Most transactions have only that one change.
  * - Small maps of 32-bit words for all other sub revisions. Each map covers one group, which is a

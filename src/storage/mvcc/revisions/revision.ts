@@ -12,8 +12,8 @@
  * | 9-16  | sub, big endian                  |
  * | 17    | `t` (0x74), only for a tombstone |
  *
- * So the rows sort in the order of the changes. The compaction marks in the bucket `meta` hold a
- * revision in the 17-byte form.
+ * So the rows sort in the order of the changes. The keys `scheduledCompactRev` and
+ * `finishedCompactRev` of the bucket `meta` hold a revision in the 17-byte form.
  *
  * Walnut keeps both parts in JavaScript numbers, which limits them to 2^53-1. Hot paths pass them
  * as two arguments, so that no object is allocated.

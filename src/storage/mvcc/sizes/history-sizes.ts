@@ -1,7 +1,7 @@
 /**
  * Measures what occupies the bucket `key`: how much space a compaction would free at each revision,
- * and how large the existing keys are. All sizes are those that the rows would have in well-filled
- * pages.
+ * and how large the existing keys are. A revision is counted with the space that it would take in a
+ * well-filled page of `db`.
  */
 import { StoredKeyValue } from "../../../base/proto/fast/stored-key-value.ts";
 import type { CooperativeTask } from "../../../base/cooperative-task.ts";
@@ -33,7 +33,7 @@ export interface HistorySizes {
 export interface HistoryQuery {
   /** The scan ends as soon as a compaction would free this much. */
   readonly enoughBytes: number;
-  /** The least difference between two savings. Only the last saving may be closer than that. */
+  /** Each reported saving frees at least this much more than the one before it, except the last. */
   readonly stepBytes: number;
 }
 

@@ -6,8 +6,9 @@
  * `count` only ever sets the size of a key's newest key-value, and setting a size twice changes
  * nothing. So writes and compactions can continue while it runs.
  *
- * Invariant: a row of the key index has the size of its newest key-value. It has 0 if its key is
- * deleted, or if neither a write nor `count` has reached it yet.
+ * Invariant: the size of a key, which is stored under the key's row number in the key index, is
+ * that of its newest key-value. It is 0 if the key is deleted, or if neither a write nor `count`
+ * has reached it yet.
  */
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.ts";
 import type { CooperativeTask } from "../../../base/cooperative-task.ts";

@@ -1,5 +1,6 @@
 /**
- * Stores a size for each row of the key index. All sizes are 0 at first.
+ * Stores a size in bytes for each key, under the key's row number in the key index. All sizes are 0
+ * at first.
  *
  * The sizes are kept in blocks, because growing one array for millions of keys would block the
  * event loop.

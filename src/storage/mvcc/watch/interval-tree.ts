@@ -1,7 +1,8 @@
 /**
  * Stores ranges of keys `[key, end)`, each with a value, and finds the ranges that contain a given
- * key. Keys are text with one character for each byte, and the empty `end` lies after all keys. It
- * is the counterpart of etcd's `adt.IntervalTree`, which is a red-black tree.
+ * key, such as the watched ranges of a changed key. Keys are text with one character for each byte,
+ * and the empty `end` lies after all keys. It is the counterpart of etcd's `adt.IntervalTree`,
+ * which is a red-black tree.
  *
  * This tree is a treap: a binary search tree ordered by (key, end), whose nodes also have
  * pseudo-random priorities that form a heap. That keeps it about as shallow as a randomly built

@@ -5,8 +5,9 @@
  * It runs inside the write, so it must be quick and must not wait for the disk. A watcher that
  * cannot be served at once falls behind, and `CatchUp` serves it later. That happens when:
  *
- * - its receiver is full;
- * - this event loop iteration has used up its budget of deliveries;
+ * - its receiver (usually a client's watch stream) is full;
+ * - this event loop iteration has used up its budget of deliveries, where a delivery is one event
+ *   for one watcher;
  * - it wants previous key-values that are in no cache, or that are very large;
  * - the transaction is large: it has too many changes, or too many events for all watchers.
  *
@@ -39,7 +40,10 @@ export class LiveDelivery implements Observer {
   readonly #findPrevious: FindPrevious = (key, revision) =>
     this.#states.store?.keyValueBefore(key, revision);
 
-  /** What is left of this iteration's budget. The last events that it allows may overdraw it. */
+  /**
+   * What is left of this iteration's budget. It can become negative, because a watcher gets all
+   * events of a revision together.
+   */
   #deliveriesLeft: number;
   #eventCount = 0;
 

@@ -1,5 +1,5 @@
 /**
- * Many events, encoded and concatenated in blocks. Deleting a prefix may produce hundreds of
+ * Many watch events, encoded and concatenated in blocks. Deleting a prefix may produce hundreds of
  * thousands of events, and in this form they take only their bytes, without an object for each.
  *
  * Each event is encoded as a field `events` of a `WatchResponse`, so a response is its header

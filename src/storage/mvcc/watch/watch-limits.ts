@@ -4,9 +4,10 @@
  */
 export interface WatchLimits {
   /**
-   * How many deliveries an event loop iteration may make to synced watchers. A step of `CatchUp`
-   * has a separate budget of the same size. A delivery is one event for one watcher. The events of
-   * a revision are never split, so the limit may be exceeded.
+   * How many deliveries an event loop iteration may make to synced watchers. A step of `CatchUp`,
+   * which serves the watchers that are behind, has a separate budget of the same size. A delivery
+   * is one event for one watcher. The events of a revision are never split, so the limit may be
+   * exceeded.
    */
   readonly deliveriesPerIterationMax: number;
   /**

@@ -48,8 +48,9 @@ export function holdHistoryFrom(history: History, firstRevision: number): () => 
 }
 
 /**
- * Returns the oldest revision that a watcher may still be given. Only a watcher that was synced and
- * has fallen behind may read the history that a waiting compaction has not removed yet.
+ * Returns the oldest revision that a watcher may still be given. That is normally the compact
+ * revision. But a compaction waits for a watcher that was synced and has fallen behind, so such a
+ * watcher may read all history that has not been removed yet.
  */
 export function compactRevisionFor(store: WatchedStore, watcher: Watcher): number {
   return watcher.delayedBy === undefined ? store.compactRevision : store.completeFrom;

@@ -42,8 +42,8 @@ export class WatcherQueue implements Iterable<Watcher> {
   }
 
   /**
-   * Moves each watcher of a scan behind the other watchers of its client. The client of the first
-   * watcher, for which the scan was begun, also moves behind the other clients.
+   * Moves each watcher that a scan serves behind the other watchers of its client. The client of
+   * the first watcher, for which the scan was begun, also moves behind the other clients.
    */
   moveToEnd(servedWatchers: readonly Watcher[]): void {
     if (servedWatchers.length === 0) return;

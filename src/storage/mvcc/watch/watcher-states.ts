@@ -1,6 +1,8 @@
 /**
- * Keeps each active watcher in the collection for its state, and moves it when its state changes.
- * `watchers.ts` explains the states.
+ * Keeps each active watcher in the collection for its state, and moves it when its state changes. A
+ * stalled watcher waits for its receiver, usually a client's stream, which is full. A delayed
+ * watcher waits for the events of a transaction that is too large to send at once. `watchers.ts`
+ * explains all states.
  *
  *     synced     `synced`, which finds watchers by key
  *     unsynced   `queue`
@@ -213,7 +215,7 @@ export class WatcherStates {
 
   /**
    * Records that a delayed or unsynced watcher has received everything before `nextRevision`. It
-   * becomes synced if that is all there is, and is otherwise in the queue afterwards.
+   * becomes synced if the store has no later changes, and otherwise waits in the queue.
    */
   advance(store: WatchedStore, watcher: Watcher, nextRevision: number): void {
     watcher.nextRevision = Math.max(watcher.nextRevision, nextRevision);
@@ -287,8 +289,9 @@ export class WatcherStates {
   }
 
   /**
-   * Tells a compaction up to `revision` whether it would take events from a watcher that was synced
-   * and has fallen behind. Watchers that have a full receiver count only if `withFullReceivers`.
+   * Tells a compaction up to `revision` whether it would delete events that a watcher still needs.
+   * Only watchers that were synced and have fallen behind count. Watchers that have a full receiver
+   * count only if `withFullReceivers`.
    */
   readonly #needsHistory: NeedsHistory = (revision, withFullReceivers) => {
     const { completeFrom } = this.#store!;

@@ -5,9 +5,9 @@
  *
  * The danger is a slow client, whose events could fill the memory, or a burst of writes, whose
  * events could block the member's only thread. So a watcher gets its events at once only while that
- * is cheap. Otherwise it falls behind, and its events are later read from the history in `db`. All
- * that must stay in memory for it is the next revision that it needs. etcd instead keeps the events
- * of a blocked watcher in its list of "victims".
+ * is cheap. Otherwise it falls behind, and its events are later read from the history in `db`. Only
+ * the number of its next revision must stay in memory. etcd instead keeps the events of a blocked
+ * watcher in its list of "victims".
  *
  * An active watcher is in one of four states:
  *

@@ -2,15 +2,20 @@
  * Schedules the work for watchers that are behind, one short step at a time. In etcd, the
  * goroutines `syncWatchersLoop` and `syncVictimsLoop` do this work.
  *
+ * A receiver takes the events of watchers, and is usually a client's watch stream. Its watchers are
+ * stalled while it is full. A large transaction has too many events to send at once, so its
+ * watchers are delayed. `../watchers.ts` explains all states.
+ *
  * There are four kinds of work, which `HistoryDelivery` carries out:
  *
  * - A receiver is ready again, so its stalled watchers return to the queue.
- * - A receiver has asked to read events again.
+ * - A receiver has freed events that it had not sent yet, and asks for them again (a reread).
  * - A large transaction has ended, and its delayed watchers wait for its events.
  * - The queue has unsynced watchers, which wait for a scan of the history.
  *
- * Each of the last three kinds is a cooperative task, and has at most one task under way. When a
- * task needs a page from the disk, all tasks wait until the page has arrived.
+ * Each of the last three kinds runs as a cooperative task, a generator that pauses between short
+ * steps. Each kind has at most one task under way. When a task needs a page from the disk, all
+ * tasks wait until the page has arrived.
  */
 import { Fifo } from "../../../../base/collections/fifo.ts";
 import type { CooperativeTask } from "../../../../base/cooperative-task.ts";
@@ -83,8 +88,8 @@ export class CatchUp {
   }
 
   /**
-   * Ends the tasks that are under way, so that they release their holds on the store that is being
-   * detached. An unfinished reread begins again with the next store.
+   * Ends the tasks that are under way, so that they no longer hold back the compactions of the
+   * store that is being detached. An unfinished reread begins again with the next store.
    */
   abortTasks(): void {
     this.#pendingFetch = undefined;

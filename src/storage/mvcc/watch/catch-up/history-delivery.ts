@@ -1,9 +1,11 @@
 /**
  * Reads events from the history in `db`, and sends them to the watchers that are behind. `CatchUp`
- * decides which of these tasks runs when.
+ * decides which of these tasks runs when. `../watchers.ts` explains the states of a watcher:
+ * unsynced, stalled and delayed.
  *
- * Watchers may be cancelled, and receivers may fill up, during any pause of a task and during any
- * call of a receiver. So the state of a watcher is checked again just before it is served.
+ * A receiver takes the events of watchers, and is usually a client's watch stream. Watchers may be
+ * cancelled, and receivers may fill up, during any pause of a task and during any call of a
+ * receiver. So the state of a watcher is checked again just before it is served.
  */
 import { WATCH_SCAN_BYTES_MAX } from "../../../../base/limits.ts";
 import type { CooperativeTask } from "../../../../base/cooperative-task.ts";
@@ -60,7 +62,8 @@ export class HistoryDelivery {
 
     const from = leader.nextRevision;
     const compactRevision = compactRevisionFor(store, leader);
-    // The hold must begin before the first pause, while the history is known to be complete.
+    // Compactions must be held back before the first pause, while the history is known to be
+    // complete.
     const releaseHold = holdHistoryFrom(store, from);
     try {
       const batches = yield* batchesOf(watchers);

@@ -1,6 +1,7 @@
 /**
  * One scan of the history in `db`, for many watchers that are behind. It reads each change once,
- * and adds its event to every batch of watchers that wants it. It sends nothing.
+ * and adds its event to every batch that wants it. A batch is a group of watchers that need the
+ * same events (`watcher-batch.ts`). It sends nothing.
  *
  * A scan ends when it has found about as many events as one event loop iteration may send, or has
  * reached a limit on bytes or changes. But a watcher must get all changes of a revision together,
@@ -35,7 +36,7 @@ import type { WatchReceiver } from "../watcher.ts";
 
 /**
  * A batch keeps up to this many events as objects, which are joined when they are sent. More events
- * are packed, which copies each event only once.
+ * are encoded into blocks (`PackedEvents`), which copies each event only once.
  */
 const UNPACKED_EVENTS_MAX = 32;
 
@@ -107,8 +108,8 @@ export class HistoryScan {
   #deliveryCount = 0;
   #deliveryBytes = 0;
   /**
-   * The limit of `#deliveryBytes`. A receiver accepts about one response at a time, so finding more
-   * events would be wasted work.
+   * The limit of `#deliveryBytes`. A receiver (a client's watch stream) accepts about one response
+   * at a time, so finding more events would be wasted work.
    */
   #deliveryBytesMax = 0;
   /** The size of the events, counted once for each change that any watcher gets. */
@@ -131,7 +132,8 @@ export class HistoryScan {
 
   /** Runs the scan, which fills the batches. Returns the first revision that it has not read. */
   *read(): CooperativeTask<number> {
-    // A scan that ends in its first step needs no hold, because no compaction can run meanwhile.
+    // A scan that ends in its first step need not hold compactions back, because no compaction can
+    // run meanwhile.
     const steps = this.#readInSteps();
     const firstStep = steps.next();
     if (firstStep.done === true) return firstStep.value;

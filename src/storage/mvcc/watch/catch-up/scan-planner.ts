@@ -6,8 +6,8 @@
  * the scan's leader (unrelated to raft's leader), and takes along the watchers that are at the same
  * revision or a little ahead. Two rules for choosing the leader alternate:
  *
- * - The first watcher in the queue leads. This is fair: every watcher makes progress, and clients
- *   take turns at being first.
+ * - The first watcher in the queue of unsynced watchers leads. This is fair: every watcher makes
+ *   progress, and clients take turns at being first.
  * - The watcher that is furthest behind leads. This is cheap: it collects the other watchers as it
  *   reaches their revisions, so that they share scans from then on. This rule is skipped if the
  *   first watcher in the queue was also the furthest behind.
@@ -55,8 +55,8 @@ export class ScanPlanner {
   }
 
   /**
-   * Plans the next scan. On the way, it stalls watchers whose receivers are full, and ends watchers
-   * whose history is compacted.
+   * Plans the next scan. On the way, it sets aside (stalls) watchers whose receivers, usually
+   * clients' streams, are full, and ends watchers whose history is compacted.
    */
   planScan(store: WatchedStore): ScanPlan {
     const examinedCount = Math.min(this.#states.queue.size, EXAMINED_WATCHERS_MAX);

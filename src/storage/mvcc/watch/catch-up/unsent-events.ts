@@ -1,5 +1,6 @@
 /**
- * A cache of the events that scans have found for watchers whose receivers were full.
+ * A cache of the events that scans of the history have found for watchers that are behind, but
+ * could not send because the client's watch stream was full.
  *
  * A stream accepts only a few events at a time. Without this cache, a stream with many watchers
  * would make scans read the same history again and again, and each scan would serve only a few.

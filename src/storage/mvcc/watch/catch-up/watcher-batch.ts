@@ -1,7 +1,8 @@
 /**
- * Many watchers of a scan often need the same events: they watch the same keys, with the same
- * options, from the same revision on. Such watchers form a batch. The scan finds and stores each
- * event once for the whole batch, and so the event is also encoded only once.
+ * One scan of the history serves many watchers that are behind, and these often need the same
+ * events: they watch the same keys, with the same options, from the same revision on. Such watchers
+ * form a batch. The scan finds and stores each event once for the whole batch, and so the event is
+ * also encoded only once.
  */
 import { WATCH_SCAN_BYTES_MAX } from "../../../../base/limits.ts";
 import { eventFieldSize } from "../../../../base/proto/fast/watch-responses.ts";
@@ -14,7 +15,10 @@ import type { Watcher } from "../watcher.ts";
 /** A loop that only sorts watchers into groups pauses after this many watchers. */
 export const WATCHERS_PER_STEP = 4_096;
 
-/** Events that are larger than this in total are packed, however few they are. */
+/**
+ * Events that are larger than this in total are encoded into blocks (`PackedEvents`), however few
+ * they are.
+ */
 const UNPACKED_BYTES_MAX = WATCH_SCAN_BYTES_MAX / 2;
 
 /** The number of combinations of the three options in `optionBitsOf`. */

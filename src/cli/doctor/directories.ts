@@ -15,7 +15,7 @@
 import { resolve } from "node:path";
 import { CodedError, describeError } from "../../base/errors.ts";
 import type { SalvageOptions } from "../../recovery/salvage/salvage.ts";
-import type { Examined } from "../../recovery/verdict/clusters.ts";
+import type { ExaminedDirectory } from "../../recovery/verdict/clusters.ts";
 import { judge } from "../../recovery/verdict/judge.ts";
 import { readDirectory } from "../../recovery/verdict/read-directory.ts";
 import { withSalvageFacts } from "../../recovery/verdict/salvage/read-salvage.ts";
@@ -92,7 +92,7 @@ class Examination {
   readonly #reading: ReadingOptions;
 
   /** Each readable directory with its own verdict, in the order of the arguments. */
-  readonly #examined: Examined[] = [];
+  readonly #examined: ExaminedDirectory[] = [];
   readonly #unreadable: TogetherOptions["unreadable"][number][] = [];
   /**
    * The directories of `#examined` in the same order, with their verdicts after the latest
@@ -150,7 +150,7 @@ class Examination {
   }
 
   /** Reads one directory with progress bars, and judges it on its own. */
-  async #examine(directory: string): Promise<Examined> {
+  async #examine(directory: string): Promise<ExaminedDirectory> {
     const platform = this.#platform;
     const { walDir, sources, basis } = this.#reading;
     const { noSearch } = this.#flags;
@@ -213,7 +213,7 @@ class Examination {
    * the same object if nothing was changed. A failure is printed and recorded, and the directory is
    * then read again, since the repair may have changed a part of it.
    */
-  async #fix(before: Examined): Promise<Examined> {
+  async #fix(before: ExaminedDirectory): Promise<ExaminedDirectory> {
     const { sources, basis } = this.#reading;
     const { directory, salvage } = before.facts;
     if (basis !== undefined && ignoresBasis(before)) return before;
@@ -247,11 +247,11 @@ class Examination {
 }
 
 /** Whether the directory's repair copies the `db` of another member. */
-function copiesMember({ verdict }: Examined): boolean {
+function copiesMember({ verdict }: ExaminedDirectory): boolean {
   return verdict.recovery?.from === "member";
 }
 
-function exitCodeOf({ facts, verdict: { kind, lost } }: Examined): number {
+function exitCodeOf({ facts, verdict: { kind, lost } }: ExaminedDirectory): number {
   // Suspected corruption counts as a possible loss, unless a comparison has settled the question by
   // finding that the member has diverged.
   const isSuspicionOpen = facts.signs.length > 0 && kind !== "diverged";

@@ -4,7 +4,7 @@
  */
 import { type Incident, incidentsOf, REPORTED_MS } from "../../base/incidents/incidents.ts";
 import type { Disk } from "../../base/platform/disk.ts";
-import type { Examined } from "../../recovery/verdict/clusters.ts";
+import type { ExaminedDirectory } from "../../recovery/verdict/clusters.ts";
 import { maybeReadEvents } from "../../storage/data-directory/events-file.ts";
 import { incidentLines } from "./report-parts.ts";
 
@@ -12,7 +12,10 @@ import { incidentLines } from "./report-parts.ts";
  * Returns the incidents of the last hour that the members of one cluster have recorded. That hour
  * ends with the newest record. The members' clocks are assumed to agree.
  */
-export async function readIncidents(disk: Disk, members: readonly Examined[]): Promise<Incident[]> {
+export async function readIncidents(
+  disk: Disk,
+  members: readonly ExaminedDirectory[],
+): Promise<Incident[]> {
   const files = await Promise.all(members.map(({ facts }) => maybeReadEvents(disk, facts.layout)));
   const records = files.filter((record) => record !== undefined);
   const newestTime = Math.max(...records.map(({ now }) => now));

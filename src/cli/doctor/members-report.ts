@@ -3,7 +3,7 @@
  * member is the newest, whether a majority starts, and what to do with the other members. Nothing
  * here does I/O.
  */
-import type { Examined } from "../../recovery/verdict/clusters.ts";
+import type { ExaminedDirectory } from "../../recovery/verdict/clusters.ts";
 import {
   type ClusterVerdict,
   directoriesOf,
@@ -148,7 +148,7 @@ function majorityAdvice({ members, sound, unknown }: ClusterVerdict): string {
  * Returns the advice for directories that have the log of the same member. If they were started
  * together, they would break the cluster.
  */
-function copiesAdvice(copies: readonly Examined[]): string[] {
+function copiesAdvice(copies: readonly ExaminedDirectory[]): string[] {
   const { facts } = copies[0]!;
   const { member: id } = identityOf(facts);
   const name = ownerOf(facts)?.name ?? "";
@@ -159,6 +159,6 @@ function copiesAdvice(copies: readonly Examined[]): string[] {
   ];
 }
 
-function isDiverged({ verdict }: Examined): boolean {
+function isDiverged({ verdict }: ExaminedDirectory): boolean {
   return verdict.kind === "diverged";
 }

@@ -5,7 +5,7 @@
  * line for each directory, which repeats the summary of its cluster in the field `together`.
  */
 import type { Incident } from "../../base/incidents/incidents.ts";
-import { type Examined, inferOwner } from "../../recovery/verdict/clusters.ts";
+import { type ExaminedDirectory, inferOwner } from "../../recovery/verdict/clusters.ts";
 import type { ClusterVerdict } from "../../recovery/verdict/members/judge-cluster.ts";
 import type { DirectoryFacts } from "../../recovery/verdict/read-directory.ts";
 import type { JudgedTogether } from "../../tools/doctor/directory/members/judge-together.ts";
@@ -38,7 +38,7 @@ export interface FixResults {
 }
 
 /** All that is printed about one directory. */
-interface DirectoryReport extends Examined {
+interface DirectoryReport extends ExaminedDirectory {
   readonly ways: readonly WayOut[];
   /** The verdict on its cluster, or undefined if it was not judged together with others. */
   readonly cluster: ClusterVerdict | undefined;

@@ -52,7 +52,7 @@ export class PlanCounts {
 
   #addWrite(keyBytes: number, valueBytes: number): void {
     this.writes++;
-    const beginsTransaction = this.#sizes.beginsNext(keyBytes, valueBytes);
+    const beginsTransaction = this.#sizes.addWrite(keyBytes, valueBytes);
     if (beginsTransaction) this.transactions++;
   }
 }

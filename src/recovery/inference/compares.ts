@@ -1,6 +1,8 @@
 /**
- * Evaluates the compares of a transaction on keys that are known only in part. The result has three
- * values: true, false and unknown. `writes.ts` explains what this is for.
+ * Predicts whether the compares of a logged transaction held. The log has requests but not their
+ * results, so recovery tools must work that out from what they know of the keys. They may know a
+ * key only in part, for example because `db` is damaged. A compare is therefore true, false or
+ * unknown. `writes.ts` uses the result to rule out branches of the transaction.
  */
 import { compareBytes, EMPTY_BYTES } from "../../base/binary/bytes.ts";
 import {

@@ -6,8 +6,8 @@
  * So this file lists every effect that the request can have had, given what is known. `compares.ts`
  * rules out the branches that cannot have been taken.
  *
- * These two files never guess. Whatever they call true or false is so for the applier in
- * `storage/mvcc`. Each caller has its own policy for what stays unknown.
+ * These two files never guess: a result of true or false is what the server's code in
+ * `storage/mvcc` would have found. Each caller decides how to treat an unknown result.
  */
 import { equalBytes } from "../../base/binary/bytes.ts";
 import { hasKey } from "../../base/key-ranges.ts";

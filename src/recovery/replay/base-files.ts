@@ -1,7 +1,8 @@
 /**
- * Finds the databases from which a replay can start, and reads how far each of them has applied the
- * log. They are a member's `db`, the `.snap.db` files that a leader has sent, the snapshots of an
- * archive, or a file that the user has named.
+ * A replay rebuilds an earlier state by applying the log to a copy of an older database, called its
+ * base (`replay.ts`). This file finds the possible bases, and reads how far each has applied the
+ * log. They are a member's `db`, the `.snap.db` files that a leader has sent, the snapshots of a
+ * backup archive, or a file that the user has named with `--base`.
  */
 import { describeError } from "../../base/errors.ts";
 import type { Disk } from "../../base/platform/disk.ts";
@@ -49,7 +50,7 @@ export interface BaseFile extends DatabasePoint {
 }
 
 /** The result of `findDatabases`. */
-export interface Databases {
+export interface FoundDatabases {
   readonly found: readonly BaseFile[];
   /** A text for each file that cannot be used, with the reason. */
   readonly unusable: readonly string[];
@@ -67,7 +68,7 @@ export async function findDatabases(
   dependencies: ReplayDependencies,
   { base, snapDir, walDir, onFindings }: Sources,
   liveCopyPath: string,
-): Promise<Databases> {
+): Promise<FoundDatabases> {
   if (base !== undefined) return { found: [await readBase(dependencies, base)], unusable: [] };
   if (snapDir === undefined) return { found: [], unusable: [] };
 

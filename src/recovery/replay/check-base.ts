@@ -1,5 +1,6 @@
 /**
- * Checks that a base which the user has named belongs to the same history as the log.
+ * With `walnut recover --base`, the user names the database to which the log is applied. This file
+ * checks that this database, the base, belongs to the same history as the log.
  *
  * After a restore, the log begins again with entry 1 and term 2, and often with the same IDs. A
  * backup from before the restore may then seem to fit into the new log, although its consistent

@@ -54,8 +54,9 @@ export interface LogRest {
 
 export interface CommittedOptions {
   /**
-   * The entry before the first entry to return, which is usually the last entry of a base. Unless
-   * its term is 0 for unknown, the log must not have another term for it.
+   * The entry after which the reading begins. It is usually the last entry of the base, which is
+   * the database that the entries will be applied to. If the log has another term for this entry,
+   * the reading fails. The term 0 skips that check.
    */
   readonly after: SnapshotPoint;
   /**
@@ -182,7 +183,9 @@ class PendingEntries {
   /** Decides which of the remaining entries are committed. Call it after the last record. */
   finish(): void {
     const { committedTo = 0 } = this.#options;
-    // The entries that were really committed may be in a leader's snapshot, or behind the damage.
+    // `committedTo` says that an index is committed, but not which entry is at that index. The
+    // entries read here may have been overwritten by a leader's snapshot, or by records after the
+    // damage. In those cases, only the log's own commit index counts.
     const mayBeReplaced =
       committedTo < Infinity && (this.#replaced.isPending || this.end?.kind === "damaged");
     this.#finalCommitIndex = Math.max(this.#loggedCommitIndex, mayBeReplaced ? 0 : committedTo);
@@ -232,7 +235,10 @@ class PendingEntries {
     this.#entries.push({ type: entry.type, term: entry.term, index, data });
   }
 
-  /** Only a restore writes a snapshot right after the entries that add the initial members. */
+  /**
+   * Detects a log that `snapshot restore` has made. Only a restore writes a snapshot record right
+   * after the entries that add the initial members.
+   */
   #addSnapshot(index: number): void {
     const followsBootstrap =
       this.#isBootstrapping && this.#lastReadIndex > 0 && index === this.#lastReadIndex;

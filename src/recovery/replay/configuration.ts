@@ -1,5 +1,6 @@
 /**
- * Works out raft's configuration at the consistent index of a `db`. This file does no I/O.
+ * Works out raft's configuration (the voters and learners) at the consistent index of a `db`. A
+ * replay or a repair needs it to continue from that `db`. This file does no I/O.
  *
  * `db` records the members twice, and neither record is always right:
  *

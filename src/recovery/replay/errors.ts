@@ -1,4 +1,7 @@
-/** The errors of replaying a log, and of recovering an earlier state from it. */
+/**
+ * The errors of replaying a log, and of `walnut recover`. The base of a replay is the database to
+ * which it applies the log, and the target is the entry or revision at which it stops.
+ */
 import { CodedError } from "../../base/errors.ts";
 
 export type ReplayErrorCode =

@@ -1,7 +1,8 @@
 /**
- * Sets the keys of a database back to an earlier revision, without a log. The database has every
- * change since its last compaction, so it is enough to delete the later changes. Leases, users,
- * roles and alarms have no history, and stay as they are.
+ * Sets the keys of a database back to an earlier revision, for `walnut recover` when no replay of
+ * the log reaches that revision. The database has every change since its last compaction, so it is
+ * enough to delete the later changes. Leases, users, roles and alarms have no history, and stay as
+ * they are.
  */
 import { COMPACTION_BATCH_BYTES_MAX } from "../../base/limits.ts";
 import { META_KEYS } from "../../storage/mvcc/backend/meta-keys.ts";

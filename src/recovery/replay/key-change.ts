@@ -1,6 +1,7 @@
 /**
- * Lists the keys that an entry has changed. The changes are not recorded while the entry is
- * applied. They are read from the store's history, and only if a caller asks for them.
+ * Lists the keys that an entry has changed during a replay of the log (`replay.ts`). The changes
+ * are not recorded while the entry is applied. They are read from the store's history, and only if
+ * a caller asks for them.
  */
 import { latin1FromBytes } from "../../base/binary/text.ts";
 import type { Store } from "../../storage/mvcc/store.ts";

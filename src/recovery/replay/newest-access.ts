@@ -1,6 +1,7 @@
 /**
- * Reads the users and roles at the end of a log, so that a recovery does not give back access that
- * was withdrawn after its target.
+ * `walnut recover` goes back to an earlier state, in which a deleted user or a revoked permission
+ * still exists. To withdraw that access again (`withdraw-access.ts`), it needs the users and roles
+ * at the end of the log. This file reads them.
  *
  * A replay of the log would find them, but it copies a database and builds an index of all its
  * keys. Users and roles rarely change, so the newest database usually has them already. The log is

@@ -1,5 +1,6 @@
 /**
- * Replays a log to a target, and chooses the base for that.
+ * Replays a log up to a target, which is an entry or a revision. This file chooses the base: the
+ * database to whose copy the entries are applied (`replay.ts`).
  *
  * The newest database before the target is tried first, because it leaves the fewest entries to
  * apply. If it is damaged, or the log does not continue it, older databases are tried, and at last
@@ -9,7 +10,12 @@
 import { describeError } from "../../base/errors.ts";
 import { BoltError } from "../../storage/bolt/errors.ts";
 import { ACCEPT_LOSS, describeWrongSum } from "../restore/findings.ts";
-import { lastAppliedIndex, type BaseFile, type Databases, type Sources } from "./base-files.ts";
+import {
+  lastAppliedIndex,
+  type BaseFile,
+  type FoundDatabases,
+  type Sources,
+} from "./base-files.ts";
 import { isMalformed, withBaseAdvice } from "./base.ts";
 import { describeGap } from "./committed-entries.ts";
 import { ReplayError } from "./errors.ts";
@@ -32,7 +38,7 @@ interface ReplayToOptions extends Pick<
 }
 
 /** The result of `replayTo`. */
-export type Reached =
+export type ReplayToResult =
   /** A replay has reached the target. `base` is undefined if it has used the log alone. */
   | { readonly replayed: Replayed; readonly base: BaseFile | undefined }
   /** No replay has reached the target. `failures` has the reason for each attempt. */
@@ -42,9 +48,9 @@ export type Reached =
 export async function replayTo(
   dependencies: ReplayDependencies,
   sources: Sources,
-  { found }: Databases,
+  { found }: FoundDatabases,
   options: ReplayToOptions,
-): Promise<Reached> {
+): Promise<ReplayToResult> {
   const { walDir, onProgress } = sources;
   if (walDir === undefined) return { replayed: undefined, failures: [] };
 
@@ -140,7 +146,7 @@ export function describeEnd({ index, revision, end }: Replayed): string {
 export function notReachedError(
   target: ReplayTarget | undefined,
   failures: readonly string[],
-  { found, unusable }: Databases,
+  { found, unusable }: FoundDatabases,
 ): ReplayError {
   const histories = found.map(
     ({ name, revision, compactRevision }) =>

@@ -1,11 +1,14 @@
-/** The flags that ask for a revision bump, for a restore command that Walnut prints. */
+/**
+ * Builds the flags `--bump-revision` and `--mark-compacted` for a restore command that Walnut
+ * prints. They make the restored cluster skip the revisions of lost writes (`revision-bump.ts`).
+ */
 import type { Clock } from "../../base/platform/clock.ts";
 import { bumpedRevision } from "./revision-bump.ts";
 
 /**
- * Returns the flags with an explicit number. They make the command safe for etcdutl, too, which
- * bumps nothing by itself. They also give several members the same revision: on their own, the
- * members cannot agree on a number that grows with the clock.
+ * Returns the flags with an explicit number, for two reasons. The user may run the command with
+ * etcdutl, which bumps nothing by default. And all members must get the same revision, which they
+ * would not if each calculated the number from its own clock.
  *
  * @param revision the revision of the snapshot, or any lower revision
  */

@@ -186,8 +186,9 @@ function applyBump(
 }
 
 /**
- * Whether the new cluster must hold its first election in a term above those of the former cluster.
- * It must if it may have the same cluster ID, because the term must not fall under one cluster ID.
+ * A restored cluster may get the same cluster ID as the former cluster, and the term must not fall
+ * under one cluster ID. Returns whether the first election must therefore use a term above those of
+ * the former cluster.
  */
 function continuesTerms(former: FormerMembers, { members }: NewCluster): boolean {
   // The cluster ID is a hash of the initial members' IDs, and a cluster never forgets the ID of a
@@ -195,8 +196,8 @@ function continuesTerms(former: FormerMembers, { members }: NewCluster): boolean
   const mayKeepClusterId =
     former.ids.length === 0 || members.every(({ id }) => former.ids.includes(memberIdText(id)));
 
-  // Members that are left out may still run. They would take a high term for a term of their own
-  // cluster.
+  // If the new cluster omits some former members, those may still be running. They would mistake
+  // the high term for a term of their own cluster.
   const leavesMembersOut =
     former.peerUrls.length > members.flatMap(({ peerUrls }) => peerUrls).length;
 

@@ -17,8 +17,8 @@ import { mainOf, revisionBytes } from "../../storage/mvcc/revisions/revision.ts"
 export const REVISION_BUMP = 1_000_000_000;
 
 /**
- * The time from which bumps grow. It is so late that revisions have at most 14 digits until 2056,
- * because Lua rounds longer numbers when it prints them.
+ * A bump grows with the time since this date. The date is recent so that revisions have at most 14
+ * digits until 2056. Lua rounds longer numbers when it prints them.
  */
 const EPOCH_MS = Date.UTC(2025, 0);
 /** The rate at which bumped revisions grow with time. No cluster makes revisions that fast. */

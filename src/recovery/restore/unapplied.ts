@@ -12,7 +12,7 @@ import type { Layout } from "../../storage/data-directory/layout.ts";
 import { scanWal } from "../../storage/wal/scan.ts";
 
 /** The requests in a log that can change keys, and that `db` has not applied. */
-export interface Unapplied {
+export interface UnappliedRequests {
   /** The last entry that `db` has applied. */
   readonly consistentIndex: number;
   /** The number of these requests. */
@@ -35,7 +35,7 @@ interface Dependencies {
 export function maybeUnapplied(
   dependencies: Dependencies,
   { dbPath, walDir }: Layout,
-): Promise<Unapplied | undefined> {
+): Promise<UnappliedRequests | undefined> {
   return unlessRejected(async () => {
     const { consistentIndex } = await readDatabasePoint(dependencies, dbPath);
 

@@ -1,6 +1,8 @@
 /**
- * Makes the small buckets of the new database: it keeps the rows that are left, and replaces lost
- * rows where a server cannot do without them.
+ * Repairs the small buckets during the salvage of a damaged `db` (`salvage.ts`). These are all
+ * buckets except `key`: leases, users, members and so on. Readable rows are kept, and lost rows are
+ * replaced where a server cannot do without them. A replacement may come from the log or from a
+ * donor, which is another copy of the same database, such as a backup.
  *
  * Invariant: a salvage never silently gives clients more access than they had. If authentication
  * may be lost, the report says so, and a mark in the database keeps a member from starting on it
@@ -292,8 +294,8 @@ export class BucketRepair {
 }
 
 /**
- * Returns a bucket of the damaged state. If that is incomplete, and a donor is certain to have the
- * same bucket intact, returns the donor's.
+ * Returns a bucket of the damaged file. If the bucket has lost rows, and a donor is certain to have
+ * an intact copy with the same content, returns that copy instead.
  */
 function bestCopyOf(name: string, state: State, donors: readonly State[]): SmallBucket | undefined {
   const ownBucket = state.smallBuckets.get(name);

@@ -1,4 +1,7 @@
-/** The errors that make a salvage impossible. Damaged pages are not errors: the report lists them. */
+/**
+ * The errors that prevent a salvage, which makes a new database from a damaged `db` (`salvage.ts`).
+ * Damaged pages are not errors: the salvage's report lists them.
+ */
 import { CodedError } from "../../base/errors.ts";
 
 export type SalvageErrorCode =

@@ -1,4 +1,7 @@
-/** Builds the `SalvageLoss` of a report, including the losses that no single key or bucket explains. */
+/**
+ * Builds the part of a salvage's report that says what is lost from a damaged `db` (`report.ts`).
+ * That includes the losses that cannot be assigned to a single key or bucket.
+ */
 import { BUCKETS } from "../../storage/mvcc/backend/backend.ts";
 import {
   FATES,

@@ -1,6 +1,7 @@
 /**
- * A salvage reads pages synchronously, in loops that may have millions of iterations. This file
- * lets those loops report their progress, and yield to the event loop from time to time.
+ * The salvage of a damaged `db` (`salvage.ts`) reads pages synchronously, in loops that may have
+ * millions of iterations. This file lets those loops report their progress, and yield to the event
+ * loop from time to time.
  */
 import type { Clock } from "../../base/platform/clock.ts";
 

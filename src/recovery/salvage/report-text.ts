@@ -1,4 +1,7 @@
-/** Formats the report of a salvage: as text for people, and as JSON for programs. */
+/**
+ * Formats the report on the salvage of a damaged `db` (`report.ts`), for `walnut doctor` and
+ * `walnut db salvage`: as text for people, and as JSON for programs.
+ */
 import { counted } from "../../base/display/counted.ts";
 import { quoteBytes } from "../../base/go/go-quote.ts";
 import { equalBytes } from "../../base/binary/bytes.ts";
@@ -29,7 +32,7 @@ const FATE_TEXTS: Readonly<Record<Fate, string>> = {
   history: "intact, but without an earlier version",
 };
 
-/** The flags of `doctor` and `db salvage` that choose a basis. */
+/** The flags that choose whether a salvage takes its rows from the tree or from all pages. */
 export const BASIS_FLAGS: Readonly<Record<Basis, string>> = {
   tree: "--keep-db",
   pages: "--all-pages",

@@ -1,6 +1,7 @@
 /**
- * The report of a salvage: what it finds, and what it loses. These types are plain data, and
- * `--json` prints them, so the names of their fields are public (docs/reference/json.md).
+ * A salvage makes a new database from a damaged `db` (`salvage.ts`). Its report says what it finds,
+ * and what it loses. These types are plain data, and `--json` prints them, so the names of their
+ * fields are public (docs/reference/json.md).
  */
 import type { PageDamage } from "./file/root.ts";
 

@@ -1,5 +1,5 @@
 /**
- * Rows and ranges of revisions, which all parts of a salvage work with.
+ * Rows and ranges of revisions, as the salvage of a damaged `db` uses them (`salvage.ts`).
  *
  * A row is an element of the bucket `key`: one put or deletion of one key, stored under its
  * revision. The bucket is sorted by revision, so a page of it holds a range of revisions.
@@ -25,8 +25,9 @@ export type Trust =
   /** The row was found elsewhere, and is known to have been in that tree. */
   | "certain"
   /**
-   * The row is from a donor whose history reaches the last compaction. It was in the tree, unless
-   * the donor has a later row of the same key from before that compaction.
+   * The row is from another copy of the database (a donor), which has all changes up to the damaged
+   * file's last compaction. So the row was in the tree, unless the donor shows that its key changed
+   * again before that compaction.
    */
   | "vouched"
   /** The row is an intact copy, but a compaction may have removed the original. */

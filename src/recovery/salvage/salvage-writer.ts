@@ -1,9 +1,10 @@
 /**
- * Writes the results of a planned salvage: the new database, and the list of the affected keys.
+ * Writes the results of salvaging a damaged `db`, once `plan.ts` has worked them out: the new
+ * database, and the list of the affected keys.
  *
  * The database is made in one of three ways. It is built from the plan. Or it is built from the
  * plan, and then further entries of the log are applied. Or the plan is not used, and the log is
- * applied to a base.
+ * applied to a base, which is an intact database that the user has named, such as a backup.
  */
 import { utf8FromText } from "../../base/binary/text.ts";
 import type { DiskFile } from "../../base/platform/disk.ts";

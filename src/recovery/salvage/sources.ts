@@ -1,6 +1,6 @@
 /**
- * A source is a further database that the user names for a salvage: a backup, or the `db` of
- * another member. It may be damaged, too.
+ * A source is a further database that the user names for the salvage of a damaged `db`
+ * (`salvage.ts`): a backup, or the `db` of another member. It may be damaged, too.
  *
  * A source can serve in two ways. As a donor, it supplies single leaves and buckets. As a base, it
  * replaces the damaged file: the log is applied to it. Either is right only if the source has the

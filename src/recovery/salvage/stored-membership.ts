@@ -21,7 +21,7 @@ export type StoredMembership = Pick<
  * What is left of the membership in a damaged `db`. If the bucket of the members or that of the
  * removed members is incomplete, all lists are empty, and only `consistentIndex` is known.
  */
-export interface Remains extends StoredMembership, Pick<DatabaseFacts, "voters"> {
+export interface MembershipRemains extends StoredMembership, Pick<DatabaseFacts, "voters"> {
   /** The stored form of each member. */
   readonly records: readonly Uint8Array[];
 }
@@ -53,7 +53,10 @@ export function votersOf({ smallBuckets }: Pick<Root, "smallBuckets">): Database
  *
  * @throws DiskError
  */
-export async function readRemains(disk: Disk, path: string): Promise<Remains | undefined> {
+export async function readRemains(
+  disk: Disk,
+  path: string,
+): Promise<MembershipRemains | undefined> {
   const diskFile = await disk.open(path, "read");
   try {
     const file = new DamagedFile(diskFile, path, await diskFile.size());
@@ -67,7 +70,7 @@ export async function readRemains(disk: Disk, path: string): Promise<Remains | u
   }
 }
 
-function remainsOf(root: Root): Remains {
+function remainsOf(root: Root): MembershipRemains {
   const membership = membershipOf(root);
   if (membership === undefined) {
     return { members: [], removedMembers: [], consistentIndex: root.appliedIndex, records: [] };

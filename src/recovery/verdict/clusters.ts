@@ -1,15 +1,16 @@
 /**
- * Sorts several data directories into their clusters, and finds out whose directory has lost its
- * log. Only the log has the IDs of the member and the cluster, so without it both must be inferred
- * from the other directories.
+ * `walnut doctor` can be given several data directories at once. This file groups them by cluster.
+ *
+ * Only the log has the IDs of the member and the cluster. If a directory has lost its log, this
+ * file infers both IDs from the other directories.
  */
 import { memberIdText, type Member } from "../../storage/membership/member.ts";
 import type { DirectoryFacts } from "./read-directory.ts";
 import { identityOf, membersOf } from "./rules/membership.ts";
 import type { Verdict } from "./verdict.ts";
 
-/** A data directory that has been read and judged. */
-export interface Examined {
+/** A data directory: the facts that were read from it, and the conclusion that `judge` drew. */
+export interface ExaminedDirectory {
   readonly facts: DirectoryFacts;
   readonly verdict: Verdict;
 }
@@ -19,16 +20,17 @@ export interface ClusterDirectories {
   /** The cluster ID in hexadecimal, or null if none of the directories has a log. */
   readonly id: string | null;
   /** The directories, in the order in which they were named. */
-  readonly directories: Examined[];
+  readonly directories: ExaminedDirectory[];
 }
 
 /**
  * Groups directories by their cluster IDs. A directory without that ID joins the cluster with which
  * it has a member in common. If there is no such cluster, or more than one, it forms a new group.
  */
-export function groupByCluster(examined: readonly Examined[]): ClusterDirectories[] {
+export function groupByCluster(examined: readonly ExaminedDirectory[]): ClusterDirectories[] {
   // The directories with an ID come first, so that their groups exist when the others are placed.
-  const hasClusterId = ({ facts }: Examined): boolean => identityOf(facts).cluster !== null;
+  const hasClusterId = ({ facts }: ExaminedDirectory): boolean =>
+    identityOf(facts).cluster !== null;
   const withId = examined.filter(hasClusterId);
   const withoutId = examined.filter((directory) => !hasClusterId(directory));
 
@@ -54,16 +56,16 @@ function haveCommonMember(a: DirectoryFacts, b: DirectoryFacts): boolean {
 }
 
 /**
- * Infers the member of a directory whose files do not name it. It is the only member of the cluster
- * to which none of the other directories belongs.
+ * Infers which member a directory belongs to, if its own files do not say. That works if the other
+ * directories account for all members of the cluster but one.
  *
- * Returns undefined if the files do name the member, or if there is any doubt, because the commands
- * that follow from the result remove that member. For the same reason, a member is a candidate if
- * any of the directories lists it.
+ * The user is then told to remove that member, so a wrong result would do harm. The function
+ * therefore counts every member that any directory lists, and returns undefined if there is any
+ * doubt. It also returns undefined if the files do name the member.
  */
 export function inferOwner(
   facts: DirectoryFacts,
-  examined: readonly Examined[],
+  examined: readonly ExaminedDirectory[],
 ): Member | undefined {
   if (identityOf(facts).member !== null) return undefined;
 

@@ -1,5 +1,6 @@
 /**
- * Writes the new log of a repaired member, and makes the snapshot at which that log begins.
+ * Some repairs of a data directory replace the member's log (`repair.ts`). This file writes the new
+ * log, and makes the snapshot at which it begins.
  *
  * The state that a repair keeps has applied the entries up to `recovery.index`. The new log has a
  * snapshot record at that index, followed by the old log's entries up to `recovery.reach`. So the

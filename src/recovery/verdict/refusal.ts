@@ -1,4 +1,7 @@
-/** The error with which a start would reject a data directory, as plain data. */
+/**
+ * `walnut doctor` predicts whether a member can start on its data directory. A refusal is the error
+ * with which that start would fail, as plain data.
+ */
 import { CodedError } from "../../base/errors.ts";
 import { DiskError } from "../../base/platform/disk-error.ts";
 

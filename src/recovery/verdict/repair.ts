@@ -1,6 +1,7 @@
 /**
- * Carries out the repair that a verdict names. The member keeps its ID, its name and its role in
- * the cluster.
+ * Repairs a member's data directory, for `walnut doctor --fix` and autopilot. `judge.ts` has chosen
+ * the repair, and the state of the database that it keeps. The member keeps its ID, its name and
+ * its role in the cluster.
  *
  * If the log fits the state that is kept, only `db` changes, and a torn end is cut off. Otherwise
  * the member gets a new log, which begins with a snapshot of that state (`new-log.ts`).

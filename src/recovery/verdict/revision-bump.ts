@@ -1,10 +1,10 @@
 /**
- * Bumps the revision of an only voter that has lost writes.
+ * Makes the revision jump ahead after the only voter of a cluster has lost writes.
  *
  * The member would give the revisions of the lost writes to new writes, and a watcher that has seen
- * them would miss the new changes. So whoever gives up the writes first leaves a loss note in the
- * data directory (`storage/data-directory/revision-bumps.ts`). Before the member serves again, this
- * file finds the note, and makes the revision jump ahead.
+ * them would miss the new changes. So a command that gives up writes first leaves a marker file,
+ * the loss note, in the data directory (`storage/data-directory/revision-bumps.ts`). Before the
+ * member serves again, this file finds the note, and makes the revision jump ahead.
  *
  * etcd's log has no entry for such a jump. Instead, the member receives a snapshot from itself: its
  * state after the whole log, with the bumped revision, at the index after its last entry. No entry

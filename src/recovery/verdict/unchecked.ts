@@ -1,5 +1,5 @@
 /**
- * Lists what a verdict could not check.
+ * Lists what `walnut doctor` could not check when it judged a data directory.
  *
  * "Healthy" and "Nothing is lost" only mean that no check has failed, and some damage leaves no
  * trace in the files. But people delete their last good copy on these words. So each such verdict

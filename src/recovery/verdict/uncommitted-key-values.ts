@@ -1,11 +1,11 @@
 /**
- * Gives new revisions to the keys that a member has from entries which may never have been
- * committed.
+ * A member that is forced to continue alone keeps its whole log, also the entries that may never
+ * have been committed. The lost majority may have overwritten those entries, and used their
+ * revisions for other values of the same keys.
  *
- * A member that is forced to continue alone keeps its whole log. But the lost majority may have
- * overwritten the last entries, and given their revisions to other values of the same keys. A
- * client that has read such a value holds a mod revision that now seems to match, although its
- * compare must fail. So the revision bump puts these keys again.
+ * A client may have read such a value. If it then compares the key's mod revision, the compare
+ * would succeed although the value differs. So when the member's revision jumps ahead
+ * (`revision-bump.ts`), this file puts these keys again, which gives them new mod revisions.
  */
 import { latin1FromBytes, utf8FromText } from "../../base/binary/text.ts";
 import { encodeKeyValue } from "../../base/proto/fast/key-value.ts";

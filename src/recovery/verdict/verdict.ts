@@ -1,4 +1,7 @@
-/** The result of `judge`: what it concludes about one data directory. */
+/**
+ * The verdict on one data directory: whether its member starts, what is lost, and how to repair it.
+ * `judge.ts` reaches the verdict, `walnut doctor` prints it, and autopilot acts on it.
+ */
 import type { StartPlan } from "../../server/member/start/plan/start-plan.ts";
 import type { IndexRange } from "../../storage/wal/index-ranges.ts";
 import type { Condition } from "./conditions.ts";

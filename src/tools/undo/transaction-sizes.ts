@@ -18,7 +18,7 @@ export class TransactionSizes {
   #byteCount = 0;
 
   /** Counts a write, and returns whether it is the first of its transaction. */
-  beginsNext(keyBytes: number, valueBytes: number): boolean {
+  addWrite(keyBytes: number, valueBytes: number): boolean {
     // The key is sent twice: in the compare, and in the write.
     const size = 2 * keyBytes + valueBytes + OVERHEAD_BYTES;
     if (this.#keyCount >= this.#keysMax || this.#byteCount + size > BYTES_MAX) this.end();

@@ -1,6 +1,10 @@
 /**
- * All rows that intact pages still have, as one sequence in the order of their revisions: the rows
- * of the tree, and in its gaps the rows of substitutes and the holes between them.
+ * Gives the salvage of a damaged `db` (`../salvage.ts`) all rows that intact pages still have, in
+ * the order of their revisions. A row is one put or deletion in the bucket `key`.
+ *
+ * Most rows come from the file's B+tree. A damaged page leaves a gap in that tree. Substitutes fill
+ * the gap: leaves from unreachable pages, or from a donor, which is another copy of the database. A
+ * range of revisions that is still missing is a hole, and appears as such in the sequence.
  *
  * A salvage reads this sequence several times. Each time it comes from the files, so the rows are
  * never all in memory.
@@ -128,8 +132,9 @@ export class KnownRows {
 }
 
 /**
- * Chooses the substitutes for a gap without an end. They must add no row of an entry that the state
- * has not applied, because a start would apply that entry a second time.
+ * If the tree's last leaves are damaged, it is unknown where their rows ended. This function
+ * chooses the substitutes for such a gap. They must add no row of an entry that the file had not
+ * applied, because the member would apply that entry a second time when it starts.
  */
 function fillLostEnd(
   gap: Gap,
@@ -140,11 +145,11 @@ function fillLostEnd(
   const { appliedIndex } = survey.state;
 
   // A donor that has applied the same entries shows where the rows end.
-  const twin = donors.find(
+  const donorAtSameIndex = donors.find(
     (donor) => appliedIndex > 0 && donor.appliedIndex === appliedIndex && !hasLostEnd(donor),
   );
-  if (twin !== undefined) {
-    const boundedGap = { ...gap, to: transactionAfter(twin.revision) };
+  if (donorAtSameIndex !== undefined) {
+    const boundedGap = { ...gap, to: transactionAfter(donorAtSameIndex.revision) };
     const substitutes = findSubstitutes(boundedGap, survey, donors);
     return { gap: boundedGap, substitutes, isComplete: hasAllLeaves(gap, survey) };
   }

@@ -1,5 +1,7 @@
 /**
- * Uses the root pages of earlier transactions to learn more about the leaves that a scan has found.
+ * The salvage of a damaged `db` scans the file for leaves that its tree no longer reaches
+ * (`scan.ts`). Such a leaf may be current, or an outdated copy. This file uses the root pages of
+ * earlier bbolt transactions to recognize current leaves.
  *
  * Free pages often still hold the root pages of the last few transactions. Between two compactions,
  * only the last leaf of the bucket `key` changes. So if a root is from after the last compaction, a

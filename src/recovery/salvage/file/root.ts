@@ -1,6 +1,7 @@
 /**
- * Reads the root page of a transaction in a damaged `db`, and the small buckets below it. The root
- * page lists the buckets. No page of the bucket `key` is read here.
+ * Reads the root page of a bbolt transaction, for the salvage of a damaged `db` (`../salvage.ts`).
+ * The root page lists the buckets. The small buckets, which are all buckets except `key`, are read
+ * here, too. `state.ts` reads the bucket `key`.
  */
 import { readUint64BE } from "../../../base/binary/bytes.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.ts";

@@ -1,5 +1,6 @@
 /**
- * Scans a damaged file for pages that cannot be reached from its root.
+ * Scans a damaged `db` for pages that cannot be reached from its root, so that a salvage
+ * (`../salvage.ts`) can recover their keys. An unreachable leaf of the bucket `key` is an orphan.
  *
  * bbolt never overwrites a page that is in use: it writes a copy, and frees the original. So the
  * pages outside the tree are of two kinds, which look alike. Some are current, and are unreachable

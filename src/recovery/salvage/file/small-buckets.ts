@@ -1,7 +1,8 @@
 /**
- * The small buckets of a `db` are all buckets except `key`: leases, users, members and so on. A
- * salvage holds them in memory. This file knows the format of their rows, because etcd's pages have
- * no checksum: a row that does not decode may be the only trace of damage.
+ * The small buckets of a `db` are all buckets except `key`: leases, users, members and so on. The
+ * salvage of a damaged `db` (`../salvage.ts`) holds them in memory. This file knows the format of
+ * their rows, because etcd's pages have no checksum: a row that does not decode may be the only
+ * trace of damage.
  */
 import { readUint64BE } from "../../../base/binary/bytes.ts";
 import { CodedError } from "../../../base/errors.ts";

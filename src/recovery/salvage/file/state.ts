@@ -1,6 +1,7 @@
 /**
- * A state is the content of a `db` after one committed bbolt transaction, as far as it can be
- * reached from that transaction's root page.
+ * Walks the tree of a damaged `db` for a salvage (`../salvage.ts`). The result is a state: the
+ * content of the file after one committed bbolt transaction, as far as it can be reached from that
+ * transaction's root page.
  *
  * A state holds the small buckets in memory. Of the bucket `key` it holds only an outline: where
  * the intact leaves are, and which ranges of revisions are missing between them.

@@ -1,6 +1,8 @@
 /**
- * Fills a gap of the tree from substitutes: other leaves that have rows of the gap's revisions. A
- * substitute is an orphan of the damaged file, or a leaf of a donor.
+ * A damaged page in `db` leaves a gap: a range of revisions whose rows (puts and deletions) cannot
+ * be reached. A salvage (`../salvage.ts`) fills the gap from substitutes, which are other leaves
+ * with rows of these revisions. A substitute is either an orphan, which is an unreachable leaf of
+ * the same file, or a leaf of a donor, which is another copy of the database, such as a backup.
  *
  * Rows are only appended, and only compactions remove them. So a leaf also shows which rows do not
  * exist: between two of its rows there is no other row, in its own state or in any later state. The
@@ -80,7 +82,8 @@ function orphanSubstitutes(gap: Gap, survey: Survey): Substitute[] {
   const { state, orphans, hasFreeList, age } = survey;
   // Old copies add nothing if all current leaves of the gap have been found.
   const needsOldCopies = !hasFreeList || !hasAllLeaves(gap, survey);
-  // Beside the tree of an earlier state, an orphan may be from after a later compaction.
+  // If the salvage uses an earlier transaction, an orphan may have been written after a later
+  // compaction. It may then lack rows that the earlier transaction had.
   const coversRange = !hasTree(state) || (age !== "earlier" && age !== "outdated");
 
   const substitutes: Substitute[] = [];
@@ -139,7 +142,8 @@ function rangeOfLeaf(state: State, position: number): RevisionRange {
 function trustInDonor(state: State, donor: State, from: Revision): Trust {
   if (donor.finishedCompaction === state.scheduledCompaction) return "certain";
 
-  // If the donor has every later row up to the compaction, it shows which rows that has removed.
+  // The donor may still have rows that the damaged file's last compaction removed. But if it has
+  // all rows from `from` up to that compaction, they show which rows were removed.
   const upToCompaction = { from, to: transactionAfter(state.scheduledCompaction) };
   const hasAllLaterRows =
     donor.revision >= state.scheduledCompaction &&

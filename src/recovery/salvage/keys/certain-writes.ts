@@ -1,7 +1,9 @@
 /**
- * Finds the keys whose last write in a window cannot have failed, whatever the lost rows were. A
- * plain put or deletion is such a write. A transaction is one if its condition is proven to have
- * held (docs/internals/salvage.md, "Writes with a condition").
+ * When a salvage cannot rebuild lost revisions exactly, it guesses their changes from the log
+ * entries that made them, called a window (`guess-rows.ts`). This file finds the keys whose last
+ * write in the window cannot have failed, whatever the lost data was. A plain put or deletion is
+ * such a write. A transaction is one if its condition is proven to have held
+ * (docs/internals/salvage.md, "Writes with a condition").
  *
  * The caller must rule out that a missing permission or an alarm has made an entry fail.
  */

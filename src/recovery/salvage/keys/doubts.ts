@@ -1,6 +1,8 @@
 /**
- * Decides about the keys whose newest row is in doubt, because it is from a free page, a donor, the
- * log or a damaged page.
+ * The salvage of a damaged `db` (`../salvage.ts`) may find the newest row (put or deletion) of a
+ * key outside the intact tree: in a free page, a damaged page, the log, or a donor, which is
+ * another copy of the database. Such a row is in doubt. This file decides whether its key is kept.
+ * The doubts come from `ledger.ts`, which identifies each key by a number, its slot.
  *
  * The main danger is to bring a deleted key back. If a key was deleted before the last compaction,
  * the tree has neither its put nor its deletion, so an old copy of the put looks like a current
@@ -17,7 +19,7 @@ import { isBefore, type Row } from "../row.ts";
 import type { Doubt, Ledger } from "./ledger.ts";
 
 /** What the log and the leases show about a key since its doubtful row. */
-type Finding =
+type KeyFinding =
   /** Nothing is known, because no entry has been recognized as the origin of the row. */
   | "open"
   /** An entry has made the row, and no later entry has changed the key. */
@@ -35,7 +37,7 @@ type Finding =
 type Decision =
   /** The key stays. */
   | "keep"
-  /** With each of the next three decisions, the key stays, and is listed with that fate. */
+  /** With these three, the key stays, and the report lists it under that name (see `FATES`). */
   | "revived"
   | "renumbered"
   | "unverified"
@@ -49,7 +51,7 @@ type Decision =
 
 /** The decision for a key, by the trust in its row and by the finding. */
 // prettier-ignore
-const DECISIONS: Record<Doubt["trust"], Record<Finding, Decision>> = {
+const DECISIONS: Record<Doubt["trust"], Record<KeyFinding, Decision>> = {
   vouched:    { open: "keep",       current: "keep",       unsure: "keep",       replaced: "keep",       deleted: "keep",       expired: "lose" },
   copy:       { open: "revived",    current: "keep",       unsure: "revived",    replaced: "lose",       deleted: "drop",       expired: "lose" },
   logged:     { open: "revived",    current: "keep",       unsure: "revived",    replaced: "lose",       deleted: "drop",       expired: "lose" },
@@ -66,7 +68,7 @@ export class DoubtResolver {
   readonly #ledger: Ledger;
   readonly #compactRevision: number;
   /** The findings from the entries so far, by slot. */
-  readonly #findings = new Map<number, Finding>();
+  readonly #findings = new Map<number, KeyFinding>();
   /** A reused decoder for `considerRow`. */
   readonly #keyValue = new StoredKeyValue();
   /** The keys in doubt, sorted by the entry that has made their row. An unknown entry counts as 0. */
@@ -120,7 +122,7 @@ export class DoubtResolver {
     const ledger = this.#ledger;
     for (const [slot, doubt] of ledger.doubts) {
       const lease = ledger.leases.get(slot);
-      let finding: Finding;
+      let finding: KeyFinding;
       if (lease !== undefined && isLeaseGone(lease)) finding = "expired";
       else if (ledger.isOnlyUnnumbered(doubt)) finding = "current";
       else finding = this.#findingOf(slot, doubt);
@@ -171,7 +173,7 @@ export class DoubtResolver {
     slot: number,
     doubt: Doubt,
     mayBeRejected: boolean,
-  ): Finding {
+  ): KeyFinding {
     const ledger = this.#ledger;
     const previousFinding = this.#findingOf(slot, doubt);
 
@@ -207,7 +209,7 @@ export class DoubtResolver {
   }
 
   /** Returns the finding for a key after the entries so far. */
-  #findingOf(slot: number, { entryIndex }: Doubt): Finding {
+  #findingOf(slot: number, { entryIndex }: Doubt): KeyFinding {
     const initialFinding = entryIndex === undefined ? "open" : "current";
     return this.#findings.get(slot) ?? initialFinding;
   }

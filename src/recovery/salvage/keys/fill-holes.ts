@@ -1,5 +1,8 @@
 /**
- * Reads all known rows into a ledger, and fills the holes between them on the way.
+ * The main pass in the salvage of a damaged `db` (`../salvage.ts`). It reads every surviving row
+ * (put or deletion) into the ledger, which records how certain each key is. On the way it fills the
+ * holes: the ranges of revisions that no intact page has. For that it uses each hole's window,
+ * which is the part of the log that made these revisions.
  *
  * If the rows of a hole can be rebuilt from the log (`log/rebuild.ts`), the hole gets exactly the
  * rows that it had. Otherwise its revisions count as lost, and it gets only what is left in damaged
@@ -163,7 +166,8 @@ export class HoleFiller {
       this.#putIntoHole(hole, guessedRows);
     }
 
-    // 3. Record the loss. If the window begins at an anchor, it has all entries of the hole.
+    // 3. Record the loss. If the revision at which the window begins is known, the window has all
+    //    entries of the hole, and so names every key that may have changed.
     const low = Math.min(hole.from.main, high);
     const areKeysNamed = window?.afterRevision !== undefined;
     const lost: LostRevisions = { low, high, areKeysNamed };
@@ -210,9 +214,9 @@ function isSameHole(a: RevisionRange, b: RevisionRange): boolean {
 }
 
 /**
- * Returns the revision at which guessed rows can begin: as late in the hole as possible, and after
- * its remnants. Returns undefined if that revision would share its transaction with the row after
- * the hole, where there is no space for further sub revisions.
+ * Guessed rows need revisions that no other row has. Returns the first of them: as late in the hole
+ * as possible, and after the rows from its damaged pages (`remnants`). Returns undefined if that
+ * would be the main revision of the row after the hole, where no sub revision is free.
  */
 function maybeFreeRevision(
   hole: RevisionRange,

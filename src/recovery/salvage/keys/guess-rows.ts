@@ -1,7 +1,8 @@
 /**
- * Guesses the rows of a hole, which is a range of revisions that no intact page has. The hole's
- * window is the part of the log that made these revisions. Usually the rows are rebuilt exactly
- * from its entries. That can fail, for example because the outcome of one transaction is unknown.
+ * Guesses lost rows (puts and deletions) in the salvage of a damaged `db` (`../salvage.ts`). They
+ * belong in a hole, which is a range of revisions that no intact page has. The hole's window is the
+ * part of the log that made these revisions. Usually the rows are rebuilt exactly from its entries.
+ * That can fail, for example because the outcome of one transaction is unknown.
  *
  * The entries still show which keys they may have changed, and these keys become suspects in the
  * ledger, which records how certain each key is. Some keys also get a guessed row, at a made-up

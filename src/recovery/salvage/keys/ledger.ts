@@ -1,10 +1,12 @@
 /**
- * The ledger records what is known of each key, and how certain that is. It is given all rows and
- * all lost revisions in order, much as etcd's `store.restore` builds its key index at a start. It
- * holds no values, so it needs about as much memory as that index.
+ * During the salvage of a damaged `db` (`../salvage.ts`), the ledger records what is known of each
+ * key, and how certain that is. The ledger is given all rows (the puts and deletions in the bucket
+ * `key`) and all lost revisions in order, much as etcd's `store.restore` builds its key index at a
+ * start. It holds no values, so it needs about as much memory as that index.
  *
  * The ledger has three results: the rows that must not be written, the revision up to which the
- * history is inexact, and the fate of each key that may be wrong.
+ * history is inexact, and the fate of each key that may be wrong, such as `lost` or `stale`
+ * (`FATES` in `../report.ts`).
  *
  * Invariant: a key whose newest row is not certain has a `Doubt`, until a later row of the key
  * settles it, or `doubts.ts` decides.
@@ -141,12 +143,13 @@ export class Ledger {
   }
 
   /**
-   * Call this after the last row. It checks whether a crash during a compaction can bring deleted
-   * keys back, and if so, makes all older keys stale.
+   * Call this after the last row. It checks whether an unfinished compaction can bring deleted keys
+   * back, and if so, marks all older keys as stale.
    *
-   * A compaction removes rows in order. If an unfinished compaction seems to have got as far as a
-   * gap, that gap may instead have been filled from a later state, in which it had finished. The
-   * gap then lacks deletions whose puts are still in the leaves before it.
+   * Suppose that the member crashed during a compaction, and a gap in its tree was filled from a
+   * copy in which that compaction had finished. The filled part then lacks the deletions that the
+   * compaction removed, while the leaves before it still have the puts of the same keys. The trace
+   * of this case is a revision in such a gap that has no row, but is not known to be lost.
    */
   finish(gaps: readonly Gap[]): void {
     this.#noteRevisionsWithoutRow(Infinity);

@@ -1,6 +1,7 @@
 /**
- * Produces the bucket `key` of the new database. It reads the known rows once more, inserts the
- * rows that were found for the holes, and leaves out what the ledger has decided against.
+ * Produces the bucket `key` of the database that a salvage writes (`../salvage.ts`). It reads the
+ * surviving rows (puts and deletions) once more, and inserts the rows that `fill-holes.ts` has
+ * found for the missing revisions. It leaves out the rows that `ledger.ts` has marked as dropped.
  */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 import { StoredKeyValue } from "../../../base/proto/fast/stored-key-value.ts";
@@ -73,9 +74,10 @@ class RowFilter {
     const { main, trust } = row;
     if (trust === "stored" || trust === "certain" || main > scheduledCompaction) return true;
 
-    // The row is a copy from before the last compaction, so keep only what that has left. A
-    // compaction may keep the deletions at its own revision. Deletions after the last finished
-    // compaction are needed, too, because their puts may still be in the file.
+    // The row was found outside the tree, and is from before the last compaction. Keep it only if
+    // that compaction would have kept it. A compaction may keep the deletions at its own revision.
+    // Deletions after the last finished compaction are needed, too, because their puts may still be
+    // in the file.
     if (row.isDeletion) return main > finishedCompaction || main === scheduledCompaction;
     return this.#isVisibleAt(row, scheduledCompaction);
   }

@@ -1,10 +1,12 @@
 /**
- * Lines the log up with the rows of the damaged file.
+ * To rebuild lost revisions from the log, the salvage of a damaged `db` (`../salvage.ts`) must know
+ * which entries made them. So this file aligns the log with the surviving rows, which are the puts
+ * and deletions in the bucket `key`.
  *
  * An entry does not say which revision it made, and a row does not say which entry made it. But if
  * exactly one entry puts the key, value and lease of a row, that entry has probably made the row.
  * Such a match is an anchor: it ties one revision to one index. This file looks for anchors among
- * the rows on both sides of each hole.
+ * the rows on both sides of each hole, which is a range of lost revisions.
  */
 import { equalBytes } from "../../../base/binary/bytes.ts";
 import { latin1FromBytes } from "../../../base/binary/text.ts";
@@ -56,9 +58,10 @@ export async function findAnchors(
   const candidates = collectCandidates(state, rows, holes);
   const totalWriteCount = await matchCandidates(log, state.appliedIndex, candidates);
 
-  // A row from before the log also matches a later entry that repeats its request. Two things
-  // expose such a false match: no entry has made some later row, or more revisions follow the row
-  // than writes follow the entry.
+  // A row may be older than the log, and match a later entry that happens to put the same value.
+  // Two checks expose such a false match. If a newer row matches no entry, it is older than the
+  // log, and so is this row. And each revision after the row needs a write after the entry, so
+  // there must be enough of those writes.
   const lastUnmatched = candidates.findLastIndex(({ matchCount }) => matchCount === 0);
   const lastRevision = Math.max(state.revision, candidates.at(-1)?.main ?? 0);
   const hasEnoughLaterWrites = ({ main, writeCount }: Candidate): boolean =>

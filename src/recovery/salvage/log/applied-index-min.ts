@@ -1,5 +1,6 @@
 /**
- * Works out how far a damaged file must have applied the log, from its rows alone.
+ * Works out how far a damaged `db` must have applied the log, from the revisions of its surviving
+ * rows (puts and deletions) alone. A salvage (`../salvage.ts`) uses this to detect lost entries.
  *
  * The log may have lost its end, too. Normally the applied index in `db` reveals that, but this
  * index is lost with the newest root page. The rows still show it: an entry that writes makes at
@@ -21,9 +22,9 @@ import {
 } from "./requests.ts";
 
 /** A point in the history whose applied index and revision are both known. */
-type Origin = Pick<State, "appliedIndex" | "revision">;
+type CountingOrigin = Pick<State, "appliedIndex" | "revision">;
 
-const EMPTY_STORE: Origin = { appliedIndex: 0, revision: 1 };
+const EMPTY_STORE: CountingOrigin = { appliedIndex: 0, revision: 1 };
 
 /** Whether the salvage keeps an earlier state, and relies on the log for all rows after it. */
 export function keepsEarlierState({ age, state }: Survey): boolean {
@@ -58,9 +59,9 @@ export async function readAppliedIndexMin(
   const range = logRangeAround(log, origin.appliedIndex);
   if (age === "newest" || range?.high !== log.history.lastIndex) return indexByRevisions;
 
-  // Each logged write that changed nothing hides one lost write from a mere count. So some entry
-  // must also match the newest row. That is not required of the rows after an earlier state, since
-  // a crash may have torn them.
+  // Counting can miss a loss: a logged write that changed nothing is counted in place of a lost
+  // write. So also require that some entry matches the newest row. Skip that check if the salvage
+  // keeps an earlier transaction, since a crash may have torn the rows after it.
   const newestRows = origin === state ? [] : lastRowsOfOrphans(survey, newestRevision);
   const matchers = newestRows.map(entryMatcherFor);
   let isNewestRowLogged = matchers.length === 0;
@@ -83,7 +84,7 @@ function chooseOrigin(
   survey: Survey,
   log: SalvageLog,
   base: State | undefined,
-): Origin | undefined {
+): CountingOrigin | undefined {
   if (keepsEarlierState(survey)) return survey.state;
   if (base !== undefined) return base;
   return reachOfLogAlone(log.history) > 0 ? EMPTY_STORE : undefined;

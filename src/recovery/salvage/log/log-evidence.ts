@@ -1,6 +1,7 @@
 /**
- * Gives the survey of a damaged file access to the member's log. Whether the file's previous
- * transaction can be used is decided by the same function as at a start of the member.
+ * A salvage first chooses which transaction of the damaged `db` to build on (`../file/survey.ts`).
+ * This file answers the questions that this step asks about the member's log. Whether the file's
+ * previous transaction can be used is decided by the same function as at a start of the member.
  */
 import { DiskError } from "../../../base/platform/disk-error.ts";
 import type { Platform } from "../../../base/platform/platform.ts";

@@ -1,6 +1,8 @@
 /**
- * Rebuilds the rows of holes exactly, by replaying the entries of their window on what is known of
- * the keys before it.
+ * Rebuilds lost rows (puts and deletions) exactly, in the salvage of a damaged `db`
+ * (`../salvage.ts`). A range of revisions that no intact page has is a hole, and the log entries
+ * that made these revisions are its window. This file replays the window on what is known of the
+ * keys before it.
  *
  * Some keys may be unknown, so it is not always clear whether an entry changed anything. The replay
  * then assumes that it did. A wrong assumption can therefore only add a revision, and never remove
@@ -292,8 +294,8 @@ class WindowReplay {
     const { exists } = this.#factsOf(key);
     if (exists !== undefined) return exists ? [{ kind: "deletion", key }] : [];
 
-    // Assume that the key existed. Beside other writes, the entry makes a revision either way, so
-    // the count could not prove that.
+    // Assume that the key existed. The count of revisions can prove that only if this deletion is
+    // the entry's sole write. With other writes, the entry makes a revision either way.
     this.#isEntryAssumed = true;
     return isOnlyWrite ? [{ kind: "deletion", key }] : undefined;
   }

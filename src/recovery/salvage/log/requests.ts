@@ -1,5 +1,5 @@
 /**
- * Reads the requests in the log of the member whose `db` is damaged.
+ * Reads the requests in a member's log, for the salvage of its damaged `db` (`../salvage.ts`).
  *
  * An entry holds a request, but not its result: it does not say whether a transaction's condition
  * held, or which revision it made. So this file tells only what an entry may have written.

@@ -1,7 +1,9 @@
 /**
- * Finds the log entries that have made the revisions of each hole. They lie between the nearest
- * anchors on both sides of the hole (`anchors.ts`). That part of the log is the hole's window.
- * Holes without an anchor between them share a window.
+ * A damaged `db` has holes: ranges of revisions that no intact page has. To rebuild them, a salvage
+ * (`../salvage.ts`) needs the log entries that made these revisions, called the hole's window.
+ *
+ * The window lies between the nearest anchors on both sides of the hole. An anchor is a revision
+ * whose log entry is known (`anchors.ts`). Holes without an anchor between them share a window.
  */
 import { mebibytes } from "../../../base/units.ts";
 import type { KnownRows } from "../file/known-rows.ts";
@@ -61,8 +63,9 @@ function windowsBetweenAnchors(
   state: State,
 ): LogWindow[] {
   const stateRevision = hasLostEnd(state) ? undefined : state.revision;
-  // A hole can hide both of the things that expose a false anchor in `findAnchors`. So in a purged
-  // log, an anchor may begin a window only if an earlier anchor agrees with it.
+  // If the log's beginning was purged, a row from before the log may be falsely matched to a later
+  // entry. `findAnchors` detects that from the later rows, but these may be lost in a hole. So an
+  // anchor may then begin a window only if an earlier anchor agrees with it.
   const confirmedAnchors = indexBeforeLog > 0 ? anchors.slice(1) : anchors;
 
   const windows: LogWindow[] = [];

@@ -1,12 +1,13 @@
 /**
- * Decides which members are right when their contents differ.
+ * `walnut doctor` and `walnut diff` compare the databases of several members after the same log
+ * entry (`read-comparison.ts`). If the contents differ, this file decides which members are right.
  *
  * A log that is complete from entry 1 gives the right content by itself, so it decides if it agrees
  * with any member. Only otherwise does the majority decide, because a corrupt leader may have sent
  * its `db` to a second member.
  */
 import { maybeMajority } from "../../../base/majority.ts";
-import type { Examined } from "../clusters.ts";
+import type { ExaminedDirectory } from "../clusters.ts";
 import { identityOf } from "../rules/membership.ts";
 import { differencesOf } from "./digest.ts";
 import type { Comparison } from "./read-comparison.ts";
@@ -14,7 +15,7 @@ import type { Comparison } from "./read-comparison.ts";
 /** How a member differs from a group of other members. */
 interface Disagreement {
   /** The members that are right. If those are unknown, it is a group with another content. */
-  readonly others: readonly Examined[];
+  readonly others: readonly ExaminedDirectory[];
   /** A phrase for each part of the content that differs. */
   readonly differences: string[];
 }
@@ -27,17 +28,17 @@ export interface Agreement {
    */
   readonly outcome: "equal" | "log" | "majority" | "undecided";
   /** The members with the right content. The list is empty if the outcome is `undecided`. */
-  readonly right: readonly Examined[];
+  readonly right: readonly ExaminedDirectory[];
   /** All other compared members. */
-  readonly different: ReadonlyMap<Examined, Disagreement>;
+  readonly different: ReadonlyMap<ExaminedDirectory, Disagreement>;
 }
 
 export function agreementOf({ digests, replayed }: Comparison): Agreement {
-  const differencesBetween = (a: Examined, b: Examined): string[] =>
+  const differencesBetween = (a: ExaminedDirectory, b: ExaminedDirectory): string[] =>
     differencesOf(digests.get(a)!, digests.get(b)!);
 
   // 1. Group the members with equal contents.
-  const groups: Examined[][] = [];
+  const groups: ExaminedDirectory[][] = [];
   for (const member of digests.keys()) {
     const group = groups.find(([first]) => differencesBetween(member, first!).length === 0);
     if (group === undefined) groups.push([member]);
@@ -47,14 +48,14 @@ export function agreementOf({ digests, replayed }: Comparison): Agreement {
 
   // 2. Find the right group. At least two voters are assumed. Otherwise, if all directories are
   //    copies of one member, each of them would count as a majority.
-  const agreesWithLog = ([first]: Examined[]): boolean =>
+  const agreesWithLog = ([first]: ExaminedDirectory[]): boolean =>
     replayed !== undefined && differencesOf(digests.get(first!)!, replayed).length === 0;
   const groupOfLog = groups.find(agreesWithLog);
   const voteCount = Math.max(2, countDistinctMembers([...digests.keys()]));
   const rightGroup = groupOfLog ?? maybeMajority(groups, voteCount, countDistinctMembers);
 
   // 3. Describe how each member of the other groups differs.
-  const different = new Map<Examined, Disagreement>();
+  const different = new Map<ExaminedDirectory, Disagreement>();
   for (const group of groups) {
     if (group === rightGroup) continue;
     const others = rightGroup ?? groups.find((otherGroup) => otherGroup !== group)!;
@@ -68,6 +69,6 @@ export function agreementOf({ digests, replayed }: Comparison): Agreement {
 }
 
 /** Counts the votes of some directories. A copy of a member's directory has no second vote. */
-function countDistinctMembers(directories: readonly Examined[]): number {
+function countDistinctMembers(directories: readonly ExaminedDirectory[]): number {
   return new Set(directories.map(({ facts }) => identityOf(facts).member ?? facts.directory)).size;
 }

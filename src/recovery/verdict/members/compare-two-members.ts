@@ -6,7 +6,7 @@
  */
 import { CodedError } from "../../../base/errors.ts";
 import type { ReplayDependencies } from "../../replay/replay.ts";
-import { groupByCluster, type Examined } from "../clusters.ts";
+import { groupByCluster, type ExaminedDirectory } from "../clusters.ts";
 import { judge } from "../judge.ts";
 import { readDirectory } from "../read-directory.ts";
 import { agreementOf } from "./agreement.ts";
@@ -38,7 +38,7 @@ export async function compareTwoMembers(
   paths: readonly string[],
   { scratch, onProgress }: TwoMembersOptions,
 ): Promise<MemberDifference | undefined> {
-  const members: Examined[] = [];
+  const members: ExaminedDirectory[] = [];
   for (const path of paths) {
     const member = await maybeMember(dependencies, path, onProgress);
     if (member === undefined) return undefined;
@@ -66,7 +66,7 @@ async function maybeMember(
   dependencies: ReplayDependencies,
   path: string,
   onProgress: TwoMembersOptions["onProgress"],
-): Promise<Examined | undefined> {
+): Promise<ExaminedDirectory | undefined> {
   try {
     const facts = await readDirectory(dependencies, path, {
       onProgress: (_step, done, total) => {

@@ -1,6 +1,7 @@
 /**
- * Plans the repair of a member with a copy of another member's `db`. The result is the same as if
- * the leader had sent that database as a snapshot.
+ * If a member has no usable state of its own, `walnut doctor --fix` can give it a copy of another
+ * member's `db`. This file plans that repair. The result is the same as if the leader had sent that
+ * database as a snapshot.
  */
 import { reachFrom } from "../../../storage/wal/index-ranges.ts";
 import type { DirectoryFacts } from "../read-directory.ts";

@@ -1,6 +1,7 @@
 /**
- * Condenses the replicated content of a `db` into a few numbers. They are the same for all members
- * that have applied the same entries, so they leave out whatever may differ between sound members.
+ * Condenses the replicated content of a `db` into a few numbers, by which `walnut doctor` and
+ * `walnut diff` compare members. They are the same for all members that have applied the same
+ * entries, so they leave out whatever may differ between sound members.
  */
 import { readUint64BE } from "../../../base/binary/bytes.ts";
 import { crc32c, crc32cOfRange } from "../../../base/binary/crc32c.ts";

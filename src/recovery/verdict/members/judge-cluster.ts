@@ -1,5 +1,6 @@
 /**
- * Judges the directories of one cluster together, without any I/O.
+ * When `walnut doctor` is given the data directories of several members, it first reaches a verdict
+ * on each (`../judge.ts`). This file then judges them together, without any I/O.
  *
  * Several directories show what a single directory cannot: whether the members have the same
  * content, and whether enough voters are left for a quorum. They also allow another repair, because
@@ -8,7 +9,7 @@
  */
 import { majorityOf } from "../../../base/majority.ts";
 import type { Member } from "../../../storage/membership/member.ts";
-import type { ClusterDirectories, Examined } from "../clusters.ts";
+import type { ClusterDirectories, ExaminedDirectory } from "../clusters.ts";
 import type { Condition } from "../conditions.ts";
 import { withConditions } from "../judge.ts";
 import { areMembersInDoubt } from "../rules/choose-recovery.ts";
@@ -61,18 +62,18 @@ export interface ClusterVerdict {
   /** The cluster ID in hexadecimal, or null if no directory has a log. */
   readonly id: string | null;
   /** All directories, with their revised verdicts. */
-  readonly members: readonly Examined[];
+  readonly members: readonly ExaminedDirectory[];
   readonly memberCount: number;
   readonly voterCount: number;
   /** The number of voters that make a quorum. */
   readonly majority: number;
   readonly outlook: Outlook;
   /** The items of `members` that are running, or can start with all their data. */
-  readonly sound: readonly Examined[];
+  readonly sound: readonly ExaminedDirectory[];
   /** The sound member with the most up-to-date log, if there is any. */
-  readonly newest: Examined | undefined;
+  readonly newest: ExaminedDirectory | undefined;
   /** The directories that belong to one and the same member, if there are such copies. */
-  readonly copies: readonly Examined[];
+  readonly copies: readonly ExaminedDirectory[];
   /** The named paths whose cluster is unknown. */
   readonly unknown: readonly string[];
   /** It is undefined if fewer than two members have a usable `db`. */
@@ -154,17 +155,20 @@ export function judgeCluster(
 }
 
 /** Whether a server has the directory open. */
-export function isRunning({ verdict }: Examined): boolean {
+export function isRunning({ verdict }: ExaminedDirectory): boolean {
   return verdict.refusal?.code === "DATA_DIR_LOCKED";
 }
 
 /** Returns the paths of the members' data directories. */
-export function directoriesOf(members: readonly Examined[]): string[] {
+export function directoriesOf(members: readonly ExaminedDirectory[]): string[] {
   return members.map(({ facts }) => facts.directory);
 }
 
 /** Returns the term and the index of the last entry that a member has, in its log or in `db`. */
-export function progressOf({ facts }: Examined): { readonly term: number; readonly index: number } {
+export function progressOf({ facts }: ExaminedDirectory): {
+  readonly term: number;
+  readonly index: number;
+} {
   const history = historyOf(facts);
   const db = contentOf(facts)?.facts;
   const index = Math.max(history?.lastIndex ?? 0, db?.consistentIndex ?? 0);
@@ -174,33 +178,33 @@ export function progressOf({ facts }: Examined): { readonly term: number; readon
 }
 
 /** Orders members as raft does in an election: by the last term, and then by the last index. */
-function mostUpToDateFirst(a: Examined, b: Examined): number {
+function mostUpToDateFirst(a: ExaminedDirectory, b: ExaminedDirectory): number {
   const progressA = progressOf(a);
   const progressB = progressOf(b);
   return progressB.term - progressA.term || progressB.index - progressA.index;
 }
 
 /** Returns the cluster's members according to the most up-to-date directory that lists any. */
-function newestMemberList(directories: readonly Examined[]): readonly Member[] {
+function newestMemberList(directories: readonly ExaminedDirectory[]): readonly Member[] {
   const memberLists = directories.toSorted(mostUpToDateFirst).map(({ facts }) => membersOf(facts));
   return memberLists.find((members) => members.length > 0) ?? [];
 }
 
 /** Whether a member is running, or can start with all its data. */
-function isSound(member: Examined): boolean {
+function isSound(member: ExaminedDirectory): boolean {
   if (isRunning(member)) return true;
   const { starts, kind } = member.verdict;
   return member.facts.elsewhere === undefined && starts && kind !== "lossy" && kind !== "diverged";
 }
 
 /** Whether a member is sound, has a repair, or needs only another owner or another version. */
-function isRepairable(member: Examined): boolean {
+function isRepairable(member: ExaminedDirectory): boolean {
   const { recovery, refusal } = member.verdict;
   return isSound(member) || recovery !== undefined || KEEPS_DATA_CODES.test(refusal?.code ?? "");
 }
 
 /** Returns the directories of the first member that has more than one directory. */
-function findCopies(directories: readonly Examined[]): Examined[] {
+function findCopies(directories: readonly ExaminedDirectory[]): ExaminedDirectory[] {
   const ownerIds = directories.map(({ facts }) => identityOf(facts).member);
   const repeatedId = ownerIds.find(
     (id, position) => id !== null && ownerIds.indexOf(id) < position,
@@ -215,7 +219,7 @@ function findCopies(directories: readonly Examined[]): Examined[] {
  * @param index the entry after which the members were compared
  */
 function withDivergence(
-  member: Examined,
+  member: ExaminedDirectory,
   agreement: Agreement | undefined,
   index: number,
 ): Verdict {
@@ -242,10 +246,11 @@ function withDivergence(
 
 /** Returns the newest usable `db` that the comparison has not put in doubt, if there is any. */
 function chooseSource(
-  directories: readonly Examined[],
+  directories: readonly ExaminedDirectory[],
   agreement: Agreement | undefined,
 ): RecoverySource | undefined {
-  const indexOf = (member: Examined): number => usableContentOf(member)?.facts.consistentIndex ?? 0;
+  const indexOf = (member: ExaminedDirectory): number =>
+    usableContentOf(member)?.facts.consistentIndex ?? 0;
   const [newest] = (agreement?.right ?? directories)
     .filter((member) => indexOf(member) > 0)
     .sort((a, b) => indexOf(b) - indexOf(a));
@@ -258,7 +263,10 @@ function chooseSource(
 }
 
 /** Gives a member the repair that copies `source`, if it needs that repair and can use it. */
-function withCopiedDatabase(member: Examined, source: RecoverySource | undefined): Examined {
+function withCopiedDatabase(
+  member: ExaminedDirectory,
+  source: RecoverySource | undefined,
+): ExaminedDirectory {
   if (source === undefined || !needsDatabase(member)) return member;
   const recovery = copyRecovery(source, member.facts);
   if (recovery === undefined) return member;
@@ -266,7 +274,7 @@ function withCopiedDatabase(member: Examined, source: RecoverySource | undefined
 }
 
 /** Whether a member's own files give no right state, but its log says whose directory it is. */
-function needsDatabase(member: Examined): boolean {
+function needsDatabase(member: ExaminedDirectory): boolean {
   const { facts, verdict } = member;
   if (identityOf(facts).cluster === null || facts.elsewhere !== undefined) return false;
   // The member may have gone on without the other members, and have writes that they lack.

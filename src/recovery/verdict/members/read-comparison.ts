@@ -1,5 +1,6 @@
 /**
- * Reads the contents of several members after the same entry, so that they can be compared.
+ * Reads the contents of several members after the same entry, so that `walnut doctor` and `walnut
+ * diff` can compare them.
  *
  * Members stop at different entries, and only their states after the same entry must be equal. So a
  * `db` that is behind is copied to a scratch file, and the missing entries are applied there, from
@@ -11,7 +12,7 @@ import { readDatabasePoint } from "../../../storage/data-directory/database-fact
 import { reachFrom } from "../../../storage/wal/index-ranges.ts";
 import { ReplayError } from "../../replay/errors.ts";
 import { replay, type ReplayDependencies } from "../../replay/replay.ts";
-import type { Examined } from "../clusters.ts";
+import type { ExaminedDirectory } from "../clusters.ts";
 import type { DatabaseContent } from "../read/read-database.ts";
 import { historyOf, isDatabaseForeign } from "../rules/own-files.ts";
 import { differencesOf, readDigest, type ContentDigest } from "./digest.ts";
@@ -20,9 +21,9 @@ import { differencesOf, readDigest, type ContentDigest } from "./digest.ts";
 export interface Comparison {
   /** The index of that entry. */
   readonly index: number;
-  readonly digests: ReadonlyMap<Examined, ContentDigest>;
+  readonly digests: ReadonlyMap<ExaminedDirectory, ContentDigest>;
   /** The members that will keep their `db`, but could not be compared, with the reason as a clause. */
-  readonly omitted: ReadonlyMap<Examined, string>;
+  readonly omitted: ReadonlyMap<ExaminedDirectory, string>;
   /**
    * The content that results from the log alone. It is calculated only if the members differ, and
    * if some member's log is complete from entry 1.
@@ -44,7 +45,10 @@ export interface ComparisonOptions {
 type AppliedPosition = Pick<DatabaseContent["facts"], "consistentIndex" | "term">;
 
 /** Returns the content of a member's `db`, if that is intact, its own, and has applied an entry. */
-export function usableContentOf({ facts, verdict }: Examined): DatabaseContent | undefined {
+export function usableContentOf({
+  facts,
+  verdict,
+}: ExaminedDirectory): DatabaseContent | undefined {
   const { db } = facts;
   if (db.state !== "ok" || db.content.facts.consistentIndex === 0) return undefined;
   return isDatabaseForeign(facts, verdict.refusal) ? undefined : db.content;
@@ -53,7 +57,7 @@ export function usableContentOf({ facts, verdict }: Examined): DatabaseContent |
 /** Reads the digests of the members. Returns undefined if fewer than two have a usable `db`. */
 export async function readComparison(
   dependencies: ReplayDependencies,
-  members: readonly Examined[],
+  members: readonly ExaminedDirectory[],
   { scratch, onProgress }: ComparisonOptions,
 ): Promise<Comparison | undefined> {
   const usableMembers = members.filter((member) => usableContentOf(member) !== undefined);
@@ -82,9 +86,10 @@ export async function readComparison(
     return comparesOnlyKeys ? { ...digest, leases: 0, auth: 0 } : digest;
   };
 
-  // 2. Name the damaged databases that a repair keeps. It keeps all pages that look intact, and so
-  //    also a changed value on a page from etcd, which has no checksum.
-  const omitted = new Map<Examined, string>();
+  // 2. List the members whose damaged `db` a repair will keep in part, so that the user compares
+  //    them afterwards. The repair keeps every page that looks intact. etcd's pages have no
+  //    checksum, so such a page may still hold a changed value.
+  const omitted = new Map<ExaminedDirectory, string>();
   for (const member of members) {
     const from = member.verdict.recovery?.from;
     if (from === "previous" || from === "salvage") {
@@ -93,7 +98,7 @@ export async function readComparison(
   }
 
   // 3. Read the digest of each usable database.
-  const digests = new Map<Examined, ContentDigest>();
+  const digests = new Map<ExaminedDirectory, ContentDigest>();
   for (const [doneCount, member] of usableMembers.entries()) {
     onProgress?.(doneCount, usableMembers.length);
     const { consistentIndex } = positionOf(member);
@@ -120,7 +125,7 @@ export async function readComparison(
   return { index, digests, omitted, replayed };
 }
 
-function positionOf(usableMember: Examined): AppliedPosition {
+function positionOf(usableMember: ExaminedDirectory): AppliedPosition {
   return usableContentOf(usableMember)!.facts;
 }
 
@@ -129,10 +134,10 @@ function positionOf(usableMember: Examined): AppliedPosition {
  * is the position that the most members can reach, and among such positions the newest.
  */
 function chooseTarget(
-  usableMembers: readonly Examined[],
-  allMembers: readonly Examined[],
-): { readonly target: AppliedPosition; readonly comparedMembers: readonly Examined[] } {
-  const canReach = (member: Examined, target: AppliedPosition): boolean => {
+  usableMembers: readonly ExaminedDirectory[],
+  allMembers: readonly ExaminedDirectory[],
+): { readonly target: AppliedPosition; readonly comparedMembers: readonly ExaminedDirectory[] } {
+  const canReach = (member: ExaminedDirectory, target: AppliedPosition): boolean => {
     const { consistentIndex } = positionOf(member);
     if (consistentIndex === target.consistentIndex) return true;
     return findLogBetween(allMembers, consistentIndex, target) !== undefined;
@@ -154,7 +159,7 @@ function chooseTarget(
  * the target. Returns undefined if no member has such a log.
  */
 function findLogBetween(
-  members: readonly Examined[],
+  members: readonly ExaminedDirectory[],
   baseIndex: number,
   { consistentIndex: targetIndex, term }: AppliedPosition,
 ): string | undefined {

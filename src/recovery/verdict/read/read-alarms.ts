@@ -1,6 +1,6 @@
 /**
- * Reads the alarms with which a member would start. They are the alarms in `db`, changed by the
- * entries of the log that `db` has not applied yet.
+ * Reads the alarms with which a member would start, so that `walnut doctor` can report them. They
+ * are the alarms in `db`, changed by the entries of the log that `db` has not applied yet.
  */
 import { Alarms } from "../../../server/alarm/alarms.ts";
 import type { Platform } from "../../../base/platform/platform.ts";

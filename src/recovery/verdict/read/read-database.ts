@@ -1,6 +1,7 @@
 /**
- * Reads the `db` of a stopped member, without changing it. It decodes everything that a start
- * decodes, in the same order, so it finds the same damage and reports the same error.
+ * Reads the `db` of a stopped member, without changing it, for `walnut doctor` and autopilot. It
+ * decodes everything that a starting member decodes, in the same order, so it finds the same damage
+ * and reports the same error.
  */
 import { Alarms } from "../../../server/alarm/alarms.ts";
 import { CodedError } from "../../../base/errors.ts";

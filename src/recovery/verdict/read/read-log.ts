@@ -1,7 +1,7 @@
 /**
- * Reads the log of a data directory for a verdict. It first reads the log as a start does. If that
- * fails or leaves segments out, it also reads everything else that is readable, because a repair
- * may be able to use it.
+ * Reads the log of a data directory for `walnut doctor` and autopilot (`../read-directory.ts`). It
+ * first reads the log as a starting member does. If that fails or leaves segments out, it also
+ * reads everything else that is readable, because a repair may be able to use it.
  */
 import type { Platform } from "../../../base/platform/platform.ts";
 import { decodeWalMetadata } from "../../../base/proto/wal.ts";

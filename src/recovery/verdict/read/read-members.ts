@@ -1,6 +1,6 @@
 /**
- * Reads the members, with their names and URLs, from the log. That is needed for a directory in
- * which neither `db` nor a snapshot has them.
+ * Reads the members, with their names and URLs, from the log. `walnut doctor` needs that for a data
+ * directory in which neither `db` nor a snapshot has them.
  */
 import { equalBytes } from "../../../base/binary/bytes.ts";
 import {

@@ -1,4 +1,4 @@
-/** Reads every `.snap` file of a data directory, and checks each file against the log. */
+/** Reads a member's `.snap` files for `walnut doctor`, and checks each file against the log. */
 import type { Platform } from "../../../base/platform/platform.ts";
 import { memberIds } from "../../../server/member/start/plan/member-ids.ts";
 import { compareMembers } from "../../../server/member/start/plan/mismatched-files.ts";

@@ -1,5 +1,6 @@
 /**
- * Chooses how to repair a data directory from its own files. The options are, in this order:
+ * Chooses how `walnut doctor --fix` or autopilot repairs a data directory from its own files. The
+ * options are, in this order:
  *
  * 1. If `db` is damaged or foreign (from another cluster), and the log has everything, move `db`
  *    aside and keep the log.
@@ -205,10 +206,12 @@ export function isEtcdStuck(facts: DirectoryFacts): boolean {
 }
 
 /**
- * Whether `db` is outdated, and the later log entries or snapshots contradict it about a sole
- * voter: whether the cluster has only one voter, or which member that is. Neither side proves
- * anything: a logged change may have been rejected, and another change may be lost. No repair is
- * safe then, because it could drop the only copy of some writes, or make a second leader.
+ * Whether the files disagree on whether the cluster has a single voter, or on which member that is.
+ *
+ * This can happen if entries are missing after `db`, and later entries or snapshots show other
+ * voters than `db` does. Neither side proves anything: a logged change may have been rejected, and
+ * another change may be lost. No repair is safe then, because it could drop the only copy of some
+ * writes, or make a second leader.
  */
 export function areMembersInDoubt(facts: DirectoryFacts): boolean {
   const content = ownContentOf(facts);

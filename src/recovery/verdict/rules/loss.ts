@@ -1,5 +1,6 @@
 /**
- * Works out which entries a member has lost.
+ * Works out which log entries a member has lost, for the verdict of `walnut doctor`
+ * (`../judge.ts`).
  *
  * Every file of a data directory shows that some entry has existed: the log its last entry and its
  * commit index, `db` its consistent index, and a snapshot its index. The highest of these is the

@@ -1,9 +1,9 @@
 /**
  * Works out to which member a data directory belongs, and who else is in its cluster.
  *
- * That decides what a damaged file means. An only voter has the only copy of its writes, while any
- * other member can get them back from its cluster. The members are recorded in `db`, in the
- * snapshots and in the log, and any of these may be damaged.
+ * For `walnut doctor`, that decides what a damaged file means. A cluster's only voter has the only
+ * copy of its writes, while any other member can get them back from its cluster. The members are
+ * recorded in `db`, in the snapshots and in the log, and any of these may be damaged.
  */
 import { majorityOf } from "../../../base/majority.ts";
 import { EntryType } from "../../../base/proto/raft.ts";

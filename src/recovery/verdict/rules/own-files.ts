@@ -1,5 +1,6 @@
 /**
- * Decides which files in a data directory are the member's own.
+ * Decides which files in a data directory are the member's own, for the rules by which `walnut
+ * doctor` judges the directory (`../judge.ts`).
  *
  * An operator may have copied a `db` from another cluster into the directory, or a log from another
  * member. Such a foreign file is well-formed, but nothing that it says about the members or the
@@ -14,7 +15,7 @@ import {
 } from "../../../server/member/start/plan/mismatched-files.ts";
 import { memberIdText } from "../../../storage/membership/member.ts";
 import type { LogHistory } from "../../../storage/wal/history/log-history.ts";
-import type { Remains, StoredMembership } from "../../salvage/stored-membership.ts";
+import type { MembershipRemains, StoredMembership } from "../../salvage/stored-membership.ts";
 import type { DirectoryFacts } from "../read-directory.ts";
 import type { DatabaseContent } from "../read/read-database.ts";
 import type { Refusal } from "../refusal.ts";
@@ -48,7 +49,7 @@ export function ownContentOf(facts: DirectoryFacts): DatabaseContent | undefined
 }
 
 /** Returns what a `db` that cannot be opened still says, unless it belongs to another cluster. */
-export function ownRemainsOf(facts: DirectoryFacts): Remains | undefined {
+export function ownRemainsOf(facts: DirectoryFacts): MembershipRemains | undefined {
   const { remains } = facts;
   if (remains === undefined || isOfAnotherCluster(facts, remains)) return undefined;
   return remains;

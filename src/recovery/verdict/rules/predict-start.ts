@@ -1,5 +1,6 @@
 /**
- * Predicts the outcome of a start from the facts of a data directory.
+ * Predicts for `walnut doctor` whether a member would start, from the facts that
+ * `../read-directory.ts` has read in its data directory.
  *
  * A start stops at its first error. To name the same error, this file checks the facts in the order
  * in which `boot` reads the files, and leaves the decision itself to `planStart`.

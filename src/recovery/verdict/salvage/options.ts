@@ -1,4 +1,7 @@
-/** Collects what the other files of a data directory contribute to the salvage of its `db`. */
+/**
+ * A salvage makes a new database from a damaged `db` (`recovery/salvage/salvage.ts`). This file
+ * collects what the other files of the data directory can contribute to it.
+ */
 import type { SalvageOptions } from "../../salvage/salvage.ts";
 import type { DirectoryFacts } from "../read-directory.ts";
 import { membersOf } from "../rules/membership.ts";

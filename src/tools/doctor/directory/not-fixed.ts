@@ -5,7 +5,7 @@
  * has flags of its own. This file also decides when those flags do not fit the repair that a
  * directory needs, so that `--fix` must change nothing.
  */
-import type { Examined } from "../../../recovery/verdict/clusters.ts";
+import type { ExaminedDirectory } from "../../../recovery/verdict/clusters.ts";
 import { conditionOf } from "../../../recovery/verdict/conditions.ts";
 import { identityOf } from "../../../recovery/verdict/rules/membership.ts";
 import { isSalvageIndexUnknown } from "./salvage/ways.ts";
@@ -34,7 +34,7 @@ const SOURCES_IGNORED =
  * @param hasFailed whether the repair of any directory has ended with an error
  */
 export function whyNotFixed(
-  examined: Examined,
+  examined: ExaminedDirectory,
   hasFailed = false,
   wishes?: GivenSalvageFlags,
 ): string | null {
@@ -53,7 +53,7 @@ export function whyNotFixed(
  * Whether the repair would lose entries without reading the files of `--from`. Only a salvage reads
  * those files.
  */
-export function ignoresSources({ verdict: { lost, recovery } }: Examined): boolean {
+export function ignoresSources({ verdict: { lost, recovery } }: ExaminedDirectory): boolean {
   return lost !== null && recovery !== undefined && recovery.from !== "salvage";
 }
 
@@ -62,13 +62,13 @@ export function ignoresSources({ verdict: { lost, recovery } }: Examined): boole
  * salvage of a `db` with a wrong page checksum has a basis. The result is also false if `db` is
  * missing, because the repair may then finish such a salvage that was interrupted.
  */
-export function ignoresBasis({ facts, verdict }: Examined): boolean {
+export function ignoresBasis({ facts, verdict }: ExaminedDirectory): boolean {
   if (facts.db.state === "missing") return false;
   return verdict.recovery?.from !== "salvage" || facts.salvage!.report.basis === undefined;
 }
 
 /** Returns the first reason that applies, as a clause, or null for a healthy directory. */
-function reasonOf({ facts, verdict }: Examined): string | null {
+function reasonOf({ facts, verdict }: ExaminedDirectory): string | null {
   const { refusal, recovery, kind, memberCount, conditions } = verdict;
   if (refusal?.code === "DATA_DIR_LOCKED") return "a server uses the directory. Stop it first";
   if (kind === "healthy") return null;

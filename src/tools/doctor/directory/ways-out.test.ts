@@ -19,7 +19,7 @@ import {
   timePassesUntil,
 } from "../../../server/member/test-support/fixture.ts";
 import { layoutOf } from "../../../storage/data-directory/layout.ts";
-import type { Examined } from "../../../recovery/verdict/clusters.ts";
+import type { ExaminedDirectory } from "../../../recovery/verdict/clusters.ts";
 import { judge } from "../../../recovery/verdict/judge.ts";
 import { isEtcdStuck } from "../../../recovery/verdict/rules/choose-recovery.ts";
 import { lastKnownIndex } from "../../../recovery/verdict/rules/loss.ts";
@@ -54,7 +54,7 @@ async function used(): Promise<{ disk: SimDisk; oldDb: Uint8Array }> {
   return { ...(await made), disk: (await made).disk.copy() };
 }
 
-const waysOf = ({ facts, verdict }: Examined): string[] =>
+const waysOf = ({ facts, verdict }: ExaminedDirectory): string[] =>
   waysOut(facts, verdict).map(({ action, loss }) => `${action}: ${loss.kind}`);
 
 test("a backup with the log comes before everything that loses entries", async () => {
@@ -149,7 +149,7 @@ async function withOldLog(
   missingPuts: number,
   isLost: (page: Buffer) => boolean,
   { needsBackup = false } = {},
-): Promise<Examined> {
+): Promise<ExaminedDirectory> {
   const { disk } = await used();
   const sources = needsBackup ? [`${DATA_DIR}/backup.db`] : [];
   for (const path of sources) disk.writeAll(path, disk.readAll(dbPath).slice());

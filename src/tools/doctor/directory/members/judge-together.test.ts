@@ -31,7 +31,7 @@ import { Backend, BUCKETS } from "../../../../storage/mvcc/backend/backend.ts";
 import { boltEngine } from "../../../../storage/mvcc/backend/bolt-engine.ts";
 import { revisionBytes } from "../../../../storage/mvcc/revisions/revision.ts";
 import { createWal } from "../../../../storage/wal/create.ts";
-import type { Examined } from "../../../../recovery/verdict/clusters.ts";
+import type { ExaminedDirectory } from "../../../../recovery/verdict/clusters.ts";
 import { conditionOf } from "../../../../recovery/verdict/conditions.ts";
 import { judge } from "../../../../recovery/verdict/judge.ts";
 import { withSalvageFacts } from "../../../../recovery/verdict/salvage/read-salvage.ts";
@@ -145,7 +145,7 @@ async function together(
   directories = ALL,
   gone: readonly string[] = [],
 ): Promise<ClusterVerdict> {
-  const examined: Examined[] = [];
+  const examined: ExaminedDirectory[] = [];
   for (const directory of directories) examined.push(await examine(disk, directory));
   const machine = machineOf(disk);
   const options = {

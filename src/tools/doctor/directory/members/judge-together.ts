@@ -5,7 +5,7 @@
  * which member has diverged, and whether a majority is left.
  */
 import type { ReplayDependencies } from "../../../../recovery/replay/replay.ts";
-import { groupByCluster, type Examined } from "../../../../recovery/verdict/clusters.ts";
+import { groupByCluster, type ExaminedDirectory } from "../../../../recovery/verdict/clusters.ts";
 import { membersOf } from "../../../../recovery/verdict/rules/membership.ts";
 import {
   judgeCluster,
@@ -31,7 +31,7 @@ export interface TogetherOptions extends ComparisonOptions {
 
 export interface JudgedTogether {
   /** The directories in their given order, with the verdicts that the comparison has revised. */
-  readonly examined: readonly Examined[];
+  readonly examined: readonly ExaminedDirectory[];
   /** The clusters of which several members were named, or may have been. */
   readonly clusters: readonly ClusterVerdict[];
 }
@@ -39,7 +39,7 @@ export interface JudgedTogether {
 /** Compares directories that each have a verdict already, and judges their clusters. */
 export async function judgeTogether(
   dependencies: ReplayDependencies,
-  examined: readonly Examined[],
+  examined: readonly ExaminedDirectory[],
   options: TogetherOptions,
 ): Promise<JudgedTogether> {
   const groups = groupByCluster(examined);

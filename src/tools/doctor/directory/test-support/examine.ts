@@ -9,14 +9,14 @@ import {
 } from "../../../../server/member/test-support/fixture.ts";
 import { layoutOf } from "../../../../storage/data-directory/layout.ts";
 import { listSegments } from "../../../../storage/wal/segment-files.ts";
-import type { Examined } from "../../../../recovery/verdict/clusters.ts";
+import type { ExaminedDirectory } from "../../../../recovery/verdict/clusters.ts";
 import { readWithNearbyDirectories } from "../elsewhere/find.ts";
 import { fixDirectory } from "../fix.ts";
 import { judge } from "../../../../recovery/verdict/judge.ts";
 
 const { segmentBytes } = tinyOptions;
 
-export async function examine(disk: SimDisk, directory = DATA_DIR): Promise<Examined> {
+export async function examine(disk: SimDisk, directory = DATA_DIR): Promise<ExaminedDirectory> {
   const facts = await readWithNearbyDirectories(machineOf(disk).platform, directory, {
     segmentBytes,
   });
@@ -26,9 +26,9 @@ export async function examine(disk: SimDisk, directory = DATA_DIR): Promise<Exam
 /** Runs `--fix`. Returns the directory afterwards, and a sentence for each change. */
 export async function fix(
   disk: SimDisk,
-  before: Examined,
+  before: ExaminedDirectory,
   acceptLoss = false,
-): Promise<Examined & { readonly done: readonly string[] }> {
+): Promise<ExaminedDirectory & { readonly done: readonly string[] }> {
   const machine = machineOf(disk);
   const done: string[] = [];
   const fixing = fixDirectory(machine.platform, before, {

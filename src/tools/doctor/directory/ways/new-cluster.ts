@@ -8,7 +8,7 @@
  */
 import type { Clock } from "../../../../base/platform/clock.ts";
 import { bumpFlags } from "../../../../recovery/restore/bump-flags.ts";
-import { inferOwner, type Examined } from "../../../../recovery/verdict/clusters.ts";
+import { inferOwner, type ExaminedDirectory } from "../../../../recovery/verdict/clusters.ts";
 import { identityOf, membersOf, ownerOf } from "../../../../recovery/verdict/rules/membership.ts";
 import { historyOf, ownContentOf } from "../../../../recovery/verdict/rules/own-files.ts";
 import {
@@ -58,7 +58,7 @@ export function clusterWays(
   if (outlook !== "check-others" && outlook !== "no-majority") return [];
 
   // `--force-new-cluster` needs a member that starts. For a restore, a usable `db` is enough.
-  const mostEntriesFirst = (a: Examined, b: Examined): number =>
+  const mostEntriesFirst = (a: ExaminedDirectory, b: ExaminedDirectory): number =>
     lastKeptIndex(cluster, b) - lastKeptIndex(cluster, a);
   const survivor = sound.toSorted(mostEntriesFirst)[0];
   const source = members
@@ -83,7 +83,7 @@ export function clusterWays(
 }
 
 /** Returns the last entry that a member knows to be committed. */
-function lastCommittedIndex({ facts }: Examined): number {
+function lastCommittedIndex({ facts }: ExaminedDirectory): number {
   return Math.max(
     historyOf(facts)?.hardState.commit ?? 0,
     ownContentOf(facts)?.facts.consistentIndex ?? 0,
@@ -94,7 +94,7 @@ function lastCommittedIndex({ facts }: Examined): number {
  * Returns the last entry that a new cluster gets from a member. The member's log counts only if the
  * member is `sound`: it is running, or can start with all its data.
  */
-function lastKeptIndex({ sound }: ClusterVerdict, member: Examined): number {
+function lastKeptIndex({ sound }: ClusterVerdict, member: ExaminedDirectory): number {
   if (sound.includes(member)) return lastCommittedIndex(member);
   return usableContentOf(member)?.facts.consistentIndex ?? 0;
 }
@@ -108,7 +108,7 @@ function lossAfterIndex(cluster: ClusterVerdict, keptIndex: number): StatedLoss 
   return lossOfKind("possible", `the writes after entry ${keptIndex}, if there were any`);
 }
 
-function forceNewClusterWay(cluster: ClusterVerdict, survivor: Examined): WayOut {
+function forceNewClusterWay(cluster: ClusterVerdict, survivor: ExaminedDirectory): WayOut {
   const owner = ownerOf(survivor.facts);
   const contacts = owner === undefined ? [] : [owner];
   const endpoints = endpointsFlag(contacts);
@@ -132,7 +132,7 @@ function forceNewClusterWay(cluster: ClusterVerdict, survivor: Examined): WayOut
 function restoreWay(
   cluster: ClusterVerdict,
   clock: Pick<Clock, "wallNow">,
-  source: Examined | undefined,
+  source: ExaminedDirectory | undefined,
   backup?: KnownBackup,
 ): WayOut {
   const { members, sound } = cluster;
@@ -193,7 +193,7 @@ function restoreWay(
 function restoreTargets(
   { members, memberCount }: ClusterVerdict,
   listedMembers: readonly Member[],
-  source: Examined | undefined,
+  source: ExaminedDirectory | undefined,
 ): RestoreTarget[] {
   const areAllExamined = members.length >= memberCount;
   const targets = members.flatMap(({ facts }) => {

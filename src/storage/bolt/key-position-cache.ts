@@ -7,9 +7,9 @@
  * index. The caller gives each key a number, which selects a slot. If several keys share a slot,
  * the last position wins. So the table has a fixed maximum size, and nothing has to be removed.
  *
- * The price is that a value may come from the leaf of an earlier state, which stays in memory while
- * that state can be read. So the cache may be used only for keys whose value never changes while
- * they exist, and only by callers who know that the key exists.
+ * The price is that a value may come from a leaf of an earlier version of the database, which stays
+ * in memory while that version can be read. So the cache may be used only for keys whose value
+ * never changes while they exist, and only by callers who know that the key exists.
  *
  * A search in a tree of 100,000 keys reads about twelve memory locations that are in no CPU cache,
  * and a lookup by position five. These cache misses are most of the cost of a get. Measure with

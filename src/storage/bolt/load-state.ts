@@ -1,9 +1,13 @@
 /**
- * The part of opening a file that follows its meta pages: it finds the free pages of the state, as
- * bbolt's `DB.loadFreelist` does, and checks or adopts the tree sum (`format/tree-sum.ts`).
+ * Loads a _state_, which is one committed version of the database, when a file is opened and its
+ * meta page is chosen. It finds the free pages of the state, as bbolt's `DB.loadFreelist` does, and
+ * checks or adopts the tree sum (`format/tree-sum.ts`).
  *
  * Both may need a walk of the whole tree, which takes long for a large file. A file that has both a
  * free list and a tree sum is walked only if a quicker check of that sum fails.
+ *
+ * The _tree sum_ is the sum of the page checksums, which reveals a lost write. To _adopt_ a sum is
+ * to compute it from the pages as they are, for example in a file from etcd, which stores none.
  */
 import type { Log } from "../../base/platform/log.ts";
 import { checkFile, type CheckedFile, type CheckSource } from "./check/check.ts";
@@ -132,8 +136,9 @@ async function loadWithFreeList(
   }
   if (!needsWalk) return { state: { meta, freeListPageCount }, freeList, replacedSum: undefined };
 
-  // 3. Walk the tree. A walk that is only to adopt a sum rejects nothing, because bbolt would open
-  //    the file. A page that is neither used nor free does no harm.
+  // 3. Walk the tree. If the file has no stored sum, the walk only computes one and rejects
+  //    nothing, because bbolt would open the file. A page that is neither used nor free does no
+  //    harm.
   const checked = await checkFile(source);
   const corruption = checked.errors.find(
     ({ code }) => code !== "BOLT_PAGE_SUM" && code !== "BOLT_PAGE_LOST",

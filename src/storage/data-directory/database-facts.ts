@@ -47,15 +47,16 @@ export interface DatabaseFacts extends AppliedIndex {
    */
   readonly isBlank: boolean;
   /**
-   * Set if the file was salvaged from a damaged `db`, and may have lost `auth enable` on the way.
-   * It stays set until a start has decided whether to serve without authentication.
+   * Set if the file was salvaged from a damaged `db`, and the salvage may have lost the setting
+   * that enables authentication. It stays set until a start has decided whether to serve without
+   * authentication.
    */
   readonly hasLostAuth?: true;
 }
 
 /**
- * How far a database has come in the log and in the history of the keys. It can be read even if the
- * members are damaged.
+ * The consistent index and the revisions of a database. They can be read even if the members are
+ * damaged.
  */
 export interface DatabasePoint extends AppliedIndex {
   /** The revision at which a server would start. It is 1 if no key was ever written. */

@@ -7,7 +7,8 @@
  *     DIR/member/snap/*.snap      a raft snapshot: the members at one index of the log
  *     DIR/member/snap/*.snap.db   a database that a leader has sent
  *
- * Walnut adds small files to `DIR/member`, which etcd ignores. This module has these:
+ * Walnut adds small files to `DIR/member`, which etcd ignores. This module owns the following
+ * files. A _revision bump_ is a jump of the revision after a possible loss of writes.
  *
  *     autopilot.json              what autopilot remembers (`notesPathOf`)
  *     copy-of.json                the source of a copied cluster (`copy-origin.ts`)

@@ -38,12 +38,13 @@ export async function maybeDataDirAround(disk: Disk, path: string): Promise<stri
   const found = await locateLayout(disk, path);
   if (found === undefined) return undefined;
 
-  const usual = layoutOf(found.dataDir);
-  if (found.memberDir !== usual.memberDir) return undefined;
-  if (path === usual.dataDir || path === usual.memberDir) return usual.dataDir;
+  const usualLayout = layoutOf(found.dataDir);
+  if (found.memberDir !== usualLayout.memberDir) return undefined;
+  if (path === usualLayout.dataDir || path === usualLayout.memberDir) return usualLayout.dataDir;
 
-  const hasUsualParts = found.walDir === usual.walDir && found.snapDir === usual.snapDir;
-  return hasUsualParts ? usual.dataDir : undefined;
+  const hasUsualParts =
+    found.walDir === usualLayout.walDir && found.snapDir === usualLayout.snapDir;
+  return hasUsualParts ? usualLayout.dataDir : undefined;
 }
 
 /** Returns the layout around a segment, a `db` or a `.snap` file. Only the path decides. */

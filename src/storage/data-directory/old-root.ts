@@ -17,7 +17,7 @@ import type { BoltRead } from "../mvcc/backend/bolt-interface.ts";
  * Whether one of etcd's buckets ends with a nested bucket.
  *
  * Only the last key of each bucket is checked. The names of buckets sort after all revisions, so an
- * old root fits the order of the keys only as the last page of a tree.
+ * old root passes the check of the key order only if it stands in for the last page of a tree.
  */
 export function hasOldRoot(transaction: BoltRead): boolean {
   return Object.values(BUCKETS).some((name) => {

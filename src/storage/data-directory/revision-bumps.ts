@@ -39,7 +39,10 @@ export const revisionBumpList = list(
   object<RevisionBump>({ index: count, from: count, to: count }),
 );
 
-/** The share by which a copy of `db` may grow while the rest of the log is applied to it. */
+/**
+ * A bump applies the rest of the log to a copy of `db`. This is the share by which the copy may
+ * grow meanwhile.
+ */
 const COPY_GROWTH_SHARE = 0.25;
 
 /**

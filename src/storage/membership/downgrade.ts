@@ -7,10 +7,11 @@
  *
  *     bucket cluster, key downgrade    {"target-version":"3.4.0","enabled":true}
  *
- * Walnut adds one field. A member without `--emulate` follows the cluster version down, and would
- * hold it there after a cancellation. So the entry of a cancellation carries the version to return
- * to. It is stored, as `"returns-to":"3.6.0"`, until the cluster version changes again. etcd
- * ignores both the version in that entry and the stored field.
+ * Walnut adds one field. A member that is not fixed to one etcd version by `--emulate` lowers its
+ * own version with the cluster version. After a cancellation, it would then keep the cluster
+ * version from rising again. So the entry of a cancellation carries the version to return to. It is
+ * stored, as `"returns-to":"3.6.0"`, until the cluster version changes again. etcd ignores both the
+ * version in that entry and the stored field.
  */
 import type { BucketTable } from "../../base/collections/bucket-table.ts";
 import { textFromUtf8, utf8FromText } from "../../base/binary/text.ts";
@@ -66,7 +67,8 @@ export function endedDowngrade(
 ): Downgrade {
   const isCompletion = returnVersion === "";
   if (isCompletion) {
-    // A cancellation may have overtaken this entry. Its `returnsTo` must then be kept.
+    // A cancellation may have been applied before this completion. The cancellation's `returnsTo`
+    // must then be kept.
     return current.enabled ? NO_DOWNGRADE : current;
   }
 

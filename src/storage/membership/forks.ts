@@ -50,7 +50,8 @@ export function forksAmong(
 
     const continuesFork = predecessor?.isRemoval === true;
     if (!continuesFork) {
-      // A forced learner first makes itself a voter, so that entry already belongs to the fork.
+      // A learner that is started with `--force-new-cluster` first makes itself a voter, so that
+      // entry already belongs to the fork.
       const firstForcedIndex = predecessor?.index ?? index;
       const lastKeptIndex = firstForcedIndex - 1;
       forks.push({ index: lastKeptIndex, term: termAt(lastKeptIndex) ?? term, removed: [] });

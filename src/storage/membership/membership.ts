@@ -264,7 +264,7 @@ export class Membership {
 
   /**
    * Rejects one more learner if the cluster already has the maximum. The limit may have changed
-   * since the entry was first applied, so the outcome that `db` shows comes first.
+   * since the entry was first applied, so the outcome that `db` shows takes precedence.
    */
   #validateLearnerCount(index: number): MembershipError | undefined {
     const pastOutcome = this.#pastLearnerAdditions.get(index);

@@ -7,7 +7,8 @@
  * - `Peers` sends raft messages and snapshots to other members by their IDs, like etcd's
  *   `rafthttp.Transporter`. `PeerTransport.connect` returns it.
  * - `PeerReceiver` is implemented by the member. The transport calls it with all that arrives.
- * - `AutopilotTransport` carries the requests that autopilots send to each other.
+ * - `AutopilotTransport` carries the requests of autopilot, Walnut's automatic management of a
+ *   cluster, from one member to another.
  *
  * Invariant: sending never blocks the caller, and any message may be lost. Raft sends it again.
  */
@@ -26,9 +27,9 @@ export interface LocalIdentity {
   readonly memberId: bigint;
   readonly clusterId: bigint;
   /**
-   * The name of the member's history. After a forced start, two histories can have the same cluster
-   * ID, and this name tells them apart (`historyNamesDiffer`). Autopilot sets it, and may do so
-   * after `connect`.
+   * The name of the member's history. After `--force-new-cluster`, two histories can have the same
+   * cluster ID, and this name tells them apart (`historyNamesDiffer`). Autopilot sets it, and may
+   * do so after `connect`.
    */
   historyName?: string | undefined;
 }
@@ -98,7 +99,10 @@ export interface AutopilotTransport {
   /** Returns why connections to these URLs fail, if the cause is a certificate. */
   maybeTlsFailure?(urls: readonly string[]): string | undefined;
 
-  /** Whether a peer, which may be an etcd, is trying to reach the local member before it runs. */
+  /**
+   * Whether a peer, which may be an etcd, is trying to reach the local member, which has not
+   * started yet.
+   */
   isSought?(): boolean;
 }
 

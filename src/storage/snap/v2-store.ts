@@ -146,7 +146,7 @@ export class V2Store {
    * Stores the name of an initial member that has not published its attributes yet. etcd does not
    * store that name, so this change must not increase the index.
    */
-  setFounderName(id: bigint, name: string): void {
+  setInitialMemberName(id: bigint, name: string): void {
     const path = `${memberPath(id)}/attributes`;
     this.#tree.putWithoutIndex(path, attributesText({ name, clientUrls: [] }));
   }

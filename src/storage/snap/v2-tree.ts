@@ -1,5 +1,6 @@
 /**
- * The tree of the v2 store, and the effects that requests of the v2 API have on it.
+ * The tree of the v2 store, and the effects that requests of the v2 API have on it. Walnut does not
+ * serve that API, but keeps the store in its `.snap` files for etcd (`v2-store.ts`).
  *
  * The v2 API models a file system: a node is either a key with a value, or a directory. The tree
  * has its own index, which each successful change increases by one.
@@ -63,7 +64,10 @@ export interface V2Change extends V2Event {
 /** Go's zero time, which is the `expireTime` of a node without a TTL. */
 const NEVER_EXPIRES = "0001-01-01T00:00:00Z";
 const SECOND_NS = 1_000_000_000n;
-/** The start of the year 2000. A new node with an earlier time never expires: its TTL overflowed. */
+/**
+ * The start of the year 2000. An earlier expiration time means that the TTL has overflowed, so a
+ * new node with such a time never expires.
+ */
 const EXPIRATION_NS_MIN = 946_684_800n * SECOND_NS;
 /** The directories that every store has, and that no request may change or delete. */
 const READ_ONLY_PATHS = ["/", "/0", "/1"];

@@ -1,6 +1,6 @@
 /**
- * Checks the log of a running member. A member reads its whole log only when it starts, so damage
- * on the disk could otherwise stay unnoticed until the log is needed.
+ * Checks the write-ahead log of a running member. A member reads its whole log only when it starts,
+ * so damage on the disk could otherwise stay unnoticed until the log is needed.
  */
 import { equalBytes } from "../../base/binary/bytes.ts";
 import { joinPath } from "../../base/platform/paths.ts";
@@ -37,22 +37,25 @@ export async function checkWrittenLog(
   onProgress?: OnProgress,
 ): Promise<void> {
   // 1. Every segment that the writer holds must still be in the directory.
-  const last = needed.at(-1)!;
+  const lastSegment = needed.at(-1)!;
   const listed = await listSegments(disk, directory);
-  const names = segmentsWithoutGap(listed.filter(({ sequence }) => sequence <= last.sequence));
-  const missing = needed.findLast(({ name }) => !names.some((each) => each.name === name));
-  if (missing !== undefined) {
-    throw new WalError("WAL_GAP", `${joinPath(directory, missing.name)} is missing`);
+  const names = segmentsWithoutGap(
+    listed.filter(({ sequence }) => sequence <= lastSegment.sequence),
+  );
+  const missingSegment = needed.findLast(({ name }) => !names.some((each) => each.name === name));
+  if (missingSegment !== undefined) {
+    throw new WalError("WAL_GAP", `${joinPath(directory, missingSegment.name)} is missing`);
   }
 
   const opened = await openSegments(names, ({ name }) =>
     disk.open(joinPath(directory, name), "read"),
   );
   try {
-    // 2. Read only up to the writer's offset, because later saves would look like bytes after a
-    //    torn end. With `segmentBytes: 0`, the reader expects no zeros after the last record.
+    // 2. Read only up to the writer's offset, because later saves would look like the remains of a
+    //    write that a crash has interrupted. With `segmentBytes: 0`, the reader expects no zeros
+    //    after the last record.
     const segments = opened.map((each) =>
-      each.name === last.name ? { ...each, size: Math.min(each.size, offset) } : each,
+      each.name === lastSegment.name ? { ...each, size: Math.min(each.size, offset) } : each,
     );
     const options = { openAt: ACCEPT_ALL_GAPS, segmentBytes: 0, onProgress };
     const { end } = await readLog(clock, segments, () => IGNORING_SINK, options);
@@ -64,8 +67,11 @@ export async function checkWrittenLog(
       throw new WalError("WAL_METADATA_CONFLICT", detail);
     }
     if (end.offset === offset || end.damagedTail?.kind === "incomplete-save") return;
-    const detail = `${last.name}: the log ends at byte ${end.offset}, but ${offset} bytes were written`;
-    throw new WalError("WAL_MIDLOG_CORRUPT", detail, { segment: last.name, offset: end.offset });
+    const detail = `${lastSegment.name}: the log ends at byte ${end.offset}, but ${offset} bytes were written`;
+    throw new WalError("WAL_MIDLOG_CORRUPT", detail, {
+      segment: lastSegment.name,
+      offset: end.offset,
+    });
   } finally {
     await closeSegments(opened);
   }

@@ -1,5 +1,5 @@
 /**
- * When may a segment be deleted? Only when a snapshot has made its entries unnecessary for a
+ * When may a WAL segment be deleted? Only when a snapshot has made its entries unnecessary for a
  * restart. As in etcd, that takes two steps:
  *
  * 1. **Release.** Once the record of a snapshot is synced, the member calls `WalWriter.releaseTo`.

@@ -2,8 +2,9 @@
  * Lists every record of a log with its position, for tools that inspect or salvage a log. etcd's
  * nearest counterpart is `etcd-dump-logs --raw`.
  *
- * Unlike `readLog`, the scan does not fail at damage, and does not apply the `LogRules`. An
- * unreadable part becomes a record of the kind `damage`, and the scan continues after it.
+ * Unlike `readLog`, the strict reader with which a member starts, the scan does not fail at damage,
+ * and does not apply the `LogRules`. An unreadable part becomes a record of the kind `damage`, and
+ * the scan continues after it.
  */
 import type { Disk } from "../../base/platform/disk.ts";
 import { joinPath } from "../../base/platform/paths.ts";

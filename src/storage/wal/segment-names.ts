@@ -1,10 +1,10 @@
 /**
- * The names of segments, and the choice of segments by their names alone.
+ * The names of WAL segments, and the choice of segments by their names alone.
  *
  * A segment is named `SEQUENCE-INDEX.wal`, with 16 hexadecimal digits for each number:
  *
  * - The sequence number counts the segments of the log from 0, so it shows a missing segment.
- * - The index is the last index of the log plus 1 at the time of the cut, and 0 in the first
+ * - The index is the last index of the log plus 1 when the segment was begun, and 0 in the first
  *   segment. No older segment has a valid entry at or above that index. The segment itself can have
  *   lower indexes, where a new leader has overwritten entries that were not committed.
  */

@@ -117,7 +117,7 @@ export class SnapshotData implements MembershipCopy {
       this.#store.setMemberAttributes(member.id, member);
     } else if (member.name !== "") {
       // An initial member has a name before it has published its client URLs.
-      this.#store.setFounderName(member.id, member.name);
+      this.#store.setInitialMemberName(member.id, member.name);
     }
   }
 }

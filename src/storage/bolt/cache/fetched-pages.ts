@@ -1,7 +1,7 @@
 /**
- * Reads pages from the file: at once if the operating system has cached them, and otherwise in the
- * background, which is called a _fetch_. `../page-miss.ts` explains how a reader waits for a
- * fetch.
+ * Reads pages from the database file. A page that the operating system has cached is read at once.
+ * For any other page, a non-blocking read stops with a _miss_, and the page is read in the
+ * background, which is called a _fetch_. `../page-miss.ts` explains how a reader waits for it.
  *
  * The file counts as _cold_ for a while after a miss or a slow read. Fetched pages are kept while
  * it is cold, so that repeated work finds all the pages that it has waited for.
@@ -25,8 +25,8 @@ import { ReadQueue } from "./read-queue.ts";
 import { fetchWholePage, readWholePage } from "./whole-page.ts";
 
 /**
- * Pages that lie close together form a _batch_, and are fetched with one read. These are the most
- * pages that the ids of a batch may cover, and the largest distance from one id to the next.
+ * Pages that lie close together form a _batch_, and are fetched with one read. A batch spans at
+ * most `BATCH_PAGES_MAX` pages, and its ids are at most `GAP_PAGES_MAX` apart.
  */
 const BATCH_PAGES_MAX = 64;
 const GAP_PAGES_MAX = 8;
@@ -79,8 +79,8 @@ export class FetchedPages {
 
   readonly #queue = new ReadQueue();
   /**
-   * The batches that wait in the queue and are not urgent. Urgent work does not wait for them, but
-   * fetches the page that it needs again.
+   * The batches that wait in the queue and are not urgent. Urgent work (see `urgently`) does not
+   * wait for such a batch, but starts a second fetch of the page that it needs.
    */
   readonly #waitingOrdinaryBatches = new Set<Promise<void>>();
   #nextBatchNumber = 0;
@@ -131,7 +131,7 @@ export class FetchedPages {
 
   /**
    * Like `DiskFile.readNow`. A non-blocking read ends before the first byte that is not cached, if
-   * the system can tell.
+   * the operating system can tell which bytes it has cached.
    */
   readNow(into: Uint8Array, offset: number): number {
     if (isNonBlocking()) {
@@ -253,7 +253,8 @@ export class FetchedPages {
   #needsFetch(id: number, isPrefetch: boolean): boolean {
     const existing = this.#fetches.get(id);
     if (existing === undefined) return true;
-    // A prefetch must not take a page over: it might leave the page out, although a get needs it.
+    // A prefetch must not replace a waiting fetch, because a prefetch may skip a page that a get
+    // needs.
     const mayOvertake = isInUrgentWork() && !isPrefetch;
     return mayOvertake && this.#waitingOrdinaryBatches.has(existing.batchDone);
   }

@@ -1,13 +1,13 @@
 /**
- * Keeps parsed pages in memory, by their ids, up to a limit in bytes.
+ * Keeps parsed pages of the database file in memory, by their ids, up to a limit in bytes.
  *
  * Eviction uses the clock algorithm. A hand moves round the page ids. It clears the flag
  * `isRecentlyUsed` of each page that it passes, and evicts a page whose flag was clear already. It
  * spares two kinds of pages:
  *
  * - A _pinned_ page is not durable in the file yet, so the cache has the only copy.
- * - A _resident_ page is one that most changes need. A change cannot be repeated after a
- *   `PageMiss`, so without that page it would have to block.
+ * - A _resident_ page is one that most changes need. A read can stop at an uncached page and be
+ *   repeated (`../page-miss.ts`), but a change cannot, and would have to block on the disk.
  */
 import { invariant } from "../../../base/errors.ts";
 import type { TreePage } from "../format/page.ts";
@@ -63,7 +63,10 @@ export class PageCache {
     if (this.#table.get(id) === page && !page.isPinned) this.#remove(id, page);
   }
 
-  /** Evicts a page that no state contains any more, even if it is resident. */
+  /**
+   * Evicts a page that no readable version of the database contains any more, even if it is
+   * resident.
+   */
   forget(id: number): void {
     this.#residentIds.delete(id);
     const page = this.#table.get(id);

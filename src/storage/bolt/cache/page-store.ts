@@ -1,5 +1,6 @@
 /**
- * Gives the trees their pages. It does the job of bbolt's memory map, which Node does not offer.
+ * Supplies the B+trees with the pages of the database file. It does the job of bbolt's memory map,
+ * which Node does not offer.
  *
  * All reads are synchronous. A page comes from the first of these sources that has it:
  *
@@ -7,14 +8,15 @@
  * 2. `FetchedPages`, which has the pages that were read in the background;
  * 3. for a traversal, a `ReadAhead` buffer;
  * 4. the file. If the operating system has not cached the page either, a non-blocking read ends
- *    with a `PageMiss` here, and any other read blocks.
+ *    with a `PageMiss` here (`../page-miss.ts`), and any other read blocks.
  *
  * Invariants:
  *
  * - A page that is not durable yet is pinned in the cache, so any other page can be read from the
  *   file.
- * - An id refers to the same contents for as long as a readable state contains it. When the free
- *   list releases an id, its page leaves the cache.
+ * - An id refers to the same contents for as long as a readable _state_, which is one committed
+ *   version of the database, contains it. When the free list releases an id, its page leaves the
+ *   cache.
  */
 import type { Clock } from "../../../base/platform/clock.ts";
 import type { DiskFile } from "../../../base/platform/disk.ts";
@@ -55,13 +57,13 @@ export class PageStore {
 
   /** The high water mark of the newest state. Every valid page id is below it. */
   highWater: number;
-  /** Whether a page without a seal is corrupt. See `Meta.isAllSealed`. */
+  /** Whether a page without a seal (Walnut's page checksum) is corrupt. See `Meta.isAllSealed`. */
   isAllSealed = false;
   /** Tells whether a page is free. A pointer to such a page means corruption. */
   isFree: (id: number) => boolean = () => false;
   /**
-   * Tells whether all pages of a bucket are resident, or only the path to its last key. Undefined
-   * until `BoltDatabase.makeResident` is called.
+   * Tells whether all pages of a bucket are resident (never evicted), or only the path to its last
+   * key. Undefined until `BoltDatabase.makeResident` is called.
    */
   isSmallBucket: ((name: string) => boolean) | undefined;
 

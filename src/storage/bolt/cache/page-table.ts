@@ -1,7 +1,7 @@
 /**
- * A map from page ids to pages. It uses arrays instead of a `Map`, because ids are dense, and this
- * is the most frequent lookup of all. The arrays are small blocks, because creating or growing one
- * array for all pages of a large file would block the event loop.
+ * The page cache's map from page ids to pages. It uses arrays instead of a `Map`, because ids are
+ * dense, and this is the most frequent lookup of all. The arrays are small blocks, because creating
+ * or growing one array for all pages of a large file would block the event loop.
  */
 import type { TreePage } from "../format/page.ts";
 

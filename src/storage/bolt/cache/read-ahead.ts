@@ -1,6 +1,6 @@
 /**
- * Reads pages before they are requested, so that a traversal in the order of the file needs only
- * one system call for many pages.
+ * Reads pages of the database file before they are requested, so that a traversal in the order of
+ * the file needs only one system call for many pages.
  *
  * The owner must call `drop` before and after a page is written, so that the buffer never has
  * outdated bytes.
@@ -14,7 +14,7 @@ import { parseHeader, type PageOrigin } from "../format/parse-page.ts";
 /** The number of pages that are read at once during a traversal. */
 const AHEAD_PAGES = 64;
 /**
- * The largest distance from the previous page that still counts as the order of the file. It is
+ * A traversal counts as sequential if each page is at most this far after the previous page. It is
  * more than 1 because branches and free lists lie between the leaves.
  */
 const STEP_MAX = 8;

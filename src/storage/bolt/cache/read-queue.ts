@@ -1,8 +1,9 @@
 /**
- * Limits how many reads run in the background at once, and chooses the next read.
+ * Limits how many reads of database pages run in the background at once, and chooses the next read.
  *
- * Urgent reads and ordinary reads wait in separate queues, and are started alternately. So a crowd
- * of gets delays neither writes nor health checks, and still makes progress itself.
+ * Urgent reads and ordinary reads wait in separate queues, and are started alternately. Writes and
+ * health checks make urgent reads (`urgently` in `../page-miss.ts`). So many concurrent gets do not
+ * hold them up, and the gets still make progress.
  */
 import { Fifo } from "../../../base/collections/fifo.ts";
 

@@ -1,7 +1,7 @@
 /**
- * Reads a page together with its overflow pages. Their number is in the page's header, so this
- * takes two reads if there are any. The header is checked before that number is trusted; the rest
- * of the page is left to `parsePage`.
+ * Reads a page of the database file together with its overflow pages. Their number is in the page's
+ * header, so this takes two reads if there are any. The header is checked before that number is
+ * trusted; the rest of the page is left to `parsePage`.
  */
 import type { DiskFile } from "../../../base/platform/disk.ts";
 import { pageError, parseHeader, type PageOrigin } from "../format/parse-page.ts";

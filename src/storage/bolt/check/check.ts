@@ -1,14 +1,14 @@
 /**
- * Checks a whole state of a file, like bbolt's `Tx.Check`. It reads every page from the file, and
- * not from Walnut's cache. It checks that:
+ * Checks one committed version (a _state_) of a database file, like bbolt's `Tx.Check`. It reads
+ * every page from the file, and not from Walnut's cache. It checks that:
  *
  * - each reachable page is well-formed (`../format/parse-page.ts`), and is used only once;
  * - the keys of each page are in the range that the branches above give it;
- * - the checksums of the pages add up to the tree sum (`../format/tree-sum.ts`);
+ * - the checksums of the pages add up to the _tree sum_ in the meta page (`../format/tree-sum.ts`);
  * - the free list is well-formed, and each page of the file is either used or free, but not both.
  *
  * The check goes on after a corrupt page, without the pages below it. It works in time slices, and
- * uses non-blocking reads, so that it can run in a server.
+ * uses non-blocking reads (`../page-miss.ts`), so that it can run in a server.
  */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 import { SLICE_MS_MAX } from "../../../base/limits.ts";
@@ -241,7 +241,8 @@ class FileCheck {
    * Reads and checks one page, whose keys must be in `[low, high)`, and counts it in `figures`.
    * Returns undefined if it is corrupt, or if there are too many problems already.
    *
-   * @param parent the branch that has the page at `index`, whose next children a miss prefetches
+   * @param parent the branch that has the page at `index`. If the page is not cached, the branch's
+   *   next children are prefetched
    */
   #checkPage(
     figures: BucketFigures,

@@ -1,10 +1,11 @@
 /**
- * Checks the pages of a file that a server is writing, a few at a time.
+ * A _scrub_ checks the pages of a running member's database file in the background, a few at a
+ * time.
  *
- * `checkFile` needs one state for its whole run. If it ran slowly in the background, no freed page
- * could be reused meanwhile, and the file would grow. A scrub holds a state for only one step. Each
- * step begins at the root of the durable state, and continues at the key where the previous step
- * ended.
+ * `checkFile` holds one _state_, which is one committed version of the database, for its whole run.
+ * If it ran slowly in the background, no freed page could be reused meanwhile, and the file would
+ * grow. A scrub holds a state for only one step. Each step begins at the root of the durable state,
+ * and continues at the key where the previous step ended.
  *
  * The price is that a scrub cannot account for all pages. It also does not enter the buckets that
  * are nested in top-level buckets.
@@ -34,7 +35,8 @@ export class Scrub {
   #nextKey: Uint8Array | undefined;
   /**
    * How many more bytes may be read of this bucket; undefined until it is begun. A bucket may grow
-   * faster than it is read, so it is left after as many bytes as the file had at that time.
+   * faster than it is read. So the limit is the size that the file had when the scrub began the
+   * bucket.
    */
   #bytesLeftForBucket: number | undefined;
 

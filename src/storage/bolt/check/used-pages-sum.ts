@@ -1,8 +1,10 @@
 /**
- * Computes the tree sum of a file that has a free list, several times faster than a walk of its
- * tree. Apart from the meta pages and the list's own pages, all pages that are not free belong to
- * the tree. So they are read in the order of the file, and only the header and the seal of each
- * page are used. Whether a page's bytes match its seal is checked later, when the page is needed.
+ * Computes the _tree sum_, the sum of the page checksums that reveals a lost write
+ * (`../format/tree-sum.ts`), when a database file is opened. It needs a free list, and is several
+ * times faster than a walk of the tree. Apart from the meta pages and the list's own pages, all
+ * pages that are not free belong to the tree. So they are read in the order of the file, and only
+ * the header of each page and its _seal_, the checksum at its end, are used. Whether a page's bytes
+ * match its seal is checked later, when the page is needed.
  *
  * If the result equals the stored sum, that sum is right. Any other result is only a reason to walk
  * the tree, because bbolt has been known to leave pages out of its free list.
@@ -25,8 +27,8 @@ const WINDOW_BYTES = 128 * 1024;
 const LARGE_PAGE_COUNT = 8;
 const SMALL_WINDOW_PAGES = 2;
 /**
- * A page without a seal must be read whole. If it claims to be larger than this, its header is more
- * likely corrupt, which is left to the walk.
+ * A page without a seal must be read whole. If it claims to be larger than this, its header is
+ * probably corrupt, and the caller must walk the tree to find out.
  */
 const UNSEALED_BYTES_MAX = 64 * 1024 * 1024;
 

@@ -1,6 +1,7 @@
 /**
- * The first step of a commit decides where each changed node will be written. It is synchronous,
- * and does not write to the file. `CommitQueue` carries the plan out later.
+ * The first step of a commit to the database file decides where each _node_, the changed copy of a
+ * page, will be written. It is synchronous, and does not write to the file. `CommitQueue` carries
+ * the plan out later.
  */
 import type { PageAllocator } from "../tree/bucket-tree.ts";
 import type { FreeList } from "./free-list.ts";

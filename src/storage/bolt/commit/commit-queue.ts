@@ -1,5 +1,7 @@
 /**
- * Makes planned commits durable, one after another, in the background.
+ * Makes commits to the database file durable, one after another, in the background. Each commit
+ * arrives with its pages allocated (`commit-plan.ts`), and creates a new _state_, which is one
+ * version of the database.
  *
  * The danger is a power failure in the middle of a commit. The file must then open with either the
  * previous state or the new state. That holds because a commit writes only pages that the previous
@@ -51,8 +53,8 @@ export class CommitQueue {
   #completedSyncs = 0;
   #durableState: State;
   /**
-   * The leaves of the last durable commit. Those that the cache still has as nodes are evicted when
-   * the next commit is durable.
+   * The leaves of the last durable commit. When the next commit is durable, they are evicted,
+   * unless the cache has replaced them with encoded pages.
    */
   #newestLeaves: readonly Node[] = [];
   #failure: BoltError | undefined;

@@ -1,7 +1,7 @@
 /**
- * Decides how far a file grows when it needs more pages. The rule is bbolt's, so that both programs
- * give a file the same size. That rule depends on the size of bbolt's memory map, which Walnut
- * computes although it maps nothing.
+ * Decides how far a database file grows when it needs more pages. The rule is bbolt's, so that both
+ * programs give a file the same size. That rule depends on the size of bbolt's memory map, which
+ * Walnut computes although it maps nothing.
  */
 import { gibibytes, mebibytes } from "../../../base/units.ts";
 

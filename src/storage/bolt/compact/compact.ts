@@ -24,8 +24,8 @@ const SLICE_MS = 2;
 const SLICE_BYTES = mebibytes(1);
 
 /**
- * The pacer is charged this multiple of the copying time, because other threads need as long again
- * to write and sync the pages.
+ * The pause after a slice is computed from this multiple of the copying time, because other threads
+ * need as long again to write and sync the pages.
  */
 const TOTAL_WORK_FACTOR = 2;
 

@@ -1,4 +1,7 @@
-/** Completes a new file whose trees a `TreeBuilder` has written, so that it can be opened. */
+/**
+ * Completes the database file that a defragmentation or a salvage builds, after a `TreeBuilder` has
+ * written its trees.
+ */
 import type { DiskFile } from "../../../base/platform/disk.ts";
 import { grownBytes, mapBytes } from "../commit/file-growth.ts";
 import {
@@ -15,7 +18,10 @@ export interface FinishOptions {
   readonly root: number;
   /** The value for `TreeSum.isAdopted`. */
   readonly isAdopted: boolean;
-  /** An amount by which the stored tree sum is deliberately wrong. See `compactBolt`. */
+  /**
+   * An amount by which the stored sum of the page checksums is deliberately wrong, so that a copy
+   * still shows a lost write of its source. See `compactBolt`.
+   */
   readonly sumError?: number;
   /** See `DatabaseSettings`. */
   readonly initialMapBytes?: number | undefined;

@@ -1,7 +1,7 @@
 /**
- * Writes the pages of a new file one after another, from a few reused buffers. `append` is
- * synchronous: it begins a write in the background whenever a buffer is full. The caller limits the
- * memory by calling `waitForWrites` regularly.
+ * Writes the pages of the database file that a defragmentation or a salvage builds, one after
+ * another, from a few reused buffers. `append` is synchronous: it begins a write in the background
+ * whenever a buffer is full. The caller limits the memory by calling `waitForWrites` regularly.
  *
  * The error of a failed write or sync is thrown by the next `waitForWrites` or `finish`. No write
  * begins once a failure is known.
@@ -13,8 +13,8 @@ import { WRITE_BYTES_MAX } from "../commit/page-writer.ts";
 import { checksumOf } from "../format/tree-sum.ts";
 
 /**
- * Beside a server, the file is synced after this many bytes. One sync of several hundred megabytes
- * at the end would block the syncs of the server's WAL for as long as it takes.
+ * While a server uses the same disk, the file is synced after this many bytes. One sync of several
+ * hundred megabytes at the end would block the syncs of the server's WAL for as long as it takes.
  */
 const BYTES_PER_SYNC = mebibytes(8);
 
@@ -61,7 +61,7 @@ export class PageAppender {
   }
 
   /**
-   * Appends a page, pads and seals it, and returns its id.
+   * Appends a page with its padding and its checksum (the _seal_), and returns its id.
    *
    * @param size the size of the page's contents, including its header
    * @param encode must overwrite all of the first `size` bytes, because the buffer is reused

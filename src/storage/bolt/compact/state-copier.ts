@@ -1,9 +1,10 @@
 /**
- * Copies the buckets of one state into new, densely filled trees. It is the inner part of
- * `compactBolt`, which decides when the copy pauses, and waits for its writes.
+ * Copies the buckets of one _state_ (committed version of the database) into new, densely filled
+ * trees, for a defragmentation. It is the inner part of `compactBolt`, which decides when the copy
+ * pauses, and waits for its writes.
  *
- * The copier also adds up the checksums of the pages that it reads, so that the source's tree sum
- * is checked without a second pass.
+ * The copier also adds up the checksums of the pages that it reads, so that the sum that the source
+ * stores (`../format/tree-sum.ts`) is checked without a second pass.
  */
 import { compareBytes } from "../../../base/binary/bytes.ts";
 import type { CooperativeTask } from "../../../base/cooperative-task.ts";
@@ -135,7 +136,8 @@ export class StateCopier {
 
   /**
    * Yields the leaves below a page in order, except empty leaves, and adds every page to the sum.
-   * Each leaf is borrowed. In between, it yields the promise of any fetch that it has to wait for.
+   * Each leaf is borrowed: its bytes are valid only until the next leaf is read. In between, it
+   * yields the promise of any fetch that it has to wait for.
    */
   *#borrowLeaves(
     bucket: Bucket,

@@ -1,8 +1,8 @@
 /**
- * Builds the tree of a bucket from ascending keys, bottom-up. Keys are collected in a leaf. When
- * the leaf is full, it is written, and its first key is added to the branch above. A full branch is
- * treated in the same way. So each page is written once, and only the last page of each level is in
- * memory.
+ * Builds the tree of a bucket from ascending keys, bottom-up, for a defragmentation or a salvage.
+ * Keys are collected in a leaf. When the leaf is full, it is written, and its first key is added to
+ * the branch above. A full branch is treated in the same way. So each page is written once, and
+ * only the last page of each level is in memory.
  *
  * A leaf is collected as bytes, and not as a `Node`, because objects for millions of keys would
  * keep the garbage collector busy.

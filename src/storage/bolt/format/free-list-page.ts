@@ -22,7 +22,7 @@ import { checkSeal, pageError, parseHeader, type PageOrigin } from "./parse-page
 
 /**
  * Encodes a free list as the page `id`, like bbolt's `freelist.write`. `bytes` must be zeroed, and
- * have the size of `pageCount` pages. The caller adds the seal.
+ * have the size of `pageCount` pages. The caller adds the page checksum.
  */
 export function encodeFreeList(
   bytes: Uint8Array,

@@ -6,9 +6,9 @@
  * to which the elements point. The accessors check no bounds. They rely on `parsePage`, which has
  * checked every page from the file before anything else reads it.
  *
- * Keys and values are returned as views of the page's bytes. Unless the page is borrowed (see
- * `PageUse`), its bytes never change. A view then stays valid for as long as it is referenced, and
- * keeps the whole page in memory.
+ * Keys and values are returned as views of the page's bytes. A page's bytes never change, unless
+ * the page is _borrowed_, which means that it was read into a shared buffer (see `PageUse`). A view
+ * then stays valid for as long as it is referenced, and keeps the whole page in memory.
  */
 import { compareBytes, readUint32LE } from "../../../base/binary/bytes.ts";
 import {
@@ -41,7 +41,7 @@ export interface TreePage {
    * no pages yet.
    */
   readonly pageCount: number;
-  /** What the page adds to the tree sum. */
+  /** What the page adds to the sum of all page checksums (`tree-sum.ts`). */
   readonly checksum: PageChecksum;
 
   /** A number that identifies this object. An id cannot do that, because ids are reused. */

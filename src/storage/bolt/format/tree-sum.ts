@@ -18,8 +18,8 @@ import { BoltError } from "../errors.ts";
 import { hasSealMark, hex32, type TreeSum } from "./format.ts";
 
 /**
- * What a page adds to the tree sum. It is an object because a node gets its value only when it is
- * encoded, and the next transaction may free the node before that.
+ * What a page adds to the tree sum. It is an object because the checksum of a changed page is known
+ * only when the page is encoded, and the next transaction may free the page before that.
  */
 export interface PageChecksum {
   value: number | undefined;
@@ -33,8 +33,8 @@ export const NO_CHECKSUM: Readonly<PageChecksum> = { value: 0 };
 
 /**
  * Returns what the page in `bytes[start, end)` adds to the tree sum, as a signed integer. That is
- * the checksum in its seal, which is not verified here. A page from bbolt has no seal, and counts
- * with the CRC-32C of all its bytes.
+ * the checksum in its _seal_, the last bytes of the page. The seal is not verified here. A page
+ * from bbolt has no seal, and counts with the CRC-32C of all its bytes.
  */
 export function checksumOf(bytes: Uint8Array, id: number, start = 0, end = bytes.length): number {
   if (hasSealMark(bytes, id, end)) return readUint32LE(bytes, end - 4) | 0;

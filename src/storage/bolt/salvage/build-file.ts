@@ -1,6 +1,6 @@
 /**
- * Writes a new bolt file from keys that come in ascending order. Memory use does not grow with the
- * file.
+ * Writes the new bolt file into which a salvage puts the keys of a damaged database. The keys must
+ * come in ascending order. Memory use does not grow with the file.
  */
 import { compareBytes } from "../../../base/binary/bytes.ts";
 import { invariant } from "../../../base/errors.ts";
@@ -51,7 +51,8 @@ export async function buildFile(
     }
 
     const rootId = root.finish();
-    // The keys come from a damaged file, so the sum must not claim that no write was ever lost.
+    // The keys come from a damaged file, so mark the sum of the page checksums as adopted: it says
+    // nothing about writes that were lost earlier.
     await finishFile(file, pages, { root: rootId, isAdopted: true });
   } finally {
     await pages.idle();

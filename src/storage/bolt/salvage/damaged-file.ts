@@ -8,6 +8,8 @@
  *   reach the pages below a damaged branch.
  * - `scan` goes through the file, and recognizes a page by its own id in its header. It also finds
  *   pages that were freed and not reused yet, and nothing in such a page says that it is outdated.
+ *
+ * A _borrowed_ page is in a shared buffer, and is valid only until the next page is read.
  */
 import { isAllZero, readUint32LE } from "../../../base/binary/bytes.ts";
 import type { DiskFile } from "../../../base/platform/disk.ts";
@@ -224,8 +226,8 @@ export class DamagedFile {
   }
 
   /**
-   * Returns the free pages of a state, together with the pages of the free list itself. Returns
-   * undefined if the list is damaged, or if there is none, as in etcd's files.
+   * Returns the free pages according to a meta page, together with the pages of the free list
+   * itself. Returns undefined if the list is damaged, or if there is none, as in etcd's files.
    */
   freePages({ freeList: freeListId, highWater }: Meta): PageSet | undefined {
     if (freeListId === undefined) return undefined;

@@ -1,6 +1,6 @@
 /**
- * Finds the meta pages and the page size of a file in which nothing can be trusted. A sector that
- * the disk cannot read is treated as missing, and is no error.
+ * Finds the meta pages and the page size of a damaged bolt file, for a salvage (`damaged-file.ts`).
+ * A sector that the disk cannot read is treated as missing, and is no error.
  */
 import type { DiskFile } from "../../../base/platform/disk.ts";
 import { DiskError } from "../../../base/platform/disk-error.ts";

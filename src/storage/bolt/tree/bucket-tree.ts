@@ -62,8 +62,9 @@ export class BucketTree {
   /** The share of a page that stays filled when a node is split. */
   fillPercent: number;
   /**
-   * Whether all pages of the tree are resident, or only the path to its last key. It has no effect
-   * before `BoltDatabase.makeResident`. The root bucket keeps the initial value.
+   * Whether all pages of the tree are resident (never evicted from the cache), or only the path to
+   * its last key. It has no effect before `BoltDatabase.makeResident`. The root bucket keeps the
+   * initial value.
    */
   isFullyResident = true;
 
@@ -223,13 +224,14 @@ export class BucketTree {
    * Removes several elements from one leaf, with a single descent.
    *
    * @param key any key that belongs in the leaf
-   * @param leaf the leaf as the caller has just read it. Its bytes may be borrowed
+   * @param leaf the leaf as the caller has just read it. Its bytes may be in a shared buffer
    * @param indexes in ascending order
    */
   removeFromLeaf(key: Uint8Array, leaf: TreePage, indexes: readonly number[]): void {
     const isUnchangedChild = leaf instanceof Page && leaf !== this.#root;
     if (isUnchangedChild) {
-      // The elements that stay become views of the page, so they need bytes that are not borrowed.
+      // The elements that stay become views of the page, so copy the page, which may be in a shared
+      // buffer.
       const keepsElements = indexes.length < leaf.count;
       const page = keepsElements
         ? new Page(this.#owner.keep(leaf.bytes), leaf.id, leaf.pageCount)

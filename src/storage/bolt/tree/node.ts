@@ -8,8 +8,9 @@
  *    commit frees.
  * 2. It is changed, split and merged. Its `id` is 0.
  * 3. The commit assigns pages to it, and it never changes again. The cache now returns it in place
- *    of its page: a branch or a resident leaf until it is encoded, and any other leaf at most until
- *    the next commit is durable. A later transaction copies it like any page.
+ *    of its page. For a branch, or a leaf that is never evicted, that lasts until the node is
+ *    encoded. For any other leaf, it lasts at most until the next commit is durable. A later
+ *    transaction copies it like any page.
  *
  * Invariants:
  *
@@ -56,7 +57,7 @@ const UNUSED: never[] = [];
 
 /** Takes the pages that leave the tree in a commit. */
 export interface PageFreer {
-  /** Frees a page and its overflow pages, and subtracts its checksum from the tree sum. */
+  /** Frees a page and its overflow pages, and subtracts its checksum from `Meta.treeSum`. */
   free(id: number, pageCount: number, checksum: PageChecksum): void;
 }
 
@@ -75,7 +76,7 @@ export class Node implements TreePage {
   /** In a branch, the child of each key: the id of an unchanged page, or a node. */
   readonly children: (number | Node)[];
 
-  /** The size in bytes that the node has when it is encoded, without the seal. */
+  /** The size in bytes that the node has when it is encoded, without the _seal_ (page checksum). */
   size = PAGE_HEADER_BYTES;
   /** The id of the page that this node replaces; 0 if it replaces none. */
   originId = 0;

@@ -1,8 +1,10 @@
 /**
- * Deletes chosen keys from a range of a tree. It is the inner loop of a compaction.
+ * Deletes chosen keys from a range of a bucket's B+tree. It is the inner loop of an MVCC
+ * compaction.
  *
- * With bbolt, etcd deletes the keys one by one, and each deletion descends the tree. Here a whole
- * leaf is judged first, and then replaced by a node that has only the keys that stay.
+ * With bbolt, etcd deletes the keys one by one, and each deletion descends the tree. Here the
+ * caller's `judge` first decides about all keys of a leaf. The leaf is then replaced by a copy that
+ * has only the keys that stay.
  */
 import type { BucketTree } from "./bucket-tree.ts";
 import { branchIndex, type KeyValueReader, type TreePage } from "../format/page.ts";
@@ -34,9 +36,9 @@ export function pruneRange(
   while (nextKey !== undefined) {
     const startKey: Uint8Array = nextKey;
 
-    // 1. Read the leaf. A `PageMiss` makes the caller repeat the whole call, which is right only
-    //    for the first leaf. After that, keys may have been deleted, so tell the caller where to
-    //    continue.
+    // 1. Read the leaf. A `PageMiss`, which a non-blocking read throws at an uncached page, makes
+    //    the caller repeat the whole call, which is right only for the first leaf. After that, keys
+    //    may have been deleted, so tell the caller where to continue.
     const readLeaf = (): LeafToPrune => findLeafToPrune(tree, startKey, pageUse);
     const mustCatchMiss: boolean = startKey !== from && isNonBlocking();
     const found: LeafToPrune | PageMiss = mustCatchMiss ? tryNonBlocking(readLeaf) : readLeaf();

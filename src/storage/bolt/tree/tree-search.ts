@@ -25,7 +25,10 @@ export function findLeaf(tree: BucketTree, key: Uint8Array, isReadOnce: boolean)
   return page;
 }
 
-/** Like `findLeaf`, but the bytes of the leaf are valid only until the next page is borrowed. */
+/**
+ * Like `findLeaf`, but the bytes of the leaf are valid only until the next leaf is read into the
+ * same shared buffer.
+ */
 export function borrowLeaf(tree: BucketTree, key: Uint8Array): TreePage {
   const { pages } = tree;
   let page = tree.rootPage();

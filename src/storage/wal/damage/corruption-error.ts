@@ -12,7 +12,10 @@ export interface Corruption {
   readonly offset: number;
   /** The entries that are lost. Undefined if the log does not show them. */
   readonly missing: WalPlace["missing"];
-  /** Why the damage is no torn write, if it looks like one. */
+  /**
+   * If the damage looks like a write that a crash has interrupted, the reasons why it cannot be
+   * one.
+   */
   readonly evidence?: readonly string[];
 }
 

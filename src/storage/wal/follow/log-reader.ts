@@ -1,12 +1,13 @@
 /**
- * Reads a log for the tools that show its history, also while a member is writing to it. It takes
- * no locks. It can go on with what the member appends, like `tail -f`.
+ * Reads a write-ahead log for the tools that show its history (`tools/history/` and the explorer),
+ * also while a member is writing to it. It takes no locks. It can go on with what the member
+ * appends, like `tail -f`.
  *
  * The records go to callbacks, without an object for each, so that a log of millions of entries is
  * read in seconds. Three things can interrupt that fast path:
  *
  * - **A write in progress** looks like an invalid record at the end of the last segment. So such a
- *   record is read again a few times, and is reported only if a start would reject it.
+ *   record is read again a few times, and is reported only if a starting member would reject it.
  * - **Damage.** From the first damage on, the slower `scanWal` reads the rest of the log, because
  *   it can find the next readable record.
  * - **A purge** can delete a segment before the reader gets to it. The reader then continues with
@@ -40,7 +41,10 @@ export interface LogReceiver extends RecordReceiver {
   beforeSegment?(segment: SegmentName): Promise<void>;
   /** Called before the first record of each segment. */
   onSegment(segment: SegmentName): void;
-  /** Called for corruption. A torn end is not reported. */
+  /**
+   * Called for corruption. A torn end, which is a write that a crash has interrupted, is not
+   * reported.
+   */
   onDamage(damage: ScannedDamage): void;
   /**
    * Called if the server has purged segments while earlier segments were read. The entries of the
@@ -318,7 +322,7 @@ export class LogReader {
       }
     }
 
-    // If the log ends where the reader stands, the reader keeps its checksum. Without that
+    // If the log ends at the reader's current offset, the reader keeps its checksum. Without that
     // checksum, it would take a torn record for a complete record.
     const hasMoved = segment !== damagedSegment || endOffset !== damageOffset;
     if (hasMoved) this.#segmentReader.moveTo(endOffset, undefined);

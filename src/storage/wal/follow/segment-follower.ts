@@ -1,7 +1,7 @@
 /**
- * Follows one segment, which may still be growing, so that `walnut archive` can copy it and read
- * the copy back. The follower returns the segment's complete records as raw bytes, and keeps track
- * of which entries those bytes hold.
+ * Follows one WAL segment, which may still be growing, so that `walnut archive` can copy it and
+ * read the copy back. The follower returns the segment's complete records as raw bytes, and keeps
+ * track of which entries those bytes hold.
  */
 import { kibibytes } from "../../../base/units.ts";
 import type { DiskFile } from "../../../base/platform/disk.ts";
@@ -39,8 +39,9 @@ export class SegmentFollower implements RecordReceiver {
   /** The highest commit index in the segment, or 0 if there is none yet. */
   commit = 0;
   /**
-   * Whether the segment has records after those that a cut writes (checksum, metadata and hard
-   * state). If so, the segment's name is durable, because the server syncs the name before them.
+   * Whether the segment has records after those with which every new segment begins (checksum,
+   * metadata and hard state). If so, the segment's name is durable, because the server syncs the
+   * name before them.
    */
   hasBegun = false;
 
@@ -91,7 +92,7 @@ export class SegmentFollower implements RecordReceiver {
   onCommit(index: number): void {
     this.#replacedEntries.onCommit(index);
     this.commit = Math.max(this.commit, index);
-    // The first hard state may be the one that the cut has written.
+    // The first hard state may be one of the records with which every new segment begins.
     if (this.#hasSeenState) this.hasBegun = true;
     this.#hasSeenState = true;
   }

@@ -1,15 +1,15 @@
 /**
- * Reads the records of a segment that a server may be writing at the same time.
+ * Reads the records of a WAL segment that a server may be writing at the same time.
  *
  * The reader accepts only complete records with a matching checksum. At anything else it stops, and
  * the next call tries the same offset again. The caller decides whether that was damage or a write
  * in progress.
  *
  * Records that were read can also vanish. A server that was killed, or has lost power, truncates
- * its torn end at the next start and appends other records there. The checksum of a record covers
- * all records before it, so the header of the last record that was read shows whether this has
- * happened (`isUnchanged`). The reader can then go back to where the log is known to be synced
- * (`rewind`).
+ * its incomplete last write at the next start and appends other records there. The checksum of a
+ * record covers all records before it, so the header of the last record that was read shows whether
+ * this has happened (`isUnchanged`). The reader can then go back to where the log is known to be
+ * synced (`rewind`).
  */
 import { equalBytes } from "../../../base/binary/bytes.ts";
 import { mebibytes } from "../../../base/units.ts";
@@ -70,7 +70,8 @@ export class SegmentReader {
   headCrc: number | undefined;
   /**
    * The offset up to which the server has synced the segment, as far as the records show. A server
-   * begins a save only after it has synced the previous save. This never exceeds `offset`.
+   * begins a _save_, which appends entries and a hard state, only after it has synced the previous
+   * save. This never exceeds `offset`.
    */
   syncedOffset = 0;
   /** The running checksum at `syncedOffset`. */

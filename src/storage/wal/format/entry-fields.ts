@@ -1,6 +1,7 @@
 /**
- * Decodes the entry in a record without allocating anything. A restart decodes millions of entries,
- * so one `EntryFields` is reused for all of them, and the data stays in the reader's buffer.
+ * Decodes the raft entry in a WAL record without allocating anything. A restart decodes millions of
+ * entries, so one `EntryFields` is reused for all of them, and the data stays in the reader's
+ * buffer.
  */
 import { EntryType } from "../../../base/proto/raft.ts";
 

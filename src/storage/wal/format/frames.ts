@@ -9,9 +9,9 @@
  * This is the hot path of a restart, which explains two things:
  *
  * - `FrameParser` keeps its last result in fields, and creates no object for a record.
- * - V8 discards optimized code when it reaches an operation that has never run. The end of a
- *   segment and a record without data come only after 64 MB, so they use the same operations as any
- *   other frame.
+ * - V8 discards optimized code when it reaches an operation that has never run. The parser first
+ *   meets the end of a segment, and the next record without data, after 64 MB. So it handles both
+ *   with the same operations as any other frame.
  */
 import { equalBytes, isAllZero } from "../../../base/binary/bytes.ts";
 import { SECTOR_BYTES } from "../../../base/limits.ts";

@@ -3,7 +3,8 @@
  *
  * The checksum does not cover a record's type. A flipped bit there turns a hard state into an
  * entry, say, and the checksum still matches. These rules detect that, and also files of two logs
- * that were mixed. The reader applies them to each record, and the writer to each save.
+ * that were mixed. The reader applies them to each record, and the writer to each _save_, which
+ * appends some entries and a hard state.
  *
  * - A segment begins with its _head_: a CRC record and the metadata. Neither occurs anywhere else.
  * - The term and the commit index never decrease, and a vote does not change within its term.
@@ -264,9 +265,10 @@ export class LogRules {
     const snapshot = maybeDecode(decodeWalSnapshot, data);
     if (snapshot === undefined) return violation("a snapshot record that cannot be decoded");
 
-    // The entries after a contradicting snapshot were discarded with it, although etcd's reader
-    // brings them back. Committed entries stay: etcd may save the entries that arrive together with
-    // a snapshot before the snapshot's record.
+    // If the log has another term at the snapshot's index, the member has discarded the later
+    // entries when it received the snapshot, although etcd's reader brings them back. Committed
+    // entries stay: etcd may save the entries that arrive together with a snapshot before the
+    // snapshot's record.
     const hasCommittedEntriesAfter = snapshot.index < (this.state?.commit ?? 0);
     this.snapshotDiscardsEntries = this.contradicts(snapshot) && !hasCommittedEntriesAfter;
 

@@ -1,9 +1,9 @@
 /**
- * Marks the entry records of a log that have not taken effect, for a dump of the log.
+ * Marks the entry records of a log that have not taken effect, for `walnut wal dump`.
  *
- * Only later records show that an entry was overwritten or committed. So pass a whole scan to `add`
- * first, and call `markOf` afterwards. Memory use grows only with the number of times that entries
- * were discarded.
+ * Only later records show that an entry was overwritten or committed. So pass all records of
+ * `scanWal` to `add` first, and call `markOf` afterwards. Memory use grows only with the number of
+ * times that entries were discarded.
  */
 import type { Entry } from "../../../base/proto/raft.ts";
 import type { IndexRange } from "../index-ranges.ts";

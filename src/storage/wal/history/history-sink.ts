@@ -1,14 +1,15 @@
 /**
- * Builds a `LogHistory` from the records of a log, which may be damaged.
+ * Builds a `LogHistory`, the summary from which a member's start and `walnut doctor` judge a
+ * write-ahead log. The log may be damaged.
  *
  * The hard part is to say which entries can be trusted. The log is append-only, so it still has the
  * uncommitted entries that a later leader has replaced. Usually the replacing entries show that.
  * But a snapshot from the leader replaces entries without showing what took their indexes, and
  * damage can hide the replacing entries.
  *
- * Invariant: within a range of the history, every entry continues the entry before it. A range ends
- * wherever that is not certain: at a gap, at a snapshot that has replaced entries, and at damage in
- * which a later term may have overwritten uncommitted entries.
+ * Invariant: within each of the summary's ranges of indexes, every entry continues the entry before
+ * it. A range ends wherever that is not certain: at a gap, at a snapshot that has replaced entries,
+ * and at damage in which a later term may have overwritten uncommitted entries.
  */
 import {
   EMPTY_HARD_STATE,
@@ -140,7 +141,8 @@ export class HistorySink implements RecordSink {
     // A snapshot that agrees with the entries, as a member's own snapshots do, changes nothing.
     if (!contradictsLog && index <= this.#lastIndex) return;
 
-    // The entries after a wrong entry can never be committed. Opening the log drops them, too.
+    // The entry at the snapshot's index has another term, so the entries after it can never be
+    // committed. Opening the log drops them, too.
     if (contradictsLog) {
       this.#ranges.dropAfter(index);
       this.#lastIndex = index;
@@ -214,7 +216,7 @@ export class HistorySink implements RecordSink {
     this.#pendingSnapshot = undefined;
 
     if (this.#contradicts(snapshot)) {
-      // One entry was wrong, so the entries before it may be wrong, too.
+      // One entry differs from the cluster's, so the entries before it may differ, too.
       this.#ranges.dropAfter(-1);
     } else {
       const staysOnlyMember = snapshot.confState?.voters.length === 1 && this.#isOnlyMember;

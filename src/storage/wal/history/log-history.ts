@@ -1,4 +1,7 @@
-/** What `readHistory` returns, and what `salvageHistory` returns beside the damage. */
+/**
+ * The summary of a write-ahead log, by which a member's start and `walnut doctor` judge the log.
+ * `readHistory` makes it from an intact log, and `salvageHistory` from a corrupted log.
+ */
 import type { Entry, HardState } from "../../../base/proto/raft.ts";
 import type { WalSnapshot } from "../../../base/proto/wal.ts";
 import type { DamagedTail } from "../damage/torn-or-corrupt.ts";
@@ -12,7 +15,7 @@ export interface LogHistory {
   readonly allSegments: readonly SegmentName[];
   /**
    * The segments that were read: the newest segments without a gap between them. After a salvage,
-   * these are all segments except the misplaced ones.
+   * these are all segments except those that have the content of an older segment.
    */
   readonly segments: readonly SegmentName[];
   /** Identifies the member and the cluster. It is empty if no segment has a readable head. */

@@ -1,8 +1,9 @@
 /**
- * Summarizes what is left of a log that `readHistory` rejects.
+ * Summarizes what is left of a corrupted write-ahead log, which `readHistory` (`../history.ts`)
+ * rejects.
  *
- * Besides bytes that cannot be read, a wrong copy can leave whole files that do not belong there.
- * Two kinds of them count as damage:
+ * Besides bytes that cannot be read, the log's directory may have whole files that were copied
+ * there by mistake. Two kinds of them count as damage:
  *
  * - A segment of another member or cluster. The directory is taken to be the log of the member to
  *   which most segments belong.
@@ -211,7 +212,7 @@ class Salvage {
 function compareLogs(a: MemberLog, b: MemberLog, isKnownMember: IsKnownMember): number {
   const bySegmentCount = b.segmentNames.length - a.segmentNames.length;
   if (bySegmentCount !== 0) return bySegmentCount;
-  const byName = Number(a.firstEntryFitsName === false) - Number(b.firstEntryFitsName === false);
-  if (byName !== 0) return byName;
+  const byNameFit = Number(a.firstEntryFitsName === false) - Number(b.firstEntryFitsName === false);
+  if (byNameFit !== 0) return byNameFit;
   return Number(isKnownMember(b.metadata!)) - Number(isKnownMember(a.metadata!));
 }

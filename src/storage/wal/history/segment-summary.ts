@@ -25,7 +25,7 @@ export interface SegmentSummary {
 }
 
 /** The running counts of one segment. A later segment can still shrink `valid`. */
-class Tally {
+class SegmentTally {
   entryCount = 0;
   indexMin = Infinity;
   indexMax = 0;
@@ -38,13 +38,13 @@ class Tally {
 interface EndedSegment {
   readonly name: string;
   readonly usedBytes: number;
-  readonly tally: Tally;
+  readonly tally: SegmentTally;
 }
 
 /** Collects a `SegmentSummary` for each segment that the reader passes through. */
 export class SegmentSummaries implements RecordSink {
   readonly #endedSegments: EndedSegment[] = [];
-  #currentTally = new Tally();
+  #currentTally = new SegmentTally();
   #lastIndex = 0;
 
   entry(_type: EntryType, term: number, index: number): undefined {
@@ -74,7 +74,7 @@ export class SegmentSummaries implements RecordSink {
 
   endSegment({ name }: OpenSegment, usedBytes: number): void {
     this.#endedSegments.push({ name, usedBytes, tally: this.#currentTally });
-    this.#currentTally = new Tally();
+    this.#currentTally = new SegmentTally();
   }
 
   /** Returns the summaries, oldest first. */

@@ -1,13 +1,14 @@
 /**
- * Collects the entries after a snapshot while a log is read.
+ * Collects the entries after a snapshot while `readLog` (`reader.ts`) reads a write-ahead log.
  *
  * The log is append-only, so the entries that a new leader has overwritten are still in it. An
  * entry therefore replaces all collected entries from its index on. That holds even if its index is
  * below the snapshot, so that the entry itself is not collected.
  *
  * The reader reuses its buffers, so the data must be copied. A buffer for each entry would take
- * longer than the rest of the read, and a view of a large buffer would be cloned with all of that
- * buffer. So neighbouring entries are copied together into one small block.
+ * longer than the rest of the read, and a view of a large buffer would take all of that buffer
+ * along when it is cloned for another thread. So neighbouring entries are copied together into one
+ * small block.
  */
 import { markAsUntransferable } from "node:worker_threads";
 import { EMPTY_BYTES } from "../../../base/binary/bytes.ts";

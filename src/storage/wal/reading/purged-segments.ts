@@ -1,6 +1,7 @@
 /**
- * Opens segments for a reader that runs beside a server. The server can purge an old segment at any
- * time, also after the reader has listed the segment and before the reader opens it.
+ * Opens WAL segments for a tool that reads them while a server runs. The server can purge (delete)
+ * an old segment at any time, also after the reader has listed the segment and before the reader
+ * opens it.
  */
 import type { Disk, DiskFile } from "../../../base/platform/disk.ts";
 import { DiskError } from "../../../base/platform/disk-error.ts";

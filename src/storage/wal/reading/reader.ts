@@ -5,7 +5,7 @@
  * Opening, verifying, repairing and summarizing a log all use this one loop, so they always agree
  * on whether a log is valid. They differ only in the `RecordSink` that receives the records.
  *
- * Each frame is checked in this order:
+ * Each _frame_, which is one record with its length field and padding, is checked in this order:
  *
  * 1. its form (`FrameParser`);
  * 2. its checksum, which continues that of the previous record;
@@ -275,7 +275,7 @@ class ReadPass {
     if (!this.#rules.isAheadOfState || first === undefined) return undefined;
     if (first.segment === this.#segment.name) return first.offset;
 
-    // A cut comes only after a complete save, so no crash explains this.
+    // A new segment is begun only after a complete save, so no crash explains this.
     const why = "entries have a term for which no state was saved, and a later segment follows";
     throw this.#violationError({ code: "WAL_SEMANTIC", why }, first.offset, first.segment);
   }
@@ -441,7 +441,10 @@ class ReadPass {
     this.#crc = this.#parser.signedCrc;
   }
 
-  /** Reads what follows the last good record of the segment, and has the segment's end judged. */
+  /**
+   * Reads what follows the last good record of the segment, and decides whether the segment's end
+   * is clean, torn or corrupt.
+   */
   async #finishSegment(stream: SegmentStream, reason: StopReason): Promise<SegmentEnd> {
     const segment = this.#segment;
     const { zerosFrom, segmentBytes = SEGMENT_BYTES } = this.#options;

@@ -1,9 +1,10 @@
 /**
- * Turns the bytes of one segment into the records of a scan, and skips what cannot be read.
+ * Turns the bytes of one WAL segment into records for `scanWal` (`../scan.ts`), and skips what
+ * cannot be read.
  *
  * After damage, neither the offset of the next frame nor the running checksum is known. The scanner
- * tries every multiple of 8 bytes, and resumes at the first frame whose checksum the frame after it
- * continues.
+ * tries every multiple of 8 bytes, and resumes where it finds two frames in a row of which the
+ * second continues the checksum of the first.
  */
 import { describeError } from "../../../base/errors.ts";
 import { decodeHardState, type Entry, type HardState } from "../../../base/proto/raft.ts";
@@ -114,8 +115,8 @@ export class SegmentScanner {
   }
 
   /**
-   * Moves the stream to the next frame whose checksum the frame after it continues. Returns false
-   * if the available bytes show no such frame.
+   * Moves the stream to the next pair of frames of which the second continues the checksum of the
+   * first. Returns false if the available bytes have no such pair.
    */
   #skipToNextFrame(stream: SegmentStream, isLastChunk: boolean): boolean {
     const { bytes, end } = stream;

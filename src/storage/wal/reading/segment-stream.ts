@@ -1,6 +1,6 @@
 /**
- * Reads a segment from front to back in chunks. The next chunk is read while the caller processes
- * the current chunk.
+ * Reads a WAL segment from front to back in chunks. The next chunk is read while the caller
+ * processes the current chunk.
  *
  * The buffers are reused, so a caller that keeps bytes must copy them. A chunk is read into the end
  * of its buffer. The free space before the chunk, its _headroom_, takes the beginning of a frame

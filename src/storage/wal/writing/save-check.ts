@@ -1,6 +1,8 @@
 /**
- * Applies the reader's rules to each save before a byte of it is written. Otherwise the log could
- * acknowledge a save, and then reject it as corruption after a restart. etcd has no such check.
+ * Checks each _save_, which appends entries and a hard state to the WAL, before a byte of it is
+ * written. It applies the same rules as the reader (`../format/log-rules.ts`). Otherwise the log
+ * could acknowledge a save, and then reject it as corruption after a restart. etcd has no such
+ * check.
  *
  * A log can end after any save, so each save must also be a valid end of the log.
  */
@@ -65,7 +67,8 @@ export class SaveCheck {
   checkSnapshot(snapshot: WalSnapshot): WalSnapshot {
     const rules = this.#rules;
     const { index, term } = snapshot;
-    // This must be asked first, because `checkSnapshot` moves the end of the log to the snapshot.
+    // This test must come first, because `rules.checkSnapshot` moves the end of the log to the
+    // snapshot.
     const contradictsLog = rules.contradicts(snapshot);
     const copy = rules.checkSnapshot(encodeWalSnapshot(snapshot));
     throwIfViolation(copy);

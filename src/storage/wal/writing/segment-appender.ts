@@ -51,7 +51,10 @@ export class SegmentAppender {
   #offset: number;
   #fileSize: number;
   #writtenBytes = 0;
-  /** Whether some bytes are written, but not synced. This is never true between two batches. */
+  /**
+   * Whether some bytes are written, but not synced. This is never true between two batches of the
+   * `WriteQueue`.
+   */
   #hasUnsyncedBytes = false;
   #isCutting = false;
   /** The time at which the encoding of the records in the buffer began. */

@@ -2,8 +2,9 @@
  * Prepares the file of the next segment while the current segment fills (etcd's `filePipeline`).
  *
  * The file is named `0.tmp` or `1.tmp`. The names alternate, so that a new file never has the name
- * that the last cut has just renamed. A file that an earlier run has left is truncated first, and
- * none of its bytes are reused: the reader relies on zeros after the last record.
+ * that the previous file had until the _cut_, the switch to a new segment, renamed it. A file that
+ * an earlier run has left is truncated first, and none of its bytes are reused: the reader relies
+ * on zeros after the last record.
  *
  * The file gets its full size and its disk space at once, so that a full disk is detected here and
  * not in the middle of a save.
@@ -13,7 +14,8 @@
  * - The filling keeps pace with the current segment, so a server that logs little writes few zeros.
  * - The zeros are written and synced piece by piece, and use the disk for at most a tenth of the
  *   time. Otherwise saves at full speed would wait for them.
- * - If a cut needs the file before it is filled, the rest stays a hole, which also reads as zeros.
+ * - If a cut needs the file before it is filled, the rest stays a hole in a sparse file, which also
+ *   reads as zeros.
  *
  * `docs/decisions/storage.md#durable-writes` has the reasons.
  */

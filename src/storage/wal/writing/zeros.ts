@@ -1,5 +1,5 @@
 /**
- * Preallocates the unused part of a segment with zeros.
+ * Preallocates the unused part of a WAL segment with zeros.
  *
  * The zeros serve two purposes. A save that overwrites them does not change the size of the file,
  * so its sync is cheaper. And a sector that did not reach the disk before a crash still reads as

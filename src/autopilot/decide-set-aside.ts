@@ -1,5 +1,6 @@
 /**
- * Decides whether a member moves its unusable files aside, and continues as an empty member.
+ * Autopilot's decision for a member that cannot start with its files: whether it renames them
+ * (`set-aside.ts`), and continues as an empty member. `set-aside-when-safe.ts` does the I/O.
  *
  * Even removed, outdated or damaged files may be the best that is left. So they stay until the
  * other members prove that they do not need them. The first row that applies decides:
@@ -34,8 +35,9 @@ const CAUSE_BY_ERROR_CODE: Readonly<Record<string, AsideCause>> = {
  * Returns why the files are unusable after a run that ended with this error code; undefined if they
  * stay.
  *
- * Nobody has asked for the return of a member that is not on its own list, so it keeps its data and
- * exits. If it has no data, it waits as an empty member until it is listed.
+ * If the member is not on its own list of members (`wanted-list.ts`), nobody wants it back in the
+ * cluster. So it keeps its data and exits. But if its log has no entries (`unused`), it has no data
+ * to keep, and waits as an empty member until it is listed.
  */
 export function asideCauseOf(code: string, isListed: boolean): AsideCause | undefined {
   const cause = CAUSE_BY_ERROR_CODE[code];
@@ -50,8 +52,8 @@ export interface SetAsideFacts extends Offerer {
   /** Undefined if the files do not show the cluster ID. */
   readonly clusterId?: bigint | undefined;
   /**
-   * The responses to a question with `confirm`. This member was not running, so a confirmed quorum
-   * does not include it.
+   * The responses of the other members, which were asked to confirm their quorum
+   * (`Question.confirm`). This member was not running, so such a quorum does not include it.
    */
   readonly responses: readonly SurveyResponse[];
   /** The directories that were moved aside earlier. */
@@ -68,7 +70,10 @@ export interface SetAsideFacts extends Offerer {
 
 export type SetAside =
   | { readonly kind: "set-aside" }
-  /** The history that had removed this member was given up, so the member starts with its files. */
+  /**
+   * The members that had removed this member have since given up their data, so the member starts
+   * with its files.
+   */
   | { readonly kind: "start" }
   | Wait;
 

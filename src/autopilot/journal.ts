@@ -2,8 +2,9 @@
  * The journal records what autopilot did, and what it waits for. Each action and each wait becomes
  * a line in the log, a count in the metrics, and a row for `walnut doctor --endpoints`.
  *
- * A part decides again in every round, and mostly reaches the same wait. So a wait is recorded only
- * when its reason changes.
+ * Each part of autopilot (`members`, `space`, `repair`) decides again in every round, which is its
+ * periodic check, and mostly reaches the same wait. So a wait is recorded only when its reason
+ * changes.
  */
 import type { AutopilotAction, WaitCause } from "../base/reports/autopilot-codes.ts";
 import type { Clock } from "../base/platform/clock.ts";
@@ -24,9 +25,12 @@ export interface Wait {
   readonly reason: string;
   /** `reason` without its `choices`. */
   readonly situation?: string | undefined;
-  /** The parts of `situation`, for a wait that may have choices. */
+  /** `situation` split into separate fields, for a wait that may have choices. */
   readonly brief?: WaitBrief | undefined;
-  /** For a member that gets no response: the names of the others, and what `reason` says after them. */
+  /**
+   * Set if this member gets no response from the others. `names` lists those members, and `rest` is
+   * the text that follows their names in `reason`.
+   */
   readonly unreached?: { readonly names: string; readonly rest: string } | undefined;
   /** The backup URLs of other members that `reason` names. Only root may see them. */
   readonly backupUrls?: readonly string[] | undefined;
@@ -46,9 +50,9 @@ export interface Wait {
    */
   readonly changedAt?: number;
   /**
-   * Set if a choice settles a conflict for all members. `own` and `other` identify the two
-   * histories (see `sideOf`), and `reportingMs` is how long this member reports the decision to the
-   * others.
+   * Set if the cluster has split into two histories, and a person's choice on this member picks one
+   * of them for all members. `own` and `other` identify the two histories (see `sideOf`), and
+   * `reportingMs` is how long this member reports the decision to the others.
    */
   readonly sides?:
     | { readonly own: string; readonly other: string; readonly reportingMs: number }
@@ -162,9 +166,9 @@ export class Journal {
   onAction(part: AutopilotPart, action: AutopilotAction, reason: string): void {
     this.onWait(part, undefined);
     this.#actions.push({ at: this.#clock.wallNow(), part, name: action, reason });
-    const alike = this.#actions.filter(({ name }) => name === action);
-    if (alike.length > ACTIONS_KEPT_PER_KIND) {
-      this.#actions.splice(this.#actions.indexOf(alike[0]!), 1);
+    const sameKindActions = this.#actions.filter(({ name }) => name === action);
+    if (sameKindActions.length > ACTIONS_KEPT_PER_KIND) {
+      this.#actions.splice(this.#actions.indexOf(sameKindActions[0]!), 1);
     }
     if (this.#actions.length > ACTIONS_KEPT) this.#actions.shift();
     this.#metricValue("walnut_autopilot_actions_total", { part, action }).value++;

@@ -1,4 +1,8 @@
-/** The contract between autopilot and its parts `members`, `space` and `repair`. */
+/**
+ * The contract between autopilot and its parts `members`, `space` and `repair`, which can be turned
+ * on separately. A _run_ is one start of the member (`run.ts`). A _round_ is one periodic survey of
+ * the other members, after which each part decides and acts (`rounds.ts`).
+ */
 import type { Platform } from "../base/platform/platform.ts";
 import type { BackupService } from "../backup/service/contract.ts";
 import type { MemberOptions } from "../server/member/options.ts";
@@ -26,8 +30,9 @@ export interface RunningPart {
   /**
    * Decides and acts. The next round waits for this call, so long work goes on in the background.
    *
-   * @param responses The responses from the other members and the other addresses of the list,
-   *   without those of members of another history, as the random `historyName` shows it.
+   * @param responses The responses from the other members, and from the other addresses on the list
+   *   of members. It omits members that report another `historyName`, because their logs have
+   *   diverged from this member's.
    * @param allResponses The responses, including those of such members.
    * @returns Whether the part has more to do, so that the next round should come soon.
    * @throws CodedError for an action that failed. It is logged, and the next round decides again.

@@ -1,4 +1,4 @@
-/** Counts how often something has happened in the last hour. */
+/** Counts how often autopilot has done something in the last hour, such as a restart. */
 
 /** The time within which repeats of an action count, in milliseconds. */
 export const REPEAT_WINDOW_MS = 3_600_000;

@@ -3,8 +3,9 @@
  * responds with a `Report` of its state. Both are JSON (docs/internals/formats/peer.md), so the
  * names of the fields must not change.
  *
- * A question never requests a change of the cluster. The leader itself asks who is at the URLs of
- * its list, and decides on that.
+ * A question never requests a change of the membership, not even to join. Instead the leader sends
+ * questions to the members that the cluster should have (`wanted-list.ts`), and decides from their
+ * reports.
  *
  * IDs are hexadecimal strings. Unknown fields are ignored, so that later versions can add some.
  */
@@ -50,9 +51,15 @@ export interface Question {
    * `wanted`.
    */
   readonly piece?: Piece | undefined;
-  /** Asks for `Report.writes`. The value is the index of the last entry that two histories share. */
+  /**
+   * Asks for `Report.writes`, after a cluster's log has split into two histories. The value is the
+   * index of the last entry that both share.
+   */
   readonly writesAfter?: number | undefined;
-  /** The term of that entry in the forced history; see `CountWrites`. */
+  /**
+   * The term that this entry has in the history that was started with `--force-new-cluster`; see
+   * `CountWrites`.
+   */
   readonly forkTerm?: number | undefined;
 }
 
@@ -147,13 +154,21 @@ export interface MemberHistory extends History {
   readonly last: LogPoint;
   /** The revision of its `db`; 0 if `db` cannot be read. */
   readonly revision: number;
-  /** The revision bumps in this history. Releases before 0.8.0 omit them. */
+  /**
+   * The revision bumps in this history: the jumps of the revision after writes may have been lost.
+   * Releases before 0.8.0 omit them.
+   */
   readonly raises?: readonly RevisionBump[] | undefined;
   /**
-   * See `Ownership.conflict` and `SourceStatus.takesOver`. All members keep both, because any
-   * majority may be the one that starts next.
+   * Set while another cluster owns the backup, so that this cluster is not backed up
+   * (`Ownership.conflict`). All members keep this field and the next, because any majority may be
+   * the one that starts next.
    */
   readonly conflict?: string | undefined;
+  /**
+   * The states of the backup in which a person has ordered this cluster to take it over
+   * (`SourceStatus.takesOver`).
+   */
   readonly takesOver?: readonly string[] | undefined;
 }
 
@@ -208,14 +223,21 @@ export interface Report {
   readonly listedUrls?: readonly string[] | undefined;
   /** Set by a member without data. */
   readonly backup?: BackupReport | undefined;
-  /** Set if the files that it has last moved aside were moved by a person's command. */
+  /**
+   * Set if the member's latest move of its files was ordered by a person, with `walnut autopilot
+   * set-aside`.
+   */
   readonly givenUp?: GivenUp | undefined;
   /**
    * The number of client writes after `Question.writesAfter`. `count` is missing if the log does
-   * not reach back that far. A member that sends this field obeys a `decision`.
+   * not reach back that far. The presence of this field also shows that the member will obey a
+   * `decision` that another member reports.
    */
   readonly writes?: { readonly count?: number | undefined } | undefined;
-  /** Set for a short time after a person has given this process an order that settles a conflict. */
+  /**
+   * Set for a short time after a person has given this process an order that chooses between two
+   * histories.
+   */
   readonly decision?: Decision | undefined;
 }
 

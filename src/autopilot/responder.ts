@@ -1,5 +1,6 @@
 /**
- * Responds to the questions of other members with this member's report.
+ * The server side of autopilot's peer protocol (`report.ts`): it responds to each `Question` from
+ * another member with a `Report` of this member's state.
  *
  * The responder works from the moment that the peer port is open, long before the member runs,
  * because empty and waiting members must find each other. The steps of the start and the parts of
@@ -23,7 +24,7 @@ import {
 } from "./report.ts";
 import { runningOf, type SurveyResponse } from "./survey.ts";
 
-/** Builds the reports of one run. */
+/** Builds the reports during one start of the member (`Run`). */
 export class Responder {
   /** Provides `Running.space`. Set while the part `space` runs. */
   space: { report(): SpaceReport } | undefined;

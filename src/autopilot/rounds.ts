@@ -1,7 +1,8 @@
 /**
- * The loop of a running member. In each _round_, the member asks all other members for their
- * reports, and lets each part of autopilot decide and act on them. Rounds follow each other quickly
- * while a part has work, slowly otherwise, and most rounds are skipped in an idle cluster.
+ * Autopilot's loop on a running member. In each _round_, the member asks all other members for
+ * reports of their state (`report.ts`), and lets each part of autopilot (`members`, `space`,
+ * `repair`) decide and act on them. Rounds follow each other quickly while a part has work, slowly
+ * otherwise, and most rounds are skipped in an idle cluster.
  */
 import { CodedError } from "../base/errors.ts";
 import { historyNamesDiffer } from "../storage/membership/forks.ts";
@@ -38,8 +39,9 @@ export async function runRounds(
         continue;
       }
 
-      // 2. Ask the other members. A member of another history may have the ID of a member of this
-      //    history, and must not stand in for it.
+      // 2. Ask the other members. After `--force-new-cluster` or a restore, a process with a
+      //    diverged log may have the same ID as one of them. It reports another `historyName`, and
+      //    its response must not count as that member's.
       const addresses = otherAddresses(list, member);
       const allResponses = await run.ask(addresses, () => ({
         id: member.memberId,

@@ -1,5 +1,6 @@
 /**
- * A _run_ is one start of the member, from the opening of its ports until they are closed.
+ * Autopilot can restart a member within one process. A _run_ is one such start, from the opening of
+ * its ports until they are closed.
  *
  * Autopilot may wait for hours: for other members, for the backup, or for a person. Such waits go
  * through the methods of `Run`, which reject as soon as the run ends. So a stop or a restart
@@ -158,7 +159,7 @@ export class Run implements AbortSignalLike {
    * Pauses a waiting member that does not serve, until its next round. Once the member has waited
    * for `OVERDUE_MS`, the wait is marked as needing a person.
    *
-   * @param busyMs The pause after a wait that ends by itself.
+   * @param busyMs The length of the pause if the wait does not need a person.
    */
   pauseAfter(
     part: AutopilotPart,

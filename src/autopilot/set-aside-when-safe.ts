@@ -1,6 +1,7 @@
 /**
- * Moves a member's unusable files aside, but only once that loses nothing. This file does the I/O
- * for `decideSetAside`: it asks the other members until that function agrees, or until a person
+ * When a member cannot start with its files, autopilot moves them aside (`set-aside.ts`), so that
+ * it can start empty. It does so only once that loses nothing. This file does the I/O for
+ * `decideSetAside`: it asks the other members until that function agrees, or until a person
  * decides.
  */
 import { layoutOf } from "../storage/data-directory/layout.ts";
@@ -26,13 +27,15 @@ export async function setAsideWhenSafe(run: Run, unusable: SetAsidePlan): Promis
   const { disk, clock } = platform;
   const part = unusable.cause === "damaged" ? "repair" : "members";
 
-  // 1. Wait for the decision. An unused log has no data, and `kept` is a person's decision.
+  // 1. Wait for the decision. Two causes need no wait: `unused` means that the log has no data, and
+  //    `kept` means that a person has already decided.
   const isDecided = unusable.cause === "unused" || unusable.cause === "kept";
   const decided = isDecided ? unusable : await untilDecided(run, part, unusable);
   await orders.withdraw();
   if (decided === undefined) return;
 
-  // 2. If a person has given up this history, leave the backup to the history that stays.
+  // 2. If a person has given up this member's data, hand the backup over to the members whose data
+  //    stays.
   const layout = layoutOf(options.dataDir, options.walDir);
   const own = decided.cause === "kept" ? await historyOfFiles(platform, options) : undefined;
   if (own !== undefined) await yieldBackup(run, own);
@@ -55,8 +58,8 @@ export async function setAsideWhenSafe(run: Run, unusable: SetAsidePlan): Promis
 }
 
 /**
- * Asks the other members until the fate of the files is decided. Returns the reason to move them
- * aside, or undefined if the member keeps them.
+ * Asks the other members until it is decided what happens to the files. Returns the reason to move
+ * them aside, or undefined if the member keeps them.
  */
 async function untilDecided(
   run: Run,
@@ -107,8 +110,8 @@ async function untilDecided(
       return undefined;
     }
 
-    // 3. Wait. If another history serves, count the writes of both sides for the person who must
-    //    choose.
+    // 3. Wait. If members with a diverged log serve clients, count the writes of both sides for the
+    //    person who must choose.
     const forked = maybeOtherHistory(own, forkedAmong(facts));
     let wait: Wait = decision;
     if (forked !== undefined) {

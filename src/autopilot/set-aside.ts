@@ -1,11 +1,12 @@
 /**
- * Moves the files of a member out of the way, so that it can go on as an empty one:
+ * Autopilot never deletes a member's current files. It _sets them aside_ by renaming them, so that
+ * the member can start again without data:
  *
  *     DIR/member   →  DIR/member.CAUSE-TIME
  *     WAL_DIR      →  WAL_DIR.CAUSE-TIME        only with --wal-dir
  *
- * They stay inside the data directory, which is often a mount point. The names are also the record
- * of how often it happened.
+ * They stay inside the data directory, which is often a mount point. The times in the names also
+ * show how often files were moved, which autopilot limits.
  *
  * Invariant: `member` is renamed first, and the next start completes a move that was interrupted
  * after that.
@@ -19,7 +20,8 @@ import { type Layout, PART_NAMES } from "../storage/data-directory/layout.ts";
  * Why files were moved aside. The cause is part of the directory's name.
  *
  * - `removed`: the member was removed from the cluster.
- * - `outdated`: the files are an old copy, or a forced start has gone on without the member.
+ * - `outdated`: the files are an old copy, or the cluster has continued without the member after
+ *   `--force-new-cluster`.
  * - `damaged`: the part `repair` has replaced the files.
  * - `unused`: the log has no entries, so there is no data.
  * - `kept`: a person has given the files up. They may be the only copy of a write, and are never

@@ -1,4 +1,7 @@
-/** Reads the password of root, and reads and writes the JSON files that autopilot keeps. */
+/**
+ * File helpers of autopilot. This module reads the password of etcd's user root, and reads and
+ * writes the JSON files that autopilot keeps.
+ */
 import { malformed } from "./errors.ts";
 import { passwordOfFile } from "../base/input/password-file.ts";
 import type { Disk } from "../base/platform/disk.ts";

@@ -1,4 +1,7 @@
-/** The settings of autopilot, and the times that follow from the member's own. */
+/**
+ * The settings of autopilot, and its timeouts and intervals, which are derived from the member's
+ * election timeout.
+ */
 import { MemberError } from "../server/member/errors.ts";
 import type { MemberOptions } from "../server/member/options.ts";
 
@@ -57,7 +60,10 @@ export interface Timing {
   readonly givenUpMs: number;
   /** Time after which a learner that does not catch up makes way for another one. */
   readonly catchUpMs: number;
-  /** Shortest pause between two passes over the files, and between two comparisons of hashes. */
+  /**
+   * Shortest pause between two background checks of the member's files, and between two comparisons
+   * of the members' hashes.
+   */
   readonly checkMs: number;
   /** Takes the place of `checkMs` while all is well. */
   readonly calmCheckMs: number;
@@ -109,8 +115,8 @@ export function checkSettings(
     return;
   }
 
-  // Without pre-vote, an initial member that is alone raises its term, and the others could not
-  // tell that it has never had a quorum.
+  // Without pre-vote, an initial member that runs alone increases its term with each failed
+  // election. The other members could then not tell from its term that it has never had a quorum.
   if (!options.preVote) {
     reject(
       "--pre-vote=false cannot be used with the part members of --autopilot: remove one of them",

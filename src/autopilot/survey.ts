@@ -1,5 +1,6 @@
 /**
- * Asks the other members for their reports, all at once, and interprets the results.
+ * The client side of autopilot's peer protocol (`report.ts`). A _survey_ asks all other members in
+ * parallel for a report of their state.
  *
  * A `SurveyResponse` says what was found at one address. There is one for each address that was
  * asked, even if nothing responds there. The decisions depend on keeping these cases apart:
@@ -54,8 +55,8 @@ export function runningOf({ report }: SurveyResponse): Running | undefined {
 }
 
 /**
- * Whether the response shows whether the member has data: it runs, or has said that it is empty.
- * The response of a member that is still starting leaves that open.
+ * Returns true if the response settles whether the member has data: either it runs, or it has said
+ * that it is empty. The response of a member that is still starting leaves that open.
  */
 export function isConclusive({ report, cluster }: SurveyResponse): boolean {
   return cluster !== undefined || report?.standing.kind === "empty";

@@ -1,9 +1,10 @@
 /**
- * The _list_: the members that the cluster should have. It comes from `--initial-cluster`, or from
- * a file with the same `name=URL` items that may change at any time.
+ * Autopilot's _list_: the members that the cluster should have. It comes from `--initial-cluster`,
+ * or from a file with the same `name=URL` items that may change at any time.
  *
- * The list is a wish, and the cluster's membership is a fact. Each member has its own copy of the
- * list, and a copy may be wrong, so members compare their lists before they act on them.
+ * The list is the desired state, and autopilot changes the actual membership to match it. Each
+ * member has its own copy of the list, and a copy may be wrong, so members compare their lists
+ * before they act on them.
  */
 import { CodedError } from "../base/errors.ts";
 import { parseMemberList } from "../base/addresses/member-list.ts";

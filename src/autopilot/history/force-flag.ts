@@ -1,8 +1,8 @@
 /**
  * Keeps `--force-new-cluster` from taking effect twice.
  *
- * The flag is an order for one start, but it stays in the settings. At a later restart it would
- * remove the members that have joined since, and drop the writes that only they have. So each
+ * The flag is meant for one start, but an operator may forget to remove it. At a later restart it
+ * would remove the members that have joined since, and drop the writes that only they have. So each
  * member, with or without autopilot, ignores the flag if its previous start had it too.
  */
 import type { Platform } from "../../base/platform/platform.ts";
@@ -13,7 +13,10 @@ import { Notes } from "./notes.ts";
 type Dependencies = Pick<Platform, "disk" | "log">;
 type Flags = Pick<MemberOptions, "dataDir" | "forceNewCluster">;
 
-/** Whether the flags order a forced start. It logs a warning if the flag is left over. */
+/**
+ * Whether this start obeys `--force-new-cluster`. If the previous start had the flag too, it logs a
+ * warning and returns false.
+ */
 export async function isForceOrdered(
   platform: Dependencies,
   { dataDir, forceNewCluster }: Flags,

@@ -2,6 +2,10 @@
  * The notes are what autopilot remembers about a member across starts, in `member/autopilot.json`.
  * The file is inside `member`, so that it is moved, copied and lost together with the data that it
  * describes.
+ *
+ * Most notes identify the member's _history_, the sequence of writes that its log belongs to. One
+ * cluster ID can have two histories after a _forced start_, which is a start as with
+ * `--force-new-cluster`. `own-history.ts` explains that danger.
  */
 import { fork, type MemberHistory } from "../report.ts";
 import { CodedError } from "../../base/errors.ts";
@@ -15,11 +19,14 @@ import { isSameFork, type Fork } from "../../storage/membership/forks.ts";
 import { count, flag, idText, list, object, optional, text } from "../../base/input/json.ts";
 import { maybeReadJson, writeJson } from "../setting-files.ts";
 
-/** The content of the file. `raises` is the stored name of the revision bumps. */
+/**
+ * The content of the file. The field `raises` lists the revision bumps: the jumps of the revision
+ * after writes may have been lost.
+ */
 export interface NotesContent extends Pick<MemberHistory, "conflict" | "takesOver" | "raises"> {
   /**
-   * The forced starts that this history has gone through. They are kept here because a purge
-   * removes them from the log, and the log of a new member never has them.
+   * The forced starts that this history has gone through. They are kept here because the log loses
+   * them when old WAL segments are purged, and the log of a new member never has them.
    */
   readonly forks: readonly Fork[];
   /** The IDs of the clusters that this cluster has replaced. See `History.replaced`. */
@@ -32,20 +39,22 @@ export interface NotesContent extends Pick<MemberHistory, "conflict" | "takesOve
   /** The peer URLs of current members that this member's list has ever contained. */
   readonly listedUrls: readonly string[];
   /**
-   * Set if the member went on alone after this entry while the backup storage did not respond.
-   * Later entries in the backup are then not its own.
+   * Set if the member continued as the only voter while the backup storage did not respond, so that
+   * it could not compare its log with the backup. The value is the index after which it continued.
+   * If the backup has entries after that index, they are not this member's.
    */
   readonly uncheckedAfter?: number | undefined;
   /**
-   * The index that the log must reach, while the member waits because the backup has moved on. It
-   * is stored because a failure of the backup storage must not end that wait.
+   * Set while the member waits because the backup has entries that its log lacks. It is the index
+   * that the log must reach. It is stored so that the member keeps waiting even if the backup
+   * storage fails later.
    */
   readonly awaitedIndex?: number | undefined;
   /** The `--name` of the last start. */
   readonly name?: string | undefined;
   /**
-   * Whether the last start had `--force-new-cluster`. If this start has the flag too, it is left
-   * over.
+   * Whether the last start had `--force-new-cluster`. If this start has the flag too, the flag
+   * counts as forgotten, and is ignored (`force-flag.ts`).
    */
   readonly isForceFlagSpent: boolean;
 }
@@ -88,7 +97,8 @@ export class Notes {
 
   /**
    * Reads the notes, and adds the revision bumps that the data directory records. If that fails,
-   * the notes are empty, except that `--force-new-cluster` counts as left over.
+   * the notes are empty, except that `isForceFlagSpent` is set, so that `--force-new-cluster` is
+   * ignored.
    */
   static async read(platform: Pick<Platform, "disk" | "log">, dataDir: string): Promise<Notes> {
     const notes = new Notes(platform, notesPathOf(dataDir));
@@ -127,8 +137,8 @@ export class Notes {
   }
 
   /**
-   * Adds the forks, revision bumps, replaced clusters and orders that another member of the same
-   * history reports. `save` stores them.
+   * Adds the forks, revision bumps, replaced clusters and orders to take over the backup that
+   * another member of the same history reports. `save` stores them.
    */
   learn(history: Pick<MemberHistory, "forks" | "raises" | "replaced" | "takesOver">): void {
     const { forks = [], raises: bumps = [], replaced = [], takesOver } = history;

@@ -1,7 +1,8 @@
 /**
- * Checks that a new member may join. A new member receives all keys, so it must identify itself if
- * authentication is enabled. A trusted peer certificate is enough. Where members do not check
- * certificates, it must send the password of root with its questions.
+ * Checks that a new member is authorized, before autopilot adds it to the cluster. A new member
+ * receives all keys, so it must identify itself if authentication is enabled. A trusted peer
+ * certificate is enough. Where members do not check certificates, it must send the password of root
+ * with the requests that it sends to the members (`Question` in `../report.ts`).
  */
 import { CodedError } from "../../base/errors.ts";
 import type { Member } from "../../server/member/member.ts";
@@ -31,7 +32,7 @@ export class Admissions {
     return !this.#checksPeerCertificates && this.#member.steering.isAuthEnabled;
   }
 
-  /** Whether the process with this number may be added to the cluster. */
+  /** Whether the new member with this `Report.process` may be added to the cluster. */
   isAllowed(process: bigint): boolean {
     return !this.needsRoot || this.#results.get(process)?.isRight === true;
   }
@@ -44,8 +45,8 @@ export class Admissions {
 
   /**
    * Begins to check the question's password in the background, unless its result is known. Only one
-   * check runs at a time, because each takes a thread and an entry of the log. A question that is
-   * passed over does no harm, since the new member asks again.
+   * check runs at a time, because each takes a thread and an entry of the log. A question that
+   * arrives during a check is ignored. That does no harm, since the new member asks again.
    */
   onQuestion({ id, root }: Question): void {
     if (root?.clusterId !== this.#member.clusterId || this.isAllowed(id) || this.#isChecking) {

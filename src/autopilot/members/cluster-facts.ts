@@ -1,6 +1,10 @@
 /**
- * What a running member knows about its cluster in one round, and the terms in which the rules of
- * `decide-change.ts` judge it: which voters work, who is alive, who may join, and who must go.
+ * The facts from which autopilot decides on a change of the membership (`decide-change.ts`). A
+ * running member gathers them in each round, which is its periodic survey of the other members.
+ *
+ * The functions here interpret the facts: which voters work, who is alive, who may join, and who
+ * must go. "The list" is the list of the members that the cluster should have
+ * (`../wanted-list.ts`).
  */
 import { majorityOf } from "../../base/majority.ts";
 import { memberIdText, type Member } from "../../storage/membership/member.ts";
@@ -25,7 +29,10 @@ export interface MemberFacts extends Member {
    * count if it came from another member, or from another, empty process.
    */
   readonly response: SurveyResponse | undefined;
-  /** How long the member has answered heartbeats while nothing has answered questions at its URLs. */
+  /**
+   * How long the member has been responding to raft's heartbeats, but not to the questions that
+   * autopilot sends to its peer URLs.
+   */
   readonly unreachedMs?: number | undefined;
 }
 
@@ -59,7 +66,7 @@ export interface ClusterFacts {
   readonly moved: ReadonlyMap<bigint, readonly string[]>;
   /** The cluster's current members, including this member. */
   readonly members: readonly MemberFacts[];
-  /** The newcomers whose process number was never a member ID, the longest waiting first. */
+  /** The newcomers whose `process` was never used as a member ID, the longest waiting first. */
   readonly newcomers: readonly Newcomer[];
   /** The responses from all other addresses of the list. */
   readonly responses: readonly SurveyResponse[];
@@ -69,8 +76,8 @@ export interface ClusterFacts {
    */
   readonly transfers: number;
   /**
-   * How often this member has given up a learner within the last hour. Each time doubles the time
-   * that the next learner gets to catch up.
+   * How often this member has removed a stuck learner within the last hour. Each removal doubles
+   * the time that the next learner gets to catch up.
    */
   readonly learnersGivenUp: number;
   /** Time since this member last asked for a transfer. */
@@ -130,7 +137,10 @@ export function admissibleNewcomers({ newcomers, list }: ClusterFacts): Newcomer
 export const membersAt = ({ members }: ClusterFacts, address: MemberAddress): MemberFacts[] =>
   members.filter((member) => isSameMember(member, address));
 
-/** Whether a newcomer could be added, if no learner were in its way. */
+/**
+ * Whether a newcomer is ready to be added. It may still have to wait, because the cluster gets only
+ * one learner at a time.
+ */
 export const isNewcomerWaiting = (facts: ClusterFacts): boolean =>
   admissibleNewcomers(facts).some((newcomer) => membersAt(facts, newcomer).length === 0);
 
@@ -165,11 +175,12 @@ export function unconfirmedVoters(facts: ClusterFacts): MemberFacts[] {
 }
 
 /**
- * Whether a silent member that somebody else has added must go.
+ * Whether an unlisted member that does not respond, such as one that was added by hand, must be
+ * removed.
  *
  * Whoever has added it may be about to start it, so a learner stays until it keeps a listed member
  * from joining. But a voter that has never started raises the quorum, and after the next failure
- * nobody could remove it. So such a voter goes soon.
+ * nobody could remove it. So such a voter is removed after `Timing.givenUpMs`.
  */
 function isAbandoned(facts: ClusterFacts, member: MemberFacts): boolean {
   if (isAlive(facts, member)) return false;

@@ -1,10 +1,13 @@
 /**
- * Decides the next change that brings a running cluster closer to the list of members.
+ * Decides autopilot's next change of the membership. Each change brings a running cluster closer to
+ * _the list_: the members that it should have (`../wanted-list.ts`). An _empty process_ is a member
+ * that has started without data.
  *
- * Only the leader changes the members, because only it knows who follows. It makes one change per
- * round. It changes no member while it lacks a majority of working voters, while its list names no
- * voter, or while a listed voter has another list. Otherwise the first row that applies decides.
- * The times are for an election timeout of 1 s.
+ * Only the leader changes the members, because only it knows which members keep up. It makes one
+ * change per round, which is autopilot's periodic check. It changes no member while it lacks a
+ * majority of working voters, while its list names no voter, or while a listed voter has another
+ * list. Otherwise the first row that applies decides. The times are for an election timeout of 1
+ * s.
  *
  * | Situation                                                            | Change                  |
  * | -------------------------------------------------------------------- | ----------------------- |
@@ -29,7 +32,7 @@
  * Invariants:
  *
  * - A change needs a majority of working voters, both before and after it.
- * - A voter that the leader hears is removed only if a majority has taken it off the list.
+ * - A voter that responds to the leader is removed only if a majority has taken it off the list.
  * - A new member is always a learner, with an ID that was never used.
  */
 import { majorityOf } from "../../base/majority.ts";
@@ -92,7 +95,8 @@ export function decideChange(facts: ClusterFacts): Change | Wait | undefined {
   const decision = untrustedListWait(facts) ?? firstChangeOrWait(facts, RULES);
   if (decision !== undefined && decision.kind !== "wait") return decision;
 
-  // A wait for the members does not keep the leadership from going where it belongs.
+  // Even while a change of the members must wait, the leadership may go to a voter with a higher
+  // priority.
   return handOverToPriority(facts, decision !== undefined) ?? decision;
 }
 
@@ -108,8 +112,8 @@ function untrustedListWait(facts: ClusterFacts): Wait | undefined {
 }
 
 /**
- * Returns the first change that a rule proposes, or else the first wait. So a member that must wait
- * does not hold up another member.
+ * Returns the first change that a rule proposes, or else the first wait. So if the change for one
+ * member must wait, the change for another member is still made.
  */
 function firstChangeOrWait(facts: ClusterFacts, rules: readonly Rule[]): Change | Wait | undefined {
   const results = rules.flatMap((rule) => rule(facts) ?? []);
@@ -122,25 +126,25 @@ function firstChangeOrWait(facts: ClusterFacts, rules: readonly Rule[]): Change 
  * ID.
  *
  * While the old ID still responds, the empty process may be a second process with the same name, so
- * it waits.
+ * nothing is removed.
  */
 function removeReplacedMember(facts: ClusterFacts): Change | Wait | undefined {
   // These members hold the name or a URL that a newcomer needs.
   const holders = admissibleNewcomers(facts).flatMap((newcomer) => membersAt(facts, newcomer));
-  const gone = holders.find((holder) => !isAlive(facts, holder));
-  if (gone !== undefined) {
+  const deadHolder = holders.find((holder) => !isAlive(facts, holder));
+  if (deadHolder !== undefined) {
     return {
       kind: "remove",
-      id: gone.id,
-      reason: `${nameAndId(gone)} does not respond, and a member without data has started in its place`,
+      id: deadHolder.id,
+      reason: `${nameAndId(deadHolder)} does not respond, and a member without data has started in its place`,
     };
   }
 
-  const [living] = holders;
-  if (living === undefined) return undefined;
+  const [livingHolder] = holders;
+  if (livingHolder === undefined) return undefined;
   return waitFor(
     "old-id-alive",
-    `an empty member has the name or URL of ${nameAndId(living)}, which still responds`,
+    `an empty member has the name or URL of ${nameAndId(livingHolder)}, which still responds`,
   );
 }
 
@@ -161,7 +165,8 @@ function promoteOrGiveUpLearner(facts: ClusterFacts): Change | Wait | undefined 
     return { kind: "promote", id: ready.id, reason: `${nameAndId(ready)} keeps up with the log` };
   }
 
-  // Without the doubling, two slow learners would displace each other for ever.
+  // The time to catch up doubles with each removed learner. Otherwise two slow learners would
+  // displace each other for ever.
   const catchUpMs = timing.catchUpMs * 2 ** facts.learnersGivenUp;
   const stuck = learners.find(
     ({ silentMs, knownMs }) => silentMs >= timing.givenUpMs || knownMs >= catchUpMs,
@@ -265,8 +270,8 @@ function decideAsFollower(facts: ClusterFacts): Change | Wait | undefined {
     return waitFor("learner", "this member is a learner, and serves clients once it is promoted");
   }
 
-  const leading = members.find(({ id }) => id === leader);
-  if (leading?.response?.cluster === undefined || managesMembers(leading.response)) {
+  const leaderFacts = members.find(({ id }) => id === leader);
+  if (leaderFacts?.response?.cluster === undefined || managesMembers(leaderFacts.response)) {
     return undefined;
   }
 
@@ -280,7 +285,7 @@ function decideAsFollower(facts: ClusterFacts): Change | Wait | undefined {
   if (differingLists !== undefined) return differingLists;
   if (!isChangeNeeded(facts)) return listsWait(list, facts.newcomers) ?? unlistedWait(facts);
 
-  const reason = `the membership must be changed, but the leader ${nameAndId(leading)} runs without --autopilot=members`;
+  const reason = `the membership must be changed, but the leader ${nameAndId(leaderFacts)} runs without --autopilot=members`;
   return facts.sinceTransferMs < transferPauseMs(facts)
     ? waitFor("leadership", reason)
     : { kind: "transfer", id: selfId, reason };

@@ -1,6 +1,7 @@
 /**
- * Decides when a leader hands its leadership over: because it is not on the list, or because
- * another voter has a higher `--autopilot-leader-priority`.
+ * Decides when autopilot transfers the leadership. A leader hands over because it is not on the
+ * list of the members that the cluster should have (`../wanted-list.ts`), or because another voter
+ * has a higher `--autopilot-leader-priority`.
  */
 import { waitFor, type Wait } from "../journal.ts";
 import { LEADER_PRIORITY_DEFAULT } from "../settings.ts";
@@ -17,7 +18,7 @@ import {
 
 /**
  * Transfers the leadership if this leader is not on the list. That must come before other changes,
- * because new members ask only listed members.
+ * because a new member contacts only the members on the list.
  */
 export function handOverIfUnlisted(facts: ClusterFacts): Change | Wait | undefined {
   const isSelfListed = facts.members.some(
@@ -42,8 +43,9 @@ export function handOverIfUnlisted(facts: ClusterFacts): Change | Wait | undefin
  * Transfers the leadership to the working voter with the highest priority, if that priority is
  * higher than this leader's.
  *
- * @param isChangePending Whether a change of the members waits. The next leader then needs the part
- *   `members`, or it would be asked to transfer the leadership back.
+ * @param isChangePending Whether a change of the membership is waiting. If so, only a voter that
+ *   runs autopilot's part `members` may take over. Any other leader could not make the change, and
+ *   would be asked to transfer the leadership back.
  */
 export function handOverToPriority(
   facts: ClusterFacts,

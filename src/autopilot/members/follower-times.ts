@@ -1,7 +1,8 @@
 /**
  * Measures how long each follower has been known to this leader, and has kept up with it. Raft
- * shows only the present state of a follower, but a promotion or a transfer needs a follower that
- * has been stable for a while.
+ * shows only the present state of a follower, but autopilot promotes a learner, or transfers the
+ * leadership to a voter, only if that follower has been stable for a while. The times are updated
+ * once per round, which is autopilot's periodic check.
  */
 import type { FollowerState } from "../../server/member/cluster/steering.ts";
 import type { Timing } from "../settings.ts";
@@ -13,7 +14,10 @@ export interface FollowerDurations {
   readonly knownMs: number;
 }
 
-/** The times of a member that this member does not lead. */
+/**
+ * The times for a member that is not a follower of this member: the leader itself, or any member if
+ * this member does not lead.
+ */
 export const NO_TIMES: FollowerDurations = { silentMs: 0, keptUpMs: 0, knownMs: 0 };
 
 interface FollowerRecord {

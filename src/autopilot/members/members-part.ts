@@ -1,9 +1,11 @@
 /**
- * The part `members`: autopilot makes the cluster match the list of members.
+ * The part `members`: autopilot makes the cluster match the list of the members that it should have
+ * (`../wanted-list.ts`).
  *
  * **The danger.** Raft is safe only while each member ID remembers its votes and the entries that
- * it has acknowledged, and while there is one history. A wiped disk, an old copy of a disk, a
- * second bootstrap and a forced start each break that, and etcd relies on its operator to notice.
+ * it has acknowledged, and while all logs belong to one _history_, or sequence of writes. A wiped
+ * disk, an old copy of a disk, a second bootstrap and `--force-new-cluster` each break that, and
+ * etcd relies on its operator to notice.
  *
  * **The mechanism.** In each situation of a member, one function decides from plain facts, and one
  * file gathers those facts and carries the decision out:
@@ -83,7 +85,8 @@ export class MembersPart implements RunningPart {
   ): Promise<boolean> {
     const { platform, journal, orders, timing } = this.#context;
 
-    // 1. Learn from the others, and go no further if two histories serve.
+    // 1. Update the notes from the others' reports. Stop here if the cluster has split into two
+    //    histories that both serve clients.
     await this.#updateNotes(responses);
     const isInConflict = await this.#waitIfInConflict(allResponses);
     if (isInConflict) return false;
@@ -146,7 +149,8 @@ export class MembersPart implements RunningPart {
       isServing: true,
     };
     const wait = await waitWithCounts(this.#run, facts, other, this.#countWrites);
-    // Only `set-aside` is returned. After `continue`, it is the other side that must act.
+    // A choice is returned only if a person has ordered `set-aside`, which gives up this member's
+    // data. After `continue`, the members of the other history must act instead.
     const choice = await orders.onWait("members", wait);
     if (choice !== undefined) this.#run.startAgain(GIVEN_UP);
     return true;
@@ -214,15 +218,17 @@ export class MembersPart implements RunningPart {
       }
     }
 
-    // A URL is dropped with its member, so that it is not applied to a later member. A member that
-    // is catching up does not know all members yet, so it drops nothing.
+    // Forget a URL once neither a member nor the list has it. Otherwise a later member at that URL
+    // would seem to have been taken off the list. A member that is catching up does not know all
+    // members yet, so it forgets nothing.
     const isCurrent = leader !== 0n && this.#member.observe().appliedTerm === term;
     const addresses = [...steering.members(), ...lists.list.addresses];
     const listedUrls = [...new Set(listed)].filter(
       (url) => !isCurrent || addresses.some(({ peerUrls }) => peerUrls.includes(url)),
     );
 
-    // The leader writes the backup, so it knows at first hand whether there is a conflict.
+    // The leader writes the backup, so it knows at first hand whether another cluster owns the
+    // backup, which `conflict` records.
     if (leader === this.#member.memberId) {
       conflict = backup?.state.conflict ?? (isBackupChecked ? undefined : conflict);
     }

@@ -1,6 +1,10 @@
 /**
- * Finds the members that run with their data at new peer URLs. Raft knows them by their IDs, so
- * reaching them there needs no quorum.
+ * Lets autopilot find the members that have kept their data, but now run at other peer URLs than
+ * the cluster has stored. Raft knows members by their IDs, so its messages can be sent to the new
+ * URLs at once, even without a quorum that could store them.
+ *
+ * The new URLs come from the list of the members that the cluster should have
+ * (`../wanted-list.ts`).
  */
 import type { Member } from "../../storage/membership/member.ts";
 import { runningOf, sharesUrl, type SurveyResponse, type MemberAddress } from "../survey.ts";

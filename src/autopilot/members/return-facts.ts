@@ -1,4 +1,11 @@
-/** The input and the output of `decideReturn`, for a member that starts with data. */
+/**
+ * The input and the output of `decideReturn`. With autopilot, a member that starts with data (it
+ * _returns_) first asks the other members and the backup whether that data is outdated. Only then
+ * does it start raft.
+ *
+ * A _forced start_ is a start as with `--force-new-cluster`. The _listed_ members are those that
+ * the cluster should have (`../wanted-list.ts`).
+ */
 import { type BackupFacts } from "../history/backup-check.ts";
 import { type Wait } from "../journal.ts";
 import type { Orders } from "../orders/orders.ts";
@@ -32,8 +39,8 @@ export interface ReturnFacts extends QuorumFacts {
    */
   readonly backup: BackupFacts | "none" | undefined;
   /**
-   * Set if an earlier check has found that the backup has moved on: the entry that this member must
-   * have. A later failure of the store must not end that wait.
+   * Set if an earlier check has found entries in the backup that this member lacks. It is the index
+   * that the log must reach. The member keeps waiting even if the backup storage fails later.
    */
   readonly awaitedIndex?: number | undefined;
   /** Where the backup ended when the last start took entries from it; undefined if it took none. */
@@ -61,6 +68,9 @@ export type ReturnDecision =
   | { readonly kind: "skip-force"; readonly reason: string }
   | Wait;
 
-/** Whether the wait is still so short that the other members may only be slower to boot. */
+/**
+ * Whether this member has waited so briefly that the members which do not respond may simply still
+ * be booting.
+ */
 export const isEarly = ({ waitedMs, timing }: ReturnFacts): boolean =>
   waitedMs < timing.givenUpMs / 2;

@@ -1,10 +1,13 @@
 /**
- * The choices that a waiting member offers to a person when every way to continue may lose writes.
- * What a choice promises is data, and its sentences are made from that, so that the simulation can
- * check each promise.
+ * Builds the choices that autopilot offers to a person when every way to continue may lose writes.
+ * The person picks one with an _order_: `walnut autopilot continue` or `set-aside` (`orders.ts`).
  *
- * Invariant: an order answers one offer. It names the cause of the wait, the member and the end of
- * its log, and has no effect in any other state.
+ * What a choice promises is kept as data (`Promised`), and the sentences for the person are made
+ * from that data. So the simulation can check that each promise is kept.
+ *
+ * Invariant: an order is valid only for the offer that the person has seen. The order names the
+ * cause of the wait, the member's ID and its last log index, and has no effect once any of these
+ * has changed.
  */
 import { counted } from "../../base/display/counted.ts";
 import { shellPath } from "../../base/display/shell-word.ts";
@@ -110,17 +113,21 @@ const NO_LOSS = writesText(0);
 export const isLossless = ({ promise }: Choice): boolean => promise?.lostWrites === 0;
 
 /**
- * Words the loss of the writes that only one side has.
+ * Describes what is lost if one of two histories is given up: the writes that only that history
+ * has.
  *
  * @param lostWrites Undefined if they could not be counted.
- * @param holder Names that side, for example as `this member has`.
+ * @param holder The end of the phrase "writes that only", such as `this member has`.
  */
 export function lossText(lostWrites: number | undefined, holder: string): string {
   if (lostWrites === 0) return NO_LOSS;
   return `${lostWrites === undefined ? "any writes" : writesText(lostWrites)} that only ${holder}`;
 }
 
-/** Words what a member does after `set-aside`: as the aim of the choice, and as its result. */
+/**
+ * Describes what a member does once `set-aside` has emptied it. `aim` is the short phrase for the
+ * choice's first line, and `result` is the full description.
+ */
 function describeEmptyMember(
   member: Exclude<Promised["member"], "serves">,
   others: string | undefined,

@@ -1,6 +1,8 @@
 /**
- * The files through which a waiting member and a person's command talk. They are in the data
- * directory, so whoever may change the member's files may give an order, and nobody else.
+ * When autopilot needs a person's decision, the waiting member offers choices, and the person picks
+ * one with an _order_: `walnut autopilot continue` or `set-aside` (`orders.ts`). The member and
+ * that command communicate through two files. These are in the data directory, so whoever may
+ * change the member's files may give an order, and nobody else.
  *
  *     DIR/autopilot-offer.json           what the member waits for, and the choices
  *     DIR/autopilot-order.KIND.STATE.AT  the order
@@ -60,8 +62,9 @@ export async function maybeReadOffer(disk: Disk, dataDir: string): Promise<Offer
   const offer = await maybeReadJson(disk, offerPath(dataDir), offerReader);
   if (offer === undefined) return undefined;
 
-  // A choice becomes a file name. Root may run the command, and must not create a file wherever the
-  // member's user tells it to.
+  // The command builds the order's file name from a choice. It may run as root, while the member's
+  // user can write anything into the offer. So drop each choice that does not give a valid name,
+  // since it could make root create a file at another path.
   const choices = offer.choices?.filter((each) => ORDER_NAME.test(orderName(each)));
   return { ...offer, choices };
 }

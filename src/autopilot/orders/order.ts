@@ -1,6 +1,7 @@
 /**
- * The data of the exchange between a waiting member and a person: the member offers `Choice`s, and
- * the person gives an `Order`. `orders.ts` explains the exchange.
+ * The types for a decision that autopilot leaves to a person. The waiting member offers `Choice`s,
+ * and the person picks one with an `Order`: `walnut autopilot continue` or `set-aside`. `orders.ts`
+ * explains the exchange.
  */
 
 /**
@@ -43,9 +44,15 @@ export interface Promised {
   readonly member: "serves" | "joins" | "restores" | "may-restore" | "stays-down";
   /** Whether the backup is then restored, or continued from this member's data. */
   readonly backup?: "restored" | "continued" | undefined;
-  /** The clients' writes since the fork that were counted in the history that is given up. */
+  /**
+   * The number of client writes that the choice loses. They were counted in the history that is
+   * given up, from the point where the two histories diverged.
+   */
   readonly lostWrites?: number | undefined;
-  /** Whether nothing is served or restored if the backup's cluster responds through the storage. */
+  /**
+   * Whether the member first asks, through the backup storage, if the cluster that wrote the backup
+   * still runs. If that cluster responds, the member neither serves nor restores.
+   */
   readonly unlessOwnerRuns: boolean;
 }
 
@@ -56,16 +63,17 @@ export interface Choice extends Omit<Order, "at"> {
   /** The command line, for a shell on the member's machine. */
   readonly command: string;
   /**
-   * When the choice is right, and its aim, in one line. An offer stays in the data directory of a
-   * stopped member, and an offer from an earlier release lacks this field, `loses` and `promise`.
+   * When the choice is right, and its aim, in one line. This field, `loses` and `promise` are
+   * optional, because the data directory of a stopped member may still have an offer from an
+   * earlier release, which lacks them.
    */
   readonly when?: string | undefined;
   /** What the choice loses, in one line. */
   readonly loses?: string | undefined;
   readonly promise?: Promised | undefined;
   /**
-   * Whether the choice gives up no write of a client. A count of 0 in `promise` says less, because
-   * there may be writes that nobody could count.
+   * Whether the choice gives up no write of a client. `promise.lostWrites` can be 0 while this is
+   * false, because there may be writes that could not be counted.
    */
   readonly losesNothing?: boolean | undefined;
 }

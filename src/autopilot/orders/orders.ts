@@ -2,9 +2,9 @@
  * Orders: how a person decides what autopilot cannot.
  *
  * **The danger.** If every way forward may give up writes, only a person can know whether a machine
- * is gone for good, or which of two histories is the real one. But a member that waits to start
- * serves no requests, and cannot check a token. And a decision that was right a while ago may be
- * harmful now.
+ * is gone for good, or which side to keep after a cluster's log has split into two histories. But a
+ * member that waits to start serves no requests, and cannot check a token. And a decision that was
+ * right a while ago may be harmful now.
  *
  * **The mechanism.** The member and the person talk through files in the data directory
  * (`order-files.ts`), so only someone who may change the member's files can decide.
@@ -13,12 +13,12 @@
  *    (`choices.ts`).
  * 2. `walnut autopilot continue` or `set-aside` shows the offer, asks for confirmation, and leaves
  *    an _order_ (`plan-order.ts`).
- * 3. In its next round, the member deletes the order, and then carries it out.
+ * 3. At its next periodic check, the member deletes the order, and then carries it out.
  *
  * **What never happens.** No order is carried out twice. No order outlives the offer that it
  * answers: the member drops it if the cause of its wait or the end of its log has changed, or after
- * `ORDER_MINUTES_MAX` minutes. Later writes in the backup void an order only for a wait with
- * `changedAt`.
+ * `ORDER_MINUTES_MAX` minutes. If the wait has `Wait.changedAt`, the member also drops an order
+ * that was given before the backup got its latest entries.
  */
 import { DiskError } from "../../base/platform/disk-error.ts";
 import type { Platform } from "../../base/platform/platform.ts";
@@ -30,8 +30,9 @@ import { ORDER_MINUTES_MAX, type Choice, type Order } from "./order.ts";
 import { takeOrders, writeOffer } from "./order-files.ts";
 
 /**
- * The interval at which the journal gets new numbers for a wait that is otherwise the same. The
- * other history may still take writes, and the journal would log each change of its counts.
+ * The reason of a wait may count the writes of another history that still serves, and so change in
+ * every round. The journal would log each change. So if only the numbers have changed, it gets the
+ * new text at most once in this interval.
  */
 const REFRESH_MS = 60_000;
 
@@ -41,7 +42,7 @@ const waitIdentity = ({ reason, choices }: Wait): string =>
 
 /**
  * The member's side of the exchange. One object serves the whole process, because an order often
- * takes effect in the next run.
+ * takes effect only after autopilot has restarted the member.
  */
 export class Orders {
   /**
@@ -50,8 +51,8 @@ export class Orders {
    */
   force: "flag" | "order" | undefined;
   /**
-   * Whether this process has obeyed `--force-new-cluster`. The flag then does not count as a
-   * left-over yet.
+   * Whether this process has obeyed `--force-new-cluster`. If so, autopilot does not yet report the
+   * flag as forgotten in the settings.
    */
   hasForcedByFlag = false;
   readonly #platform: Platform;
@@ -106,7 +107,8 @@ export class Orders {
       }
       this.#writtenReason = wait.reason;
       if (!isShown) this.#shown = { wait, at: clock.now() };
-      // An order for a stopped member is kept until the start reaches a wait that needs a person.
+      // An order may have been given while the member was stopped. Leave it in place during the
+      // start, until the member reaches a wait that needs a person.
       return wait.needsPerson ? this.#takeOrder(wait) : undefined;
     });
 

@@ -1,7 +1,11 @@
 /**
- * The person's side of an order, for `walnut autopilot continue` and `set-aside`. A command first
- * gets a plan, which says what the order would do and lose, and carries it out only after the
- * person has confirmed it.
+ * Implements `walnut autopilot continue` and `set-aside`, with which a person makes a decision that
+ * autopilot must not make. Such a decision is an _order_, and usually picks one of the choices that
+ * a waiting member offers (`orders.ts`). A _forced start_ is a start as with
+ * `--force-new-cluster`.
+ *
+ * A command first gets a plan, which says what the order would do and lose, and carries it out only
+ * after the person has confirmed it.
  *
  * | The member                  | The command                                           |
  * | --------------------------- | ----------------------------------------------------- |
@@ -30,7 +34,7 @@ type Dependencies = Pick<Platform, "disk" | "clock">;
 
 /**
  * How long the command waits for the member to take its order. A waiting member looks for an order
- * every two election timeouts, and may wait for the store in between.
+ * every two election timeouts, and may wait for the backup storage in between.
  */
 const TAKEN_WITHIN_MS = 10_000;
 const POLL_MS = 100;
@@ -88,15 +92,16 @@ export async function planOrder(
     };
   }
 
-  // Otherwise the member must be stopped, and the choice is worded here, from its files.
+  // Otherwise the member must be stopped, and the command builds the choice itself, from the
+  // member's files.
   await mustBeStopped(disk, layout, kind, offered?.reason);
   const own = await historyOfFiles(dependencies, { dataDir, walDir });
-  const waited =
+  const lastWaitText =
     offered === undefined
       ? ""
       : `. It last waited because ${offered.brief?.finding ?? offered.reason}`;
   const brief = {
-    finding: `The member does not run${waited}`,
+    finding: `The member does not run${lastWaitText}`,
     sides: [ownSide(own)],
     advice: offered?.brief?.advice,
     cure: offered?.brief?.cure,
@@ -182,8 +187,9 @@ async function giveOfferedOrder(
 ): Promise<string> {
   const offered = await maybeReadOffer(disk, dataDir);
 
-  // A count may grow while a person reads the offer, and that does not void the consent. But
-  // consent to a choice that loses nothing is no consent to a loss.
+  // The number of lost writes may have grown while the person was reading the offer, and the
+  // confirmation still holds then. But if the person has confirmed a choice that lost nothing, and
+  // it now loses writes, the person must look again.
   const isSame = (now: Choice): boolean =>
     now.kind === choice.kind &&
     now.state === choice.state &&

@@ -1,7 +1,8 @@
 /**
- * Compares the hash of a running member's keys with the other members, and carries out
- * `decideComparison`. It compares after the member's start, after an election or a change of the
- * CORRUPT alarms, and at intervals.
+ * Autopilot's check for a member whose keys have diverged from the rest of the cluster. A running
+ * member compares the hash of its keys with those of the other members, and acts as
+ * `decideComparison` says. It compares after the member's start, after an election or a change of
+ * the CORRUPT alarms, and at intervals.
  *
  * A comparison makes every member hash all its keys, so the interval grows with the size of `db`.
  * The member acts only if two conclusive comparisons in a row have the same kind of result.
@@ -23,8 +24,9 @@ import { decideComparison, type Comparison } from "./decide-comparison.ts";
 import { readHashes } from "./hashes.ts";
 
 /**
- * The bytes that a member hashes in a second on average, for the comparisons of all members
- * together. Hashing a mebibyte takes up to 10 ms.
+ * The budget for hashing. Each member starts comparisons, and each comparison makes all members
+ * hash their keys. The interval is chosen so that a member hashes at most this many bytes per
+ * second on average. Hashing a mebibyte takes up to 10 ms.
  */
 const HASHED_BYTES_PER_SECOND = kibibytes(512);
 
@@ -35,7 +37,10 @@ export class Comparisons {
   #comparisonCount = 0;
   /** When the last comparison ended. */
   #endedAt = Number.NEGATIVE_INFINITY;
-  /** The number of comparisons in a row that have left something to do. Each doubles the pause. */
+  /**
+   * The number of comparisons in a row that were inconclusive, or found a problem. Each doubles the
+   * pause before the next.
+   */
   #retries = 0;
   /** The IDs in the CORRUPT alarms at the last round, joined by commas. */
   #lastAlarms = "";
@@ -85,7 +90,8 @@ export class Comparisons {
     if (decision === undefined) {
       journal.onWait("repair", undefined);
     } else if (!isConfirmed) {
-      // Confirm the new result after the shortest pause.
+      // A new result is not acted on yet. Repeat the comparison after the shortest pause, to
+      // confirm it.
       this.#retries = 1;
     } else if (decision.kind === "wait") {
       journal.onWait("repair", decision);
@@ -131,7 +137,8 @@ export class Comparisons {
     const alarms = this.#corruptAlarms();
     const isRepaired = alarms.includes(selfId) && (await this.#wasRepaired());
 
-    // If a member was added during the comparison, its majority may no longer be a majority.
+    // If a member was added during the comparison, the members with equal hashes may no longer be a
+    // majority.
     const hasNewMember = steering.members().some(({ id }) => !members.some((old) => old.id === id));
     if (hasNewMember) return { kind: "unknown" };
     return decideComparison({

@@ -1,6 +1,10 @@
 /**
- * Gathers the facts for `decideStop` while a running member has damaged files, and carries out the
- * decision. To stop the member, it ends the run with `AUTOPILOT_DAMAGED`.
+ * Handles damage that autopilot's background check (`file-pass.ts`) has found in the files of a
+ * running member. The member stops for a repair only if it can come back. This class gathers the
+ * facts for that decision (`decideStop`), and carries it out.
+ *
+ * To stop the member, it fails the current start (`Run`) with `AUTOPILOT_DAMAGED`. `repairs.ts`
+ * then takes over.
  */
 import type { Member } from "../../server/member/member.ts";
 import { AutopilotError } from "../errors.ts";
@@ -16,9 +20,15 @@ export class DamageWatch {
   readonly #member: Member;
   readonly #repairs: Repairs;
   readonly #leaderTransfers = new RecentEvents();
-  /** The survey for the current damage; undefined while the files are sound. */
+  /**
+   * Asks the other members whether they can do without this member's files; undefined while the
+   * files are sound.
+   */
   #support: SupportSurvey | undefined;
-  /** Doctor's verdict on the current damage; undefined until a decision has needed it. */
+  /**
+   * Whether `db` can be rebuilt from the log, according to `walnut doctor`; undefined until a
+   * decision has needed to know.
+   */
   #canRebuild: boolean | undefined;
 
   constructor(run: Run, member: Member, repairs: Repairs) {

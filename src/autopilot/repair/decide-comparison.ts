@@ -1,6 +1,7 @@
 /**
- * Decides what follows from a comparison of hashes. Each member compares for itself, and repairs
- * only itself. The first row that applies decides:
+ * Decides what autopilot does after a member has compared the hash of its keys with those of the
+ * other members (`comparisons.ts`). Each member makes its own comparison, and repairs only itself,
+ * if it runs with autopilot's part `repair`. The first row that applies decides:
  *
  * ```text
  * result                                          decision

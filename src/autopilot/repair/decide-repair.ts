@@ -1,6 +1,11 @@
 /**
- * Decides what a stopped member does with files that may be damaged, from the verdict of `walnut
- * doctor` and the responses of the other members. The first row that applies decides:
+ * Decides how autopilot repairs a stopped member whose files may be damaged. It uses the verdict of
+ * `walnut doctor` and the responses of the other members.
+ *
+ * The other members _support_ a repair if a majority of the voters has a leader, undamaged files
+ * and equal keys (`decide-support.ts`). To _rejoin_ is to give up all files, and join under a new
+ * member ID. "etcd's check" is the comparison of hashes at a start. The first row that applies
+ * decides:
  *
  * ```text
  * situation                                             decision
@@ -69,9 +74,9 @@ export type Repair =
   | Wait;
 
 /**
- * Returns the members in a member's files that should be asked for support. The snapshot of a
- * restore has its only member without a name, and at a URL that may have changed since. That member
- * is left out, because it is this member itself.
+ * Given the members that the damaged files name, returns those to ask for support. After a restore,
+ * the snapshot names a single member, without a name and at a URL that may have changed since. That
+ * is this member itself, so it is not asked.
  */
 export function membersToAsk(members: readonly MemberAddress[]): readonly MemberAddress[] {
   const isRestoredAlone = members.length === 1 && members[0]!.name === "";
@@ -91,7 +96,8 @@ export function decideRepair(facts: RepairFacts): Repair {
     // a new cluster.
     if (symptom === "refused" || diagnosis.log === "missing") return { kind: "exit" };
 
-    // A member whose log has lost entries would start, but should get a new ID if it can.
+    // A member whose log has lost entries would start, but may have forgotten writes that it has
+    // acknowledged. So it rejoins under a new ID if it can.
     const needsNewId = diagnosis.log !== "whole" && !diagnosis.isOnlyVoter && facts.mayRejoin;
     if (!needsNewId) {
       if (facts.repeats !== undefined) return facts.repeats;
@@ -107,7 +113,8 @@ export function decideRepair(facts: RepairFacts): Repair {
   if (localRepair !== undefined) return facts.repeats ?? localRepair;
 
   if (!facts.hasOthers) {
-    // If `db` is sound, a missing log may merely be in another directory.
+    // If `db` is readable and the log is missing, the log may merely be in another directory. The
+    // backup is not restored then.
     const mayBeMisplaced = diagnosis.log === "missing" && diagnosis.hasDatabase;
     const exit = exitBecause(
       facts,
@@ -141,8 +148,8 @@ function decideWithOthers(facts: RepairFacts): Repair {
     return exitBecause(facts, "others-differ", "another member differs, too");
   }
 
-  // If this member has acknowledged more than its log has, the log is an old copy. Fetching
-  // another member's `db` would hide that.
+  // The peers remember the highest index that this member has reported as stored. If its log ends
+  // before that index, the log is an old copy. Fetching another member's `db` would hide that.
   const isOldCopy = responses.some(
     (response) => (runningOf(response)?.asker.storedIndex ?? 0) > diagnosis.lastIndex,
   );
@@ -175,11 +182,13 @@ function maybeOtherClusterWait(
   { diagnosis, finding, doctor, responses }: RepairFacts,
   sameClusterResponses: readonly SurveyResponse[],
 ): Wait | undefined {
-  const foreign =
+  const foreignResponses =
     sameClusterResponses.length > 0 ? [] : responses.filter(({ cluster }) => cluster !== undefined);
-  if (!diagnosis.isMixed && foreign.length === 0) return undefined;
+  if (!diagnosis.isMixed && foreignResponses.length === 0) return undefined;
 
-  const which = diagnosis.isMixed ? "some of the files" : `unlike ${namesOf(foreign)}, the files`;
+  const which = diagnosis.isMixed
+    ? "some of the files"
+    : `unlike ${namesOf(foreignResponses)}, the files`;
   const reason = `${finding}. Nothing is changed, because ${which} belong to another cluster. Stop the member and check its volume; ${doctor} says more`;
   return waitForPerson("other-cluster", reason);
 }
@@ -191,14 +200,14 @@ function maybeLocalRepair({ symptom, diagnosis, finding }: RepairFacts): Repair 
     return { kind: "rebuild", reason: `${finding}; the database is rebuilt from the log` };
   }
   if (losslessRepair === undefined || !isOnlyVoter) return undefined;
-  // At a start, a missing log may be in a `--wal-dir` that was left out.
+  // If a start finds no log, the operator may only have forgotten `--wal-dir`.
   if (log === "missing" && symptom === "refused") return undefined;
   return { kind: "fix", reason: `${finding}; doctor has a repair that loses nothing` };
 }
 
 /**
  * Whether a response comes from the cluster of the damaged files. If the files show no cluster ID,
- * a common member is enough. If they show no members either, any cluster is taken for theirs.
+ * a common member is enough. If they show no members either, any cluster counts as the same.
  */
 function isOfSameCluster({ clusterId, members }: Diagnosis, { cluster }: SurveyResponse): boolean {
   if (cluster === undefined) return false;

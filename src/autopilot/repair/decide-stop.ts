@@ -1,7 +1,11 @@
 /**
- * Decides whether a running member with damaged files stops for a repair. While it runs it serves,
- * and what it has in memory or in open files may be all that is left. So it stops only if it can
- * come back. The first row that applies decides:
+ * Decides whether autopilot stops a running member with damaged files, to repair it. A running
+ * member still serves clients, and what it has in memory or in open files may be all that is left.
+ * So it stops only if it can come back.
+ *
+ * The other members _support_ a repair if a majority of the voters has a leader, undamaged files
+ * and equal keys (`decide-support.ts`). To _rejoin_ is to give up all files, and join under a new
+ * member ID. The first row that applies decides:
  *
  * ```text
  * situation                                             decision
@@ -102,9 +106,10 @@ function keepRunning({ finding, doctor }: StopFacts, cause: Wait["cause"], why: 
 }
 
 /**
- * If this member leads with a damaged `db`, returns a transfer to the sound voter with the longest
- * log. A follower that needs a snapshot would reject the snapshots of this leader, and so could
- * never support the repair.
+ * If this member leads with a damaged `db`, returns a leadership transfer to the undamaged voter
+ * with the longest log. A follower that is far behind needs a snapshot, but would reject the
+ * damaged snapshots of this leader. It would never catch up, and so could never support the
+ * repair.
  */
 function maybeTransfer(facts: StopFacts): Stop | undefined {
   const view = facts.responses.map(runningOf).find((peer) => peer?.hasQuorum === true);

@@ -1,8 +1,11 @@
 /**
- * Decides whether the cluster can do without this member's files. It can if a majority of the
- * voters, not counting this member, has a leader, has just read its own files, and has the same
- * keys. The voters of that majority are the supporters. Without them the damaged files may be the
- * best that is left, and a copy of a wrong member could outvote the right one.
+ * Before autopilot replaces the files of a damaged member, it must know that the cluster can do
+ * without them. This file decides that.
+ *
+ * The cluster can if a majority of the voters, not counting this member, has a leader, has just
+ * checked its own files, and has the same keys. These voters are the _supporters_ of the repair.
+ * Without them, the damaged files may be the best that is left. And if the member copied the `db`
+ * of a member with wrong keys, those two could outvote a member with the right keys.
  */
 import { majorityOf, maybeMajority } from "../../base/majority.ts";
 import type { Member } from "../../storage/membership/member.ts";
@@ -18,7 +21,10 @@ export interface SupportFacts {
   readonly finding: string;
   /** The command line of `walnut doctor` for this member. */
   readonly doctor: string;
-  /** The responses of the other members of this cluster to a question with `confirm` and `check`. */
+  /**
+   * The responses of the other members of this cluster. They were asked to confirm their quorum,
+   * and to check their files (`Question.confirm` and `Question.check`).
+   */
   readonly responses: readonly SurveyResponse[];
   /** The hashes of the other members' keys; undefined until a `Compare` has asked for them. */
   readonly hashes: Hashes | undefined;
@@ -34,7 +40,7 @@ export interface Supporter extends Member {
 /** The result if a majority supports the repair. */
 export interface Supported {
   readonly kind: "supported";
-  /** The cluster as a member sees it that has just confirmed its leader. */
+  /** The state of the cluster, as reported by a member that has just confirmed its quorum. */
   readonly view: Running;
   /** The supporters that can send their `db` and have all committed entries. The leader comes last. */
   readonly sources: readonly Supporter[];
@@ -51,7 +57,10 @@ export interface Compare {
   readonly peers: readonly Member[];
 }
 
-/** Returns the state of a voter's files. A voter that cannot check its files counts as sound. */
+/**
+ * Returns the state of a voter's files. A voter that does not check its files, such as one without
+ * autopilot, counts as `sound`, which means undamaged.
+ */
 function fileStateOf({ response }: Supporter): string {
   return response.report?.repair?.files ?? "sound";
 }
@@ -76,7 +85,10 @@ export function isSound(voter: Supporter): boolean {
   return fileStateOf(voter) === "sound";
 }
 
-/** Returns the wait for a missing majority. It asks for a person once an election is overdue. */
+/**
+ * Returns the wait for a missing majority. It asks for a person once the majority has been missing
+ * for longer than an election takes.
+ */
 function noQuorumWait({ finding, doctor, isOverdue }: SupportFacts): Wait {
   const reason = `${finding}. Nothing is changed until a majority without this member runs, one of them with autopilot`;
   if (!isOverdue) return waitFor("no-quorum", reason);
@@ -96,12 +108,12 @@ export function decideSupport(facts: SupportFacts): Supported | Compare | Wait {
   if (voters.length < quorum) return noQuorumWait(facts);
 
   // 2. A majority must have found its own files sound.
-  const sound = voters.filter(isSound);
-  const damaged = voters.filter((voter) => fileStateOf(voter) === "damaged");
-  if (voters.length - damaged.length < quorum) {
+  const soundVoters = voters.filter(isSound);
+  const damagedVoters = voters.filter((voter) => fileStateOf(voter) === "damaged");
+  if (voters.length - damagedVoters.length < quorum) {
     return waitForPerson(
       "others-damaged",
-      `${finding}, and the files of ${namesOf(damaged)} are damaged, too. Nothing is changed. Save a snapshot of a sound member now, and ` +
+      `${finding}, and the files of ${namesOf(damagedVoters)} are damaged, too. Nothing is changed. Save a snapshot of a sound member now, and ` +
         `check the disks. Then stop the damaged members: ${facts.doctor} prints the ways out`,
     );
   }
@@ -109,11 +121,13 @@ export function decideSupport(facts: SupportFacts): Supported | Compare | Wait {
     "checking",
     `${finding}. The other members check their own files and keys first`,
   );
-  if (sound.length < quorum) return checkingWait;
+  if (soundVoters.length < quorum) return checkingWait;
 
   // 3. A majority of the voters must be sound and have the same hash.
-  if (hashes === undefined) return { kind: "compare", clusterId: view.clusterId, peers: sound };
-  const groups = groupsByHash(sound, hashes);
+  if (hashes === undefined) {
+    return { kind: "compare", clusterId: view.clusterId, peers: soundVoters };
+  }
+  const groups = groupsByHash(soundVoters, hashes);
   const group = maybeMajority(groups, voterCount);
   const isUnanimous = groups.length < 2;
   if (group === undefined) {

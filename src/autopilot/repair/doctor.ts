@@ -1,6 +1,6 @@
 /**
  * The interface through which autopilot uses the verdicts and repairs of `walnut doctor`.
- * `examine.ts` implements it. The host loads that file only when there is damage.
+ * `examine.ts` implements it. The server loads that file only when there is damage.
  */
 import type { Platform } from "../../base/platform/platform.ts";
 import type { Member } from "../../storage/membership/member.ts";
@@ -16,7 +16,7 @@ export interface Diagnosis {
   /**
    * Whether no repair may be tried. That is so if the files are locked, belong to another user or
    * are of another version, if the disk is full, if the log may be in another directory, or if the
-   * member seems to be the only voter but may not be.
+   * files disagree on whether the member is the only voter.
    */
   readonly isBlocked: boolean;
   /** Whether `db` and the log belong to different clusters. */

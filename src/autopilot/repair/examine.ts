@@ -1,5 +1,6 @@
 /**
- * Implements `Doctor` with the code of `walnut doctor`, which is in `recovery/verdict`. The rules
+ * Examines and repairs the files of a damaged member for autopilot. It implements the interface
+ * `Doctor` with the code of the command `walnut doctor`, which is in `recovery/verdict`. The rules
  * for verdicts and repairs are all there; this file gathers the facts and translates the result.
  */
 import { silentLog } from "../../base/platform/log.ts";
@@ -59,7 +60,9 @@ async function examine(
   let facts = await readDirectory(platform, dataDir, { walDir, segmentBytes });
   facts = await withAllPages(platform, { ...facts, appliedAtStop }, hasFailedToStart);
 
-  // Find out what a salvage would save, if the member may have to do with its own files.
+  // The member may have to be repaired from its own files alone: if it is the only voter, or if
+  // `db` would be rebuilt from the log. Then also find out what can be salvaged from the damaged
+  // files.
   const firstVerdict = judge(facts);
   if (isOnlyVoter(facts, firstVerdict) || firstVerdict.recovery?.from === "without-db") {
     facts = await withSalvageFacts(quietPlatform, facts);
@@ -108,7 +111,8 @@ async function withAllPages(
   hasFailedToStart: boolean,
 ): Promise<DirectoryFacts> {
   const { db, layout } = facts;
-  // Doctor expects a start to go back to the previous transaction, but a start has just failed.
+  // Doctor expects that a start gets past this damage by using the previous transaction of `db`.
+  // But a start has just failed, so rule that transaction out.
   if (db.state === "damaged" && hasFailedToStart && judge(facts).starts) {
     return { ...facts, previous: undefined };
   }
@@ -170,12 +174,14 @@ function maybeLosslessRepair({ refusal, recovery, lost }: Verdict): Diagnosis["l
 function diagnosisOf(facts: DirectoryFacts, verdict: Verdict, isMisplaced: boolean): Diagnosis {
   const { refusal, conditions } = verdict;
   const { cluster, member } = identityOf(facts);
-  const isObstructed = conditions.some(({ kind }) => kind === "disk-full" || kind === "owner");
+  const hasDiskOrOwnerProblem = conditions.some(
+    ({ kind }) => kind === "disk-full" || kind === "owner",
+  );
   const isIntact = INTACT_DATA_CODES.test(refusal?.code ?? "") || refusal?.code === "BOLT_VERSION";
-  const mayHaveGrown = isOnlyVoter(facts, verdict) && areMembersInDoubt(facts);
+  const mayHaveOtherVoters = isOnlyVoter(facts, verdict) && areMembersInDoubt(facts);
   return {
     refusal: refusal?.detail,
-    isBlocked: isObstructed || isIntact || isMisplaced || mayHaveGrown,
+    isBlocked: hasDiskOrOwnerProblem || isIntact || isMisplaced || mayHaveOtherVoters,
     isMixed: isDatabaseForeign(facts, refusal),
     log: logStateOf(facts),
     lastIndex: historyOf(facts)?.lastIndex ?? 0,

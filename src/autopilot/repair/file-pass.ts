@@ -1,7 +1,10 @@
 /**
- * Reads `db` and the WAL of a running member again and again, to find damage before a restart needs
- * the files. One reading of both is a pass. A pass is slow, so that it does not take the disk from
- * clients, unless a damaged member waits for its result.
+ * Autopilot's background check of a running member's files. It reads `db` and the WAL again and
+ * again, to find damage before a restart needs them. One reading of both is a _pass_.
+ *
+ * A pass is normally slow, to leave the disk to clients. It runs fast if another member is damaged,
+ * because that member is not repaired until this member has confirmed that its own files are
+ * intact.
  */
 import { CodedError } from "../../base/errors.ts";
 import { mebibytes } from "../../base/units.ts";
@@ -61,7 +64,7 @@ export class FilePass {
 
   /**
    * Returns the state of the files for a damaged member, which repeats its `request` until the
-   * state is known. A new request orders an urgent pass. The files are `sound` only after a pass
+   * state is known. A new request triggers a fast pass. The files are `sound` only after a pass
    * that began after the request was first made.
    */
   stateFor(request: bigint): "sound" | "damaged" | "checking" {

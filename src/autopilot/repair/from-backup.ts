@@ -1,10 +1,11 @@
 /**
- * The last resort of a single member whose files cannot be repaired: it moves them aside, and
- * restores its backup as if they were gone. Autopilot never deletes those files.
+ * Autopilot's last resort for the only member of a cluster, if its files cannot be repaired: the
+ * member moves them aside, and restores its backup as if they were gone. Autopilot never deletes
+ * those files.
  *
- * The backup may lack the last writes. So the member does that by itself only if its files prove
- * that the backup has their whole history, and nothing else. Otherwise it offers the choice to a
- * person.
+ * The backup may lack the last writes. So the member does that by itself only if its log is
+ * complete and ends with the same entry as the backup, so that nothing is lost. Otherwise it offers
+ * the choice to a person.
  */
 import type { BackupFinding } from "../../backup/service/contract.ts";
 import { BackupError } from "../../backup/service/errors.ts";
@@ -27,7 +28,7 @@ export interface LastResortFacts extends Offerer {
   readonly doctor: string;
   /** The URL of the backup. */
   readonly url: string;
-  /** The listed members. */
+  /** The members that the cluster should have (`../wanted-list.ts`). */
   readonly addresses: readonly MemberAddress[];
   /** What is at that URL, or why it cannot be read. */
   readonly found: BackupFinding | BackupError;
@@ -81,11 +82,12 @@ function describeFlaw(
 }
 
 /**
- * Carries out `decideLastResort`, and waits for as long as that says so.
+ * Gathers the facts for `decideLastResort`, and repeats that until the decision is no longer to
+ * wait, or a person has made a choice.
  *
  * @param repeats returns the wait that applies if files were moved aside too often
- * @returns the order to move the files aside, or undefined if there is no backup
- * @throws the cause of the run's end
+ * @returns the plan to move the files aside, or undefined if there is no backup
+ * @throws if the member is stopped or restarted meanwhile
  */
 export async function replaceByBackup(
   run: Run,
@@ -118,10 +120,10 @@ export async function replaceByBackup(
       if (error instanceof BackupError) return error;
       throw error;
     });
-    const compared = isLogWhole
+    const comparison = isLogWhole
       ? await awaitBackup(backup.compare(files).catch(ignoreFailure))
       : undefined;
-    const isProven = compared?.relation === "same" && compared.mayContinue === true;
+    const isProven = comparison?.relation === "same" && comparison.mayContinue === true;
 
     const { addresses } = await lists.refresh();
     const decision = decideLastResort({

@@ -1,7 +1,8 @@
 /**
- * Reads the hashes of several members' keys. Two hashes can be compared only if they are for the
- * same revision and the same compact revision. It uses etcd's `HashKV` request between peers, so
- * members without autopilot respond too.
+ * Reads the hashes of several members' keys, with which autopilot finds a member whose data has
+ * diverged. Two hashes can be compared only if they are for the same revision and the same compact
+ * revision. It uses etcd's `HashKV` request between peers, so members without autopilot respond
+ * too.
  */
 import { groupsOf } from "../../base/majority.ts";
 import type { HashKVResponse } from "../../base/proto/generated/etcdserverpb/maintenance.ts";
@@ -12,8 +13,9 @@ import type { Run } from "../run.ts";
 import { ignoreFailure } from "../errors.ts";
 
 /**
- * The comparable hashes, by member ID. `behind` stands for this member if it has applied all
- * committed entries, and still lacks the revision or the compaction. It differs from every hash.
+ * The comparable hashes, by member ID. This member gets `behind` instead of a hash if it has
+ * applied all committed entries, and still lacks the compared revision or compaction. It has then
+ * diverged, so `behind` differs from every hash.
  */
 export type Hashes = ReadonlyMap<bigint, number | "behind">;
 
@@ -62,8 +64,9 @@ export async function readHashes(
   // 2. Give the other members time to reach that revision.
   await run.pause(timing.busyRoundMs);
 
-  // 3. Ask them. For the revision of a compaction, a member may respond with the hash from before
-  //    the compaction. So in that case, ask for the current revision and check that it is the same.
+  // 3. Ask them. If the chosen revision is also the compact revision, a member may respond with its
+  //    hash from before that compaction. So in that case, ask for the current revision instead, and
+  //    accept the hash only if that is still the chosen revision.
   const askedRevision = revision === compactRevision ? 0 : revision;
   const hashes = new Map<bigint, number | "behind">([[firstPeer.id, reference.hash]]);
   const addIfComparable = (id: bigint, response: HashKVResponse | undefined): void => {

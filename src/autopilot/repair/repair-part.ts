@@ -1,10 +1,11 @@
 /**
- * The part `repair` finds damage in a member's files or keys, and repairs it if that loses nothing.
- * This is the main file of `repair/`.
+ * Autopilot's part `repair` finds damage in a member's files or keys, and repairs it if that loses
+ * nothing. This is the main file of `repair/`.
  *
  * The danger: damage that nobody notices can spread, or wait until a second disk fails. But a
  * repair is dangerous too. Damage often has a common cause, so the damaged files may be the best
- * that is left, and a copy of a wrong member could outvote the right one.
+ * that is left, and a member that copies wrong keys could help to outvote a member with the right
+ * keys.
  *
  * A member goes through these states:
  *
@@ -13,15 +14,15 @@
  * 2. Damaged, but running. What it has in memory and in open files may be all that is left, so it
  *    stops only when it knows that it can come back (`decide-stop.ts`). A member whose keys differ
  *    from the majority's skips this state, and stops at once.
- * 3. Stopped. A run that ends because of the files, or a start that fails because of them, leads to
- *    a `Suspicion`. `repairs.ts` gets the verdict of `walnut doctor`, and `decide-repair.ts`
- *    chooses the repair: from the member's own files, with another member's `db` (`transfer.ts`),
- *    by joining again with a new ID, or from the backup (`from-backup.ts`).
+ * 3. Stopped. If the member stops or fails to start because of its files, the error becomes a
+ *    `Suspicion`. `repairs.ts` gets the verdict of `walnut doctor`, and `decide-repair.ts` chooses
+ *    the repair: from the member's own files, with another member's `db` (`transfer.ts`), by
+ *    joining again with a new ID, or from the backup (`from-backup.ts`).
  *
- * A member never gives up its files for those of the others unless a majority without it has a
- * leader, has just checked its own files, and has one hash (`decide-support.ts`). It never keeps
- * its ID without its whole log, which has its votes and all that it has acknowledged, unless it is
- * the only voter. And a repair moves the old files aside. They are deleted only after
+ * A member replaces its files with data of the others only if a majority without it has a leader,
+ * has just checked its own files, and has equal hashes (`decide-support.ts`). It keeps its ID only
+ * if its log is complete or it is the only voter, because the log records its votes and the entries
+ * that it has acknowledged. A repair moves the old files aside. They are deleted only after
  * `DIRECTORIES_KEPT` later moves.
  *
  * `RepairPart` drives the first two states, and sends this member's `db` to damaged members.

@@ -1,6 +1,7 @@
 /**
- * Repairs a stopped member between two of its starts: it gathers the facts for `decideRepair`, and
- * carries out the decision. One object serves the whole process, so that it can count restarts.
+ * Autopilot's repair of a member that has stopped because of its files, before the member is
+ * started again. This class gathers the facts for `decideRepair`, and carries out the decision. One
+ * object serves the whole process, so that it can count restarts.
  */
 import { CodedError } from "../../base/errors.ts";
 import { type Layout, layoutOf } from "../../storage/data-directory/layout.ts";
@@ -75,8 +76,8 @@ export class Repairs {
   }
 
   /**
-   * Completes a repair that a crash has interrupted. Call it before each start, because such a
-   * directory could look like an empty one.
+   * Completes a repair that a crash has interrupted. Call it before each start, because a
+   * half-repaired data directory could be mistaken for that of a new member.
    */
   async completeInterrupted(): Promise<void> {
     const { platform, options } = this.#context;
@@ -107,8 +108,9 @@ export class Repairs {
     const peer = runningOf(response);
     if (peer?.clusterId !== clusterId || peer.memberId !== memberId) return;
 
-    // The log of a restored member has no names. If the name is this member's own, the other
-    // process is a clone, for which the start has its own wait.
+    // The log of a restored member does not record names, so use the name that the peer reports. If
+    // that is this member's own name, the peer is a clone of this member. The start detects a clone
+    // separately, and waits.
     const name = owner.name || response.report!.name;
     if (name === run.self.name) return;
     const detail = `the log in ${this.#layout.walDir} is that of ${name} (${memberIdText(memberId)}), which runs elsewhere`;
@@ -118,7 +120,7 @@ export class Repairs {
   /**
    * Repairs the member, and waits for as long as that takes.
    *
-   * @returns undefined if the member may start again, or the order to move its files aside, after
+   * @returns undefined if the member may start again, or the plan to move its files aside, after
    *   which it starts as an empty member
    * @throws the suspicion's error if there is no repair; the error of a repair that has failed; the
    *   cause of the run's end

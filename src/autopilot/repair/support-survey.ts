@@ -1,6 +1,10 @@
 /**
- * Collects from the other members the facts that `decideSupport` needs. One object serves one case
- * of damage, so that the others check their files only once for it.
+ * Before autopilot replaces the files of a damaged member, a majority of the other members must
+ * _support_ that: they must have a leader, undamaged files and equal keys. This class asks them,
+ * and collects the facts for `decideSupport`.
+ *
+ * One object is used for as long as the damage lasts. It repeats the same request, so that the
+ * others check their files only once.
  */
 import { doctorCommand } from "../../server/member/start/doctor-advice.ts";
 import type { Wait } from "../journal.ts";
@@ -11,8 +15,9 @@ import type { Compare, SupportFacts } from "./decide-support.ts";
 import { readHashes } from "./hashes.ts";
 
 /**
- * A comparison makes the others hash all their keys. So if it ends in a wait, the pause before the
- * next comparison is this multiple of its duration.
+ * A comparison makes the others hash all their keys, which is expensive. So if the repair must
+ * still wait after a comparison, the pause before the next comparison is this multiple of its
+ * duration.
  */
 const PAUSE_FACTOR = 4;
 

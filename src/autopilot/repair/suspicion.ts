@@ -1,4 +1,7 @@
-/** Decides from the error that has ended a run whether the member's files should be examined. */
+/**
+ * When a member fails, or fails to start, autopilot decides here from the error whether the
+ * member's data may be corrupt. If so, `repairs.ts` examines the files.
+ */
 import { CodedError } from "../../base/errors.ts";
 import { DiskError } from "../../base/platform/disk-error.ts";
 import { isAboutData } from "../../server/member/start/doctor-advice.ts";

@@ -1,11 +1,14 @@
 /**
- * Brings the `db` of a running member to a damaged member. Raft cannot do that, because it sends a
- * snapshot only to a follower whose log is behind.
+ * Copies the `db` of a running member to a member whose own `db` is damaged, as one of autopilot's
+ * repairs. Raft cannot do that, because it sends a snapshot only to a follower whose log is
+ * behind.
  *
  * The damaged member does not download the file, since anybody who reaches a peer port could then
- * read all keys. It only names its source in its report. The source sees that in its next round,
- * and sends the file in pieces to the peer URL that the cluster has for the damaged member, as a
- * leader sends a snapshot. The response to each piece says how many bytes have arrived.
+ * read all keys. Instead it names the member that should send the file (the _source_) in the status
+ * report that members regularly request from each other (`../report.ts`). When the source next
+ * reads that report, it sends the file in pieces to the peer URL that the cluster has for the
+ * damaged member, as a leader sends a snapshot. The response to each piece says how many bytes have
+ * arrived.
  */
 import { CodedError } from "../../base/errors.ts";
 import type { DiskFile } from "../../base/platform/disk.ts";

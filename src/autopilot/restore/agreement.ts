@@ -1,9 +1,10 @@
 /**
- * Checks that empty members agree on their backup, before they restore it or bootstrap a cluster.
+ * When all members have started without data, autopilot restores their backup, or bootstraps a new
+ * cluster if there is no backup. This file first checks that the members agree on that backup.
  *
- * All must have the same URL and a key in common, and must find the same backup there. Otherwise a
- * machine that was rebuilt from an older copy of the settings could decide for all, and restore a
- * backup that ended long ago.
+ * All must have the same backup URL and an encryption key in common, and must find the same backup
+ * there. Otherwise a machine that was rebuilt from an older copy of the settings could decide for
+ * all, and restore a backup that ended long ago.
  */
 import { groupsOf } from "../../base/majority.ts";
 import { utcText } from "../../base/display/utc-time.ts";
@@ -59,8 +60,8 @@ export function backupSettingsWait(responses: readonly SurveyResponse[]): Wait |
 
 /**
  * Returns a wait unless all members find the same backup, because one URL can lead to a different
- * directory or bucket on each machine. A member that cannot read the backup holds up a restore, but
- * not a bootstrap.
+ * directory or bucket on each machine. If another member cannot read the backup, a restore waits
+ * for it. But if this member has found no backup, a bootstrap does not wait.
  *
  * @param name this member's name
  */
@@ -73,8 +74,10 @@ export function backupContentsWait(
   const ownEnd = endOf(responses.find((response) => response.name === name));
   if (ownEnd === undefined) return undefined;
 
-  const unread = responses.filter((response) => endOf(response) === "unknown");
-  const readers = responses.filter((response) => endOf(response) && !unread.includes(response));
+  const membersUnableToRead = responses.filter((response) => endOf(response) === "unknown");
+  const readers = responses.filter(
+    (response) => endOf(response) && !membersUnableToRead.includes(response),
+  );
   const groups = groupsOf(readers, endOf).map((group) => {
     const { at } = group[0]!.report!.backup!;
     const backup =
@@ -89,9 +92,9 @@ export function backupContentsWait(
     );
   }
 
-  if (unread.length === 0 || ownEnd === "none") return undefined;
+  if (membersUnableToRead.length === 0 || ownEnd === "none") return undefined;
   return waitFor(
     "restore",
-    `the backup is restored once ${namesOf(unread)} can read it, too. See the log there`,
+    `the backup is restored once ${namesOf(membersUnableToRead)} can read it, too. See the log there`,
   );
 }

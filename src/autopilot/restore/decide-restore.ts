@@ -1,7 +1,11 @@
 /**
- * Decides what a member does about the backup, once all listed members have responded that they are
- * empty. A restore takes the backup away from the cluster that wrote it, so that cluster must be
- * known to be gone. Equal peer URLs do not prove that, since `localhost` is the same everywhere.
+ * Decides whether autopilot restores the backup, once all listed members (`../wanted-list.ts`) have
+ * responded that they have no data.
+ *
+ * Only one cluster, the _owner_, may write to a backup. A restore makes the restored cluster the
+ * owner, so the old owner must be known to be gone. It still runs if it responds to a question that
+ * is left in the backup storage, or if the _end_ of the backup, its newest upload, keeps changing.
+ * Equal peer URLs do not prove that, since `localhost` is the same everywhere.
  *
  * The first row that applies decides:
  *
@@ -53,13 +57,15 @@ export interface RestoreFacts {
 }
 
 /**
- * For how many election timeouts the end of the backup must stay unchanged: if it was never seen to
- * change, and after one change. A killed member can cause one late upload, but not more.
+ * How long the end of the backup must stay unchanged before a restore, in election timeouts. The
+ * first value applies if the end was never seen to change, and the second after one change. One
+ * change does not prove a running owner, because the last upload of a killed member can arrive
+ * late.
  */
 const UNCHANGED_TIMEOUTS_MIN = [5, 30];
 /**
- * This many changes of the end prove a running owner, even of a release that does not answer
- * questions.
+ * This many changes of the end prove a running owner, even if its release is too old to answer the
+ * question in the backup storage.
  */
 export const CHANGES_OF_RUNNING_OWNER = UNCHANGED_TIMEOUTS_MIN.length;
 
@@ -78,8 +84,8 @@ export function decideRestore(facts: RestoreFacts): RestoreDecision {
     );
   }
 
-  const barred = maybeNoRestoreWait(facts, view);
-  if (barred !== undefined) return barred;
+  const noRestoreWait = maybeNoRestoreWait(facts, view);
+  if (noRestoreWait !== undefined) return noRestoreWait;
 
   const unchangedMsMin = (UNCHANGED_TIMEOUTS_MIN[view.changeCount] ?? Infinity) * electionMs;
   const isOwnerGone = view.owner === "cleared" && view.unchangedMs >= unchangedMsMin;
@@ -145,7 +151,8 @@ function unusableBackupWait(url: string, failure: Extract<BackupView, { kind: "f
     "the backup cannot be used, and may hold data, so no empty cluster is bootstrapped",
     failure,
   );
-  // The question to the owner is a write. A restore by hand can work where only writes fail.
+  // Autopilot must write to the backup storage to ask whether the owner runs. If only writes fail
+  // there, a restore by hand can still work.
   const mayBeReadable = ["BACKUP_UNREACHABLE", "BACKUP_DENIED", "BACKUP_FULL"].includes(
     failure.code,
   );

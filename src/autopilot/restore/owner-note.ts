@@ -1,7 +1,10 @@
 /**
- * The file by which an empty member remembers that it has seen another cluster use the backup at
- * its URL. Without the file, the member would take that backup over as soon as the other cluster is
- * down for a while. A person deletes the file to allow the restore.
+ * Autopilot restores the backup when all members are empty, unless the cluster that writes that
+ * backup (its _owner_) still runs. A member that has seen the owner running records that in a file,
+ * the owner note, and restores nothing while the file exists.
+ *
+ * Without the file, the member would take the backup over as soon as the owner is down for a while.
+ * A person deletes the file to allow the restore.
  */
 import { crc32c } from "../../base/binary/crc32c.ts";
 import type { Disk } from "../../base/platform/disk.ts";

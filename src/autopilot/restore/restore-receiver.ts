@@ -1,7 +1,7 @@
 /**
  * Both sides of `walnut autopilot restore`, by which a person gives data to a cluster whose members
- * are all empty and may not bootstrap. The source of the data is in no setting, so a later loss of
- * all volumes never brings that old state back.
+ * are all empty and may not bootstrap. This is a command and not a setting, because a setting would
+ * stay, and would restore the same old data again if all volumes were lost later.
  *
  * The command and the waiting member communicate through files:
  *
@@ -28,7 +28,10 @@ import type { Run } from "../run.ts";
 import { maybeReadJson, writeJson } from "../setting-files.ts";
 import { beginRestored, hasSeparateLog, keepRestored } from "./restored-files.ts";
 
-/** The notice of a waiting member. It has what the command needs to make that member's files. */
+/**
+ * The content of `autopilot-vacancy.json`, with which an empty member says that it is ready for the
+ * data. It has the settings that the command needs to build that member's files.
+ */
 export interface ReceiverNotice {
   /** A random ID, which is new each time that the member writes the notice. */
   readonly id: string;
@@ -78,8 +81,8 @@ export class RestoreReceiver {
       await makeDirectoryWithParents(disk, layout.dataDir);
     }
 
-    // 1. Write the notice, but only for a command. Otherwise the directory stays empty, as
-    //    `snapshot restore` requires.
+    // 1. Write the notice, but only while the command runs. At other times the directory stays
+    //    empty, as `snapshot restore` requires.
     const isCommandRunning = (await disk.list(layout.dataDir)).some(({ name }) =>
       name.startsWith(PART_NAMES.member + PREPARING),
     );

@@ -1,6 +1,7 @@
 /**
- * Moves the files of a restore into place, so that a crash at any step leaves a usable directory.
- * They are prepared inside the data directory, because that is often a mount point.
+ * Moves the files of a restore by autopilot (`restorer.ts`) into place, so that a crash at any step
+ * leaves a usable directory. They are prepared inside the data directory, because that is often a
+ * mount point.
  *
  * ```text
  * beginRestored                       keepRestored            installRestored
@@ -8,9 +9,10 @@
  * WAL_DIR.restored                                         →  WAL_DIR   (only with --wal-dir)
  * ```
  *
- * Invariant: `member.restored` exists only once the backup belongs to the cluster in those files,
- * or a person has supplied them (`restore-receiver.ts`). From then on, `installRestored` completes
- * the restore. Before that, it discards the files.
+ * Invariant: `member.restored` exists only once the restore is final: the restored cluster has
+ * taken over the right to write the backup, or a person has supplied the files
+ * (`restore-receiver.ts`). From then on, `installRestored` completes the restore. Before that, it
+ * discards the files.
  */
 import type { Disk } from "../../base/platform/disk.ts";
 import { joinPath, parentPath } from "../../base/platform/paths.ts";
@@ -49,8 +51,8 @@ export async function discardRestored(disk: Disk, layout: Layout): Promise<void>
   const stagedWalDirs = hasSeparateLog(layout)
     ? [layout.walDir + RESTORED, layout.walDir + RESTORED + RESTORING]
     : [];
-  // A start without the backup has ignored these files. They must never replace a `member`
-  // directory that is moved aside later.
+  // `member.restored` can be left over if the member was started without its backup, because such a
+  // start ignores it. Delete it, or it would be installed later, when `member` is moved aside.
   if ((await disk.stat(layout.memberDir + RESTORED)) !== undefined) {
     await disk.removeTree(layout.memberDir + RESTORED);
     await disk.syncFolder(layout.dataDir);

@@ -1,17 +1,19 @@
 /**
- * Restores the backup when all listed members have lost their data. This is the main file of
- * `restore/`.
+ * Autopilot's restore of the backup, when all listed members (`../wanted-list.ts`) have lost their
+ * data. This is the main file of `restore/`.
  *
- * The danger: a restore takes the backup away from the cluster that wrote it. Empty members may be
- * a test cluster with a copy of production's settings, or a member with newer data may be about to
- * return. But if they bootstrap an empty cluster instead, clients take that cluster for theirs.
+ * The danger: only one cluster, the _owner_, may write to a backup, and a restore takes that right
+ * away from the cluster that has it. Empty members may be a test cluster with a copy of
+ * production's settings, or a member with newer data may be about to return. But if they bootstrap
+ * an empty cluster instead, clients mistake it for the cluster that had their data.
  *
  * So while there is a backup, the members bootstrap nothing, and only the first listed member
  * restores it. The others then join that member. It goes through these states:
  *
  * 1. Watching. All members are empty and agree on the backup (`agreement.ts`). The member asks
- *    through the backup storage whether the owner still runs, and watches whether the end of the
- *    backup moves. A sign of life is recorded in an `OwnerNote`, which forbids the restore.
+ *    through the backup storage whether the owner still runs, and watches whether the _end_ of the
+ *    backup, its newest upload, changes. A sign of life is recorded in an `OwnerNote`, which
+ *    forbids the restore.
  * 2. Prepared. `decideRestore` has allowed the restore, and the files are downloaded, but nothing
  *    uses them yet (`restored-files.ts`). The owner and the members are checked again.
  * 3. Claimed. The member has begun to take the backup over for the new cluster. If the outcome is
@@ -20,7 +22,7 @@
  * 4. Kept. The backup belongs to the new cluster, and the member starts again with the files.
  *
  * Autopilot never restores over a member's data, never restores the backup of a cluster at other
- * addresses, and never takes a backup that it cannot read for an empty one.
+ * addresses, and never treats an unreadable backup as empty.
  *
  * `restore-receiver.ts` is a second way in: there a person supplies the data.
  */
@@ -54,15 +56,15 @@ const WAITING_CHECK_INTERVAL_TIMEOUTS = 10;
 /** The pause before the next attempt, after a restore has failed in a way that needs a person. */
 const FAILED_RESTORE_PAUSE_TIMEOUTS = 300;
 
-type Found = Extract<BackupFinding, { kind: "backup" }>;
+type FoundBackup = Extract<BackupFinding, { kind: "backup" }>;
 type FoundView = Extract<BackupView, { kind: "backup" }>;
 
 /** An end of the backup that is watched for changes, which would show that the owner runs. */
 interface WatchedEnd {
   readonly end: BackupEnd;
   /**
-   * Since when this end has been seen with all members empty. It is `NOT_WATCHING` from the time
-   * that a member is not known to be empty, until the next check.
+   * Since when this end has been unchanged while all members were empty. It becomes `NOT_WATCHING`
+   * when any member may have data, and stays so until the backup is checked again.
    */
   readonly since: number;
   /** How many changes of the end count as signs of an owner. */
@@ -104,8 +106,9 @@ export class Restorer {
   #mayRestore = false;
 
   /**
-   * The end of the backup for which files were prepared. `isClaimed` means that the cluster in
-   * these files may already own the backup, which then has another end.
+   * The end of the backup for which files were prepared. `isClaimed` means that this member has
+   * begun to take the backup over for the restored cluster. That may already have succeeded, and
+   * changed the backup's end.
    */
   #prepared: { readonly end: BackupEnd; isClaimed: boolean } | undefined;
   #failure: FailedRestore | undefined;
@@ -120,8 +123,8 @@ export class Restorer {
 
   /**
    * The end of the backup as this member reports it, on which all members must agree. Nothing is
-   * reported during a claim, which moves the end and must be completed whatever the others then
-   * see.
+   * reported while this member takes the backup over. The takeover itself changes the end, so the
+   * members may see different ends, and that must not keep it from being completed.
    *
    * `end` is `none` for an empty backup, and `unknown` if the backup is not checked yet or cannot
    * be read. Any other text identifies the backup's last frame.
@@ -151,8 +154,8 @@ export class Restorer {
       return;
     }
 
-    // The members were empty both before and after the sign of life, so it came from another
-    // cluster.
+    // The last check has found a running owner (`rejected`). All listed members were empty both
+    // before and after that check, so the owner is another cluster. Record that.
     if (this.#view?.kind === "backup" && this.#view.owner === "rejected") {
       await this.#ownerNote.write();
       this.#view = { ...this.#view, owner: "noted" };
@@ -162,7 +165,8 @@ export class Restorer {
 
     const interval = this.#needsPerson ? WAITING_CHECK_INTERVAL_TIMEOUTS : CHECK_INTERVAL_TIMEOUTS;
     const isDue = clock.now() - this.#checkedAt >= interval * options.electionMs;
-    // A claim whose outcome is unknown is repeated with the view that allowed it.
+    // If it is unknown whether the takeover of the backup has succeeded, it is repeated. So keep
+    // the result of the check that has allowed it.
     if (!isDue || this.#isClaiming) return;
 
     // Slow storage is reported only before the first result. After that, the wait that follows from
@@ -251,9 +255,10 @@ export class Restorer {
   }
 
   /**
-   * Pauses the watch while a listed member may have data. That member may be the owner, so a
-   * response to the question would prove no other cluster, and the question is dropped. The changes
-   * of the end that were seen so far count as at most one.
+   * Stops looking for a running owner while a listed member may have data. That member may itself
+   * be the owner. A response to the question in the backup storage would then not prove that
+   * another cluster runs, so the question is dropped. Changes of the backup's end may be that
+   * member's uploads too, so those seen so far count as at most one.
    */
   #interruptWatch(): void {
     this.#forgetView();
@@ -303,7 +308,8 @@ export class Restorer {
     } catch (error) {
       this.#run.throwIfAborted();
       if (!(error instanceof CodedError)) throw error;
-      // The storage may fail for the owner too, so its silence until now proves nothing.
+      // The storage may be failing for the owner too, which then could not respond. So its silence
+      // proves nothing, and the question must be asked anew.
       this.#question = undefined;
       return { kind: "failed", code: String(error.code), detail: error.detail };
     }
@@ -315,7 +321,7 @@ export class Restorer {
    *
    * @param began when the check began, on the monotonic clock
    */
-  async #watchOwner(found: Found, began: number): Promise<FoundView> {
+  async #watchOwner(found: FoundBackup, began: number): Promise<FoundView> {
     const { clock } = this.#run.context.platform;
     const last = this.#watchedEnd;
     const watched =
@@ -339,14 +345,14 @@ export class Restorer {
     if (last === undefined) return 0;
     // This member's own claim moves the end, too.
     if (this.#prepared?.isClaimed === true) return last.changeCount;
-    // A change while not all members were empty may be their own upload, so it does not prove
-    // another cluster.
+    // The end has changed while a listed member may have had data. That member may have made the
+    // upload, so it does not prove another cluster.
     if (last.since === NOT_WATCHING) return 1;
     return last.changeCount + 1;
   }
 
   /** Downloads the backup, and builds a member's files from it. The backup is not changed. */
-  async #prepare({ end, index, at }: Found): Promise<void> {
+  async #prepare({ end, index, at }: FoundBackup): Promise<void> {
     const { platform, options, journal } = this.#run.context;
     const { name, initialAdvertisePeerUrls: peerUrls, segmentBytes, emulate } = options;
     journal.onAction(

@@ -1,9 +1,11 @@
 /**
- * Decides how much history to give up when `db` is near its limit.
+ * Chooses the revision at which autopilot compacts, when `db` is near its quota or is about to fill
+ * the disk. `quota-compactor.ts` carries the decision out.
  *
  * The goal is to bring the data down to `TARGET_SHARE` of the limit, by compacting the oldest
- * history. Half of that gain is enough if more would cancel a watcher. If even half would, the
- * watcher gets some time to catch up, and is then canceled.
+ * history. But a compaction cancels the watchers that have not reached its revision. So it stops
+ * before the oldest watcher if that still frees at least half of the goal. Otherwise the watcher
+ * gets some time to catch up, and is then canceled.
  */
 import { humanBytes } from "../../base/display/human-bytes.ts";
 import type { MeasuredHistory } from "../../server/member/maintenance/space.ts";
@@ -76,8 +78,8 @@ export function decideCompaction(facts: CompactionFacts): CompactionDecision {
   );
   if (freeableBytes < GAIN_SHARE_MIN * limitBytes || goalBytes <= 0) return { kind: "keep" };
 
-  // 2. Keep it also if the alarm would stay. The history may be needed to undo what has filled
-  //    `db`.
+  // 2. Keep the history also if the NOSPACE alarm would stay after a compaction. The history may be
+  //    needed to undo what has filled `db`.
   const liveBytes = (totalBytes ?? 0) - freeableBytes;
   if (facts.hasAlarm && liveBytes > CLEAR_SHARE * limitBytes) return { kind: "keep" };
 
@@ -86,7 +88,8 @@ export function decideCompaction(facts: CompactionFacts): CompactionDecision {
   if (freesEnough(compactRevision)) return { kind: "done" };
 
   // 3. Spare the watchers if that frees enough. Stop one revision before the oldest watcher,
-  //    because an event may include the previous value.
+  //    because that watcher's next event may include the key's previous value, which a compaction
+  //    could remove.
   const goalRevision = savings.find(({ bytes }) => bytes >= goalBytes)!.revision;
   const harmlessRevision = Math.min(goalRevision, watchedRevision - 1);
   const isHarmless = freesEnough(harmlessRevision);

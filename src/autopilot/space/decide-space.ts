@@ -1,5 +1,8 @@
 /**
- * Decides in each round what this member does about space. The first row that applies decides:
+ * Decides what autopilot does about the size of this member's `db`, in each of its periodic checks
+ * (rounds). Members defragment one at a time, so a member first _claims the turn_: it announces its
+ * intention to the others. Urgent compactions are in `quota-compactor.ts`. The first row that
+ * applies decides:
  *
  * ```text
  * situation                                                  decision
@@ -30,14 +33,16 @@ const FREE_SHARE_MIN = 0.45;
 const FREE_BYTES_MIN = 100_000_000;
 const DEFRAGMENT_PERIOD_MS = 600_000;
 /**
- * If live data takes `TIGHT_SHARE` of the quota, or the file exceeds the quota, a gain of
- * `TIGHT_GAIN_SHARE` is enough.
+ * If live data takes `TIGHT_SHARE` of the quota, or the file exceeds the quota, a smaller gain
+ * justifies a defragmentation: `TIGHT_GAIN_SHARE` of the quota.
  */
 const TIGHT_SHARE = 0.85;
 const TIGHT_GAIN_SHARE = 0.1;
 /**
- * After this many fruitless defragmentations within an hour, autopilot waits for a person. After
- * this many misjudged defragmentations, it no longer counts on the empty space within pages.
+ * The limit for two kinds of unsuccessful defragmentations within an hour. When
+ * `SpaceFacts.fruitlessCount` reaches it, autopilot waits for a person. When
+ * `SpaceFacts.misjudgedCount` reaches it, autopilot no longer trusts its estimate of the empty
+ * space within pages.
  */
 const FRUITLESS_MAX = 3;
 
@@ -92,8 +97,9 @@ export type SpaceDecision =
 
 /** Returns undefined if there is nothing to do, and nothing to wait for. */
 export function decideSpace(given: SpaceFacts): SpaceDecision | undefined {
-  // After several wrong estimates, only free pages count as a gain. Wrong estimates say nothing
-  // about the disk, so they must not prevent a defragmentation that would end an alarm.
+  // If the empty space within pages was overestimated several times, count only wholly free pages
+  // as a gain. Defragmentations do not stop altogether: a wrong estimate is no sign of a faulty
+  // disk, and freeing those pages may still end an alarm.
   const facts =
     given.misjudgedCount < FRUITLESS_MAX ? given : { ...given, packedBytes: given.usedBytes };
   const decision =
@@ -173,9 +179,9 @@ function wantsDefragmentation(facts: SpaceFacts): boolean {
 }
 
 /**
- * Returns the unused bytes in the file that bring an alarm closer. Within the quota, free pages do
- * no harm, because writes reuse them. Empty space within pages is never reused, but it matters only
- * if live data takes most of the quota.
+ * Returns the unused bytes in the file that make a NOSPACE alarm more likely. While the file is
+ * within the quota, free pages do no harm, because writes reuse them. Empty space within pages is
+ * never reused, but it matters only if live data takes most of the quota.
  */
 function harmfulWasteBytes(facts: SpaceFacts): number {
   const { fileBytes, usedBytes, packedBytes, floorBytes, quotaBytes } = facts;
@@ -266,7 +272,10 @@ function explainAlarm(facts: SpaceFacts): SpaceDecision | undefined {
   );
 }
 
-/** Compacts the history that is older than an hour, unless any member has a retention of its own. */
+/**
+ * Compacts the history that is older than an hour, unless any member has
+ * `--auto-compaction-retention`.
+ */
 function decideHourly(facts: SpaceFacts): SpaceDecision | undefined {
   const { hourOldRevision: revision, peers } = facts;
   const hasRetention =

@@ -1,10 +1,12 @@
 /**
- * Tracks the limit that the disk sets for `db`, which takes the quota's place if it is smaller.
+ * Autopilot compacts before `db` reaches its quota. If the disk has less space than the quota, that
+ * space is the limit instead, and this class tracks it.
  *
- * A compaction frees nothing on the disk. It only keeps later writes from enlarging the file. So
- * when other files take the free space, the data that `db` already has is no reason to give up
- * history: that size is tolerated, and only writes beyond it lead to a compaction. The shortage may
- * well end before they come.
+ * Other files may suddenly fill the disk, so that the limit drops close to the data that `db`
+ * already has. That is a _shortage_. Compacting at once would lose history and free nothing on the
+ * disk, because a compaction only keeps later writes from enlarging the file. So the current size
+ * of the data is _tolerated_, and only writes beyond it lead to a compaction. The shortage may well
+ * end before those writes come.
  */
 import { dbGrowthBytes } from "../../base/disk-space.ts";
 import { levelsOf } from "./levels.ts";
@@ -51,14 +53,15 @@ export class DiskLimit {
     const wasDue = this.#isCompactionDue(sizes);
     this.#measuredBytes = limitBytes;
 
-    // If writes have passed the level, the compaction stays due. Otherwise a disk that shrinks at
-    // each measurement would excuse all growth.
+    // If a compaction was already due before this measurement, writes have caused that, and it
+    // stays due. Otherwise a disk that loses space at each measurement would raise the tolerated
+    // size each time, and `db` would never be compacted.
     if (!wasDue && this.#isCompactionDue(sizes)) this.#toleratedBytes = sizes.usedBytes;
   }
 
   /**
-   * Lowers the tolerated size when the data shrinks, so that the usual levels apply again after a
-   * compaction.
+   * Lowers the tolerated size when the data shrinks, so that the usual thresholds (`levels.ts`)
+   * apply again after a compaction.
    */
   onUsedBytes(usedBytes: number): void {
     this.#toleratedBytes = Math.min(this.#toleratedBytes, usedBytes);

@@ -1,6 +1,7 @@
 /**
  * Finds the key prefixes under which most of the data lies, so that an operator knows what to
- * delete. It takes the keys in any order, and needs bounded memory, so its sizes are estimates.
+ * delete. Autopilot logs them when live data fills the quota. The class takes the keys in any
+ * order, and needs bounded memory, so its sizes are estimates.
  */
 import { counted } from "../../base/display/counted.ts";
 import { quoteBytes } from "../../base/go/go-quote.ts";
@@ -9,7 +10,7 @@ import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.ts";
 
 const PREFIX_PARTS_MAX = 4;
 const PREFIX_BYTES_MAX = 100;
-/** When there are more prefixes, the smaller half is forgotten. */
+/** When more prefixes than this are tracked, the half with the fewest bytes is forgotten. */
 const PREFIXES_MAX = 4_000;
 /** A prefix is listed only if it has at least this share of all bytes. */
 const SHARE_MIN = 0.05;
@@ -49,8 +50,8 @@ export class LargestPrefixes {
   }
 
   /**
-   * Describes the largest prefixes, largest first. A size excludes the longer prefixes that are
-   * listed. Unprintable bytes are escaped.
+   * Describes the largest prefixes, largest first. If both `/a/` and `/a/b/` are listed, the size
+   * of `/a/` excludes the keys under `/a/b/`. Unprintable bytes are escaped.
    */
   describe(): string[] {
     const listed: [string, Usage][] = [];

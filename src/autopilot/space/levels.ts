@@ -1,6 +1,7 @@
 /**
- * The thresholds of the part `space`: the sizes of the data in `db` at which autopilot acts. With
- * little live data, they are these shares of the quota:
+ * The thresholds, or _levels_, at which autopilot acts to keep `db` below its quota. _Live data_ is
+ * the data that no compaction can free. With little live data, the levels are these shares of the
+ * quota:
  *
  * ```text
  * 50 %   the target of a compaction
@@ -25,11 +26,14 @@ export const TARGET_SHARE = 0.5;
  */
 export const CLEAR_SHARE = 0.9;
 /**
- * From this share of live data on, autopilot has too little space to work with, and etcd's rules
- * apply.
+ * If live data takes this share of the quota or more, compactions cannot free enough. The member
+ * then raises NOSPACE at the quota, as etcd does.
  */
 const FULL_SHARE = 0.97;
-/** The levels divide the space between this share, or the live data if that is more, and the quota. */
+/**
+ * The levels lie between a base and the quota. The base is this share of the quota, or the size of
+ * the live data if that is larger.
+ */
 const BASE_SHARE = 0.6;
 /** While autopilot frees space, `db` may grow to this multiple of its quota without an alarm. */
 const OVERRUN_FACTOR = 2;
@@ -68,8 +72,8 @@ export interface Levels {
  *
  * @param floorBytes the bytes that no compaction can free
  * @param capacityBytes the size of the file, plus what the disk has left for it
- * @param overdueMs for how long the file has been above the limit that applies without this
- *   argument
+ * @param overdueMs for how long `db` has exceeded the normal limit, which is the result for the
+ *   default value. During the first `CATCH_UP_MS`, only the disk limits `db`.
  */
 export function overrunLimitOf(
   quotaBytes: number,
@@ -85,9 +89,13 @@ export function overrunLimitOf(
 }
 
 /**
- * Returns how much of the empty space within pages raises no alarm. That space is an estimate, so
- * at most half of the quota is excused. On a small disk nothing is, because a larger file could
- * take the space that its defragmentation needs.
+ * Half-empty pages make `db` look fuller than it is, until a defragmentation packs them. Returns
+ * how many of their empty bytes are _excused_, which means that they do not count towards a NOSPACE
+ * alarm.
+ *
+ * The empty space is only an estimate, so at most half of the quota is excused. On a small disk
+ * nothing is excused, because the file could then grow into the space that its defragmentation
+ * needs.
  */
 export function excusedBytesOf(
   packableBytes: number,
@@ -108,8 +116,8 @@ export function excusedBytesOf(
  */
 export function diskLimitOf(disk: Omit<DbOnDisk, "quotaBytes">, writtenSegments: number): number {
   const { fileBytes, freeBytes, segmentBytes } = disk;
-  // Either the figure is wrong, or the next segment of the log stops the member whatever is
-  // compacted.
+  // With so little free space, either the disk reports a wrong number, or the next WAL segment will
+  // not fit and stops the member. A compaction helps in neither case.
   if (freeBytes < dbGrowthBytes(segmentBytes)) return Infinity;
   const growthBytes =
     spareBytes(freeBytes, segmentBytes) - logGrowthBytes(writtenSegments, segmentBytes);
@@ -117,9 +125,9 @@ export function diskLimitOf(disk: Omit<DbOnDisk, "quotaBytes">, writtenSegments:
 }
 
 /**
- * Returns the largest size for which a majority of the voters has space. A compaction takes the
- * history of the whole cluster, and cancels watchers on all members. That is too high a price for
- * disks without which the cluster goes on.
+ * Returns the largest size for which a majority of the voters has space. A compaction discards
+ * history and cancels watchers on all members. That price is too high if only a minority of the
+ * disks is short of space, because the cluster can continue without those members.
  *
  * @param limits the result of `diskLimitOf` for each voter; Infinity if it is unknown
  */

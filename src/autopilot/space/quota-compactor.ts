@@ -1,8 +1,8 @@
 /**
- * Keeps the data in `db` below the quota and within the disk, so that new writes reuse free pages
- * and the file does not grow. Writers can fill a quota between two of autopilot's periodic checks,
- * so the size is checked after each commit. While it is above the threshold for a compaction
- * (`levels.ts`), the compactor repeats these steps:
+ * Autopilot's compactor. It keeps the data in `db` below the quota and within the disk, so that new
+ * writes reuse free pages and the file does not grow. Writers can fill a quota between two of
+ * autopilot's periodic checks, so the size is checked after each commit. While it is above the
+ * threshold for a compaction (`levels.ts`), the compactor repeats these steps:
  *
  * 1. Finish the compactions that are running, which may already free enough.
  * 2. Measure how much a compaction at each revision would free.
@@ -135,8 +135,8 @@ export class QuotaCompactor implements QuotaGuard {
 
   /** Returns the size up to which `db` may exceed its quota without an alarm. See `overrunLimitOf`. */
   #overrunLimit(overdueMs?: number): number {
-    // Half-empty pages raise no alarm while they wait for a defragmentation, as long as all their
-    // data fits the quota.
+    // Half-empty pages make the live data look larger than it is. If a defragmentation is going to
+    // pack them, discount their empty space, so that data which fits the quota raises no alarm.
     const excusedBytes = excusedBytesOf(
       this.#packableBytes(),
       this.#space.quotaBytes,
@@ -166,7 +166,9 @@ export class QuotaCompactor implements QuotaGuard {
     this.#isLimitOfDisk = diskBytes < quotaBytes;
     this.#setFloor(this.#floorBytes);
 
-    // Writes reuse free pages, so a large file that waits for its defragmentation does not grow.
+    // `db` is no longer over its limit once the pages in use fit. The size of the file does not
+    // matter here: writes reuse its free pages, so it does not grow while it waits for a
+    // defragmentation.
     if (this.#space.heldBytes < Math.max(this.#space.quotaBytes, this.#overrunLimit())) {
       this.#overdueSince = undefined;
     }
@@ -280,7 +282,8 @@ export class QuotaCompactor implements QuotaGuard {
     );
     const tookMs = platform.clock.now() - began;
 
-    // Only a measurement of the whole history has `totalBytes`, and shows the slack and the floor.
+    // Only a measurement of the whole history has `totalBytes`, which gives the empty space within
+    // pages (`slackBytes`), and the bytes that no compaction can free (`floorBytes`).
     const { usedBytes, totalBytes } = history;
     this.slackBytes = Math.max(0, usedBytes - (totalBytes ?? usedBytes));
     this.#setFloor(totalBytes === undefined ? 0 : usedBytes - bytesFreedAt(history, Infinity));

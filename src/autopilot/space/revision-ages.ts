@@ -1,7 +1,8 @@
 /**
- * Finds the revision for the hourly compaction. Revisions have no timestamps, so it samples the
- * current revision once a minute. It also notes each compaction, whoever has made it, because
- * autopilot leaves the history to a client that compacts by itself.
+ * If nobody has compacted for an hour, autopilot compacts the history that is older than an hour.
+ * This class finds the revision for that. Revisions have no timestamps, so it samples the current
+ * revision once a minute. It also notes each compaction, whoever has made it, because autopilot
+ * must not interfere with a client that compacts regularly.
  */
 
 /** How much history the hourly compaction keeps, and also the interval between two such compactions. */

@@ -1,5 +1,6 @@
 /**
- * The part `space` keeps `db` within its quota and its disk. This is the main file of `space/`.
+ * Autopilot's part `space` keeps `db` within its quota and its disk. This is the main file of
+ * `space/`.
  *
  * The danger: every write adds a revision, and a `db` that reaches its quota raises NOSPACE, which
  * stops the writes of the whole cluster until an operator compacts, defragments and clears the
@@ -9,14 +10,14 @@
  * shrink the file, but it frees pages that later writes reuse. There are two loops:
  *
  * - `QuotaCompactor` checks the size after each commit, because writers can fill a quota between
- *   two rounds. As the data passes the thresholds of `levels.ts`, it compacts, then compacts
- *   without pauses, and then delays new writes.
+ *   two of autopilot's periodic checks (rounds). As the data passes the thresholds of `levels.ts`,
+ *   it compacts, then compacts without pauses, and then delays new writes.
  * - `SpacePart` does what can wait for a round. It measures the disk, gathers the facts for
  *   `decideSpace`, and carries out the decision: it clears an alarm, defragments while no other
  *   member does, or compacts the history that is older than an hour.
  *
- * If live data fills the quota, no compaction helps. etcd's rules then apply, and the alarm stays
- * until a person deletes keys or raises the quota.
+ * If live data fills the quota, no compaction helps. The member then raises NOSPACE as etcd does,
+ * and the alarm stays until a person deletes keys or raises the quota.
  *
  * Autopilot never deletes a key, never delays an entry that is committed, and does nothing about
  * space during a CORRUPT alarm. Its actions are ordinary etcd requests, so etcd members can follow
@@ -189,7 +190,8 @@ export class SpacePart implements RunningPart {
     const { fileBytes, isDefragmenting } = space;
     if (isDefragmenting) return;
 
-    // The end of the WAL is unknown during a cut. The last count then stays.
+    // The end of the WAL is unknown while a new segment is being started. The last count then
+    // stays.
     const logEnd = this.#member.files.logEnd();
     if (logEnd !== undefined) this.#writtenSegments = logEnd.sequence + 1;
     this.#isMeasuringDisk = true;
@@ -269,7 +271,8 @@ export class SpacePart implements RunningPart {
         // Most of the expected gain was empty space within pages, which is only an estimate.
         this.#misjudgedDefragmentations.add(clock.now());
       } else if (space.revision === revision) {
-        // Only a file without new writes counts, because they may take the space that was freed.
+        // Count a failure only if nothing was written meanwhile, because new writes may have taken
+        // the space that was freed.
         this.#fruitlessDefragmentations.add(clock.now());
       }
     }

@@ -1,7 +1,7 @@
 /**
- * Tracks what the other members have reported about their space. All members hold the same data,
- * and a compaction affects them all, so their quotas, disks and watchers count in this member's
- * decisions.
+ * Tracks what the other members report about their space in each round, which is autopilot's
+ * periodic survey (`../rounds.ts`). All members hold the same data, and a compaction affects them
+ * all, so their quotas, disks and watchers count when this member decides to compact.
  */
 import type { Member } from "../../server/member/member.ts";
 import type { SpaceReport } from "../report.ts";
@@ -24,7 +24,8 @@ export interface SpacePeer extends MemberAddress {
 
 /**
  * A member that has left this many questions in a row unanswered is no longer asked for its
- * watchers. It is more than 1, because one lost response must not cancel them.
+ * watchers. It is more than 1, because a compaction must not cancel a member's watchers just
+ * because one response was lost.
  */
 const MISSES_MAX = 3;
 
@@ -48,9 +49,9 @@ export class SpacePeers {
   }
 
   /**
-   * Whether this member should compact before the others do. The first member is the leader. If the
-   * leader lacks the part `space`, it is the member with the lowest ID that has the part and a
-   * leader.
+   * Whether this member should compact before the others do. Normally the leader goes first. If the
+   * leader runs without autopilot's part `space`, the member with the lowest ID goes first, among
+   * those that have the part and know a leader.
    */
   get isSelfFirst(): boolean {
     const { leadership, memberId } = this.#member;
@@ -94,8 +95,8 @@ export class SpacePeers {
     const missesOf = ({ id, silentMs }: SpacePeer): number =>
       silentMs === 0 ? 0 : (this.#missesById.get(id) ?? 0) + 1;
     this.#missesById = new Map(this.#peers.map((peer) => [peer.id, missesOf(peer)]));
-    const expected = this.#peers.filter(({ silentMs }) => silentMs < timing.catchUpMs);
-    this.quotaBytesMin = Math.min(...expected.map(({ space }) => space?.quotaBytes ?? Infinity));
+    const recentPeers = this.#peers.filter(({ silentMs }) => silentMs < timing.catchUpMs);
+    this.quotaBytesMin = Math.min(...recentPeers.map(({ space }) => space?.quotaBytes ?? Infinity));
     return this.#peers;
   }
 

@@ -1,8 +1,8 @@
 /**
- * Delays the writes that this member receives while `db` is about to fill, so that a compaction can
- * free space for them. Writes wait before they are proposed, and go on in the order of their
- * arrival. The gate never rejects a write: after the longest delay, a write goes on even without
- * space.
+ * Delays the writes that this member receives while `db` is about to fill, so that autopilot's
+ * compaction (`quota-compactor.ts`) can free space for them. Writes wait before they are proposed,
+ * and go on in the order of their arrival. The gate never rejects a write: after the longest delay,
+ * a write goes on even without space.
  */
 import { Fifo } from "../../base/collections/fifo.ts";
 import type { Clock, Timer } from "../../base/platform/clock.ts";
@@ -38,8 +38,8 @@ export class WriteGate {
   readonly #queue = new Fifo<DelayedWrite>();
   #timer: Timer | undefined;
   /**
-   * The average cost of a write. It stands in for the size of each proposal, so that no bookkeeping
-   * is needed when a write ends.
+   * The average cost of a write. The writes that are proposed but not applied are estimated as
+   * their number times this average. So no bookkeeping is needed when a write ends.
    */
   #averageCost = 0;
 

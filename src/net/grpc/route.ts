@@ -82,7 +82,7 @@ export class Router {
     const earlyRejection = isGrpc ? maybeEarlyRejection(fields, hasValidType) : undefined;
     const unsupportedEncoding = gzip || encoding === "identity" ? undefined : encoding;
     const rejection =
-      earlyRejection?.error ?? this.#maybeRejection(path, unsupportedEncoding, timeoutMs);
+      earlyRejection?.error ?? this.#maybeRejection(path, handler, unsupportedEncoding, timeoutMs);
 
     return {
       path,
@@ -106,10 +106,11 @@ export class Router {
   /** Returns the error of a call whose headers are well-formed, but which cannot be served. */
   #maybeRejection(
     path: string,
+    handler: Handler | undefined,
     unsupportedEncoding: string | undefined,
     timeoutMs: number | undefined,
   ): GrpcError | undefined {
-    if (!this.#handlers.has(path)) {
+    if (handler === undefined) {
       return new GrpcError(GrpcStatus.unimplemented, this.#unknownPathText(path));
     }
     if (unsupportedEncoding !== undefined) {

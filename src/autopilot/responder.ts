@@ -4,7 +4,7 @@
  *
  * The responder works from the moment that the peer port is open, long before the member runs,
  * because empty and waiting members must find each other. The steps of the start and the parts of
- * autopilot fill in its public fields as they learn more.
+ * autopilot (`members`, `space` and `repair`) fill in its public fields as they learn more.
  */
 import { CodedError } from "../base/errors.ts";
 import type { Member } from "../server/member/member.ts";
@@ -72,8 +72,8 @@ export class Responder {
   }
 
   /**
-   * Draws a new process number, because the cluster has used and removed the old number as a member
-   * ID.
+   * Draws a new process number. An empty member joins with that number as its member ID, so it
+   * needs a new number once the cluster has removed that ID.
    */
   renumber(): void {
     this.#process = this.randomId();
@@ -94,8 +94,8 @@ export class Responder {
   }
 
   /**
-   * Records the stored index of each other member, to recognize a member that comes back on an old
-   * copy of its disk.
+   * Records up to which index each other member has committed entries on its disk (`storedIndex`).
+   * That makes it possible to recognize a member that comes back on an old copy of its disk.
    */
   onResponses(responses: readonly SurveyResponse[], clusterId: bigint): void {
     for (const peer of responses.flatMap((response) => runningOf(response) ?? [])) {

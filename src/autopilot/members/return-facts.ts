@@ -22,8 +22,8 @@ export interface ReturnFacts extends QuorumFacts {
   /** Whether a person has told the only voter not to wait for the listed members. */
   readonly mayServeAlone?: boolean;
   /**
-   * One response for each address of the list, including this member's own, and for each member
-   * with other URLs.
+   * One response for each address of the list, including this member's own, and one for each member
+   * of the cluster whose URLs are not on the list.
    */
   readonly responses: readonly SurveyResponse[];
   /**

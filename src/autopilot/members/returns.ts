@@ -1,8 +1,15 @@
 /**
- * Starts a member with autopilot that has data, which is called _returning_. The data may be
- * outdated, so the member first checks it. This file does the I/O for `decideReturn`: it asks the
- * other members and the backup, and carries out each decision and each `walnut autopilot` command
- * of a person. It repeats that until the member may start, or this start is canceled.
+ * A member that starts with data is _returning_. Its data may be outdated, so autopilot checks the
+ * data before the member takes part in raft.
+ *
+ * This file does the I/O for `decideReturn`: it asks the other members and the backup, and carries
+ * out each decision and each `walnut autopilot` command of a person. It repeats that until the
+ * member may start, or this start is canceled.
+ *
+ * A _run_ is one start of the member within the process (`../run.ts`). An _order_ is a person's
+ * command. The _notes_ are what autopilot remembers on disk (`../history/notes.ts`). The backup's
+ * _owner_ is the cluster that writes it. To learn whether the owner still runs, a member leaves a
+ * question in the backup storage, and waits for the answer (`backup/continuous/owner-check.ts`).
  */
 import { BackupError } from "../../backup/service/errors.ts";
 import { AT_START, step } from "../../backup/service/ownership.ts";
@@ -46,8 +53,8 @@ const UNHEARD =
   "this member does not continue, because it could not hear whether the backup's cluster still runs. Repair the backup storage, or make sure that this cluster is gone, and run the command again: the member then goes on even without a response";
 
 /**
- * The errors of a store that would reject the question to the backup's owner each time. They must
- * not block a person's decision.
+ * The errors with which the backup storage would also reject every later question to the backup's
+ * owner. Asking again cannot help, so they must not block a person's order.
  */
 const LASTING_REJECTION_CODES: readonly string[] = ["BACKUP_DENIED", "BACKUP_FULL"];
 
@@ -59,8 +66,8 @@ export class Returns {
   /** Where the backup ended when the last run took entries from it; undefined if that run took none. */
   #caughtUpTo: number | undefined;
   /**
-   * Whether the last order was dropped with `UNHEARD`. A person who repeats the order knows of the
-   * doubt, and is obeyed.
+   * Whether the last order was dropped because it was unknown if the backup's owner still runs
+   * (`UNHEARD`). A person who repeats the order has been warned of that, and is obeyed.
    */
   #hasReportedUnheard = false;
 
@@ -85,8 +92,9 @@ export class Returns {
 
     const backupCheck = service && new BackupCheck(run, service, member, notes);
     const began = platform.clock.now();
-    // The result of the last check of the backup, and the count of its writes that may be under
-    // way.
+    // `backupFacts` is the result of the last check of the backup. `counting` resolves with the
+    // same facts, plus the numbers of writes in the log and in the backup. It is undefined until
+    // that count begins.
     let backupFacts: BackupFacts | undefined;
     let counting: Promise<BackupFacts> | undefined;
     // A person's `continue` can change these two.
@@ -134,7 +142,8 @@ export class Returns {
             ? backupCheck!.compareWithLog(lastCommitted)
             : backupCheck!.catchUp(backupFacts!, lastCommitted));
           if (typeof result !== "number") {
-            // Before a forced start, also ask through the store whether the cluster still runs.
+            // Before a forced start, also ask through the backup storage whether the cluster still
+            // runs.
             backupFacts = wouldForce ? await backupCheck!.withOwnerState(result) : result;
             break;
           }
@@ -211,7 +220,8 @@ export class Returns {
         case "start":
           await noteBackup(run, notes, backupFacts, isOnlyVoter ? own.last.index : undefined);
           journal.onWait("members", undefined);
-          // If writes were given up, a forced start bumps the revision. It does not ask again.
+          // If writes were given up, the revision must be bumped. So restart with a forced start,
+          // which makes the bump and does not repeat this check.
           if (isOnlyVoter && (await isLossNoted(platform.disk, layoutOf(options.dataDir)))) {
             run.startAgain({ kind: "force" });
           }
@@ -237,8 +247,8 @@ export class Returns {
   }
 
   /**
-   * Asks through the store whether the backup's owner still runs. Returns why `continue` is not
-   * carried out; undefined if it may be.
+   * Asks through the backup storage whether the backup's owner still runs. Returns why `continue`
+   * is not carried out; undefined if it may be.
    *
    * A request that times out does not show that the owner is silent: it may have responded. So the
    * first such order is dropped, and only a repeated order is obeyed.
@@ -341,9 +351,13 @@ async function noteBackup(
 }
 
 /**
- * Whether this member may start although the backup has moved on. That is so if its cluster has
- * already served while it knew of this conflict, since a mere restart must not turn a warning into
- * an outage, or if its log lacks no request. The backup's rules of ownership (`step`) decide.
+ * Whether this member may start although the backup has moved on. The backup's rules of ownership
+ * (`step`) allow that in two cases:
+ *
+ * - The cluster has already served while it knew of this conflict. A mere restart must not turn a
+ *   warning into an outage.
+ * - The member's log has the backup's last request, and has diverged only after it. No write is
+ *   lost then.
  */
 function mayStartDespiteBackup(
   { own, responses, isOnlyVoter }: Omit<ReturnFacts, "backup">,

@@ -23,7 +23,10 @@ export interface Self extends MemberAddress {
 export const OTHER_TOOL_ADVICE =
   "If another tool adds the members, as kubeadm does, run all members with --autopilot=space,repair";
 
-/** Whether the response comes from a member with the part `members`. */
+/**
+ * Whether the response comes from a member whose autopilot manages the membership (the part
+ * `members`).
+ */
 export function managesMembers({ report }: SurveyResponse): boolean {
   return report?.parts.includes("members") === true;
 }

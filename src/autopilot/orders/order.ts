@@ -14,8 +14,9 @@ export type OrderKind = "continue" | "set-aside";
 export interface Order {
   readonly kind: OrderKind;
   /**
-   * Identifies the situation that the person has seen; see `offer`. It is part of a file name, so
-   * it has only lowercase letters, digits and `-`.
+   * Identifies the situation that the person has seen: the topic of the wait, the member's ID and
+   * its last index (`offer` in `choices.ts`). It is part of a file name, so it has only lowercase
+   * letters, digits and `-`.
    */
   readonly state: string;
   /** When the order was given, in milliseconds since 1970. */
@@ -36,7 +37,8 @@ export interface Promised {
    * - `serves` its own data, as soon as it has a quorum;
    * - `joins` the members that have the other data;
    * - `restores` the backup once all listed members are empty;
-   * - `may-restore`: the same, but the backup is damaged, or its addresses are unknown;
+   * - `may-restore`: it tries the same, but that may fail, because the backup is damaged or was not
+   *   checked;
    * - `stays-down`, empty, until a person restores the backup by hand.
    *
    * In the last three cases, it joins instead if other listed members serve.
@@ -63,9 +65,10 @@ export interface Choice extends Omit<Order, "at"> {
   /** The command line, for a shell on the member's machine. */
   readonly command: string;
   /**
-   * When the choice is right, and its aim, in one line. This field, `loses` and `promise` are
-   * optional, because the data directory of a stopped member may still have an offer from an
-   * earlier release, which lacks them.
+   * One line that says when to pick the choice, and what it does, such as "If a majority is gone
+   * for good, go on from this member alone". This field, `loses` and `promise` are optional,
+   * because the data directory of a stopped member may still have an offer from an earlier release,
+   * which lacks them.
    */
   readonly when?: string | undefined;
   /** What the choice loses, in one line. */

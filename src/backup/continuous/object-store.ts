@@ -34,8 +34,9 @@ export interface ObjectStore {
   list(prefix: string, after?: string): AsyncIterable<StoredObject>;
 
   /**
-   * Returns the object as a stream of parts, which stay valid, or undefined if it does not exist.
-   * The caller must iterate over the stream, and may stop early.
+   * Returns the object as a stream of parts, or undefined if it does not exist. The buffer of a
+   * part is not reused, so the caller may keep it. The caller must iterate over the stream, and may
+   * stop early.
    */
   read(key: string): Promise<AsyncIterable<Uint8Array> | undefined>;
 

@@ -50,8 +50,8 @@ export function shellArguments(name: string, flags: string): string {
 }
 
 /**
- * Writes a word as the output of `printf`, because dash has no `$'…'`. Only line feeds at the end
- * of the word still need `$'…'`, because `$(…)` drops them.
+ * Writes a word as the output of `printf`, because some shells, such as `dash`, lack the quotes
+ * `$'…'`. Only line feeds at the end of the word still need `$'…'`, because `$(…)` drops them.
  *
  * @param toFormat Escapes the text for the format of `printf`.
  */

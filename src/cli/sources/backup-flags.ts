@@ -27,7 +27,7 @@ export interface DatabaseFlags extends BackupFlags {
 
 /**
  * Returns the file with the key of a backup, if there is one. The flag comes first, then the
- * cluster directory, and then the variable.
+ * cluster directory, and then `WALNUT_BACKUP_IDENTITY_FILE`.
  */
 export function identityFileOf({
   backupIdentityFile,
@@ -38,8 +38,9 @@ export function identityFileOf({
   const environment = cleanEnvironment();
   const directory = maybeAdministratorDir(clusterDir, environment);
   if (directory !== undefined) {
-    // A cluster directory that only a variable names counts only if it has the key. The Helm chart
-    // sets that variable to a directory with nothing but the certificate authorities.
+    // If the cluster directory comes from an environment variable, use it only if it has the key.
+    // The Helm chart sets that variable to a directory with nothing but the certificate
+    // authorities.
     const keyFile = resolve(directory, FILES.backupKey);
     if (clusterDir !== undefined || existsSync(keyFile)) return keyFile;
   }

@@ -60,8 +60,8 @@ const COPY_SUFFIX = ".tmp.raise";
 
 export interface RevisionBumpOptions {
   /**
-   * Set if a forced start is about to remove the other voters. The note is then kept while they are
-   * still there.
+   * Set if a forced start (as with `--force-new-cluster`) is about to remove the other voters. The
+   * loss note is then kept until they are gone.
    */
   readonly isAboutToForce?: boolean;
   /** The size of the log's segments. By default, it is the size that a member uses. */
@@ -89,10 +89,11 @@ export async function bumpRevisionIfNoted(
   const facts = await readDirectory(platform, layout.dataDir, readOptions);
   const { plan, fallsBack, recovery } = judge(facts);
 
-  // Without a plan, the repair is not complete yet, or a server is running.
+  // There is no plan if a start would fail: the repair is not complete yet, or a server is running.
   if (plan === undefined) return undefined;
 
-  // One of several voters cannot bump alone. Nor does it need to: a leader sends what it has lost.
+  // One of several voters cannot bump alone. Nor does it need to: it gets the lost entries from the
+  // leader.
   if (logsOtherVoter(facts)) {
     if (!isAboutToForce) await removeLossNote(disk, layout);
     return undefined;
@@ -176,8 +177,8 @@ async function sendSnapshotToSelf(
     const metadata = { ...point, confState: confStateOfMembers(membership.members) };
 
     // 5. Commit the whole log. Readers would take uncommitted entries before a snapshot for entries
-    //    that the snapshot has replaced. Then list the bump, before the gap that it explains
-    //    exists.
+    //    that the snapshot has replaced. Then record the bump in `raises.json`. That comes before
+    //    step 6 leaves a gap in the log, which readers would otherwise take for lost entries.
     const hardState = { ...log.hardState, commit: Math.max(log.hardState.commit, log.lastIndex) };
     await wal.save(hardState, []);
     await wal.sync();
@@ -207,7 +208,8 @@ async function sendSnapshotToSelf(
 
 /**
  * Bumps the revision of a database that is not in use, and stores `point` as its consistent index
- * and term. Returns the new revision: `revisionMin`, plus one for each key that is put again.
+ * and term. Returns the new revision: `revisionMin`, plus one for each key in `uncommitted`. Those
+ * keys are put again, so that they get new mod revisions.
  */
 async function bumpDatabase(
   platform: Dependencies,

@@ -3,8 +3,9 @@
  *
  * An earlier state also has the earlier users and roles. Restoring it as it is would bring back a
  * deleted user, a revoked permission or a leaked password. So this file rebuilds the state at the
- * point, reads the newest users and roles of the same history, and withdraws again all access that
- * was withdrawn since (`recovery/replay/withdraw-access.ts`).
+ * point that the user has chosen (a time, an index or a revision), reads the newest users and roles
+ * of the same history, and withdraws again all access that was withdrawn since
+ * (`recovery/replay/withdraw-access.ts`).
  */
 import { CodedError } from "../../../base/errors.ts";
 import {
@@ -60,9 +61,9 @@ export async function recoverPoint(
   const isNewestHistory = lastNumber === newestNumber;
   if (isAtEndOfHistory && isNewestHistory) return { ...rebuilt, access: undefined };
 
-  // 2. Withdraw what was withdrawn until the end of this history. The "later" state can be older
-  //    than the rebuilt state: damage may end its replay before a point that was reached from a
-  //    snapshot with a wrong page checksum.
+  // 2. Withdraw what was withdrawn until the end of this history. `later` can be older than the
+  //    rebuilt state, because its replay stops at the first damage. The rebuilt state may lie
+  //    beyond that damage, if it came from a snapshot with a wrong page checksum.
   const later = isAtEndOfHistory
     ? NOT_READ
     : await readLaterAccess(dependencies, catalog, rebuilt, lastNumber, options);
@@ -109,7 +110,8 @@ export async function lastOfHistory(
     if (number !== lastNumber + 1) continue;
     const { timeline } = await catalog.timeline(number);
     const { cause, restore } = timeline.record;
-    // The field `restore` is not enough, because later timelines of that cluster repeat it.
+    // `restore` is set after a restore by autopilot. But all later timelines of that cluster repeat
+    // the field, so check the cause, too.
     const isAutomaticRestore = cause === "restore" && restore !== undefined;
     if (cause === "gap" || cause === "damage" || isAutomaticRestore) lastNumber = number;
   }

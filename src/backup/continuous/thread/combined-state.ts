@@ -48,7 +48,10 @@ export class CombinedState {
     };
   }
 
-  /** Whether the member should upload, and no worker has made progress since a failure or a silence. */
+  /**
+   * Whether the member should upload, and no worker has made progress since a worker has failed or
+   * stopped reporting.
+   */
   get isBehind(): boolean {
     return this.#inheritedLag !== undefined;
   }
@@ -90,7 +93,10 @@ export class CombinedState {
     this.#threadProblems.set(problem.task, problem);
   }
 
-  /** Keeps the totals and the lag of a failed worker. Its failure counts as one of the task `log`. */
+  /**
+   * Keeps the totals and the lag of a failed worker. The failure is added to the failures of the
+   * task `log`, which uploads the entries.
+   */
   onThreadEnded(): void {
     const { role, completeAt, uploadedBytes, failures, gaps } = this.state;
     this.#totalsOfEndedThreads = {

@@ -7,10 +7,12 @@
  * - A follower has the role `none`. It uploads only at its stop, if it has recently applied
  *   entries.
  *
- * Before it uploads, a writer must attach: it finds or begins the timeline that it may write, and
- * gets a `FrameAppender` for it. That is where a second cluster is rejected. The writer attaches
- * again whenever another writer may have been at work: after a change of its role, after it has
- * lost the race for a frame, and when the bucket differs from what it expects.
+ * A backup consists of _timelines_. Each is one history of one cluster: snapshots, and the log
+ * after them in numbered _frames_. Before it uploads, a writer must attach: it finds or begins the
+ * timeline that it may write, and gets a `FrameAppender` for it. That is where a second cluster is
+ * rejected. The writer attaches again whenever another writer may have been at work: after a change
+ * of its role, after it has lost the race for a frame, and when the bucket differs from what it
+ * expects.
  *
  * `attach/` finds or begins the timeline, `log/` appends the entries to it, and `maintenance/` has
  * the leader's other work. A running member never waits for its writer, which reads the entries
@@ -203,8 +205,9 @@ export class Writer implements LogWriter {
   }
 
   /**
-   * Returns the cluster for which this member answers questions to the backup's owner. A follower
-   * leaves the answer to its leader, and a rejected member does not answer.
+   * Another process may ask through the bucket whether the backup's owner still runs
+   * (`../owner-check.ts`). Returns the cluster in whose name this member answers. A follower leaves
+   * the answer to its leader, and a rejected member does not answer.
    */
   maybeOwner(): Owner | undefined {
     const status = this.#status;
@@ -255,8 +258,8 @@ export class Writer implements LogWriter {
         this.#onTick(status);
         await this.#attacher.addressNote.onStatus(status);
       } catch (error) {
-        // Attaching is an attempt of the task `log`, so it clears the problem even if the member
-        // gets no new entry.
+        // The error is recorded as a problem of the task `log`, and stays until that task succeeds.
+        // An idle member has nothing to upload, so make the task run by attaching again.
         this.#mustAttach = true;
         this.#dependencies.tasks.fail("log", error);
       }
@@ -271,7 +274,7 @@ export class Writer implements LogWriter {
   #maybeHandled(): HandledStatus | undefined {
     if (this.#status === undefined) return undefined;
     const { role, appliedIndex } = this.#status;
-    // No entry is news for a follower, because its leader uploads the entries.
+    // A follower need not wake up for new entries, because its leader uploads them.
     if (role === "none") return { role, appliedIndex: Infinity };
     const isAllUploaded = !this.#mustAttach && this.appender?.head.position.index === appliedIndex;
     return role === "leader" && isAllUploaded ? { role, appliedIndex } : undefined;

@@ -1,6 +1,7 @@
 /**
- * Finds out what a salvage of a damaged `db` would keep, without changing any file. A salvage reads
- * every page of `db`, so it is planned only if no other repair is known to bring everything back.
+ * A salvage makes a new database from what is left of a damaged `db`. This file finds out what a
+ * salvage would keep, without changing any file. A salvage reads every page of `db`, so it is
+ * planned only if no other repair is known to bring everything back.
  */
 import { SalvageError } from "../../salvage/errors.ts";
 import {
@@ -40,7 +41,8 @@ export async function withSalvageFacts(
       }),
     );
 
-    // Only the salvage may have been able to read the members, and so to see that `db` is foreign.
+    // A `db` of another cluster must not be salvaged. Check that again, because the earlier checks
+    // may have been unable to read its members.
     if (membership !== undefined && isOfAnotherCluster(facts, membership)) return facts;
     if (outcome.report.damage.length === 0) return facts;
     return { ...facts, salvage: { ...outcome, sources } };
@@ -58,8 +60,8 @@ function needsSalvage(facts: DirectoryFacts): boolean {
   if (starts || refusal?.code === "DATA_DIR_NEWER") return false;
   if (isDatabaseForeign(facts, refusal)) return false;
 
-  // If the consistent index of `db` is unknown, only its pages can show that the log is an old
-  // copy.
+  // If the consistent index of `db` is unknown, the log may be an old copy that ends before `db`.
+  // Only a salvage, which reads all pages, can show that.
   if (db.content === undefined && facts.remains === undefined) return true;
   return recovery === undefined || lossAfter(facts, recovery.reach) !== null;
 }

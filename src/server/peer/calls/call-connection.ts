@@ -1,6 +1,7 @@
 /**
- * One connection for calls to a peer. Requests are written without waiting for earlier responses,
- * and the responses arrive in the same order (HTTP/1.1 pipelining).
+ * One connection for calls to a peer. A call is a small HTTP request with its response, such as a
+ * lease renewal that a follower forwards to the leader. Requests are written without waiting for
+ * earlier responses, and the responses arrive in the same order (HTTP/1.1 pipelining).
  *
  * A connection is in one of three states:
  *
@@ -158,7 +159,10 @@ export class CallConnection implements ResponseListener {
     }
   }
 
-  /** Whether the connection is too old for further calls. A 404 is a normal result of a call. */
+  /**
+   * Whether the connection is too old for further calls. The age limit is lower after a rejected
+   * request. A 404 is a normal result of a call, and does not count as a rejection.
+   */
   #isTooOld({ status }: PeerResponse): boolean {
     const wasServed = status === 200 || status === 404;
     const ageMsMax = wasServed ? CONNECTION_AGE_MS_MAX.served : CONNECTION_AGE_MS_MAX.rejected;

@@ -9,7 +9,7 @@ import { pause, sharedAbortController } from "../../../client/timers.ts";
 /** A task ends this long after the last demand. A visible page asks at least once a second. */
 const IDLE_MS_MAX = 5_000;
 
-/** Receives an error that no server has caused. */
+/** Receives an unexpected error of a task. It is a bug, and not the failure of a server. */
 export type OnBug = (error: unknown) => void;
 
 export class OnDemandTask {

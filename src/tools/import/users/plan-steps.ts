@@ -19,7 +19,10 @@ export type Step =
   | { readonly kind: "create user" | "delete user"; readonly user: string }
   | { readonly kind: "create role" | "delete role"; readonly role: string }
   | { readonly kind: "grant role" | "revoke role"; readonly user: string; readonly role: string }
-  /** `reduce permission` changes `readwrite` to the type of the permission. */
+  /**
+   * `reduce permission` narrows a `readwrite` permission to `permission.type`, which is `read` or
+   * `write`.
+   */
   | {
       readonly kind: "grant permission" | "revoke permission" | "reduce permission";
       readonly role: string;

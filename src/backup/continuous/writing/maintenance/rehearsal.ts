@@ -2,8 +2,9 @@
  * A rehearsal is a trial restore, which shows that the backup works before anybody needs it.
  *
  * It takes the hash of the member's keys, as etcd's `HashKV` call returns it. Then it rebuilds the
- * same revision from the backup in a scratch file, and compares the two hashes. A member without an
- * identity cannot decrypt the backup, and only checks the checksums of the objects.
+ * same revision from the backup in a scratch file, and compares the two hashes. A member without
+ * the private key (the identity file) cannot decrypt the backup, and only checks the checksums of
+ * the objects.
  */
 import type { StateMachine } from "../../../../recovery/replay/state-machine.ts";
 import type { BackupSource, KeysHash, Rehearsal } from "../../../service/contract.ts";
@@ -25,7 +26,8 @@ export interface RehearsalOptions {
 }
 
 /**
- * Rehearses a restore of the member's present state. No snapshot may be committed meanwhile.
+ * Rehearses a restore of the member's present state. The caller must not add a snapshot to the
+ * backup meanwhile.
  *
  * @throws BackupError. The codes `BACKUP_DAMAGED`, `BACKUP_WRONG_KEY` and `BACKUP_DIFFERS` mean
  *   that the rehearsal has found a fault of the backup.
@@ -38,7 +40,8 @@ export async function rehearse(
   const { source, timeline, database, untilDurable, pace } = options;
   if (codec.encrypts && !codec.canDecrypt) return checkObjects(dependencies, options);
 
-  // 1. Read the keys again, because a real restore would have only the keys in the identity file.
+  // 1. Reload the encryption keys, because a real restore would have only the keys in the identity
+  //    file.
   await codec.reload?.(true);
   if (codec.keyFault?.kind === "unusable") {
     throw new BackupError("BACKUP_WRONG_KEY", codec.keyFault.error.detail);
@@ -64,8 +67,9 @@ export async function rehearse(
     isDone: (machine) => hasReached(machine, expected),
     onEnd: async (machine) => {
       if (!hasReached(machine, expected)) return;
-      // Ask for the newest revision, 0, as the member did, if that is possible. For the number of a
-      // compaction's revision, `HashKV` returns the hash that the compaction has made.
+      // The member has hashed revision 0, which means the newest. Do the same, unless the replay
+      // has gone past the expected revision. An explicit revision can give another result: if a
+      // compaction was at that revision, `HashKV` returns the hash that the compaction has stored.
       const { store: keyStore } = machine.tables;
       const revision = keyStore.revision > expected.revision ? expected.revision : 0;
       const { hash } = await keyStore.hashKv(revision);

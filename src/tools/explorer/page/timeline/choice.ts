@@ -11,8 +11,8 @@ export interface Choice {
 }
 
 /**
- * Reads the choice from an address. That has either a range as `from` and `to`, or the `index` of a
- * single entry, to which other views link.
+ * Reads the choice from the parameters of a URL. They give either a range as `from` and `to`, or
+ * the `index` of a single entry, to which other views link.
  *
  * @throws Error with a message for the user, if the range is invalid.
  */

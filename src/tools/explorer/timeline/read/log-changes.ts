@@ -37,8 +37,9 @@ import type { SlicedRead } from "./sliced-read.ts";
 import { TimeAccuracy } from "./time-accuracy.ts";
 
 /**
- * A change is placed on the axis in the middle of its bounds, but at most this long after the lower
- * bound. The upper bound can be far too late, such as the time at which the files were copied.
+ * Entries have no timestamps, so only a lower and an upper bound of a change's time are known. The
+ * chart shows the change midway between them, but at most this long after the lower bound. The
+ * upper bound can be far too late, such as the time at which the files were copied.
  */
 const AXIS_DELAY_MS_MAX = 5_000;
 
@@ -158,8 +159,8 @@ class ChangeReceiver extends IgnoringReceiver {
     if (index <= facts.last && index <= facts.commit) return;
     this.#moveToIndex(index);
 
-    // The outcomes were read in an earlier pass. A running member may have appended this entry
-    // since.
+    // An earlier pass over the log has found which requests were rejected. A running member may
+    // have appended this entry since, so `admission` must see it.
     facts.admission.onEntry(entry, bytes);
 
     if (type !== EntryType.normal) {

@@ -19,13 +19,13 @@ export async function bumpRevisionAtStart(
   options: MemberOptions,
 ): Promise<void> {
   const { dataDir, walDir, forceNewCluster: isAboutToForce, segmentBytes } = options;
-  const raise = await bumpRevisionIfNoted(platform, layoutOf(dataDir, walDir), {
+  const bump = await bumpRevisionIfNoted(platform, layoutOf(dataDir, walDir), {
     isAboutToForce,
     segmentBytes,
   });
-  if (raise === undefined) return;
+  if (bump === undefined) return;
   platform.log.warn(
     "bumped the revision, because writes may be lost: watchers read their keys again. Save a snapshot, because the log cannot continue an earlier db",
-    { ...raise },
+    { ...bump },
   );
 }

@@ -1,4 +1,4 @@
-/** The errors of autopilot. */
+/** The errors of autopilot (`--autopilot`), which manages a cluster's members, space and repairs. */
 import { CodedError } from "../base/errors.ts";
 
 /**
@@ -31,8 +31,8 @@ export const malformed = (detail: string): AutopilotError =>
   new AutopilotError("AUTOPILOT_MALFORMED", detail);
 
 /**
- * A handler for `catch`, where a failure of the disk, a peer or the backup's store only means that
- * there is no result. A bug is thrown again.
+ * A handler for `catch`, where a failure of the disk, a peer or the backup storage only means that
+ * there is no result. Any other error is a bug, and is thrown again.
  */
 export function ignoreFailure(error: unknown): undefined {
   if (!(error instanceof CodedError)) throw error;

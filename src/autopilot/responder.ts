@@ -24,6 +24,11 @@ import {
 } from "./report.ts";
 import { runningOf, type SurveyResponse } from "./survey.ts";
 
+/** The state to report. That of a running member is read from the member for each question. */
+type ResponderState =
+  | Exclude<ProcessState, Running>
+  | { readonly kind: "running"; readonly member: Member; readonly admissions: Admissions };
+
 /** Builds the reports during one start of the member (`Run`). */
 export class Responder {
   /** Provides `Running.space`. Set while the part `space` runs. */
@@ -34,32 +39,28 @@ export class Responder {
     | undefined;
   /** Provides what the member's files say. Set once the member has read them. */
   files: (() => Pick<Report, "history" | "listedUrls">) | undefined;
-  /** See `Report.givenUp`. */
+  /** Whose files this member had, if a person has set them aside (`Report.givenUp`). */
   givenUp: Report["givenUp"];
   /** What an empty member has found at its backup URL. */
   backupEnd: Pick<BackupReport, "end" | "at"> | undefined;
   /** Counts the writes for `Report.writes`. Set while the part `members` runs. */
   countWrites: CountWrites | undefined;
   readonly #context: AutopilotContext;
-  #process: bigint;
+  #processNumber: bigint;
   /** When a running member last sent a question. */
-  #expectedAt = Number.NEGATIVE_INFINITY;
-  #state:
-    | Exclude<ProcessState, Running>
-    | { readonly kind: "running"; readonly member: Member; readonly admissions: Admissions } = {
-    kind: "starting",
-  };
+  #askedByRunningMemberAt = Number.NEGATIVE_INFINITY;
+  #state: ResponderState = { kind: "starting" };
   /** The highest `storedIndex` of each other member, by its ID. */
   readonly #storedIndexes = new Map<bigint, number>();
 
   constructor(context: AutopilotContext) {
     this.#context = context;
-    this.#process = this.randomId();
+    this.#processNumber = this.randomId();
   }
 
   /** The random number that identifies this process; see `Report.process`. */
   get process(): bigint {
-    return this.#process;
+    return this.#processNumber;
   }
 
   /**
@@ -68,7 +69,7 @@ export class Responder {
    */
   get isExpected(): boolean {
     const { platform, timing } = this.#context;
-    return platform.clock.now() - this.#expectedAt < 3 * timing.calmRoundMs;
+    return platform.clock.now() - this.#askedByRunningMemberAt < 3 * timing.calmRoundMs;
   }
 
   /**
@@ -76,16 +77,16 @@ export class Responder {
    * needs a new number once the cluster has removed that ID.
    */
   renumber(): void {
-    this.#process = this.randomId();
+    this.#processNumber = this.randomId();
   }
 
   /**
    * Reports from now on that the member has no data.
    *
-   * @param agreed The ID of the cluster that it is ready to bootstrap, or 0n.
+   * @param agreedClusterId The ID of the cluster that it is ready to bootstrap, or 0n.
    */
-  onEmpty(agreed: bigint): void {
-    this.#state = { kind: "empty", agreed };
+  onEmpty(agreedClusterId: bigint): void {
+    this.#state = { kind: "empty", agreed: agreedClusterId };
   }
 
   /** Reports from now on that the member runs. */
@@ -98,12 +99,11 @@ export class Responder {
    * That makes it possible to recognize a member that comes back on an old copy of its disk.
    */
   onResponses(responses: readonly SurveyResponse[], clusterId: bigint): void {
-    for (const peer of responses.flatMap((response) => runningOf(response) ?? [])) {
+    const runningPeers = responses.flatMap((response) => runningOf(response) ?? []);
+    for (const peer of runningPeers) {
       if (peer.clusterId !== clusterId) continue;
-      this.#storedIndexes.set(
-        peer.memberId,
-        Math.max(peer.storedIndex, this.#storedIndexes.get(peer.memberId) ?? 0),
-      );
+      const knownIndex = this.#storedIndexes.get(peer.memberId) ?? 0;
+      this.#storedIndexes.set(peer.memberId, Math.max(peer.storedIndex, knownIndex));
     }
   }
 
@@ -116,7 +116,9 @@ export class Responder {
   async respond(text: string, readAttachment?: () => Promise<Uint8Array>): Promise<string> {
     const { options, settings, lists, orders } = this.#context;
     const question = decodeQuestion(text);
-    if (question.isRunning === true) this.#expectedAt = this.#context.platform.clock.now();
+    if (question.isRunning === true) {
+      this.#askedByRunningMemberAt = this.#context.platform.clock.now();
+    }
 
     const state = this.#state;
     const standing =
@@ -127,7 +129,7 @@ export class Responder {
     const { writesAfter, forkTerm } = question;
     const { url = "", keyIds = [] } = this.#context.backup ?? {};
     return encode({
-      process: this.#process,
+      process: this.#processNumber,
       name: options.name,
       parts,
       leaderPriority,
@@ -175,9 +177,8 @@ export class Responder {
 
   /** Draws a random 64-bit ID that is never 0n, because 0n stands for "none". */
   randomId(): bigint {
-    const id = this.#context.platform.random
-      .bytes(8)
-      .reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
+    const bytes = this.#context.platform.random.bytes(8);
+    const id = bytes.reduce((value, byte) => (value << 8n) | BigInt(byte), 0n);
     return id === 0n ? this.randomId() : id;
   }
 }

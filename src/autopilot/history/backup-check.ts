@@ -254,14 +254,14 @@ export class BackupCheck {
   ): Promise<{ readonly entries: Entry[]; readonly failure?: Failure }> {
     const { options, platform } = this.#run.context;
     const batches: Entry[][] = [];
-    let after = index;
+    let lastReadIndex = index;
     let bytes = 0;
     while (!this.#isTooFarBehind) {
-      if (after >= end.index) return { entries: batches.flat() };
+      if (lastReadIndex >= end.index) return { entries: batches.flat() };
 
       let batch: Entry[];
       try {
-        batch = await this.#run.race(this.#service.entriesAfter(end.clusterId, after));
+        batch = await this.#run.race(this.#service.entriesAfter(end.clusterId, lastReadIndex));
       } catch (error) {
         if (!(error instanceof BackupError)) throw error;
         return { entries: isUnreadable(error) ? batches.flat() : [], failure: error };
@@ -269,11 +269,11 @@ export class BackupCheck {
       if (batch.length === 0) return { entries: [], failure: GAP_BEFORE_BACKUP };
 
       batches.push(batch);
-      after = batch.at(-1)!.index;
+      lastReadIndex = batch.at(-1)!.index;
       for (const { data } of batch) bytes += data.length + ENTRY_OVERHEAD_BYTES;
       this.#isTooFarBehind = bytes > (options.workBytes ?? CATCH_UP_BYTES_MAX);
       platform.log.info("reading entries from the backup", {
-        index: after,
+        index: lastReadIndex,
         "last-index": end.index,
       });
     }
@@ -345,12 +345,12 @@ export class BackupCheck {
     const files = this.#storedMember();
     const { last } = files;
     try {
-      let compared = await this.#service.compare(files);
+      let comparison = await this.#service.compare(files);
       // The entries after `finalEntry` may come from a deposed leader, and then prove no fork.
-      if (compared.relation === "forked" && finalEntry.index < last.index) {
-        compared = await this.#service.compare({ ...files, last: finalEntry });
+      if (comparison.relation === "forked" && finalEntry.index < last.index) {
+        comparison = await this.#service.compare({ ...files, last: finalEntry });
       }
-      return { ...compared, url: this.#service.url };
+      return { ...comparison, url: this.#service.url };
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
       return this.#unknownFacts({ code: String(error.code), detail: error.detail });

@@ -23,7 +23,7 @@ import { STORE_TIMEOUT_MS } from "./backup-check.ts";
 import { maybeGivenUpOn } from "./other-history.ts";
 import { ignoreFailure } from "../errors.ts";
 
-/** Returns the path of the note, which is in the directory of the files that were given up. */
+/** Returns the path of the note that says whose files were given up. It lies among those files. */
 function notePathOf({ memberDir }: Layout, suffix: string): string {
   return joinPath(memberDir + suffix, "given-up.json");
 }
@@ -94,7 +94,7 @@ export function shouldHandOver(
  * the other members then go on reporting that they are not backed up, with the command that
  * corrects it.
  *
- * @throws the cause of the run's end
+ * @throws the cause of the run's end, if this start of the member (`../run.ts`) ends meanwhile
  */
 export async function yieldBackup(run: Run, own: MemberHistory): Promise<void> {
   const { backup, lists, options, journal, orders } = run.context;
@@ -108,13 +108,13 @@ export async function yieldBackup(run: Run, own: MemberHistory): Promise<void> {
 
   const { walDir, memberDir } = layoutOf(options.dataDir, options.walDir);
   const handOver = async (): Promise<boolean> => {
-    const compared = await backup.compare({
+    const comparison = await backup.compare({
       walDir,
       memberDir,
       clusterId: own.clusterId,
       last: own.last,
     });
-    if (!shouldHandOver(own, leaderHistories, compared, isDecided)) return false;
+    if (!shouldHandOver(own, leaderHistories, comparison, isDecided)) return false;
     await backup.handOver(own.clusterId);
     return true;
   };

@@ -11,6 +11,7 @@ import { maybeHistoryOf, namesOf, type SurveyResponse, type MemberAddress } from
 const OWN_NAME = "this member";
 const BACKUP_NAME = "the backup";
 
+/** Describes the data of this member. */
 export function ownSide(
   { clusterId, last, revision }: MemberHistory,
   members: readonly MemberAddress[] = [],
@@ -33,6 +34,7 @@ export function peerSide(response: SurveyResponse): Side {
   };
 }
 
+/** Describes the data in the backup, given the backup's last entry. */
 export function backupSide({
   clusterId,
   index,

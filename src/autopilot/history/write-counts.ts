@@ -34,8 +34,9 @@ const ENTRIES_BETWEEN_YIELDS = 500;
 const CACHED_COUNTS_MAX = 8;
 
 /**
- * Counts in the whole history of a booted member. Its log begins at its last revision bump, so the
- * writes before that bump are counted in the WAL's files.
+ * Counts in the whole history of a booted member. A _revision bump_ is a jump of the revision after
+ * writes were lost. The member's raft log begins at its last bump, so the writes before that bump
+ * are counted in the WAL's files.
  *
  * @param lastIndex see `countInLog`
  */
@@ -55,9 +56,11 @@ export function countInMember(
   const countLater = countInLog(platform.clock, log, lastIndex);
   return async (afterIndex, forkTerm) => {
     if (afterIndex >= bumpIndex) return countLater(afterIndex, forkTerm);
-    const earlier = await countEarlier(afterIndex, forkTerm);
-    const later = await countLater(bumpIndex);
-    return earlier === undefined || later === undefined ? undefined : earlier + later;
+    const writesBeforeBump = await countEarlier(afterIndex, forkTerm);
+    const writesAfterBump = await countLater(bumpIndex);
+    return writesBeforeBump === undefined || writesAfterBump === undefined
+      ? undefined
+      : writesBeforeBump + writesAfterBump;
   };
 }
 
@@ -86,26 +89,26 @@ export function countInLog(
     const key = `${afterIndex} ${forkTerm}`;
     const last = lastIndex ?? log.committed.index;
     if (!counts.has(key) && counts.size >= CACHED_COUNTS_MAX) counts.clear();
-    const counted = counts.getOrInsertComputed(key, () => ({
+    const tally = counts.getOrInsertComputed(key, () => ({
       index: lastSharedIndex(Math.min(afterIndex, last), forkTerm),
       count: 0,
     }));
 
-    while (counted.index < last) {
-      const low = counted.index + 1;
+    while (tally.index < last) {
+      const low = tally.index + 1;
       const entries = await log.maybeReadEntries(
         low,
         Math.min(low + ENTRIES_BETWEEN_YIELDS, last + 1),
       );
       if (entries === undefined) return undefined;
       // Another call with the same arguments may have counted some of these entries meanwhile.
-      for (const entry of entries.filter(({ index }) => index > counted.index)) {
-        if (isWriteAfterFork(entry, afterIndex, forkTerm)) counted.count++;
-        counted.index = entry.index;
+      for (const entry of entries.filter(({ index }) => index > tally.index)) {
+        if (isWriteAfterFork(entry, afterIndex, forkTerm)) tally.count++;
+        tally.index = entry.index;
       }
-      if (counted.index < last) await clock.yield();
+      if (tally.index < last) await clock.yield();
     }
-    return counted.count;
+    return tally.count;
   };
 }
 

@@ -1,7 +1,10 @@
 /**
- * Starts a member with autopilot that has no data, which is called _arriving_. This file does the
- * I/O for `decideArrival`: it asks the members on the configured list, and carries out each
- * decision, until the member knows its ID and its cluster.
+ * A member with autopilot that starts without data is _arriving_. This file does the I/O for
+ * `decideArrival`: it asks the members on the configured list, and carries out each decision, until
+ * the member knows its ID and its cluster.
+ *
+ * A _run_ is one start of the member within the process (`../run.ts`). A _round_ asks each listed
+ * member once.
  */
 import { baseName } from "../../base/platform/paths.ts";
 import { isOlderVersion } from "../../base/versions/compare.ts";
@@ -49,7 +52,7 @@ async function askUntilIdentified(run: Run, receiver: RestoreReceiver): Promise<
   const restorer = service && new Restorer(run, service);
   let agreed: RemoteCluster | undefined;
   let responses: SurveyResponse[] = [];
-  const began = platform.clock.now();
+  const startedAt = platform.clock.now();
   const { transport } = run.ports;
   run.responder.onEmpty(0n);
 
@@ -76,7 +79,7 @@ async function askUntilIdentified(run: Run, receiver: RestoreReceiver): Promise<
       agreed,
       hasRootPassword,
       isExpected: run.responder.isExpected || transport?.autopilot.isSought?.() === true,
-      listenedMs: transport === undefined ? Infinity : platform.clock.now() - began,
+      listenedMs: transport === undefined ? Infinity : platform.clock.now() - startedAt,
       timing,
       mayBootstrap: options.initialClusterState === "new",
       nearbyDirectory: areAllEmpty(run, responses) ? await maybeNearbyDirectory(run) : undefined,
@@ -115,9 +118,9 @@ async function askUntilIdentified(run: Run, receiver: RestoreReceiver): Promise<
       case "found":
       case "join": {
         const { kind, cluster, memberId, reason } = arrival;
-        const noBackup =
+        const noBackupText =
           kind === "found" && service !== undefined ? `. There is no backup at ${service.url}` : "";
-        journal.onAction("members", kind, reason + noBackup);
+        journal.onAction("members", kind, reason + noBackupText);
         await restorer?.discard();
         const initialMembers = kind === "found" ? cluster.members : [];
         const joined = kind === "join" ? cluster.members : [];
@@ -166,19 +169,19 @@ function areAllEmpty({ self }: Run, responses: readonly SurveyResponse[]): boole
 
 /**
  * Returns the question for each address in the next round. The password of root goes only to a
- * member that has asked for it in the round `before`. The file is read each time, so that a
- * corrected password needs no restart.
+ * member that has asked for it in the last round. The file is read each time, so that a corrected
+ * password needs no restart.
  */
 async function nextQuestions(
   { context, self }: Run,
-  before: readonly SurveyResponse[],
+  lastResponses: readonly SurveyResponse[],
 ): Promise<(address: MemberAddress) => Question> {
   const path = context.settings.rootPasswordFile;
-  const needingRoot = before.filter((response) => runningOf(response)?.needsRoot === true);
-  if (path === undefined || needingRoot.length === 0) return () => ({ id: self.process });
+  const rootRequests = lastResponses.filter((response) => runningOf(response)?.needsRoot === true);
+  if (path === undefined || rootRequests.length === 0) return () => ({ id: self.process });
   const password = await readRootPassword(context.platform.disk, path);
   return (address) => {
-    const clusterId = needingRoot.find(
+    const clusterId = rootRequests.find(
       ({ peerUrls }) => peerUrls.join() === address.peerUrls.join(),
     )?.cluster?.clusterId;
     return {

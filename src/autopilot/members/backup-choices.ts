@@ -358,7 +358,7 @@ function maybeWrongId(
   };
 }
 
-/** Returns advice if the backup is damaged, or its key or the access to its store is missing. */
+/** Returns advice if the backup is damaged, or its key or the access to its storage is missing. */
 function maybeRepairAdvice({ failure, lacksKey, counts }: BackupFacts): string | undefined {
   if (counts?.damage) {
     return `The backup is damaged, and may not restore (${counts.damage}). First run \`walnut archive verify\``;

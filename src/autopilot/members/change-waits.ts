@@ -20,10 +20,10 @@ export function foreignListWait(facts: ClusterFacts): Wait | undefined {
 
 /** Returns a wait if a listed voter has another list than this member. */
 export function differingListsWait(facts: ClusterFacts): Wait | undefined {
-  const listed = votersOf(facts).filter((member) => isListed(facts.list, member));
+  const listedVoters = votersOf(facts).filter((member) => isListed(facts.list, member));
   return listsWait(
     facts.list,
-    listed.flatMap(({ response }) => response ?? []),
+    listedVoters.flatMap(({ response }) => response ?? []),
   );
 }
 
@@ -52,14 +52,17 @@ function otherClusterWait({
   clusterId,
   selfId,
 }: ClusterFacts): Wait | undefined {
-  const foreign = responses.filter(
+  const foreignResponses = responses.filter(
     ({ cluster }) => cluster !== undefined && cluster.clusterId !== clusterId,
   );
-  const own = responses.filter(({ cluster }) => cluster?.clusterId === clusterId);
-  const running = members.filter(
-    (member) => member.id === selfId || own.some((response) => sharesUrl(response, member)),
+  const ownClusterResponses = responses.filter(({ cluster }) => cluster?.clusterId === clusterId);
+  const runningMembers = members.filter(
+    (member) =>
+      member.id === selfId || ownClusterResponses.some((response) => sharesUrl(response, member)),
   );
-  return foreign.length === 0 ? undefined : twoClustersWait([...running, ...foreign]);
+  return foreignResponses.length === 0
+    ? undefined
+    : twoClustersWait([...runningMembers, ...foreignResponses]);
 }
 
 /**
@@ -67,23 +70,23 @@ function otherClusterWait({
  * would be told to start the "missing" member, and would start it a second time.
  */
 export function wrongAddressWait({ members, responses, timing }: ClusterFacts): Wait | undefined {
-  const silent = responses.filter(
+  const silentAddresses = responses.filter(
     ({ report, cluster, tlsFailure }) => (report ?? cluster ?? tlsFailure) === undefined,
   );
-  for (const address of silent) {
+  for (const address of silentAddresses) {
     const member = members.find(({ name }) => name === address.name);
-    const listed = address.peerUrls.join(",");
+    const listedUrls = address.peerUrls.join(",");
     if (member?.response?.cluster !== undefined && !sharesUrl(member.response, address)) {
       return waitForPerson(
         "wrong-address",
-        `${address.name} serves at ${member.response.peerUrls.join(",")}, but this member's list has ${listed} for it, where nothing responds. If that ` +
+        `${address.name} serves at ${member.response.peerUrls.join(",")}, but this member's list has ${listedUrls} for it, where nothing responds. If that ` +
           `address is mistyped, correct the list on all machines before ${address.name} restarts. If ${address.name} is to move, stop it and start it there`,
       );
     }
     if ((member?.unreachedMs ?? 0) >= timing.givenUpMs) {
       return waitForPerson(
         "wrong-address",
-        `${address.name} follows the leader, but does not respond at ${listed}, its address on the list. Do not start it a second time. Compare its own ` +
+        `${address.name} follows the leader, but does not respond at ${listedUrls}, its address on the list. Do not start it a second time. Compare its own ` +
           "list and peer URLs with that address, and restart it if they are mistyped. Otherwise check the firewall",
       );
     }
@@ -97,8 +100,8 @@ export function wrongAddressWait({ members, responses, timing }: ClusterFacts): 
  */
 export function remainingDifferenceWait(facts: ClusterFacts): Wait | undefined {
   const { list, newcomers, responses } = facts;
-  const lists = listsWait(list, newcomers);
-  if (lists !== undefined) return lists;
+  const listMismatchWait = listsWait(list, newcomers);
+  if (listMismatchWait !== undefined) return listMismatchWait;
 
   const unauthorized = newcomers.filter(({ isAllowed }) => !isAllowed);
   if (unauthorized.length > 0) {
@@ -108,8 +111,8 @@ export function remainingDifferenceWait(facts: ClusterFacts): Wait | undefined {
     );
   }
 
-  const other = otherClusterWait(facts) ?? wrongAddressWait(facts);
-  if (other !== undefined) return other;
+  const misplacedMemberWait = otherClusterWait(facts) ?? wrongAddressWait(facts);
+  if (misplacedMemberWait !== undefined) return misplacedMemberWait;
 
   const isMissing = (response: SurveyResponse): boolean =>
     !isConclusive(response) &&

@@ -71,7 +71,7 @@ export function conflictWait(
   const name = namesOf([peer]);
   const history = peer.report!.history!;
   const sides = { own: sideOf(own), other: sideOf(history), reportingMs };
-  const byHand = `To keep this member's data, stop ${name} and the other members of its side, run \`walnut autopilot set-aside\` on their data directories, and start them again`;
+  const manualAdvice = `To keep this member's data, stop ${name} and the other members of its side, run \`walnut autopilot set-aside\` on their data directories, and start them again`;
   const state =
     facts.isServing === true
       ? "Both sides acknowledge writes that the other side never gets, so stop the clients. No member is added or removed"
@@ -80,7 +80,7 @@ export function conflictWait(
     finding: `this member and ${name} have different histories of one cluster, because at least one of them was forced to go on alone or was restored. ${state}`,
     sides: [ownSide(own, members), peerSide(peer)],
     question: "Which of the two histories do your clients need?",
-    advice: `${COUNTS_LIMIT}. ${other === undefined ? byHand : "One command on one member settles this for all members that run"}`,
+    advice: `${COUNTS_LIMIT}. ${other === undefined ? manualAdvice : "One command on one member settles this for all members that run"}`,
   };
 
   // Keeping this side is offered only if the other side would obey.
@@ -101,16 +101,21 @@ export function conflictWait(
     ...(other ? [keep] : []),
   ];
 
-  const ranked = sortByLoss(isOwnSidePreferred(facts, history) ? choices.toReversed() : choices);
+  const rankedChoices = sortByLoss(
+    isOwnSidePreferred(facts, history) ? choices.toReversed() : choices,
+  );
 
   // An offer of choices normally becomes invalid when the member's log grows. But a member that
   // serves gets new entries all the time, so this offer names the index of the fork instead of the
   // end of the log.
-  const atFork = {
+  const historyAtFork = {
     ...own,
     last: { ...own.last, index: maybeForkBetween(own, history)?.index ?? 0 },
   };
-  return { ...offer({ dataDir, own: atFork }, "forked", brief, ranked, "side"), sides };
+  return {
+    ...offer({ dataDir, own: historyAtFork }, "forked", brief, rankedChoices, "side"),
+    sides,
+  };
 }
 
 /**
@@ -156,7 +161,10 @@ export async function waitWithCounts(
   });
 }
 
-/** Ends the run if a person has given up this member's history on another member. */
+/**
+ * If a person has decided, on another member, to give up this member's history, this function
+ * restarts the member with the plan to move its files aside.
+ */
 export function obeyDecision(
   run: Run,
   own: MemberHistory,

@@ -146,13 +146,13 @@ export function decideArrival(facts: ArrivalFacts): Arrival {
   if (running.some((response) => runningOf(response)?.asker.isRemoved === true)) {
     return { kind: "renumber" };
   }
-  const admitting = running.find(({ cluster }) =>
+  const admittingPeer = running.find(({ cluster }) =>
     cluster!.members.some(({ id }) => id === self.process),
   );
-  if (admitting !== undefined) {
+  if (admittingPeer !== undefined) {
     return {
       kind: "join",
-      cluster: admitting.cluster!,
+      cluster: admittingPeer.cluster!,
       memberId: self.process,
       reason: "the leader has added this member as a learner",
     };
@@ -320,12 +320,14 @@ function joinAsListed(
 
   // All members that list this member must have the same ID for it, and no client URLs.
   const isOwn = (member: Member): boolean => isSameMember(member, self);
-  const listing = others.flatMap(({ cluster }) =>
+  const listingClusters = others.flatMap(({ cluster }) =>
     cluster?.members.some(isOwn) === true ? [cluster] : [],
   );
-  const own = listing.flatMap(({ members }) => members.filter(isOwn));
-  if (own.length === 0) return undefined;
-  const mayBeUsed = own.some(({ id, clientUrls }) => id !== own[0]!.id || clientUrls.length > 0);
+  const ownRecords = listingClusters.flatMap(({ members }) => members.filter(isOwn));
+  if (ownRecords.length === 0) return undefined;
+  const mayBeUsed = ownRecords.some(
+    ({ id, clientUrls }) => id !== ownRecords[0]!.id || clientUrls.length > 0,
+  );
   if (mayBeUsed) return undefined;
 
   // As in a bootstrap, this member's URL must not lead to another process. That is not checked in a
@@ -342,8 +344,8 @@ function joinAsListed(
   }
   return {
     kind: "join",
-    cluster: listing[0]!,
-    memberId: own[0]!.id,
+    cluster: listingClusters[0]!,
+    memberId: ownRecords[0]!.id,
     reason:
       "the cluster lists this member under an ID that was never used, so the member joins with that ID",
   };
@@ -369,11 +371,14 @@ function admissionWait(
   }
 
   if (managingMembers.every(({ leader }) => leader === 0n)) {
-    const lost = [self, ...others.filter(({ report }) => report?.standing.kind === "empty")];
-    const mayElect =
-      others.length + 1 - lost.length - silent.length >= majorityOf(others.length + 1);
+    const emptyMembers = [
+      self,
+      ...others.filter(({ report }) => report?.standing.kind === "empty"),
+    ];
+    const listedCount = others.length + 1;
+    const mayElect = listedCount - emptyMembers.length - silent.length >= majorityOf(listedCount);
     if (mayElect) return waitFor("election", "the cluster is electing a leader");
-    return tlsWait(silent) ?? quorumWait(lost);
+    return tlsWait(silent) ?? quorumWait(emptyMembers);
   }
 
   if (managingMembers.some(({ needsRoot }) => needsRoot) && !hasRootPassword) {

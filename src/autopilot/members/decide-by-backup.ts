@@ -223,14 +223,14 @@ function decideWhenBehind(facts: ReturnFacts, backup: BackupFacts): ReturnDecisi
  */
 function whoLacksEntry(facts: ReturnFacts, index: number): "majority" | "minority" | "supplied" {
   const { own, responses, isOnlyVoter, force } = facts;
-  const holders = idsOf(
+  const holderIds = idsOf(
     historiesOfCluster(own, responses.filter(runningOf)).filter(({ last }) => last.index >= index),
   );
-  const lacking = idsOf([own, ...historiesOfCluster(own, responses)]).filter(
-    (id) => !holders.includes(id),
+  const lackingIds = idsOf([own, ...historiesOfCluster(own, responses)]).filter(
+    (id) => !holderIds.includes(id),
   );
-  if (force !== undefined || isOnlyVoter || isMajority(facts, lacking)) return "majority";
-  return holders.length > 0 ? "supplied" : "minority";
+  if (force !== undefined || isOnlyVoter || isMajority(facts, lackingIds)) return "majority";
+  return holderIds.length > 0 ? "supplied" : "minority";
 }
 
 /** Returns the reported histories that have the same cluster ID as the given history. */

@@ -129,16 +129,16 @@ export function objectionToForce(
   }
 
   // 3. The quorum is lost, but another survivor may be the better one to go on from.
-  const better = present.find((response) => {
+  const betterSurvivor = present.find((response) => {
     const other = maybeHistoryOf(response);
     if (other === undefined) return false;
     const order = compareLogEnds(other.last, own.last);
     return order > 0 || (order === 0 && other.memberId < own.memberId && yieldsTo(response));
   });
-  if (better === undefined) return undefined;
+  if (betterSurvivor === undefined) return undefined;
   return waitForPerson(
     NO_QUORUM,
-    `${describeLostQuorum(facts)}. If a majority is gone for good, continue from ${namesOf([better])}, which has all the data that this member has: ` +
+    `${describeLostQuorum(facts)}. If a majority is gone for good, continue from ${namesOf([betterSurvivor])}, which has all the data that this member has: ` +
       "`walnut doctor --endpoints` with the client URLs prints the command",
   );
 }
@@ -146,9 +146,9 @@ export function objectionToForce(
 /** Says which members are missing and why, and that nothing is lost if they return. */
 function describeLostQuorum(facts: QuorumFacts): string {
   const empty = facts.responses.filter(isEmpty);
-  const apart = facts.responses.filter((response) => hasOtherHistory(facts.own, response));
+  const forkedPeers = facts.responses.filter((response) => hasOtherHistory(facts.own, response));
   const silent = silentVoters(facts).filter(
-    (voter) => !apart.some((response) => sharesUrl(voter, response)),
+    (voter) => !forkedPeers.some((response) => sharesUrl(voter, response)),
   );
   const clauses = [
     "this member finds no leader",
@@ -157,8 +157,8 @@ function describeLostQuorum(facts: QuorumFacts): string {
         `${name || "a new member"} does not respond to it at ${peerUrls.join(",")}`,
     ),
   ];
-  if (apart.length > 0) {
-    clauses.push(`there is another history of this cluster at ${namesOf(apart)}`);
+  if (forkedPeers.length > 0) {
+    clauses.push(`there is another history of this cluster at ${namesOf(forkedPeers)}`);
   }
   if (empty.length > 0) clauses.push(`there is no data at ${namesOf(empty)}`);
   return `${clauses.join("; ")}. Nothing is lost if a majority runs again on its own disks, so check the machines, their volumes and the network first`;
@@ -191,9 +191,9 @@ export function decideLeaderless(facts: QuorumFacts, backup: BackupFacts | undef
     ownSide(own, members),
     ...(backup?.end === undefined ? [] : [backupSide(backup.end)]),
   ];
-  const alone = forceChoice(
+  const aloneChoice = forceChoice(
     own,
     backup && `any newer entries of this member's history from the backup at ${backup.url}`,
   );
-  return offer(facts, NO_QUORUM, { finding: describeLostQuorum(facts), sides }, [alone]);
+  return offer(facts, NO_QUORUM, { finding: describeLostQuorum(facts), sides }, [aloneChoice]);
 }

@@ -6,9 +6,9 @@
  * start_ makes a member the only voter, as `--force-new-cluster` does. It can split a cluster into
  * two _histories_, which have the same cluster ID but different writes.
  *
- * Its directory may be an old copy, which has forgotten entries that it acknowledged, or its
- * history may have been replaced since. From the inside, such a directory looks like one that was
- * merely switched off. Only another member or the backup can tell the difference. The first row
+ * The member's directory may be an old copy, which has forgotten entries that it acknowledged, or
+ * its history may have been replaced since. From the inside, such a directory looks like one that
+ * was merely switched off. Only another member or the backup can tell the difference. The first row
  * that applies decides:
  *
  * | Situation                                                      | Decision                  |
@@ -353,7 +353,7 @@ function longerListWait(facts: ReturnFacts, silent: readonly SurveyResponse[]): 
     "If they have never run, take them off the list of members: this member then serves, and nothing is lost. Otherwise start them, " +
     "because this directory could be a copy from before they joined";
   if (isEarly(facts)) return noAnswerWait(silent, `. ${advice}`);
-  const alone = continueChoice({
+  const aloneChoice = continueChoice({
     condition: "If they are gone for good, or must stay on the list",
     loses: "any writes that they have, if they have ever run",
     more: "It does not wait for the others",
@@ -363,7 +363,7 @@ function longerListWait(facts: ReturnFacts, silent: readonly SurveyResponse[]): 
     facts,
     "no-answer",
     { finding: noAnswerWait(silent, "").reason, sides: [], advice },
-    [alone],
+    [aloneChoice],
   );
 }
 
@@ -376,8 +376,9 @@ function startOrForce(facts: ReturnFacts): ReturnDecision {
   if (force === undefined) return { kind: "start" };
   if (facts.isOnlyVoter) return { kind: "force" };
 
-  // After a power cut, the others may only be slower to boot, so the flag waits longer. An order
-  // comes from a person who has looked at them.
+  // After a power cut, the others may only be slower to boot, so a start with
+  // `--force-new-cluster` waits longer. `walnut autopilot continue` comes from a person who has
+  // looked at them.
   const pauseMs =
     force === "flag" && silentVoters(facts).length > 0 ? timing.givenUpMs : timing.silentMs;
   return waitedMs >= pauseMs ? { kind: "force" } : BEFORE_FORCE;

@@ -1,8 +1,8 @@
 /**
  * What autopilot does periodically while its member runs without a leader. At first it assumes an
  * ordinary election, and only later asks for a person. This file does the I/O for
- * `decideLeaderless`, and carries out the `walnut autopilot` command with which the person
- * answers.
+ * `decideLeaderless`, and carries out the `walnut autopilot` command with which the person answers
+ * (an _order_).
  */
 import { MemberError } from "../../server/member/errors.ts";
 import type { Member } from "../../server/member/member.ts";
@@ -45,7 +45,8 @@ export class Leaderless {
     const { timing, orders } = this.#run.context;
     const { term, durableIndex } = this.#member.observe();
 
-    // 1. A new member that no leader contacts has no data to lose, so it arrives again.
+    // 1. A new member that no leader contacts has no data to lose, so it starts again as an
+    //    empty member (`arrive.ts`).
     const isLogUnused = term === 0 && durableIndex === 0;
     if (isLogUnused && leaderlessMs >= timing.givenUpMs) {
       return this.#failRun(
@@ -76,11 +77,12 @@ export class Leaderless {
       ? waitFor("election", "the cluster is electing a leader")
       : await this.#decide(responses);
     if (this.#member.leadership.hasLeader) return true;
-    const chosen = await orders.onWait("members", wait);
-    if (chosen === undefined) return !wait.needsPerson;
+    const order = await orders.onWait("members", wait);
+    if (order === undefined) return !wait.needsPerson;
 
-    // 6. Carry out the order. After `continue`, the next start checks again that a force is safe.
-    if (chosen.kind === "set-aside") return this.#run.startAgain(GIVEN_UP);
+    // 6. Carry out the order. After `continue`, the next start checks again that it is
+    //    safe to go on as the only voter.
+    if (order.kind === "set-aside") return this.#run.startAgain(GIVEN_UP);
     orders.force = "order";
     return this.#run.startAgain();
   }

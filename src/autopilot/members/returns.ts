@@ -49,7 +49,7 @@ const CLUSTER_ALIVE =
 const SUCCESSOR_ALIVE =
   "this member does not continue, because the cluster that has replaced it runs, and has responded through the backup. Stop this member or, to keep its data, stop that cluster first";
 
-const UNHEARD =
+const OWNER_UNHEARD =
   "this member does not continue, because it could not hear whether the backup's cluster still runs. Repair the backup storage, or make sure that this cluster is gone, and run the command again: the member then goes on even without a response";
 
 /**
@@ -67,7 +67,7 @@ export class Returns {
   #caughtUpTo: number | undefined;
   /**
    * Whether the last order was dropped because it was unknown if the backup's owner still runs
-   * (`UNHEARD`). A person who repeats the order has been warned of that, and is obeyed.
+   * (`OWNER_UNHEARD`). A person who repeats the order has been warned of that, and is obeyed.
    */
   #hasReportedUnheard = false;
 
@@ -80,25 +80,26 @@ export class Returns {
    * @throws AutopilotError `AUTOPILOT_OUTDATED`, `AUTOPILOT_UNUSED`
    */
   async check(run: Run, member: Member, notes: Notes): Promise<void> {
-    const { platform, options, journal, lists, orders, backup: service } = run.context;
-    const files = factsOfFiles(run, member, notes);
-    const { own, members, isOnlyVoter } = files;
+    const { platform, options, journal, lists, orders, backup: backupService } = run.context;
+    const fileFacts = factsOfFiles(run, member, notes);
+    const { own, members, isOnlyVoter } = fileFacts;
     // A crash can lose the newest commit index. But nobody can replace the entries of the only
     // voter, so all of them count.
     const lastCommitted = isOnlyVoter ? member.log.last : member.log.committed;
     const countWrites = countInMember(run.context, member.log, own.raises, lastCommitted.index);
     const unappliedWrites = await countWrites(member.observe().consistentIndex);
-    const known = { ...files, caughtUpTo: this.#caughtUpTo, unappliedWrites };
+    const startFacts = { ...fileFacts, caughtUpTo: this.#caughtUpTo, unappliedWrites };
 
-    const backupCheck = service && new BackupCheck(run, service, member, notes);
-    const began = platform.clock.now();
-    // `backupFacts` is the result of the last check of the backup. `counting` resolves with the
+    const backupCheck = backupService && new BackupCheck(run, backupService, member, notes);
+    const startedAt = platform.clock.now();
+    // `backupFacts` is the result of the last check of the backup. `pendingCount` resolves with the
     // same facts, plus the numbers of writes in the log and in the backup. It is undefined until
     // that count begins.
     let backupFacts: BackupFacts | undefined;
-    let counting: Promise<BackupFacts> | undefined;
-    // A person's `continue` can change these two.
-    let usesBackup = service !== undefined;
+    let pendingCount: Promise<BackupFacts> | undefined;
+    // A person's `continue` can tell the member to start without the backup, or without the
+    // listed members that do not respond.
+    let usesBackup = backupService !== undefined;
     let mayServeAlone = false;
     this.#caughtUpTo = undefined;
 
@@ -112,9 +113,9 @@ export class Returns {
 
       // 2. Decide. If the cluster may serve in spite of the backup, decide again without it.
       const { awaitedIndex } = notes.content;
-      const waitedMs = platform.clock.now() - began;
+      const waitedMs = platform.clock.now() - startedAt;
       const facts = {
-        ...known,
+        ...startFacts,
         list,
         responses,
         force: orders.force,
@@ -138,9 +139,12 @@ export class Returns {
 
         case "check-backup":
         case "catch-up": {
-          const result = await (decision.kind === "check-backup"
-            ? backupCheck!.compareWithLog(lastCommitted)
-            : backupCheck!.catchUp(backupFacts!, lastCommitted));
+          let result: BackupFacts | number;
+          if (decision.kind === "check-backup") {
+            result = await backupCheck!.compareWithLog(lastCommitted);
+          } else {
+            result = await backupCheck!.catchUp(backupFacts!, lastCommitted);
+          }
           if (typeof result !== "number") {
             // Before a forced start, also ask through the backup storage whether the cluster still
             // runs.
@@ -148,11 +152,11 @@ export class Returns {
             break;
           }
           // The log now ends at the index `result`. Raft learns of the entries at the next start.
-          const taken = `the log ended at entry ${own.last.index}; the entries up to ${result} were taken from ${backupFacts!.url}`;
+          const catchUpText = `the log ended at entry ${own.last.index}; the entries up to ${result} were taken from ${backupFacts!.url}`;
           journal.onAction(
             "members",
             "catch-up",
-            `${taken}. ${sideText(backupSide(backupFacts!.end!))}`,
+            `${catchUpText}. ${sideText(backupSide(backupFacts!.end!))}`,
           );
           this.#caughtUpTo = Math.max(result, backupFacts!.end!.index);
           return run.startAgain();
@@ -177,19 +181,22 @@ export class Returns {
           // on during a slow count, because the others may elect a leader meanwhile.
           const lacksCounts = backupFacts?.end !== undefined && backupFacts.counts === undefined;
           if (choices.length > 1 && lacksCounts) {
-            counting ??= backupCheck!.withWriteCounts(backupFacts!);
-            backupFacts = (await run.within(STORE_TIMEOUT_MS, counting)) ?? backupFacts;
+            pendingCount ??= backupCheck!.withWriteCounts(backupFacts!);
+            const factsWithCounts = await run.within(STORE_TIMEOUT_MS, pendingCount);
+            if (factsWithCounts !== undefined) backupFacts = factsWithCounts;
             break;
           }
 
-          const other = cause === "forked" ? maybeOtherHistory(own, responses) : undefined;
+          const forkedPeer = cause === "forked" ? maybeOtherHistory(own, responses) : undefined;
           const wait =
-            other === undefined ? decision : await waitWithCounts(run, known, other, countWrites);
-          const chosen = await run.waitOrChoice("members", wait);
-          if (chosen === "set-aside") return run.startAgain(GIVEN_UP);
+            forkedPeer === undefined
+              ? decision
+              : await waitWithCounts(run, startFacts, forkedPeer, countWrites);
+          const orderKind = await run.waitOrChoice("members", wait);
+          if (orderKind === "set-aside") return run.startAgain(GIVEN_UP);
 
           // What `continue` means depends on the wait that it answers.
-          if (chosen === "continue") {
+          if (orderKind === "continue") {
             let objection: string | undefined;
             if (backupCheck !== undefined && asksOwner(cause)) {
               objection = await this.#maybeObjection(backupCheck, cause, backupFacts);
@@ -212,7 +219,7 @@ export class Returns {
           // The next round checks the backup anew.
           if (usesBackup) {
             backupFacts = undefined;
-            counting = undefined;
+            pendingCount = undefined;
           }
           break;
         }
@@ -258,11 +265,13 @@ export class Returns {
     cause: Wait["cause"],
     backupFacts?: BackupFacts,
   ): Promise<string | undefined> {
-    const owner = await check.awaitOwner(cause === "replaced" ? backupFacts : undefined);
-    const isUnheard = typeof owner !== "string" && !LASTING_REJECTION_CODES.includes(owner.code);
-    this.#hasReportedUnheard = isUnheard && !this.#hasReportedUnheard;
-    if (this.#hasReportedUnheard) return UNHEARD;
-    if (owner !== "alive") return undefined;
+    const ownerState = await check.awaitOwner(cause === "replaced" ? backupFacts : undefined);
+    const isUnheard =
+      typeof ownerState !== "string" && !LASTING_REJECTION_CODES.includes(ownerState.code);
+    const mustWarn = isUnheard && !this.#hasReportedUnheard;
+    this.#hasReportedUnheard = mustWarn;
+    if (mustWarn) return OWNER_UNHEARD;
+    if (ownerState !== "alive") return undefined;
     return cause === "replaced" ? SUCCESSOR_ALIVE : CLUSTER_ALIVE;
   }
 }
@@ -314,9 +323,13 @@ async function prepareRevisionBump(
 ): Promise<boolean> {
   const { disk } = platform;
   const layout = layoutOf(options.dataDir, options.walDir);
-  const lack = await maybeLackOfSpace(disk, layout);
-  if (lack !== undefined) {
-    journal.onAction("members", "drop-order", `this member does not continue, because ${lack}`);
+  const spaceShortage = await maybeLackOfSpace(disk, layout);
+  if (spaceShortage !== undefined) {
+    journal.onAction(
+      "members",
+      "drop-order",
+      `this member does not continue, because ${spaceShortage}`,
+    );
     return false;
   }
   await noteLoss(disk, layout, committedTo);
@@ -366,14 +379,14 @@ function mayStartDespiteBackup(
 ): boolean {
   if (backupFacts?.tenure === undefined) return false;
   const { relation, tenure, hasDiverged } = backupFacts;
-  const others = responses.flatMap((response) =>
+  // The other members of this history may have noted the conflict, too.
+  const peerHistories = responses.flatMap((response) =>
     isOnlyVoter || hasOtherHistory(own, response) ? [] : (maybeHistoryOf(response) ?? []),
   );
-  const noted = [notes.content, ...others.filter(({ clusterId }) => clusterId === own.clusterId)];
-  const isKnown = noted.some(({ conflict }) => conflict === tenure);
-  return step(AT_START, { kind: "start", relation, isKnown, hasDiverged }).effects.includes(
-    "release",
-  );
+  const clusterHistories = peerHistories.filter(({ clusterId }) => clusterId === own.clusterId);
+  const isKnown = [notes.content, ...clusterHistories].some(({ conflict }) => conflict === tenure);
+  const { effects } = step(AT_START, { kind: "start", relation, isKnown, hasDiverged });
+  return effects.includes("release");
 }
 
 /**
@@ -411,10 +424,10 @@ async function handOver(
  */
 export async function mayForceUnread(run: Run): Promise<boolean> {
   const { platform, lists, timing, journal, orders } = run.context;
-  const others = lists.list.addresses.filter(({ name }) => name !== run.self.name);
+  const otherAddresses = lists.list.addresses.filter(({ name }) => name !== run.self.name);
   const deadline = platform.clock.now() + timing.givenUpMs;
-  while (others.length > 0 && platform.clock.now() < deadline) {
-    const responses = await run.ask(others, () => ({ id: run.self.process }));
+  while (otherAddresses.length > 0 && platform.clock.now() < deadline) {
+    const responses = await run.ask(otherAddresses, () => ({ id: run.self.process }));
     const mayOthersHaveData = responses.some(
       ({ cluster, report, tlsFailure }) => (cluster ?? report?.history ?? tlsFailure) !== undefined,
     );

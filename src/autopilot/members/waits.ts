@@ -73,7 +73,7 @@ export function duplicateWait(self: Self, responses: readonly SurveyResponse[]):
   );
 }
 
-/** Returns a wait if one of these members runs the part `members` with another list. */
+/** Returns a wait if one of these members manages the membership with another list of members. */
 export function listsWait(
   list: WantedList,
   responses: readonly SurveyResponse[],

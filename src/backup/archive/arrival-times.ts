@@ -1,5 +1,7 @@
 /**
- * Translates between the entries of an archive and the times at which they arrived.
+ * Translates between the entries of an archive and the times at which they arrived, so that a
+ * command can take a time in place of an index. An _archive_ is a local directory with snapshots
+ * and WAL segments (`layout.ts`).
  *
  * etcd's entries have no timestamp, so the writer of an archive or a backup notes the time whenever
  * it finds new entries. For each segment, an archive has a text file with a line for each range of
@@ -154,7 +156,8 @@ function decisivePoints(arrivals: readonly Arrival[], time: number): DatedEntry[
     if (from === undefined || to === undefined) return true;
     const isFromLater = from.at > time;
     const isToLater = to.at > time;
-    // Going there and back finds a jump in either direction.
+    // `isInOrder` detects only a step back. Checking the step in both directions also detects a
+    // jump forward.
     return isFromLater !== isToLater || !isInOrder([from, to, from]);
   };
   return points.filter(

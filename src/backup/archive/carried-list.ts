@@ -1,6 +1,7 @@
 /**
  * Interprets the names in `carried.txt`. That file lists the files that the archiver of Walnut up
- * to 0.7.0 has copied to other storage, with a command that the user gave it.
+ * to 0.7.0 has copied to other storage, with a command that the user gave it. `walnut archive
+ * fetch` reads the list to get them back.
  *
  * The segment that was still growing, and its arrival times, were copied repeatedly, alternating
  * between `NAME.partial1` and `NAME.partial2`. The list names only the newest complete copy, until

@@ -1,4 +1,7 @@
-/** Errors of an archive, with stable codes. */
+/**
+ * Errors of an archive, with stable codes. An _archive_ is a local directory with snapshots and WAL
+ * segments (`layout.ts`).
+ */
 import { CodedError } from "../../base/errors.ts";
 
 /**

@@ -1,11 +1,13 @@
 /**
- * Fetches the files that the archiver of Walnut up to 0.7.0 has copied to other storage, with the
- * user's `--restore-command`. It fetches the list of the files first, and then the files that a
- * recovery needs.
+ * `walnut archive fetch` fetches the files that the archiver of Walnut up to 0.7.0 has copied to
+ * other storage, with the user's `--restore-command`. It fetches the list of the files first, and
+ * then the files that a recovery needs.
  *
- * A partial copy gets the name of the finished file, so that all tools read it. An empty file of
- * that name in `partial/` marks it, so that the next fetch replaces it. The marker is durable
- * before the copy appears, and is removed only after the finished file has replaced the copy.
+ * A _partial copy_ is a copy of a segment, or of its arrival times, from when that file was still
+ * growing (`carried-list.ts`). It gets the name of the finished file, so that all tools read it. An
+ * empty file of that name in `partial/` marks it, so that the next fetch replaces it. The marker is
+ * durable before the copy appears, and is removed only after the finished file has replaced the
+ * copy.
  */
 import type { Disk } from "../../base/platform/disk.ts";
 import { joinPath, parentPath } from "../../base/platform/paths.ts";

@@ -1,4 +1,7 @@
-/** Reads and writes `archive.json`, which has the facts that the archived files do not show. */
+/**
+ * Reads and writes `archive.json`, which has the facts that the archived files do not show. An
+ * _archive_ is a local directory with snapshots and WAL segments (`layout.ts`).
+ */
 import { maybeJson } from "../../base/input/json.ts";
 import { utf8FromText } from "../../base/binary/text.ts";
 import type { Disk } from "../../base/platform/disk.ts";

@@ -1,5 +1,5 @@
 /**
- * Finds the entry for a point in time, in a history whose clock was not always right.
+ * Finds the entry for a point in time, in a backup or an archive whose clock was not always right.
  *
  * The order of the entries is certain, but their recorded times are not. If a clock was set back, a
  * binary search by time could silently return the wrong state. So this file ignores times that are
@@ -58,8 +58,8 @@ export function selectByTime<Point extends Dated>(
   const firstCandidate = firstLater < 0 ? credible.length - 1 : firstLater - 1;
   const lastCandidate = credible.findLastIndex(({ at }) => at <= time);
 
-  // The first candidate may itself have a clock that was behind. An earlier point is then closer to
-  // the time.
+  // The clock may have been behind at the first candidate. An earlier point then has a time that is
+  // closer to the requested time.
   const closest = credible
     .slice(0, firstCandidate + 1)
     .reduce((best, point) => (point.at >= best.at ? point : best));

@@ -1,6 +1,7 @@
 /**
- * Tells the writes of clients from the entries that a cluster makes by itself. When two histories
- * have diverged, a side without a client's write since the fork can be given up without loss.
+ * Distinguishes the writes of clients from the entries that a cluster makes by itself. That matters
+ * when a member's log and its backup have diverged: a side that has had no client's write since
+ * then can be given up without loss.
  */
 import { AUTH_CHANGES } from "../../base/proto/auth-changes.ts";
 import { WireError } from "../../base/binary/wire.ts";

@@ -69,8 +69,9 @@ export interface SourceStatus {
    */
   readonly presentUrls?: readonly string[] | undefined;
   /**
-   * Set if the member went on alone after this entry while the backup storage did not respond.
-   * Later entries in the backup are then not the member's own.
+   * Set if the member went on alone after this entry, and could not compare its log with the
+   * backup, because the backup storage did not respond. Later entries in the backup are then not
+   * the member's own.
    */
   readonly uncheckedAfter?: number | undefined;
   /**
@@ -81,8 +82,8 @@ export interface SourceStatus {
   /** Size of `db`. */
   readonly databaseBytes: number;
   /**
-   * Set if the call of `status` has waited for news. It is the last time at which there was no news
-   * yet, in milliseconds since 1970.
+   * Set if the call of `status` has waited for news (see `HandledStatus`). It is the last time at
+   * which there was no news yet, in milliseconds since 1970.
    */
   readonly quietAt?: number;
 }
@@ -122,7 +123,10 @@ export interface BackupSource {
    * the copy may follow as a part of its own.
    */
   snapshot(): AsyncIterable<Uint8Array>;
-  /** Hashes the keys, so that a rehearsal can compare them with the keys that it has restored. */
+  /**
+   * Hashes the keys, so that a rehearsal (a test restore) can compare them with the keys that it
+   * has restored.
+   */
   hash(): Promise<KeysHash>;
 }
 
@@ -140,7 +144,10 @@ export type BackupTask = "store" | "log" | "snapshot" | "upkeep" | "rehearsal";
 export interface Rehearsal {
   /** The time of the rehearsal, in milliseconds since 1970. */
   readonly at: number;
-  /** `checked` means that there was no identity, so only the objects' checksums were compared. */
+  /**
+   * `checked` means that the member had no private key, so only the objects' checksums were
+   * compared.
+   */
   readonly outcome: "restored" | "checked" | "failed";
   /** The entry that the rehearsal has reached, or 0 if it has failed. */
   readonly index: number;
@@ -197,8 +204,8 @@ export interface BackupState {
   /** Set if autopilot has restored this cluster from the backup. */
   readonly restore?: AutomaticRestore | undefined;
   /**
-   * The tenure of another owner that keeps this cluster from being backed up. See
-   * `Ownership.conflict`.
+   * Set if this cluster is not backed up, because the backup has another owner. It is the ID of
+   * that owner's _tenure_, the timelines that it has written in a row. See `Ownership.conflict`.
    */
   readonly conflict?: string | undefined;
   /**
@@ -392,9 +399,11 @@ export interface BackupService {
    */
   entriesAfter(clusterId: string, index: number): Promise<Entry[]>;
   /**
-   * Gives the backup to a cluster, as `walnut archive hand-over` does. With `seen`, it ends only
-   * the tenure of that comparison, and admits the history that was compared. Without `seen`, it
-   * admits any history other than the backup's.
+   * Gives the backup to a cluster, as `walnut archive hand-over` does.
+   *
+   * `seen` is an earlier result of `compare`. With it, the hand-over ends only the tenure that this
+   * comparison has found, and admits the history that was compared. Without `seen`, it admits any
+   * history other than the backup's.
    */
   handOver(clusterId: string, seen?: BackupComparison): Promise<void>;
   /**

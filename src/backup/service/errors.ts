@@ -11,12 +11,13 @@ import type { Rejection } from "../../base/reports/backup-rejection.ts";
  * - `BACKUP_NOT_FOUND`: There is no backup at the URL, or it does not reach the requested point.
  * - `BACKUP_DAMAGED`: An object is missing, truncated, changed, out of order or from another
  *   backup.
- * - `BACKUP_WRONG_KEY`: An object is encrypted, and no identity opens it.
+ * - `BACKUP_WRONG_KEY`: An object is encrypted, and no identity (private key) opens it.
  * - `BACKUP_OTHER_CLUSTER`: The backup belongs to another cluster, or to another history of this
  *   cluster.
  * - `BACKUP_SOURCE_FAILED`: The member's log or snapshot cannot be read, or there is no space for a
  *   copy.
- * - `BACKUP_DIFFERS`: A rehearsal has restored other keys than the member has.
+ * - `BACKUP_DIFFERS`: A rehearsal, which is a test restore, has produced keys that differ from the
+ *   member's.
  * - `BACKUP_THREAD_ENDED`: The thread of a member's backup has failed or hangs.
  * - `BACKUP_STOPPED`: The work was canceled.
  */
@@ -57,8 +58,9 @@ export class BackupRejection extends BackupError {
 }
 
 /**
- * Whether an error means that an object is missing, is damaged, or needs another key. Unlike after
- * a failure of the storage, a retry does not help, but another object may.
+ * Whether an error means that an object is missing, is damaged, or needs another key. A retry does
+ * not help then, as it might after a failure of the storage. But the reader may find the same data
+ * in another object.
  */
 export function isUnreadable(error: unknown): error is BackupError {
   return (

@@ -5,6 +5,9 @@
  * backup all hold a history. Normally they agree, but a forced start, a restore or a cloned disk
  * makes them diverge. So the start of a member, autopilot and the backup's writer all ask here
  * before they let one history replace another, and `walnut doctor` reports the result.
+ *
+ * A _forced start_ is a start with `--force-new-cluster`. A _fork_ is the point at which two
+ * histories have diverged; the type `Fork` describes a forced start.
  */
 import {
   compareLogEnds,
@@ -27,8 +30,8 @@ export interface History {
   /** The forced starts in this history; undefined if they are unknown. */
   readonly forks?: readonly Fork[] | undefined;
   /**
-   * A random name that distinguishes two copies of one disk that were forced or restored alike;
-   * undefined if there is none, or it is unknown.
+   * A random name that distinguishes two copies of one disk after both were forced or restored in
+   * the same way; undefined if there is none, or it is unknown.
    */
   readonly historyName?: string | undefined;
   /** The clusters from which this cluster was restored, or whose backup was handed over to it. */
@@ -69,14 +72,16 @@ export function relate(own: History, other: History | undefined, entriesDiffer =
     return own.replaced?.includes(other.clusterId) === true ? "ahead" : "unrelated";
   }
 
-  // A history with a forced start contains a history without it, unless that has gone on, too.
+  // A history with a forced start contains the history from which it was forced, unless that
+  // history has entries after the fork, too.
   const ownFork = maybeForkFrom(own, other);
   const otherFork = maybeForkFrom(other, own);
   if (ownFork !== undefined && otherFork !== undefined) return "forked";
   if (ownFork !== undefined) return hasEntriesAfter(other, ownFork) ? "forked" : "ahead";
   if (otherFork !== undefined) return hasEntriesAfter(own, otherFork) ? "forked" : "behind";
 
-  // Two copies of one disk can have been forced or restored alike.
+  // Two copies of one disk can have been forced or restored in the same way. Only their random
+  // names then tell them apart.
   if (historyNamesDiffer(own.historyName, other.historyName)) return "forked";
 
   if (own.index === other.index) return "same";
@@ -107,7 +112,7 @@ export interface WriteCounts {
    * - `elsewhere`: A forced member has it, or a copy or a restored cluster at other addresses.
    * - `copied-here`: A copy at the same addresses has it, so either side may be the original.
    * - `restored-here`: A restored cluster at the same addresses has it. This cluster's clients may
-   *   have seen its bumped revision.
+   *   have seen the higher revision to which the restore has jumped.
    */
   readonly holder: "elsewhere" | "copied-here" | "restored-here" | undefined;
   /** What the newest state of the backup lacks. Set only for a member that does not run yet. */

@@ -19,7 +19,10 @@ const SILENT_TICKS_MAX = 2;
 /** How many recent ends of the log are kept. At the rate of status calls, they cover some seconds. */
 const LOG_ENDS_MAX = 32;
 
-/** What autopilot knows of the member's start. */
+/**
+ * What autopilot knows of the member's start: whether the member went on without a check of the
+ * backup, and whether a person has ordered it to take the backup over.
+ */
 export type StartFacts = Pick<SourceStatus, "uncheckedAfter" | "takesOver">;
 
 type SourceOptions = Pick<MemberOptions, "dataDir" | "walDir"> &
@@ -80,8 +83,9 @@ function statusOf(
   const voters = members.filter(({ isLearner }) => !isLearner).map(({ peerUrls }) => peerUrls);
   const peerUrls = members.find(({ id }) => id === member.memberId)?.peerUrls;
 
-  // Without autopilot, the flag with the advertised URLs may be out of date. Several voters that
-  // have found each other are at the addresses that the cluster has stored.
+  // Without autopilot, the flag with the advertised URLs may be out of date. If there are several
+  // voters, the stored addresses are trusted instead, because the voters have found each other
+  // there.
   const trustsFlag = startFacts !== undefined || voters.length === 1;
   const movedTo = trustsFlag ? maybeNewUrls(options.initialAdvertisePeerUrls, peerUrls) : undefined;
 
@@ -103,7 +107,10 @@ function statusOf(
   };
 }
 
-/** Returns the advertised URLs if the member has moved, which means that none of them is stored. */
+/**
+ * Returns the advertised URLs if the member has moved, which means that its cluster has stored none
+ * of them.
+ */
 function maybeNewUrls(
   advertisedUrls: readonly string[] | undefined,
   storedUrls: readonly string[] | undefined,

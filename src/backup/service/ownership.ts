@@ -7,12 +7,13 @@
  * Nor may a member restore the backup, or start from an old disk, while the real cluster still
  * runs.
  *
- * **The mechanism.** A member appends to a timeline only if its own log continues it. After a
- * start, that is not enough, because the log of a clone does so, too. So a leader that may be a
- * copy leaves a question in the backup storage, and waits for `OWNER_SILENT_MS`. If the owner
- * answers, the cluster serves its clients but uploads nothing. If two writers still race for one
- * frame, the storage's conditional write lets only one of them win, provided that the storage
- * supports such writes (`continuous/writing/checked-store.ts`).
+ * **The mechanism.** A backup consists of _timelines_. Each is one history of one cluster:
+ * snapshots, and the log after them in numbered _frames_. A member appends to a timeline only if
+ * its own log continues it. After a start, that is not enough, because the log of a clone continues
+ * it, too. So a leader that may be a copy leaves a question in the backup storage, and waits for
+ * `OWNER_SILENT_MS`. If the owner answers, the cluster serves its clients but uploads nothing. If
+ * two writers still race for one frame, the storage's conditional write lets only one of them win,
+ * provided that the storage supports such writes (`continuous/writing/checked-store.ts`).
  *
  * **The states.** A process is in one of the four phases of `Ownership`. The writer, the start of a
  * member and the restore pass events to `step`, and carry out the effects that it returns. `RULES`
@@ -68,7 +69,8 @@ interface Question {
  * How a member's log relates to the newest timeline of the backup.
  *
  * - `empty`: There is no backup.
- * - `granted`: The timeline was sealed for this cluster, by a restore or a hand-over.
+ * - `granted`: A restore or a hand-over has ended the timeline, and has named this cluster as its
+ *   successor.
  * - `restored`: The cluster was restored from the backup's present end.
  * - `proven`: The log has the backup's very last entry, in the same history.
  * - `unproven`: Nothing shows another history, but the log cannot prove the last entry.
@@ -126,7 +128,10 @@ interface Events {
   /** A member that does not run yet has compared its files with the backup. */
   start: {
     readonly relation: Relation;
-    /** Whether the cluster has already served during the backup's tenure, or was ordered to. */
+    /**
+     * Whether the cluster has already served clients while the backup had its present owner, or a
+     * person has ordered it to serve.
+     */
     readonly isKnown: boolean;
     /** Whether the log has the backup's last request, and has diverged only after it. */
     readonly hasDiverged?: boolean | undefined;
@@ -455,7 +460,8 @@ function mayTakeBack({ counts, isUnchecked }: WriterView, { held }: Ownership): 
  */
 function isOriginal(view: WriterView, state: Ownership): boolean {
   if (!mayTakeBack(view, state)) return false;
-  // At the same addresses, either side may be the original, so only this very tenure counts.
+  // At the same addresses, either side may be the original. So this process counts as the original
+  // only if it has written during the backup's present tenure.
   if (view.counts!.holder === "copied-here") return state.held === view.tenure;
   return Boolean(state.held);
 }
@@ -481,8 +487,8 @@ function isInDoubt(view: WriterView, { held }: Ownership): boolean {
  * Whether a member that cannot act must also stop answering as the owner.
  *
  * That holds for a member in doubt. It also holds for a leader that is behind a backup that it has
- * not written: it may have another history, and its answer would make the real owner take itself
- * for a copy.
+ * not written: it may have another history, and its answer would make the real owner conclude that
+ * it is a copy itself.
  */
 function mustWait(view: WriterView, state: Ownership): boolean {
   if (!cannotAct(view)) return false;

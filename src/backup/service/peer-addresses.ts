@@ -1,6 +1,7 @@
 /**
- * Compares the peer addresses of clusters. A clone has the ID and the log of its original, so the
- * addresses are often all that tells the two apart. This file does no I/O.
+ * Compares the peer addresses of clusters, to decide which of them may write a backup
+ * (`ownership.ts`). A cluster that runs on cloned disks has the ID and the log of its original, so
+ * the addresses are often all that tells the two apart. This file does no I/O.
  */
 import type { SourceStatus } from "./contract.ts";
 

@@ -49,7 +49,8 @@ export async function openWriterDependencies(
   settings: BackupSettings,
   platform: Pick<Platform, "disk" | "clock" | "log" | "random">,
 ): Promise<BackupDependencies> {
-  // A wrong URL is reported before a missing key, so that nobody makes a key for it.
+  // A wrong URL is reported before a missing key, so that the user does not generate a key for a
+  // backup that cannot work.
   parseBackupUrl(settings.url);
   const recipients = recipientsToWriteFor(settings.recipients ?? [], settings.identityFile);
   return openBackupDependencies({ ...settings, recipients }, platform);

@@ -18,8 +18,8 @@ export interface ScratchSettings {
   /** The directory that the user has chosen. Other processes may use it, too. */
   readonly parent: string;
   /**
-   * Distinguishes this process from other users of `parent`, and is the same at its next start.
-   * Undefined if `parent` is not shared.
+   * A name that distinguishes this process from other users of `parent`. It must be the same at the
+   * process's next start. Undefined if `parent` is not shared.
    */
   readonly owner: string | undefined;
   /** The directories with the server's files. */

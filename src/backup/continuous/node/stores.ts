@@ -1,4 +1,7 @@
-/** Helpers that the S3 store, the directory store and the codec share. */
+/**
+ * Helpers that a backup's two kinds of storage (`s3/`, `directory/`) share with each other, and
+ * with its compression and encryption (`codec/`).
+ */
 import { escapeLine } from "../../../base/display/control-characters.ts";
 import { seconds } from "../../../base/units.ts";
 import { BackupError } from "../../service/errors.ts";

@@ -1,12 +1,14 @@
 /**
- * Chooses and downloads the snapshot from which a state is rebuilt.
+ * Chooses and downloads the _base_: the snapshot in a backup from which a state is rebuilt, by a
+ * replay of the entries after it.
  *
  * An older snapshot gives the same state as a newer one, only with a longer replay. So a snapshot
  * that is missing or damaged is skipped, and the next one is tried.
  *
- * A snapshot can also be stored intact and still have a wrong page checksum, because the member's
- * disk had lost a write before the snapshot was taken. Any key in it may then be missing or out of
- * date. Such a snapshot is the last resort, and only for a caller that accepts the loss.
+ * A snapshot can also be stored intact and still have a wrong page checksum (the checksum that
+ * Walnut keeps over the pages of `db`), because the member's disk had lost a write before the
+ * snapshot was taken. Any key in it may then be missing or out of date. Such a snapshot is the last
+ * resort, and only for a caller that accepts the loss.
  */
 import {
   describeFindings,
@@ -135,8 +137,8 @@ export async function downloadBase(
     }
   }
 
-  // No candidate can be used. If later snapshots were not tried, the advice must not give up the
-  // whole timeline.
+  // No candidate can be used. If later snapshots were not tried, the advice must not say that the
+  // whole timeline is lost.
   const error = skipped[0] ?? (await noSnapshotError(dependencies, timeline));
   if (error.code === "BACKUP_WRONG_KEY") error.addAdvice(KEY_ADVICE);
   const hasTriedAll = candidates.length >= snapshots.length;

@@ -1,6 +1,7 @@
 /**
  * The entry point for reading a backup: the catalog lists the timelines, and chooses the timeline
- * that has a point.
+ * that has a point. A _point_ is a time, an index or a revision. A _timeline_ is one history of one
+ * cluster in a backup: snapshots, and the log after them in numbered _frames_ (`timeline.ts`).
  *
  * A timeline has a _record_, which says whose timeline it is and where it begins. Each of its
  * snapshots has a _manifest_, which is written last, and has the snapshot's checksum and a copy of
@@ -222,8 +223,8 @@ export class Catalog {
     for await (const opened of this.#timelinesBackFrom(this.newest.timeline.number)) {
       const { start, clusterId } = opened.timeline.record;
 
-      // The oldest snapshot counts beside the record's start, because retention may have removed a
-      // first snapshot whose clock was wrong.
+      // The record's start may have a wrong time, from a first snapshot that retention has removed
+      // since. So the time of the oldest remaining snapshot counts, too.
       const [oldestSnapshot = start] = await opened.timeline.snapshots();
       const hadBegun = oldestSnapshot.at <= time || start.at <= time;
       if (hadBegun) return { ...opened, warnings: await gapWarnings(opened, laterTimeline, time) };
@@ -286,7 +287,8 @@ async function maybeUnrecordedTimeline(
   if (snapshots.length === 0) return undefined;
 
   // Several clusters can prepare a timeline with the same number. A snapshot counts only if the
-  // previous timeline was sealed for its cluster.
+  // previous timeline was sealed for its cluster, which means that its last frame names that
+  // cluster as the successor.
   const previousHead =
     previous === undefined ? undefined : await headOrFault(previous.timeline, previous.end);
   const successor = previousHead instanceof BackupError ? undefined : previousHead?.successor;

@@ -3,6 +3,9 @@
  * (`archive/layout.ts`). Commands such as `walnut log` then read those files as they read any WAL
  * and snapshot, and need not know the backup's format.
  *
+ * A _timeline_ is one history of one cluster in a backup: snapshots, and the log after them in
+ * numbered _frames_ (`timeline.ts`).
+ *
  * A command says what it needs, so that no more is downloaded than that. Damage in the log is an
  * error if that part must be replayed, or if no frame can be read at all. Otherwise the damaged
  * entries are left out, with a warning.
@@ -265,7 +268,8 @@ class Fetcher {
       downloadBase(dependencies, timeline, options, policy),
     );
 
-    // An older snapshot gives the same result, but a newer snapshot does not.
+    // The warning promises the same result only if an older snapshot has taken the place of the
+    // first candidate. A newer snapshot does not give the same result.
     for (const error of skipped) {
       const isOlder = snapshot.index <= candidates[0]!.index;
       this.warnings.push(isOlder ? skippedSnapshotWarning(error) : error.detail);
@@ -274,7 +278,7 @@ class Fetcher {
     return snapshot;
   }
 
-  /** Fetches a snapshot without which the command only knows less. Damage becomes a warning. */
+  /** Fetches a snapshot that the command can do without. Damage becomes a warning. */
   async #fetchOptionalSnapshot(snapshot: SnapshotName): Promise<void> {
     try {
       await this.#fetchSnapshot([snapshot]);
@@ -346,7 +350,7 @@ class Fetcher {
     throw error;
   }
 
-  /** Whether no frame after this frame can have an entry up to the point. */
+  /** Whether the fetch may end with this frame, because all later entries lie after the point. */
   #reachesPoint({ arrivals, position }: FrameHeader, point: BackupPoint): boolean {
     if ("index" in point) return position.index >= point.index;
     // An entry may have been applied long before the writer saw it, so its earliest time counts.

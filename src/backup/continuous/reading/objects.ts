@@ -14,8 +14,8 @@ import type { ObjectStore, StoredObject } from "../object-store.ts";
 export type NamedObject<Name> = StoredObject & { readonly name: Name };
 
 /**
- * Returns an error for damage or a wrong key with the object's URL before its clause. Other errors
- * are returned as they are.
+ * Puts the object's URL before the clause of an error, if the error is for damage or a wrong key.
+ * Other errors are returned as they are.
  */
 export function withUrl<Thrown>(
   store: ObjectStore,

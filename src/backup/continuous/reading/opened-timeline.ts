@@ -1,4 +1,7 @@
-/** The forms in which the catalog gives a timeline to its readers. */
+/**
+ * The types in which `catalog.ts` returns a timeline to the readers of a backup. A _timeline_ is
+ * one history of one cluster (`timeline.ts`).
+ */
 import type { BackupEnd } from "../../service/contract.ts";
 import type { Timeline } from "./timeline.ts";
 

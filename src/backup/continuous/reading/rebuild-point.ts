@@ -1,6 +1,9 @@
 /**
  * Rebuilds the database at a point that a person has named. It chooses the timeline that has the
  * point, rejects a point that the timeline does not reach, and collects the warnings to print.
+ *
+ * A _point_ is a time, an index or a revision. A _timeline_ is one history of one cluster in a
+ * backup (`timeline.ts`).
  */
 import { BackupError } from "../../service/errors.ts";
 import type { BackupDependencies } from "../dependencies.ts";
@@ -72,7 +75,8 @@ export async function rebuildPoint(
       ...rebuilt.findings,
     ];
 
-    // If the snapshot comes after the last frame, no frame was read. The last frame may be lost.
+    // If the snapshot comes after the last frame, the rebuild has read no frame. So it has not
+    // noticed if the last frame is lost, and that is checked here.
     if (rebuilt.snapshot.sequence > end.sequence) {
       const head = await headOrFault(timeline, end);
       if (head instanceof BackupError) {

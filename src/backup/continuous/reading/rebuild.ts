@@ -2,8 +2,11 @@
  * Rebuilds the database at a point of one timeline. It downloads a snapshot from before the point,
  * and applies the entries after it with the same code that the server runs.
  *
- * Restores, rehearsals and `archive verify` all call `rebuild`. `rebuild-point.ts` adds the choice
- * of the timeline.
+ * A _point_ is a time, an index or a revision. A _timeline_ is one history of one cluster in a
+ * backup: snapshots, and the log after them in numbered _frames_ (`timeline.ts`).
+ *
+ * Restores, rehearsals (the leader's periodic test restores) and `archive verify` all call
+ * `rebuild`. `rebuild-point.ts` adds the choice of the timeline.
  */
 import { EMPTY_BYTES } from "../../../base/binary/bytes.ts";
 import { isPutOrTxnEntry } from "../../../base/proto/entry-parts.ts";
@@ -55,7 +58,10 @@ export interface RebuiltState extends Omit<BaseSnapshot, "newest"> {
   readonly damage?: BackupError;
 }
 
-/** The time of the last applied entry. `applyFrames` updates it, so that it outlasts an error. */
+/**
+ * The time of the last applied entry. `applyFrames` updates it, so that the caller still knows it
+ * after an error.
+ */
 interface ReachedTime {
   at: number;
 }

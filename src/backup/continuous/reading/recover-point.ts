@@ -6,6 +6,9 @@
  * point that the user has chosen (a time, an index or a revision), reads the newest users and roles
  * of the same history, and withdraws again all access that was withdrawn since
  * (`recovery/replay/withdraw-access.ts`).
+ *
+ * _Access_ means the users, the roles and their permissions. A _timeline_ is a stretch of one
+ * cluster's history without gaps (`timeline.ts`). A history can go on through several timelines.
  */
 import { CodedError } from "../../../base/errors.ts";
 import {
@@ -99,7 +102,8 @@ export async function recoverPoint(
  * Returns the number of the last timeline that is known to continue the history of a timeline.
  *
  * A timeline continues its predecessor after a gap, after damage, and after a restore by autopilot.
- * After a person's restore or a hand-over, it can begin with any state.
+ * After a person's restore or a hand-over of the backup to another cluster, it can begin with any
+ * state.
  */
 export async function lastOfHistory(
   catalog: Pick<Catalog, "numbers" | "timeline">,
@@ -160,7 +164,8 @@ async function readFinalAccess(
  * Replays a timeline to its end or to its first damage, and reads the users and roles there.
  *
  * @throws an error that another attempt may not have, such as a failure of the disk or the storage.
- *   With `restoreAccess`, the result is only shown, so such an error becomes its `fault`, too.
+ *   With `restoreAccess`, the newest users and roles are only shown to the user, so such an error
+ *   is returned as `fault` instead.
  */
 async function replayForAccess(
   dependencies: BackupDependencies,

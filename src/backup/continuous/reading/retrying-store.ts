@@ -1,7 +1,7 @@
 /**
- * Repeats reads and listings while the backup storage says that it is overloaded. The writer needs
- * no such wrapper, because it repeats its tasks anyway. But a restore that fails must download
- * everything again.
+ * Repeats reads and listings while the backup storage says that it is overloaded. A restore needs
+ * this, because it must download everything again if it fails. The member that writes the backup
+ * does not, because it repeats its failed tasks anyway.
  */
 import { BackupError } from "../../service/errors.ts";
 import type { ObjectStore } from "../object-store.ts";

@@ -1,6 +1,10 @@
 /**
- * Checks every object of one timeline, and works out which of its states can be restored. An object
- * that no identity opens is still compared with its checksum.
+ * Checks every object of one timeline for `walnut archive verify`, and works out which of its
+ * states can be restored. An object that no identity (private key) decrypts is still compared with
+ * its checksum.
+ *
+ * A _timeline_ is one history of one cluster in a backup: snapshots, and the log after them in
+ * numbered _frames_ (`timeline.ts`).
  */
 import { BackupError, isUnreadable } from "../../service/errors.ts";
 import type { BackupDependencies } from "../dependencies.ts";
@@ -219,7 +223,10 @@ class TimelineCheck {
     for await (const frame of frames) await this.#checkFrame(frame);
   }
 
-  /** Each intact snapshot reaches to the end of the part of the log that follows it. */
+  /**
+   * Returns the states that can be restored: from each intact snapshot up to the next gap in the
+   * log, or to its end.
+   */
   #restorableRanges(intactSnapshots: readonly SnapshotName[]): RestorableRange[] {
     const ranges: RestorableRange[] = [];
     for (const { index, at } of intactSnapshots) {

@@ -1,9 +1,11 @@
 /**
- * Finds the record of a timeline, which says whose timeline it is and where it begins.
+ * Finds the record of a timeline, which says whose timeline it is and where it begins. A _timeline_
+ * is one history of one cluster in a backup: snapshots, and the log after them in numbered _frames_
+ * (`timeline.ts`).
  *
- * The record has no checksum, so its ID is compared with the manifests and the frames. Each
- * manifest has a copy of the record, so a record that is lost or damaged costs nothing while a
- * manifest is left.
+ * Each complete snapshot has a _manifest_, a small object that describes it. The record has no
+ * checksum, so its ID is compared with the manifests and the frames. Each manifest has a copy of
+ * the record, so a lost or damaged record can be replaced as long as one manifest is left.
  */
 import { BackupError, isUnreadable } from "../../service/errors.ts";
 import type { BackupDependencies } from "../dependencies.ts";

@@ -2,9 +2,13 @@
  * Reads one timeline of a backup. A timeline is a history of one cluster without gaps: some
  * snapshots, and the log after them in frames with consecutive sequence numbers.
  *
- * A frame is first uploaded as an object of its own. Later the leader's _upkeep_ joins runs of
- * frames into a _merged_ object, and removes the single objects. So a frame may be in either place
- * or in both, and may move while it is read.
+ * A _frame_ holds consecutive entries, normally those of a second (`../format/frame.ts`). It is
+ * first uploaded as an object of its own. Later a periodic job of the leader, the _upkeep_, joins
+ * runs of frames into a _merged_ object, and removes the single objects. So a frame may be in
+ * either place or in both, and may move while it is read.
+ *
+ * A timeline's _record_ says whose timeline it is and where it begins. Each snapshot has a
+ * _manifest_, with the snapshot's checksum and a copy of the record.
  *
  * Nothing in the storage is trusted. Each frame is checked for its timeline, its sequence number
  * and its first entry.
@@ -75,7 +79,10 @@ type FrameRange = Pick<MergedName, "first" | "last">;
 type ReadPhase =
   /** All frames so far had only entries that the snapshot has, too. */
   | { readonly kind: "within-snapshot" }
-  /** Such a frame may be unreadable. The next readable frame shows whether an entry was lost. */
+  /**
+   * A frame was unreadable before the reader had passed the snapshot. The next readable frame shows
+   * whether an entry was lost.
+   */
   | { readonly kind: "skipping-damage"; readonly fault: BackupError }
   /** Every further frame is needed. */
   | { readonly kind: "beyond-snapshot" };
@@ -184,7 +191,8 @@ export class Timeline {
 
   /**
    * Lists the objects with a single frame, from where upkeep has stopped removing them. It avoids
-   * the long run of removed frames before that point.
+   * the long run of removed frames before that point, which slows the listing down in a versioned
+   * bucket.
    */
   async allUnmerged(): Promise<NamedObject<number>[]> {
     const knownSequence = await this.#knownSequence("oldest");

@@ -1,10 +1,10 @@
 /**
  * Verifies a whole backup, for `walnut archive verify`.
  *
- * It checks every object of every timeline (`timeline-check.ts`). Checksums only show that the
- * objects are as they were written, so it then restores the newest state twice, from two snapshots.
- * If both results have the same hash, the log leads exactly from one state of the cluster to the
- * next.
+ * A backup consists of _timelines_, each of which is one history of one cluster. This file checks
+ * every object of every timeline (`timeline-check.ts`). Checksums only show that the objects are as
+ * they were written, so it then restores the newest state twice, from two snapshots. If both
+ * results have the same hash, the log leads exactly from one state of the cluster to the next.
  */
 import type { KeysHash } from "../../service/contract.ts";
 import { BackupError } from "../../service/errors.ts";
@@ -23,7 +23,10 @@ export interface TestRestore extends Pick<KeysHash, "hash" | "revision"> {
   readonly bases: readonly number[];
   /** Whether all restores have given the same keys. */
   readonly agree: boolean;
-  /** Sentences about a lost write that these snapshots show. Left out if they show none. */
+  /**
+   * Warnings that these snapshots show a write that a member's disk had lost. Left out if they show
+   * none.
+   */
   readonly warnings?: readonly string[];
 }
 
@@ -39,7 +42,7 @@ export interface BackupReport {
 export type VerifyOptions = Pick<RebuildOptions, "database" | "onProgress">;
 
 /**
- * Verifies a backup. Damage is a part of the report, and no error.
+ * Verifies a backup. Damage is listed in the report, and is not thrown.
  *
  * @throws BackupError, with `BACKUP_WRONG_KEY` if there is an identity and it does not open the
  *   newest state

@@ -1,5 +1,5 @@
 /**
- * Encrypts and decrypts in the format of age.
+ * Encrypts and decrypts the objects of a backup in the format of age.
  *
  * age calls a public key a _recipient_, and a private key an _identity_. An object is encrypted for
  * a set of recipients, and the identity of any of them opens it. So a member can upload without
@@ -42,7 +42,7 @@ export class AgeKeys {
   readonly #identities: string[] = [];
   /** The public keys of `#identities`. */
   readonly #recipientsOfIdentities = new Set<string>();
-  /** The private keys from the file of replaced keys. They only decrypt. */
+  /** The private keys from `backup-key.old.txt`, which have been replaced. They only decrypt. */
   readonly #replacedIdentities = new Set<string>();
   readonly #encrypter = new Encrypter();
   readonly #decrypter = new Decrypter();
@@ -91,9 +91,10 @@ export class AgeKeys {
   /**
    * Returns the keys of the identity file as it is now, or `this` if they are the same.
    *
-   * If the file has none of the present keys, it may have been overwritten by mistake, or the
-   * former file may be lost. While the keys are in use, the result therefore encrypts for both sets
-   * of keys, so that either file opens what is uploaded from now on.
+   * The _present keys_ are those of `this`. If the file has none of them, it may have been
+   * overwritten by mistake, or the former file may be lost. While the keys are in use, the result
+   * therefore encrypts for both sets of keys, so that either file opens what is uploaded from now
+   * on.
    *
    * @param isInUse whether a backup may have been encrypted for the present keys
    * @throws BackupError `BACKUP_SETTING_INVALID`

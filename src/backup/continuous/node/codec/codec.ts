@@ -1,6 +1,7 @@
 /**
- * The real `Codec`. It compresses with gzip, and then encrypts with age. Both are standard formats,
- * so `age -d | gzip -d` opens an object without Walnut.
+ * Packs the snapshots and entries that a backup uploads, and unpacks them again. This
+ * implementation of `Codec` compresses with gzip, and then encrypts with age. Both are standard
+ * formats, so `age -d | gzip -d` opens an object without Walnut.
  */
 import { statSync } from "node:fs";
 import { BackupError } from "../../../service/errors.ts";
@@ -63,8 +64,8 @@ class NodeCodec implements Codec {
     if (!isEncrypted) return yield* decompress(parts);
 
     if (this.#keys?.identityFile === undefined) {
-      // A store releases the file or the connection of an object only when its reader has begun
-      // and then stopped.
+      // Begin to read, and stop at once. Only that makes the store release the object's file or
+      // connection.
       for await (const _ of parts) break;
       throw new BackupError(
         "BACKUP_WRONG_KEY",

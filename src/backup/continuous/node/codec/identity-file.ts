@@ -1,6 +1,7 @@
 /**
- * Reads an identity file, which has age's private keys, one on each line. No error quotes a line of
- * the file, because any line may be a secret.
+ * Reads the identity file (`--backup-identity-file`), whose keys decrypt a backup. It has one
+ * _identity_ on each line, which is the tool age's word for a private key. No error quotes a line
+ * of the file, because any line may be a secret.
  */
 import { closeSync, openSync, readSync } from "node:fs";
 import { textOfFile } from "../../../../base/input/text-file.ts";

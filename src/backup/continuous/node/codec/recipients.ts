@@ -17,7 +17,8 @@ export function choosesPlain(recipients: readonly string[] = []): boolean {
  * Checks a writer's settings, and returns the public keys among them. The list is empty for a
  * backup without encryption, and if the keys come from the identity file.
  *
- * @throws BackupError `BACKUP_SETTING_INVALID` if there is no key, or a key beside `none`
+ * @throws BackupError `BACKUP_SETTING_INVALID` if there is no key, or if a key is given together
+ *   with the recipient `none`
  */
 export function recipientsToWriteFor(
   recipients: readonly string[],

@@ -1,13 +1,13 @@
 /**
- * The `ObjectStore` for a `file://` URL: a directory, usually on a network share. The key of an
- * object is the path of a file below that root directory.
+ * Stores a backup with a `file://` URL. This `ObjectStore` is a directory, usually on a network
+ * share. The key of an object is the path of a file below that root directory.
  *
  * - An object appears complete or not at all. Its file is written and synced in `.unfinished/`,
  *   then gets its name, and then its directory is synced.
  * - A conditional write is a hard link, which fails if the name exists. A file system without hard
  *   links gets a lock file instead.
  * - A share that is not mounted must not look like an empty backup. So the root is never created,
- *   and nothing is reported as missing before the root has been seen again.
+ *   and an object is reported as missing only after a check that the root is still there.
  * - Symbolic links below the root are never followed.
  */
 import { createHash, randomUUID } from "node:crypto";
@@ -28,7 +28,7 @@ const UNFINISHED = ".unfinished";
 const UNFINISHED_NAME = /^(\d+)-[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/;
 /** A part of a path that is empty, is `.` or `..`, or has a NUL. */
 const INVALID_NAME = /^\.{0,2}$|\0/;
-/** This file marks a directory in the older archive format. */
+/** This file marks an archive, the form in which Walnut up to 0.7.0 wrote its backups. */
 const OLDER_ARCHIVE_FILE = "archive.json";
 
 const BLOCK_BYTES = mebibytes(1);

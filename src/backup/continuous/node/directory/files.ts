@@ -1,4 +1,7 @@
-/** The system calls of a store in a directory. Each call goes through the directory's `CallQueue`. */
+/**
+ * The system calls for a backup at a `file://` URL. Each call goes through the directory's
+ * `CallQueue`, which makes one call at a time, and notices when a call hangs.
+ */
 import { constants, type Dirent, type Stats } from "node:fs";
 import fs, { type FileHandle } from "node:fs/promises";
 import { CallQueue } from "./call-queue.ts";

@@ -1,12 +1,12 @@
 /**
- * Owns the SDK's client for one bucket, and repeats failed requests.
+ * Owns the AWS SDK's client for the bucket of a backup, and repeats failed requests.
  *
  * The SDK's own retries are switched off. It would also repeat a request that has hung, and it
  * forgets the region to which it was redirected.
  *
  * A client is created for the first request, and replaced if the bucket turns out to be in another
- * region, if a setting is invalid, or if the credentials are missing or rejected. A client would
- * keep credentials without an expiry for ever, and a new client reads them again.
+ * region, if a setting is invalid, or if the credentials are missing or rejected. Only a new client
+ * reads the credentials again: if they have no expiry, the old client would keep them for ever.
  */
 import { createHash } from "node:crypto";
 import { clearTimeout, setTimeout } from "../../../../base/platform/node/real-time.ts";

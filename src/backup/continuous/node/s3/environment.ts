@@ -1,6 +1,6 @@
 /**
- * Reads the environment variables for S3 that the SDK does not read, or does not check. The SDK
- * reads all other variables itself.
+ * Reads the environment variables for a backup in S3 that the AWS SDK does not read, or does not
+ * check. The SDK reads all other variables itself.
  */
 import { devNull, homedir } from "node:os";
 import { textOfFile } from "../../../../base/input/text-file.ts";

@@ -1,7 +1,7 @@
 /**
- * Reduces the many errors of the SDK, of Node and of S3-compatible storages to one `Failure`, and
- * classifies it: whether to repeat the request, to renew the credentials, or to do without a
- * feature. `s3-error.ts` turns a failure into a message.
+ * A backup's request to S3 can fail with an error of the AWS SDK, of Node or of the storage. This
+ * file reduces each such error to a `Failure`, and classifies it: whether to repeat the request, to
+ * renew the credentials, or to do without a feature. `s3-error.ts` turns a failure into a message.
  */
 import { MASK } from "../../../../base/display/mask.ts";
 

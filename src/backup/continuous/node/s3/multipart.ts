@@ -1,7 +1,7 @@
 /**
- * Uploads large objects with S3's multipart upload, and removes the uploads that were interrupted.
- * The parts of an unfinished upload appear in no listing of objects, but take space until the
- * upload is aborted.
+ * Uploads the large objects of a backup with S3's multipart upload, and removes the uploads that
+ * were interrupted. The parts of an unfinished upload appear in no listing of objects, but take
+ * space until the upload is aborted.
  */
 import {
   AbortMultipartUploadCommand,
@@ -107,8 +107,8 @@ export async function uploadInParts(
 }
 
 /**
- * Whether a key belongs to a snapshot or a merged object. The other objects of a backup are written
- * with one request.
+ * Whether a key belongs to a snapshot or a merged object, which joins many small uploads of the
+ * log. The other objects of a backup are written with one request.
  */
 function mayHaveParts(key: string): boolean {
   return maybeSnapshotName(key) !== undefined || maybeMergedName(key) !== undefined;
@@ -121,7 +121,7 @@ function mayHaveParts(key: string): boolean {
  */
 export class UnfinishedUploads {
   readonly #connection: Connection;
-  /** The words for this work in an error. */
+  /** Completes "cannot …" in the error for a failed request. */
   readonly #action: string;
   readonly #bucket: string;
   readonly #prefix: string;

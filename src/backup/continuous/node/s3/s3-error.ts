@@ -1,6 +1,6 @@
 /**
- * Turns a failed request into an error for the operator. The message says what was tried, where,
- * what came back, and which setting to check:
+ * Turns a backup's failed request to S3 into an error for the operator. The message says what was
+ * tried, where, what came back, and which setting to check:
  *
  *     cannot ACTION at ENDPOINT (CAUSE): ADVICE
  */
@@ -20,7 +20,7 @@ const BLAMES_PERMISSIONS =
   /^(?:access ?denied|forbidden|unauthorized)?\.?$|not authorized|permission/i;
 const BAD_CERTIFICATE_CODE = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY/;
 const BAD_CERTIFICATE_MESSAGE = /self.signed certificate|unable to (?:verify|get).* certificate/;
-/** What OpenSSL makes of a response in plain HTTP. */
+/** OpenSSL's messages when it expects TLS, and gets a response in plain HTTP. */
 const NO_TLS_MESSAGE = /wrong version number|packet length too long/;
 const MENTIONS_ENCRYPTION = /\bkms[.: ]|server.side.encryption/i;
 /** The names of error classes, which would tell the reader nothing. */

@@ -1,5 +1,6 @@
 /**
- * The `ObjectStore` for an `s3://` URL: a bucket of AWS S3, or of a compatible storage.
+ * Stores a backup with an `s3://` URL. This `ObjectStore` is a bucket of AWS S3, or of a compatible
+ * storage.
  *
  * A backup that wrongly looks empty or shorter is worse than an error, because a cluster might then
  * begin anew or restore an old state. So an object counts as missing only after `NoSuchKey` or a
@@ -61,8 +62,9 @@ export class S3Store implements ObjectStore {
    */
   #hasSortedListings: boolean | undefined;
   /**
-   * Whether each listing of `#testOrder` was right, by its `StartAfter`. The results outlast a
-   * failure of the test, or a storage that limits the rate would never let it finish.
+   * Whether each listing of `#testOrder` was right, by its `StartAfter`. The results are kept when
+   * a request of the test fails. Otherwise the test would never finish on a storage that limits the
+   * rate of requests.
    */
   readonly #orderTestResults = new Map<string, boolean>();
 
@@ -202,9 +204,10 @@ export class S3Store implements ObjectStore {
   }
 
   /**
-   * Tests whether `StartAfter` follows the order of the keys. A timeline's record must be listed
-   * from names just before its key, and not from names just after it. Returns undefined if the
-   * backup has no record yet.
+   * Tests whether `StartAfter` follows the order of the keys. The test uses an object that exists,
+   * the record of a timeline (`../../format/records.ts`). A listing that starts just before its key
+   * must include it, and a listing that starts just after its key must not. Returns undefined if
+   * the backup has no record yet.
    */
   async #testOrder(): Promise<boolean | undefined> {
     const firstPageAfter = async (after?: string): Promise<string[]> => {
@@ -337,7 +340,8 @@ export class S3Store implements ObjectStore {
 
   /**
    * Tries to remove objects with one request, and returns the keys that remain. The caller removes
-   * these with single requests, which are repeated, and whose errors explain a failure.
+   * these one by one. Such a request is retried, and its error explains why the removal has
+   * failed.
    */
   async #removeInBulk(keys: string[]): Promise<string[]> {
     if (!this.#hasBulkRemoval || keys.length === 1) return keys;

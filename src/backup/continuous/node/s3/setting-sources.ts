@@ -1,5 +1,6 @@
 /**
- * Names the settings behind a request, so that its error can say which setting to correct.
+ * Names the settings behind a backup's request to S3, so that its error can say which setting to
+ * correct.
  *
  * Credentials and endpoints can come from variables, a profile, a container or the instance, and
  * the SDK only says that none of its providers had credentials. This file does no I/O.

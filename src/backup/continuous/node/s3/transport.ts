@@ -1,10 +1,12 @@
 /**
- * Sends the HTTP requests of the AWS SDK. It replaces the SDK's own handler, which has no timeout
- * for a response that stops in the middle, and no limit for the size of an XML document.
+ * Sends the HTTP requests of the AWS SDK, for a backup in S3. It replaces the SDK's own handler,
+ * which has no timeout for a response that stops in the middle, and no limit for the size of an XML
+ * document.
  *
- * A request has no deadline as a whole. It fails when it makes no progress for the _stall time_, or
- * for a multiple of that time where storages are known to be slow. Time counts only while a request
- * waits for the storage, and not while the reader of an object is busy.
+ * A request has no deadline as a whole. It fails when it makes no progress for the _stall time_ (by
+ * default `STALL_MS` in `../stores.ts`), or for a multiple of that time where storages are known to
+ * be slow. Time counts only while a request waits for the storage, and not while the reader of an
+ * object is busy.
  */
 import * as http from "node:http";
 import * as https from "node:https";
@@ -170,9 +172,10 @@ export class Transport {
   }
 
   /**
-   * Decides whether a read gets the time of a slow request. It does while the storage responds, and
-   * not after a failure. After many failures, one read gets that time again, because the storage
-   * may have come back slow. The count then starts over.
+   * Decides whether a read gets the time of a slow request. Reads get that time while the storage
+   * responds. After a failure, they get only one stall time. After many failures in a row, one read
+   * gets the longer time again, because the storage may work again but be slow. The count of
+   * failures then starts over.
    */
   #grantSlowRead(): boolean {
     if (this.#failureCount === 0) return true;

@@ -1,4 +1,7 @@
-/** A timeout for a lack of progress. A large transfer may take any time, as long as it moves. */
+/**
+ * Times out a request to S3 that makes no progress. A large transfer may take any time, as long as
+ * it moves.
+ */
 import {
   clearTimeout,
   setImmediate,

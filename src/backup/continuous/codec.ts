@@ -1,14 +1,17 @@
 /**
- * The interface to compression and encryption. Data is compressed with gzip, and then encrypted
- * with age if there is a recipient. In age's terms, a recipient is a public key, and an identity is
- * a private key. `node/` has the real implementation.
+ * The interface to the backup's compression and encryption. Data is compressed with gzip, and then
+ * encrypted with age if there is a recipient. In age's terms, a recipient is a public key, and an
+ * identity is a private key. `node/` has the real implementation.
  */
 import type { BackupError } from "../service/errors.ts";
 
 export interface Codec {
   /** Whether the codec has a recipient. */
   readonly encrypts: boolean;
-  /** Whether the codec has an identity. Uploads need none, but rehearsals and restores do. */
+  /**
+   * Whether the codec has an identity. Uploads need none, but restores and rehearsals (trial
+   * restores) do.
+   */
   readonly canDecrypt: boolean;
   /**
    * A fingerprint of the set of recipients, by which a writer sees that they have changed.

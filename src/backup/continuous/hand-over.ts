@@ -1,6 +1,7 @@
 /**
  * Gives a backup to another cluster at a person's command, such as `walnut archive hand-over`.
- * Nothing is removed: the former owner's timeline can be restored until its retention ends.
+ * Nothing is removed: the former owner's history (its _timeline_) can be restored until its
+ * retention ends.
  */
 import { BackupError } from "../service/errors.ts";
 import type { BackupDependencies } from "./dependencies.ts";
@@ -14,12 +15,13 @@ import { CheckedStore } from "./writing/checked-store.ts";
 const ATTEMPTS_MAX = 20;
 
 /**
- * Seals the newest timeline. The cluster that has written it can then no longer append, and the
- * leader of the successor begins the next timeline.
+ * Seals the newest timeline: appends a last frame, which names the successor. The cluster that has
+ * written it can then no longer append, and the leader of the successor begins the next timeline.
  *
  * @param clusterId the successor's ID, in hexadecimal without leading zeros
  * @param isForOtherHistory see `FrameHeader.isForTwin`
- * @param tenure if it is given, a timeline of any other tenure is left as it is
+ * @param tenure identifies one owner's run of timelines. If it is given, a timeline of any other
+ *   tenure is left as it is.
  * @returns the number of the newest timeline, and the cluster that has written it
  * @throws BackupError
  */

@@ -1,5 +1,6 @@
 /**
- * Counts how old the parts of a history are, in running time, for retention. It does no I/O.
+ * Counts how old the parts of a backup are, so that retention can remove the expired parts. It does
+ * no I/O. Ages are in _running time_: the time that running processes have seen pass.
  *
  * The dates of objects come from wall clocks, and so does "now". A clock that jumps a week ahead
  * would make the whole backup look expired. Time that was counted on a monotonic clock has really

@@ -1,5 +1,6 @@
 /**
- * The payload of a frame, before it is compressed and encrypted. Numbers are big-endian.
+ * The backup uploads consecutive log entries as one _frame_ (`frame.ts`). This is the payload of a
+ * frame, before it is compressed and encrypted. Numbers are big-endian.
  *
  * | bytes | content                      |
  * | ----- | ---------------------------- |
@@ -94,7 +95,7 @@ export function decodeEntries(
   return entries;
 }
 
-/** Returns the mark of the last entry that has a request ID, or undefined if no entry has one. */
+/** Returns the index and the request ID of the last entry that has such an ID, if there is one. */
 export function maybeMarkOf(entries: readonly Entry[]): RequestMark | undefined {
   const lastRequest = entries.findLast((entry) => requestIdOf(entry) !== 0n);
   if (lastRequest === undefined) return undefined;

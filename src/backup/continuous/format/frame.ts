@@ -1,5 +1,5 @@
 /**
- * A frame is the unit in which the log is uploaded: consecutive entries, normally those of a
+ * A frame is the unit in which the backup uploads the log: consecutive entries, normally those of a
  * second. Its header is not encrypted, so frames can be merged, checked and continued without a
  * key. An object below `log/` is one frame, and an object below `merged/` is several frames in a
  * row.
@@ -42,7 +42,7 @@ export const PAYLOAD_BYTES_MAX = ENTRIES_BYTES_MAX;
 /** A frame that was read, and whose SHA-256 matches. */
 export interface Frame {
   readonly header: FrameHeader;
-  /** The payload, still packed. */
+  /** The payload, still packed: compressed, and possibly encrypted. */
   readonly payload: Uint8Array;
   /** The whole frame, as it is stored. */
   readonly bytes: Uint8Array;

@@ -1,14 +1,14 @@
 /**
- * Proves that a member's log has a timeline's very last entry, and so has the same history.
+ * Proves that a member's log has the backup's very last entry, and so has the same history.
  *
  * Within one cluster, raft identifies an entry by its index and term. That is not enough here: a
  * clone and its original can reach the same index and term with different entries. Nor can the
  * entries be compared, because they are encrypted, and a writer may have only the public key.
  *
- * So each frame's plain header has a proof of two parts. The `mark` is the ID of the last request,
- * which identifies the history up to that entry. The `tailCrc` is a checksum that covers the
- * entries after it, which have no request ID: those of elections and of forced removals of
- * members.
+ * So each uploaded batch of entries (a _frame_) has a proof of two parts in its unencrypted header.
+ * The `mark` is the ID of the last request, which identifies the history up to that entry. The
+ * `tailCrc` is a checksum that covers the entries after it, which have no request ID: those of
+ * elections and of forced removals of members.
  */
 import { crc32c } from "../../../base/binary/crc32c.ts";
 import { utf8FromText } from "../../../base/binary/text.ts";

@@ -1,5 +1,6 @@
 /**
- * The JSON records of a backup, and their decoders (docs/internals/formats/backup.md).
+ * The JSON records of a backup, and their decoders (docs/internals/formats/backup.md). The header
+ * of `../backup.ts` explains timelines, frames and the backup's owner.
  *
  * Records are not encrypted, so no record may contain a key, a value or a name from the database.
  * Each record is validated when it is read. Unknown fields are ignored, so that a later release can
@@ -81,7 +82,8 @@ export interface Position {
  *
  * - `first`: the bucket had no backup.
  * - `restore`: a new cluster was restored from the backup.
- * - `hand-over`: the backup was given to another history, or an original has taken it back.
+ * - `hand-over`: the backup was given to another history, or the original cluster has taken it back
+ *   from a clone.
  * - `gap`: the owner's log could not prove or continue the end of the previous timeline.
  * - `damage`: the newest frame of the previous timeline could not be read.
  */

@@ -15,9 +15,9 @@ import { SharedSource } from "./shared-source.ts";
 import { Link } from "./link.ts";
 
 /**
- * The limits of the worker's heap. A rehearsal or a restore builds the tables of a member, whose
- * keys lie outside the heap, and whose leases and users lie in it. At the limit, only the worker
- * ends.
+ * The limits of the worker's heap. A restore, or a trial restore (rehearsal), rebuilds a member's
+ * state. Its keys lie outside the heap, but its leases and users lie in it. At the limit, only the
+ * worker ends.
  */
 const HEAP_LIMITS = { maxOldGenerationSizeMb: 1024, maxYoungGenerationSizeMb: 16 };
 

@@ -1,6 +1,7 @@
 /**
- * The calls between the member's thread and the backup's worker. A source and a snapshot cannot
- * pass between threads, so they stay in the member's thread, and the calls name them by IDs.
+ * The calls between the member's thread and the backup's worker. A _source_ is the object through
+ * which the backup reads the member. A source and a snapshot cannot pass between threads, so they
+ * stay in the member's thread, and the calls name them by IDs.
  */
 import type { LogLine } from "../../../base/platform/node/logging/forwarded-log.ts";
 import type {

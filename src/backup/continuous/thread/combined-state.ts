@@ -30,7 +30,7 @@ export class CombinedState {
   /** The last report, with the role corrected where this class knows better. */
   #report = NOT_UPLOADING;
   #totalsOfEndedThreads: Totals = NOT_UPLOADING;
-  /** The time of the last gap that any worker has reported. */
+  /** When a worker last reported a gap: points in time that can no longer be restored. */
   #gapAt: number | undefined;
   /** The problems of the worker itself. Each hides the reported problems of the same task. */
   readonly #threadProblems = new Map<BackupTask, Problem>();
@@ -88,7 +88,7 @@ export class CombinedState {
     }
   }
 
-  /** Records a problem. For the task `log`, it lasts until the next report, and otherwise for good. */
+  /** Records a problem. The next report clears that of the task `log`, and all others stay. */
   onProblem(problem: Problem): void {
     this.#threadProblems.set(problem.task, problem);
   }

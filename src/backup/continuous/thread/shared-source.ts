@@ -1,5 +1,6 @@
 /**
- * Serves a member's `BackupSource` to the worker. It runs in the member's thread, and has two jobs:
+ * Serves a member's status and snapshots (its `BackupSource`) to the backup's worker thread. It
+ * runs in the member's thread, and has two jobs:
  *
  * - It holds back the status of an idle member, like a long poll, until there is news: a new role,
  *   or an entry that the writer has not handled. Checking for news in this thread is cheap, but a

@@ -1,5 +1,6 @@
 /**
- * Wraps a bucket, and finds out whether it has conditional writes before anything relies on them.
+ * Wraps the backup's bucket, and finds out whether it has conditional writes before anything relies
+ * on them.
  *
  * Two writers are kept apart by `create`, which must fail if the object exists. Servers that speak
  * S3 differ here, so a probe object is written twice. There are three kinds of buckets:

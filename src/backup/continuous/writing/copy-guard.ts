@@ -3,7 +3,8 @@
  * cluster, whatever URL leads there. Such a copy is meant for drills beside production, and is
  * known by its cluster ID. It may write only if the bucket is empty, or if the backup is its own.
  *
- * All writes of a `Backup` must pass through this guard, also probes and questions to the owner.
+ * All writes of a `Backup` must pass through this guard, also the test for conditional writes
+ * (`checked-store.ts`) and the question whether the backup's owner still runs.
  */
 import { isCopyId } from "../../../storage/data-directory/copy-origin.ts";
 import { BackupRejection } from "../../service/errors.ts";

@@ -1,4 +1,4 @@
-/** The settings of a backup's writer. */
+/** The settings of a backup's writer. `../backup.ts` explains frames, timelines and rehearsals. */
 import { mebibytes, seconds, DAY_MS, MINUTE_MS } from "../../../base/units.ts";
 
 /** The intervals and sizes by which a writer works. Tests and the simulation make them small. */

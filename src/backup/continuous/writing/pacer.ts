@@ -1,6 +1,6 @@
 /**
- * Limits the rate of long tasks, and lets them be canceled. Cancellation is cooperative: a task
- * ends at its next call of `pace` or `check`.
+ * Limits the rate of the backup's long tasks, and lets them be canceled. Cancellation is
+ * cooperative: a task ends at its next call of `pace` or `check`.
  */
 import type { Clock } from "../../../base/platform/clock.ts";
 import { BackupError } from "../../service/errors.ts";

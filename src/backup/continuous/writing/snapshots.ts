@@ -4,8 +4,9 @@
  * 1. `copySource` copies the member's `db` to a local file. While a member sends its `db`, it
  *    cannot reuse the pages that become free, and that must not last as long as a slow upload
  *    takes.
- * 2. `uploadSnapshot` packs and uploads that file. Readers still ignore the object.
- * 3. `commitSnapshot` writes the manifest, which makes the snapshot count.
+ * 2. `uploadSnapshot` compresses, encrypts and uploads that file. Readers still ignore the object.
+ * 3. `commitSnapshot` writes the _manifest_, which describes the object. Only then do readers use
+ *    the snapshot.
  */
 import { equalBytes } from "../../../base/binary/bytes.ts";
 import { hexOfBytes } from "../../../base/binary/text.ts";

@@ -148,7 +148,7 @@ export class Tasks {
   }
 }
 
-/** Describes an error as the problem of a task. An error without a code is blamed on the source. */
+/** Describes an error as the problem of a task. An error without a code is blamed on the member. */
 export function problemOf(task: BackupTask, error: unknown): Problem {
   if (error instanceof CodedError) return { task, code: String(error.code), reason: error.detail };
   return { task, code: "BACKUP_SOURCE_FAILED", reason: String(error) };

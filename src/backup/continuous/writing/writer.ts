@@ -1,5 +1,6 @@
 /**
- * Backs up one run of one member. It polls the member's status, and acts by the member's role:
+ * Backs up one member, from its start to its stop. It polls the member's status, and acts by the
+ * member's role:
  *
  * - The `leader` uploads the committed entries, and also maintains the timeline.
  * - A `stand-in` is a member that has lost touch with its leader. It uploads the entries that the

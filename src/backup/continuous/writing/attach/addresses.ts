@@ -1,9 +1,10 @@
 /**
- * Compares where a cluster runs with where the cluster ran that has written a position of the
- * backup.
+ * Compares a cluster's peer addresses with those that the backup has recorded. Each upload records
+ * the addresses of its cluster, in a `Position`.
  *
  * A clone has its original's cluster ID and log, and the original is often switched off while it is
- * cloned, so that it cannot answer. Then only the peer addresses tell the two clusters apart.
+ * cloned, so that it cannot answer the question whether it still runs. Then only the peer addresses
+ * tell the two clusters apart.
  */
 import { majorityOf } from "../../../../base/majority.ts";
 import type { SourceStatus } from "../../../service/contract.ts";
@@ -62,7 +63,7 @@ export function hasMoved(now: Addresses, before: Addresses): boolean {
   return !isAtEarlierUrl && countKeptVoters(now, before) < voterCount;
 }
 
-/** Counts the earlier voters of which some URL is still that of a voter. */
+/** Counts the earlier voters that share a URL with a present voter. */
 function countKeptVoters(now: Addresses, before: Addresses): number {
   const presentUrls = now.voters.flat();
   return before.voters.filter((urls) => urls.some((url) => presentUrls.includes(url))).length;

@@ -1,7 +1,8 @@
 /**
  * Attaches a writer to the backup: finds the timeline that the member may continue, begins a new
  * timeline, or rejects the member's cluster. No frame is uploaded before that, so this is the gate
- * that keeps a second cluster out. The header of `continuous/backup.ts` explains the safeguards.
+ * that keeps a second cluster out. The header of `continuous/backup.ts` explains the safeguards,
+ * and the words _timeline_, _frame_ and _owner_.
  *
  * One attempt has three steps:
  *
@@ -96,7 +97,7 @@ export class Attacher {
   #startIndex: number | undefined;
   /** The ID of the timeline for which this member has written a dispute record. */
   #disputedTimelineId: string | undefined;
-  /** A count may read megabytes, so it is kept unless it has found the backup without writes. */
+  /** Counting may read megabytes, so the result is kept, unless the backup's count was 0. */
   #cachedCounts: CachedCounts | undefined;
   /** An entry of the backup that the member has not applied, and since when on the monotonic clock. */
   #awaitedEntry: { readonly index: number; readonly since: number } | undefined;
@@ -207,7 +208,7 @@ export class Attacher {
     const view = await this.#withWriteCounts(viewOf(facts), facts);
 
     // The process that has begun this timeline with a restore is no clone, and it has asked the
-    // owner before that restore. So it holds the tenure from the start.
+    // owner before that restore. So it counts as the owner from the start.
     const hasRestoredTimeline = view.finding === "proven" && newest!.end.timelineId === restoredId;
     if (hasRestoredTimeline && this.#ownership.held === undefined) {
       this.#step({ kind: "attached", tenure: view.tenure });
@@ -242,7 +243,7 @@ export class Attacher {
     const { timelineId } = newest!.end;
     const { appliedIndex } = status;
 
-    // Writes that were found stay. But that the log has no write holds only until its next entry.
+    // A count above 0 stays valid. The member's count of 0 is valid only until its next entry.
     const cached = this.#cachedCounts;
     const isCacheValid =
       cached?.timelineId === timelineId &&

@@ -1,6 +1,7 @@
 /**
- * Ends one timeline and begins the next, which is also how a backup changes its owner. The steps
- * have this order:
+ * A _timeline_ is one history of one cluster in the backup, whose log is stored in numbered
+ * _frames_. This file ends one timeline and begins the next, which is also how a backup changes its
+ * owner. The steps have this order:
  *
  * 1. The caller uploads the new timeline's first snapshot, so that no timeline is ever without one.
  * 2. The previous timeline is sealed. A seal is a frame without entries that names the successor.
@@ -49,7 +50,8 @@ export function nextTimelineRecord(
   const isSameCluster = previousRecord?.clusterId === content.clusterId;
   const restore = isSameCluster ? previousRecord.restore : undefined;
 
-  // A tenure goes on after a gap or damage. A seal for this cluster has already begun its tenure.
+  // A tenure consists of the timelines that one owner writes in a row. It goes on after a gap or
+  // damage. A seal for this cluster has already begun its tenure.
   const isSealedForCluster = previous?.head?.successor === content.clusterId;
   const continuesTenure =
     content.cause === "gap" || content.cause === "damage" || isSealedForCluster;
@@ -105,9 +107,9 @@ export async function commitTimeline(
  * Ends a timeline, so that only the successor may begin the next timeline. The call can be
  * repeated: it also succeeds if the timeline already has such a seal.
  *
- * @param isForOtherHistory whether the seal is for a twin (`FrameHeader.isForTwin`). If it is
- *   false, an existing seal for a twin does not count. Otherwise, an existing seal of either kind
- *   counts.
+ * @param isForOtherHistory whether the seal is for a twin, which is another history with the same
+ *   cluster ID. If it is false, an existing seal for a twin does not count. Otherwise, an existing
+ *   seal of either kind counts.
  * @returns false if the timeline has grown since `newest` was read
  */
 export async function seal(

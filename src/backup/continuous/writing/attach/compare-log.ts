@@ -3,8 +3,9 @@
  * history. This file reads the entries, and `format/proof.ts` checks them.
  *
  * A WAL may lack entries for two reasons. If it was purged, or replaced by a leader's snapshot, it
- * shows nothing about the history there. But a revision bump uses up an index that never had an
- * entry, and the member's own list of bumps explains such a gap.
+ * shows nothing about the history there. But a revision bump (a jump of the revision after a loss
+ * of writes) uses up an index that never had an entry, and the member's own list of bumps explains
+ * such a gap.
  */
 import { EMPTY_BYTES } from "../../../../base/binary/bytes.ts";
 import type { Disk } from "../../../../base/platform/disk.ts";

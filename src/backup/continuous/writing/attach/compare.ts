@@ -47,7 +47,7 @@ export async function compareMember(
   const facts = { status, newest: { ...newest, timeline: { record } }, comparison, restoreNote };
   const relation = relationToBackup(facts);
 
-  // If the backup is the member's own, the member's cluster has replaced all its other clusters.
+  // If the backup is the member's own, its cluster has replaced all others that the backup names.
   const isOwnBackup = relation === "same" || relation === "behind" || relation === "ahead";
   const otherClusterIds = [...ancestors, record.clusterId].filter((id) => id !== clusterId);
 

@@ -79,7 +79,8 @@ export async function countWrites(
     : countSinceRestore(dependencies, ownLog, newest);
   const counts = (await counting.catch(undefinedIfUnreadable)) ?? UNCOUNTED;
 
-  // Without a `holder`, no cluster takes the backup back, which must not happen past a seal.
+  // A sealed timeline belongs to its successor, and must not be taken back. Leaving out `holder`
+  // prevents that.
   const isSealed = head.successor !== undefined;
   return isSealed ? { ...counts, holder: undefined } : counts;
 }

@@ -1,6 +1,7 @@
 /**
- * Tells the operator of a rejected cluster why it is not backed up, and what to do. The ways out
- * begin with the way that loses least. The first case that applies wins:
+ * Only one cluster, the _owner_, may write a backup. This file tells the operator of a rejected
+ * cluster why it is not backed up, and what to do. The remedy that loses least comes first. The
+ * first case that applies wins:
  *
  * | case                                                              | `cause`           |
  * | ----------------------------------------------------------------- | ----------------- |
@@ -126,7 +127,7 @@ function describeOwner(facts: AttachFacts): string {
     return `${clause}, which has written to it since this one was restored`;
   }
 
-  // In the remaining cases, the owner is a twin.
+  // In the remaining cases, the owner is a twin: another history with this cluster's ID.
   const twin = "a cluster with the same ID and another history";
   if (isHandedToTwin(facts)) return `was handed over to ${twin}`;
   if (comparison === "disputed") {

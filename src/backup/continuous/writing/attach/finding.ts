@@ -1,7 +1,11 @@
 /**
- * Says what the newest timeline means for a member, without I/O. It condenses the facts that the
- * `Attacher` has gathered into a `WriterView`, by which the rules in `backup/service/ownership.ts`
- * decide whether the member may write. The heart of the view is one of these findings:
+ * A backup consists of _timelines_, each one history of one cluster. A timeline is _sealed_ when a
+ * last upload has named the cluster that may begin the next.
+ *
+ * This file says what the newest timeline means for a member, without I/O. It condenses the facts
+ * that the `Attacher` has gathered into a `WriterView`, by which the rules in
+ * `backup/service/ownership.ts` decide whether the member may write. The heart of the view is one
+ * of these findings:
  *
  * | finding    | meaning                                                                  |
  * | ---------- | ------------------------------------------------------------------------ |
@@ -198,7 +202,7 @@ export function stateOf(tip: TimelineTip): string {
   return `${tenureOf(tip)} ${positionOf(tip).mark?.request}`;
 }
 
-/** Whether the member's cluster was restored from the newest timeline, at any of its ends. */
+/** Whether the member's cluster was restored from the newest timeline, even if that has grown. */
 export function isRestoredFromNewest({ status, newest, restoreNote }: HistoryFacts): boolean {
   return (
     restoreNote?.clusterId === status.clusterId && restoreNote.timelineId === newest?.end.timelineId

@@ -1,9 +1,9 @@
 /**
- * The snapshot with which a running member begins a timeline.
+ * The snapshot with which a running member begins a _timeline_, a new history in the backup.
  *
- * Copying and uploading a large `db` takes long, and the attempt to attach may fail at any step. So
- * the local copy and the upload are kept, and the next attempt goes on from the step that has
- * failed.
+ * Copying and uploading a large `db` takes long, and the attempt to begin the timeline
+ * (`attacher.ts`) may fail at any step. So the local copy and the upload are kept, and the next
+ * attempt goes on from the step that has failed.
  */
 import { readRevisionBumps } from "../../../../storage/data-directory/revision-bumps.ts";
 import type { BackupSource, SourceStatus } from "../../../service/contract.ts";

@@ -1,4 +1,7 @@
-/** Reads where the backup ends. Each decision about who may write it starts from there. */
+/**
+ * Reads where the backup ends: its newest history (_timeline_), and the last uploaded batch of
+ * entries (_frame_) in it. Each decision about who may write the backup starts from there.
+ */
 import { BackupError } from "../../../service/errors.ts";
 import type { BackupDependencies } from "../../dependencies.ts";
 import type { Position } from "../../format/records.ts";

@@ -1,6 +1,7 @@
 /**
  * Reads and writes the notes about the backup in a member's own directory. The file name says which
- * note is meant: `RESTORE_NOTE_FILE` or `REJECTION_NOTE_FILE`.
+ * note is meant: `RESTORE_NOTE_FILE` records that the member was restored from the backup, and
+ * `REJECTION_NOTE_FILE` that another cluster was found to be using the backup.
  */
 import { utf8FromText } from "../../../../base/binary/text.ts";
 import { joinPath } from "../../../../base/platform/paths.ts";

@@ -1,6 +1,6 @@
 /**
- * Reads the committed entries, in order, from a WAL that an etcd or a Walnut is writing. It changes
- * nothing there.
+ * Reads the committed entries for the backup, in order, from a WAL that an etcd or a Walnut is
+ * writing. It changes nothing there.
  *
  * A WAL also has entries that are not committed, and a new leader may replace them with later
  * records. So the first record with an applied index is not always the entry that was applied. The

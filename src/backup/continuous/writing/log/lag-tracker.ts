@@ -38,7 +38,7 @@ export interface LagDependencies extends BackupDependencies {
 }
 
 export class LagTracker {
-  /** The backup's end when this member last read it. The writer also sets it when it attaches. */
+  /** The backup's end when this member last read it. The writer also sets it before it uploads. */
   seen: BackupState["seen"];
   /**
    * Why a follower's last read has failed. The follower may be the only member that the bucket

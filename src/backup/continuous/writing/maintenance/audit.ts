@@ -1,6 +1,7 @@
 /**
- * Checks that the newest state of a timeline can be restored with the configured key, as far as
- * listings and headers show. An audit is cheap and decrypts nothing, unlike a rehearsal.
+ * Checks that the newest state in the backup can be restored with the configured key, as far as
+ * listings and headers show. An audit is cheap and decrypts nothing, unlike a trial restore
+ * (`rehearsal.ts`). The header of `../../backup.ts` explains timelines and frames.
  */
 import { BackupError } from "../../../service/errors.ts";
 import type { Codec } from "../../codec.ts";

@@ -1,5 +1,6 @@
 /**
- * Decides when a snapshot and a rehearsal are due, without I/O.
+ * Decides when the backup's next snapshot and its next rehearsal (trial restore) are due, without
+ * I/O.
  *
  * Times are in milliseconds since 1970, and may come from the clock of an earlier leader. A time
  * that lies far in the future is wrong. It counts as long ago, so that it cannot postpone the

@@ -1,6 +1,6 @@
 /**
- * Lists the objects of a timeline, and tells from their keys alone which snapshots are complete and
- * which frames are missing.
+ * Lists the objects of one history (_timeline_) in the backup, and tells from their keys alone
+ * which snapshots are complete and which batches of entries (_frames_) are missing.
  */
 import {
   prefixOf,
@@ -21,7 +21,10 @@ export type Named<Name> = StoredObject & { readonly name: Name };
 /** The objects of one timeline. Each list has the oldest object first. */
 export interface Listing {
   readonly timelineId: string;
-  /** The data and the manifests of snapshots, also those that another timeline of this number left. */
+  /**
+   * The data and the manifests of snapshots. Some may be left by another timeline with the same
+   * number.
+   */
   readonly snapshots: readonly Named<SnapshotName & { readonly isManifest: boolean }>[];
   readonly merged: readonly Named<MergedName>[];
   /** The objects that have one frame each. Their `name` is the frame's sequence number. */

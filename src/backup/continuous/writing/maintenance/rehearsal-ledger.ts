@@ -1,5 +1,6 @@
 /**
- * Keeps the record of a timeline's rehearsals in the bucket, where the next leader finds it.
+ * Keeps the record of the backup's rehearsals (trial restores) in the bucket, where the next leader
+ * finds it.
  *
  * A rehearsal that gets its member killed would do the same to each next leader, and a killed
  * member can record nothing. So a rehearsal is marked as unfinished before it begins, and the mark

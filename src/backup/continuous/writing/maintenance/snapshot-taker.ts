@@ -1,9 +1,10 @@
 /**
- * Takes the snapshots of a timeline after its first, in the three steps of `snapshots.ts`. After a
- * failure, the next attempt goes on from the step that has failed, unless the copy has grown old.
+ * Takes the leader's periodic snapshots for the backup, in the three steps of `../snapshots.ts`:
+ * copy `db`, upload the copy, and write the _manifest_ that describes it. After a failure, the next
+ * attempt goes on from the step that has failed, unless the copy has grown old.
  *
- * No key is written twice. An upload that has failed may still arrive later, and encrypting the
- * same file again gives other bytes, which would not match the manifest.
+ * No object is written twice under one name. An upload that has failed may still arrive later, and
+ * encrypting the same file again gives other bytes, which would not match the manifest.
  */
 import { formatDuration } from "../../../../base/go/go-values.ts";
 import type { BackupSource } from "../../../service/contract.ts";
@@ -78,8 +79,8 @@ export class SnapshotTaker {
     const snapshot = this.#pendingUpload;
     const { index, revision } = snapshot.name;
 
-    // The manifest waits until the log up to the snapshot is uploaded. Frames are what two writers
-    // race for, so the snapshot then cannot come from another cluster with this ID.
+    // The manifest waits until the log up to the snapshot is uploaded. Of two clusters with this
+    // ID, only one can upload that log, so only that cluster can add a snapshot.
     await untilDurable(index);
     await commitSnapshot(this.#dependencies, snapshot);
     this.#pendingUpload = undefined;

@@ -1,7 +1,10 @@
 /**
- * Does the work that keeps a timeline restorable, beside the upload of the log. Only the leader has
- * a maintainer, and it lasts while that member leads and writes the same timeline. It runs three
- * tasks:
+ * A _timeline_ is one cluster's history in the backup: snapshots, and the log in numbered _frames_,
+ * of which the newest is the _head_.
+ *
+ * The maintainer does the work that keeps a timeline restorable, beside the upload of the log. Only
+ * the leader has a maintainer, and it lasts while that member leads and writes the same timeline.
+ * It runs three tasks:
  *
  * - `upkeep` makes a pass every few minutes. A pass lists the timeline, audits that its newest
  *   state can be restored (`audit.ts`), and then merges and removes objects (`upkeep.ts`). Between
@@ -256,7 +259,7 @@ export class TimelineMaintainer {
     }
 
     // 2. Compare the listing with the head. An idle writer would notice neither that its newest
-    //    frames are lost, nor that a seal follows them.
+    //    frames are lost, nor that another writer has sealed (ended) the timeline.
     const snapshotBeforeListing = this.snapshot;
     const listing = await listTimeline(store, timeline);
     const listedSequence = listing.unmerged.at(-1)?.name ?? 0;

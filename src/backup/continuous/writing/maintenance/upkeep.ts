@@ -1,8 +1,9 @@
 /**
- * Merges small objects and removes expired objects, as `decide-upkeep.ts` plans it.
+ * _Upkeep_ merges the backup's small objects and removes its expired objects, as `decide-upkeep.ts`
+ * plans it. The header of `../../backup.ts` explains timelines and frames.
  *
- * Upkeep needs no key, because a merged object is just its frames in a row. It may be interrupted
- * anywhere, and two writers may run it at once.
+ * Upkeep needs no encryption key, because a merged object is just its frames in a row. It may be
+ * interrupted anywhere, and two writers may run it at once.
  */
 import type { BackupDependencies } from "../../dependencies.ts";
 import {

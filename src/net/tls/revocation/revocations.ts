@@ -74,8 +74,9 @@ export class Revocations {
       .filter((serial) => !this.#knownRevocations.serials.has(serial));
     this.#knownRevocations.remember(newSerials);
 
-    if (changed.length > 0 && optionalProblem === undefined)
+    if (changed.length > 0 && optionalProblem === undefined) {
       this.#warnOfLostSerials(changed[0]!.path);
+    }
     return configuredProblem ?? optionalProblem;
   }
 

@@ -8,7 +8,7 @@
 import { parseArgs } from "node:util";
 import { PROJECT } from "../test/support/binaries.ts";
 import { describeMachine } from "./figures.ts";
-import { compareBuilds, lastRelease, tableOfRatios, withBuild } from "./headline/last-release.ts";
+import { compareBuilds, lastRelease, tableOfRatios, withBuild } from "./last-release.ts";
 import { LoadGenerator } from "./load/generator.ts";
 
 const RATIO_MAX = 1.1;

@@ -1,4 +1,4 @@
-/** What `npm run bench` measures, in the order of the table. */
+/** What `npm run bench` can measure, and which of it the manual shows. */
 import { describeSpread, median, readable, spread } from "../figures.ts";
 import type { Group, RowDefinition } from "./group.ts";
 import {
@@ -35,8 +35,25 @@ function group<Figures>(
   return { measure, rows, ...(remark && { remark }) };
 }
 
-/** The CPU limits of three clusters, which run at the same time. */
-const CORES = [0.15, 0.25, 0.5];
+/** The CPU limits of two clusters, which run at the same time. */
+const CORES = [0.25, 0.5];
+
+/**
+ * The groups that the manual shows, in the order of its table. A user chooses or sizes a server by
+ * these. The other groups serve whoever changes the code that they measure.
+ */
+export const MANUAL_GROUPS: readonly string[] = [
+  "puts-three",
+  "secure-calls",
+  "one-member",
+  "list",
+  "plane-three",
+  "failover",
+  "recommended",
+  "connections",
+  "busy",
+  "limited",
+];
 
 export const GROUPS: Readonly<Record<string, Group>> = {
   recommended: group(measureRecommended, [
@@ -109,6 +126,11 @@ export const GROUPS: Readonly<Record<string, Group>> = {
     [
       ["control plane, three members, leader killed: CPU", "s", ({ cpuSeconds }) => cpuSeconds],
       ["control plane, three members, leader killed: an update", "ms", ({ updateMs }) => updateMs],
+      [
+        "control plane, three members, leader killed: peak memory",
+        "MB",
+        ({ peakMegabytes }) => peakMegabytes,
+      ],
       [
         "control plane, three members, leader killed: ready again",
         "s",

@@ -5,15 +5,15 @@
  *     npm run bench -- headline [--only GROUP,…] [--rounds 3] [--seconds 3] [--pods 300]
  *         [--executable FILE] [--profile FOLDER] [--write]
  *
- * The groups of rows are recommended, idle, ordinary, failover, plane, plane-three, crowd,
- * connections, secure-calls, limited, busy, puts-three, puts, one-member, slow-disk, list and rest.
- * `limited` needs root, and `slow-disk` also needs nbdkit and nbdfuse. A row that cannot be
- * measured says why. The group `release` compares this build with the last release instead of
- * etcd.
+ * By default it measures the groups of rows that the manual shows: puts-three, secure-calls,
+ * one-member, list, plane-three, failover, recommended, connections, busy and limited. `--only`
+ * also accepts idle, ordinary, plane, crowd, puts, slow-disk and rest. `limited` needs root, and
+ * `slow-disk` also needs nbdkit and nbdfuse. A row that cannot be measured says why.
  *
- * The servers take turns in every round. The executable is built from the last `npm run build`,
- * unless `--executable` names one. `--profile` runs that build on Node with `--cpu-prof` instead,
- * which changes the figures, and writes the profiles to FOLDER/GROUP.
+ * The servers take turns in every round. `recommended` always has one round. The executable is
+ * built from the last `npm run build`, unless `--executable` names one. `--profile` runs that build
+ * on Node with `--cpu-prof` instead, which changes the figures, and writes the profiles to
+ * FOLDER/GROUP.
  *
  * `--write` puts the rows of each measured group into the manual, and some into the README; it
  * fails if other programs use the machine before or after any load.
@@ -27,12 +27,13 @@ import { describeMachine } from "../figures.ts";
 import { requireIdleMachine } from "../idle-machine.ts";
 import { LoadGenerator } from "../load/generator.ts";
 import { NotMeasured, type Setting } from "./group.ts";
-import { GROUPS } from "./groups.ts";
-import { compareBuilds, lastRelease, tableOfRatios, withBuild } from "./last-release.ts";
+import { GROUPS, MANUAL_GROUPS } from "./groups.ts";
 import { publish, reportOf, type Result } from "./results.ts";
 import { type Outcome, rowsOf } from "./rows.ts";
 
-const NAMES = [...Object.keys(GROUPS), "release"];
+const NAMES = Object.keys(GROUPS);
+/** A round of this group takes over ten minutes, so it runs once, whatever `--rounds` says. */
+const LONG_GROUP = "recommended";
 
 async function measure(
   name: string,
@@ -41,9 +42,10 @@ async function measure(
 ): Promise<Outcome> {
   const outcome = { etcd: [] as unknown[], walnut: [] as unknown[] };
   const sides = [reference(), ours];
-  for (let round = 1; round <= rounds; round++) {
+  const roundCount = name === LONG_GROUP ? 1 : rounds;
+  for (let round = 1; round <= roundCount; round++) {
     for (const binary of round % 2 === 1 ? sides : sides.toReversed()) {
-      process.stderr.write(`${name}, round ${round} of ${rounds}, ${binary.name}: `);
+      process.stderr.write(`${name}, round ${round} of ${roundCount}, ${binary.name}: `);
       const began = performance.now();
       try {
         outcome[binary.family].push(await GROUPS[name]!.measure({ ...setting, binary }));
@@ -83,14 +85,6 @@ async function besideEtcd(name: string): Promise<Pick<Result, "rows" | "remark">
   return { rows: rowsOf(GROUPS[name]!, outcome), remark };
 }
 
-async function besideRelease(): Promise<Pick<Result, "rows" | "remark">> {
-  const ratios = await withBuild(lastRelease(), (older) =>
-    compareBuilds(generator, [walnut(), older], rounds),
-  );
-  if (values.write) await requireIdleMachine();
-  return { rows: [], remark: tableOfRatios(ratios, lastRelease()) };
-}
-
 const { values } = parseArgs({
   options: {
     only: { type: "string" },
@@ -106,10 +100,14 @@ const [rounds, seconds, pods] = (["rounds", "seconds", "pods"] as const).map((na
   if (/^[1-9]\d*$/.test(values[name])) return Number(values[name]);
   throw new Error(`--${name} must be a positive integer, not ${values[name]}`);
 }) as [number, number, number];
-const names = values.only?.split(",") ?? NAMES;
+const names = values.only?.split(",") ?? MANUAL_GROUPS;
 const unknown = names.find((name) => !NAMES.includes(name));
 if (unknown !== undefined) {
   throw new Error(`--only has no group '${unknown}': choose from ${NAMES.join(", ")}`);
+}
+const unpublished = names.find((name) => !MANUAL_GROUPS.includes(name));
+if (values.write && unpublished !== undefined) {
+  throw new Error(`the manual does not show the group '${unpublished}': run it without --write`);
 }
 if (values.write && values.profile !== undefined) {
   throw new Error("--write needs the figures of the executable: run it without --profile");
@@ -127,12 +125,8 @@ const results: Result[] = [];
 const generator = new LoadGenerator();
 try {
   for (const group of names) {
-    results.push({
-      group,
-      method,
-      ...(await (group === "release" ? besideRelease() : besideEtcd(group))),
-    });
-    if (values.write) publish(results.at(-1)!, NAMES, reference().name);
+    results.push({ group, method, ...(await besideEtcd(group)) });
+    if (values.write) publish(results.at(-1)!, MANUAL_GROUPS, reference().name);
   }
 } finally {
   await generator.stop();

@@ -1,6 +1,6 @@
 /**
- * The results behind the manual's figures. They are kept in `results.jsonl`, so that a run of over
- * an hour can be made in parts.
+ * The results behind the manual's figures. They are kept in `results.jsonl`, so that an interrupted
+ * run can be continued with `--only`.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

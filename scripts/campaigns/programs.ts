@@ -321,7 +321,7 @@ export const CAMPAIGNS: Readonly<Record<string, Program>> = {
 export const BENCHMARKS: Readonly<Record<string, Program>> = {
   headline: program(
     "bench/headline/main.ts",
-    "the executable beside etcd and the last release: the ordinary load, failover, a control plane and more",
+    "the executable beside etcd: the ordinary load, failover, a control plane and more",
     "95 min",
   ),
   operations: program(

@@ -5,17 +5,17 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { Build } from "../../test/released/build.ts";
-import { PROJECT, type ServerBinary, serverNamed } from "../../test/support/binaries.ts";
-import { all, Cluster } from "../../test/support/cluster.ts";
-import { exactCpuSeconds } from "../../test/support/process-stats.ts";
-import { TestServers } from "../../test/support/servers.ts";
-import { median, spread, type Spread } from "../figures.ts";
-import { BENCH_FLAGS, runCalls } from "../load-runner.ts";
-import type { LoadGenerator } from "../load/generator.ts";
-import { randomPut } from "../scenarios.ts";
-import { sideBySide } from "./ordinary.ts";
-import { describeRatio } from "./rows.ts";
+import { Build } from "../test/released/build.ts";
+import { PROJECT, type ServerBinary, serverNamed } from "../test/support/binaries.ts";
+import { all, Cluster } from "../test/support/cluster.ts";
+import { exactCpuSeconds } from "../test/support/process-stats.ts";
+import { TestServers } from "../test/support/servers.ts";
+import { median, spread, type Spread } from "./figures.ts";
+import { BENCH_FLAGS, runCalls } from "./load-runner.ts";
+import type { LoadGenerator } from "./load/generator.ts";
+import { randomPut } from "./scenarios.ts";
+import { sideBySide } from "./headline/ordinary.ts";
+import { describeRatio } from "./headline/rows.ts";
 
 const WARM_UP_TURNS = 3;
 const TURNS = 5;

@@ -53,8 +53,9 @@ export async function withLog<Value>(
 }
 
 /**
- * Works like `withLog`, for a command whose user expects the log of the running cluster. The backup
- * of the cluster directory is therefore compared with that cluster.
+ * Works like `withLog`, for a command whose user expects the log of the running cluster. The source
+ * may be that cluster's own backup, whose URL is in the directory of `--cluster-dir`. The members
+ * are then asked how far they are, and a note says how far the backup reaches (`own-backup.ts`).
  */
 export async function withCurrentLog<Value>(
   platform: NodePlatform,

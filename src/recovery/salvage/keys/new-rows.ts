@@ -62,6 +62,8 @@ class RowFilter {
 
   #survivesCompaction(row: Row, compactRevision: number): boolean {
     if (row.main > compactRevision) return true;
+    // Drop a row if the versions of its key that follow it are lost. etcd counts a key's versions
+    // from its first row, so it would count wrong if this row stayed.
     if (this.#ledger.rowsBeforeLostVersions.has(row.main, row.sub)) return false;
     return this.#isVisibleAt(row, compactRevision);
   }
@@ -101,6 +103,8 @@ class RowFilter {
     const keyValue = this.#keyValue;
     keyValue.read(stored);
     const slot = ledger.keyIndex.find(keyValue.bytes, keyValue.keyStart, keyValue.keyEnd);
+    // The index still has the dropped rows, but `exists` is false if the newest row is dropped. So
+    // the two disagree exactly if the key's newest row is a put that is dropped.
     return ledger.keyIndex.isLive(slot) && !ledger.exists(slot);
   }
 }

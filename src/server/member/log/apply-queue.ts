@@ -278,6 +278,7 @@ export class ApplyQueue {
     this.#owner.deliver(message.responses);
     if (this.#dependencies.node.hasReady()) this.#owner.schedule();
 
+    // An applied entry is committed, even if the write of its commit index has not ended yet.
     currentTables.onCommitted(currentTables.appliedIndex);
     // A membership change may have made this member the only voter.
     if (ticks.maybeCampaignAlone()) this.#owner.schedule();

@@ -123,7 +123,8 @@ export async function writeDefragmentedCopy(
     // 5. Commit once more. The file's other meta page still describes the transaction before step
     //    4, which may have keys that are ahead of its consistent index, and yet has a valid page
     //    checksum. This commit overwrites that meta page, so that no start can fall back to it. It
-    //    also writes the free list, because the file is opened again while commits wait.
+    //    also writes the free list. The backend opens the file while its commits are suspended, and
+    //    without a free list it would have to walk the whole tree to find the free pages.
     await database.beginWrite().commit({ freeList: true });
   } finally {
     await database.close();

@@ -212,7 +212,8 @@ export class AdmissionTables {
     );
     if (verdict !== "admitted") return verdict;
 
-    // Only etcd before 3.5 writes a request that the applier does not take.
+    // `isAuthRequest` is false for a request that has a password instead of its hash. Only etcd
+    // before 3.5 writes such a request, and Walnut's applier cannot apply it.
     if (!isAuthRequest(request)) return "diverges";
 
     const revisionBefore = auth.revision;
@@ -320,6 +321,8 @@ export class AdmissionTables {
     if (mayFail) return "admitted";
     if (usesMissingLease) return hasCompares ? "admitted" : "rejected:LEASE_NOT_FOUND";
     if (request.txn === undefined) return "applied";
+    // The transaction was applied. The mark `then` says that it took its success branch, and
+    // `accepted` says that its branch is not known.
     return request.txn.compare.length === 0 ? "then" : "accepted";
   }
 

@@ -189,7 +189,8 @@ export async function matchDatabaseRows(
 
     // If the key has had as many versions as it has records, its first record has created it.
     const hasRecordForEachVersion = !row.isTombstone && row.keyValue.version === record.recordCount;
-    if (hasRecordForEachVersion && record.version === 0) creationSteps.add(record.firstStep);
+    const isVersionUnknown = record.version === 0;
+    if (hasRecordForEachVersion && isVersionUnknown) creationSteps.add(record.firstStep);
   });
   return creationSteps;
 }
@@ -207,6 +208,8 @@ function isRowOfRecord(row: DatabaseRow, record: StoredRecord, keys: KnownKeys):
  */
 function hasFoundKey({ key, step, isChained }: StoredRecord, { store }: KnownKeys): boolean {
   const before = keyValueAt(store, key, step - 1);
+  // A record is chained if it ends a series of writes that have each compared the key's mod
+  // revision (`KeyRecord.isChained`). That counts as proof, as does a certain record before it.
   return isChained || (before !== undefined && decodeRecord(before).doubt === undefined);
 }
 
@@ -232,6 +235,7 @@ function visitRows(
           nextBatchStart = rowKey.slice();
           return false;
         }
+        // A row without a value is no change of a key. It only records a revision bump.
         if (value.length > 0) {
           const keyValue = decodeKeyValue(value.slice());
           rows.push({ revision, isTombstone: isTombstoneKey(rowKey), keyValue });

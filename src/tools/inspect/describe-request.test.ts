@@ -274,3 +274,15 @@ test("IDs are written as etcdctl writes them", () => {
   assert.match(text({ txn: { compare: [leaseIs] } }), /lease\("a"\) = 0000000000000012 /);
   assert.match(text({ clusterMemberAttrSet: { memberID: 0x8e9en } }), /"memberID":"8e9e"/);
 });
+
+test("a condition without an operand for its target is shown as a comparison with zero", () => {
+  const condition = (compare) => text({ txn: { compare: [{ key: bytes("a"), ...compare }] } });
+  assert.match(condition({ result: 0, target: 0 }), /version\("a"\) = 0 /);
+  assert.match(condition({ result: 1, target: 1 }), /createRevision\("a"\) > 0 /);
+  assert.match(condition({ result: 3, target: 3 }), /value\("a"\) != "" /);
+  assert.match(
+    condition({ result: 0, target: 2, targetUnion: { $case: "version", value: 5 } }),
+    /modRevision\("a"\) = 0 /,
+  );
+  assert.match(condition({ result: 0, target: 9 }), /\?9\?\("a"\) /);
+});

@@ -45,6 +45,20 @@ const LISTED_ITEMS_MAX = 3;
 /** The operators of a condition, indexed by `Compare.result`. */
 const COMPARE_OPERATORS = ["=", ">", "<", "!="];
 
+type Operand = NonNullable<Compare["targetUnion"]>;
+
+/**
+ * The values with which the store compares if a condition has no operand for its target, indexed by
+ * `Compare.target`.
+ */
+const DEFAULT_OPERANDS: readonly Operand[] = [
+  { $case: "version", value: 0 },
+  { $case: "createRevision", value: 0 },
+  { $case: "modRevision", value: 0 },
+  { $case: "value", value: EMPTY_BYTES },
+  { $case: "lease", value: 0n },
+];
+
 /** The words for each type of membership change, in text and in JSON. */
 export const CONF_CHANGE_NAMES: Readonly<Record<ConfChangeType, string>> = {
   [ConfChangeType.addNode]: "add member",
@@ -244,18 +258,20 @@ function describeOperation({ request }: RequestOp, style: RequestStyle): string 
 
 function describeCompare(compare: Compare): string {
   const keys = describeKeyRange(compare.key, compare.rangeEnd);
-  const target = compare.targetUnion;
-  if (target === undefined) return `${keys} exists`;
+  const defaultOperand = DEFAULT_OPERANDS[compare.target];
+  if (defaultOperand === undefined) return `?${String(compare.target)}?(${keys})`;
 
+  const { targetUnion } = compare;
+  const operand = targetUnion?.$case === defaultOperand.$case ? targetUnion : defaultOperand;
   const operator = COMPARE_OPERATORS[compare.result] ?? `?${String(compare.result)}?`;
-  return `${target.$case}(${keys}) ${operator} ${describeOperand(target)}`;
+  return `${operand.$case}(${keys}) ${operator} ${describeOperand(operand)}`;
 }
 
 /** Describes the value with which a condition compares. */
-function describeOperand(target: NonNullable<Compare["targetUnion"]>): string {
-  if (target.$case === "value") return quote(target.value);
-  if (target.$case === "lease") return leaseText(target.value);
-  return String(target.value);
+function describeOperand(operand: Operand): string {
+  if (operand.$case === "value") return quote(operand.value);
+  if (operand.$case === "lease") return leaseText(operand.value);
+  return String(operand.value);
 }
 
 /** Returns `"a"` for a single key, and `["a", "b")` or `["a", end)` for a range. */

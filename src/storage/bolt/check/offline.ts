@@ -79,7 +79,7 @@ async function inspect(
     const { problems, buckets, freePages } = await checkFile(source, onProgress);
     const { damagedMeta } = opened;
     if (damagedMeta !== undefined) {
-      const detail = `${damagedMeta.detail}; the state is that of the previous commit`;
+      const detail = `${damagedMeta.detail}; the state may lack the last commit`;
       problems.unshift({ ...problemOf(damagedMeta), detail });
     }
     return {

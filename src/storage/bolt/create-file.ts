@@ -31,8 +31,9 @@ const ROOT_ID = 3;
  * bbolt leaves if it crashes during creation.
  *
  * @param isWorkingCopy whether the caller will sync and rename the file when it is complete. It is
- *   then written in place. Its directory is not synced: that directory may have other files that
- *   must be durable, and a failed sync of it would pass for a harmless failure of the copy
+ *   then written in place. Its directory is not synced. That directory may have other files that
+ *   must be durable, so a failed sync of it is serious, but the caller would take the error for a
+ *   harmless failure of the copy
  */
 export async function createIfMissing(
   disk: Disk,
@@ -100,7 +101,8 @@ async function createDurably(disk: Disk, path: string, pageSize: number): Promis
 
 /**
  * Writes the pages of a new file one by one. After a single write, Linux would count all of them as
- * written whenever a commit rewrites a meta page (see `WRITE_BYTES_MAX`).
+ * written whenever a commit rewrites a meta page (see `WRITE_BYTES_MAX` in
+ * `commit/page-writer.ts`).
  */
 async function writeInitialPages(file: DiskFile, pageSize: number): Promise<void> {
   const bytes = encodeInitialPages(pageSize);
@@ -109,7 +111,13 @@ async function writeInitialPages(file: DiskFile, pageSize: number): Promise<void
   }
 }
 
-/** Encodes two meta pages, an empty free list and an empty root leaf. */
+/**
+ * Encodes two meta pages, an empty free list and an empty root leaf.
+ *
+ * Unlike bbolt, it _seals_ the last two pages, which means that it ends each with a checksum. The
+ * meta pages record that all pages are sealed, and store the sum of the checksums of the tree's
+ * pages (`format/tree-sum.ts`).
+ */
 function encodeInitialPages(pageSize: number): Uint8Array {
   const bytes = new Uint8Array(INITIAL_PAGES * pageSize);
   const pageAt = (id: number): Uint8Array => bytes.subarray(id * pageSize, (id + 1) * pageSize);
@@ -129,6 +137,8 @@ function encodeInitialPages(pageSize: number): Uint8Array {
       highWater: INITIAL_PAGES,
       txid,
       isAllSealed: true,
+      // The root is the tree's only page. A sum is "adopted" only if it was first computed from an
+      // existing file.
       treeSum: { value: checksumOf(pageAt(ROOT_ID), ROOT_ID), isAdopted: false },
     });
   }

@@ -44,7 +44,9 @@ export class Cursor {
   /**
    * Use `Bucket.cursor`.
    *
-   * @param pageUse with `borrowed`, only `seek` and `visitPage` may be called
+   * @param pageUse how pages that are not cached are read (`cache/page-store.ts`). With `borrowed`,
+   *   each leaf overwrites the previous leaf in a shared buffer, and only `seek` and `visitPage`
+   *   may be called
    */
   constructor(bucket: CursorTarget, pageUse: PageUse = "cached") {
     this.#bucket = bucket;
@@ -137,8 +139,8 @@ export class Cursor {
 
   /**
    * Visits the rest of the leaf in place, from the current key on, and moves to the first key of
-   * the next leaf. Nested buckets are skipped. In a leaf that is still a node, it visits only the
-   * current key, and moves to the next key.
+   * the next leaf. Nested buckets are skipped. In a leaf that is still a `Node` (the changed copy
+   * of a page, which is not encoded), it visits only the current key, and moves to the next key.
    *
    * @param onVisited called after the visits, before the next leaf is read
    * @returns false if `visit` has returned false, or at the end of the bucket

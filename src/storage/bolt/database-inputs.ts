@@ -17,6 +17,7 @@ export interface BoltDependencies {
 export interface OpenedFile {
   readonly file: DiskFile;
   readonly path: string;
+  /** The committed version of the database that the chosen meta page describes. */
   readonly state: State;
   readonly freeList: FreeList;
   readonly fileBytes: number;
@@ -24,7 +25,10 @@ export interface OpenedFile {
   readonly damagedMeta: BoltError | undefined;
   /** Whether the other meta page has a newer transaction than `state`. */
   readonly hasNewerMeta: boolean;
-  /** The error `BOLT_PAGE_SUM` that the option `pageSum: "replace"` has suppressed, if any. */
+  /**
+   * The error `BOLT_PAGE_SUM`, if the page checksums did not add up to the sum in the meta page,
+   * and the option `pageSum: "replace"` has let the file open anyway (`load-state.ts`).
+   */
   readonly replacedSum: BoltError | undefined;
 }
 

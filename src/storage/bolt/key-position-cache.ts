@@ -2,10 +2,12 @@
  * Remembers where the keys of a bucket were last found in its B+tree, so that a key that is read
  * again is found without descending the tree.
  *
- * A position consists of a page's id, the `serial` of that page object, and an index in it. It is
- * valid only while the cache has the same object under that id, and the object has the key at that
- * index. The caller gives each key a number, which selects a slot. If several keys share a slot,
- * the last position wins. So the table has a fixed maximum size, and nothing has to be removed.
+ * A position consists of a page's id, the `serial` of that page object, and an index in it. A
+ * serial is a number that identifies one page object in memory, which an id cannot do, because ids
+ * are reused. A position is valid only while the cache has the same object under that id, and the
+ * object has the key at that index. The caller gives each key a number, which selects a slot. If
+ * several keys share a slot, the last position wins. So the table has a fixed maximum size, and
+ * nothing has to be removed.
  *
  * The price is that a value may come from a leaf of an earlier version of the database, which stays
  * in memory while that version can be read. So the cache may be used only for keys whose value
@@ -39,6 +41,7 @@ export class KeyPositionCache {
 
   /** Whether the key with this number was last found in the page object with this serial. */
   isInPageObject(keyNumber: number, serial: number): boolean {
+    // A slot keeps only the lowest 32 bits of a serial.
     return this.#slots[this.#slotOf(keyNumber) + SERIAL] === (serial | 0);
   }
 

@@ -88,7 +88,10 @@ export function runBlocking(work: () => void): void {
   tryNonBlocking(work, MISSES_MAX);
 }
 
-/** Runs work whose missing pages are not queued behind those of clients. See `ReadQueue`. */
+/**
+ * Runs _urgent_ work, such as applying entries. The fetches of its missing pages have a queue of
+ * their own, so they do not wait behind those of clients' reads (`cache/read-queue.ts`).
+ */
 export function urgently<Result>(work: () => Result): Result {
   const wasUrgent = isUrgentNow;
   isUrgentNow = true;

@@ -79,8 +79,9 @@ export class FetchedPages {
 
   readonly #queue = new ReadQueue();
   /**
-   * The batches that wait in the queue and are not urgent. Urgent work (see `urgently`) does not
-   * wait for such a batch, but starts a second fetch of the page that it needs.
+   * The batches that wait in the queue and are not urgent. Urgent work, such as applying entries
+   * (`urgently` in `../page-miss.ts`), does not wait for such a batch, but starts a second fetch of
+   * the page that it needs.
    */
   readonly #waitingOrdinaryBatches = new Set<Promise<void>>();
   #nextBatchNumber = 0;
@@ -227,6 +228,7 @@ export class FetchedPages {
       const endIndex = Math.min(index + PREFETCH_PAGES_MAX, parent.count);
       for (let siblingIndex = index + 1; siblingIndex < endIndex; siblingIndex++) {
         const sibling = parent.childAt(siblingIndex);
+        // A child that is not a page id is a changed copy of a page, and is in memory already.
         if (typeof sibling === "number" && isCached?.(sibling) !== true) siblingIds.push(sibling);
       }
     }

@@ -10,6 +10,9 @@
  * 4. the file. If the operating system has not cached the page either, a non-blocking read ends
  *    with a `PageMiss` here (`../page-miss.ts`), and any other read blocks.
  *
+ * A _node_ is the changed copy of a page that a write transaction has made (`../tree/node.ts`).
+ * Until the commit, a branch refers to such a child directly, and not by a page id.
+ *
  * Invariants:
  *
  * - A page that is not durable yet is pinned in the cache, so any other page can be read from the
@@ -116,7 +119,8 @@ export class PageStore {
 
   /**
    * Whether `BoltDatabase.makeResident` was called. Commits then keep their new pages resident,
-   * too, and do not wait for the disk to merge a small leaf.
+   * too. They also leave a small leaf unmerged if they would have to wait for the disk to read its
+   * sibling.
    */
   get hasResidentPages(): boolean {
     return this.isSmallBucket !== undefined;
@@ -176,7 +180,7 @@ export class PageStore {
 
   /**
    * Returns the value of a key at its last known position; undefined if that page is no longer
-   * cached, or the key has moved.
+   * cached, or the key has moved. The caller's `keyNumber` selects the key's slot in `positions`.
    */
   getAtKnownPosition(
     key: Uint8Array,
@@ -371,7 +375,10 @@ export class PageStore {
     return pageError(this.#origin(id), "BOLT_PAGE_ORDER", 0, `${detail} given by the branch above`);
   }
 
-  /** Returns the origin of a page, after checking that it is in the file and is not free. */
+  /**
+   * Returns the _origin_ of a page, which is its position for reads and errors, after checking that
+   * the page is in the file and is not free.
+   */
   #checkedOrigin(id: number): PageOrigin {
     const origin = this.#origin(id);
     if (id < FIRST_DATA_PAGE || id >= this.highWater) {

@@ -130,6 +130,8 @@ class FileCheck {
     this.#source = source;
     this.#onProgress = onProgress;
     this.#usedPages = new PageSet(source.meta.highWater);
+    // The check has no page cache, so it passes the size 0. The pages that are read in the
+    // background then get the smallest memory limit.
     this.#fetched = new FetchedPages(source.file, (id) => this.#origin(id), 0, source.clock);
     this.#readAhead = new ReadAhead(this.#fetched, source.meta.pageSize, "one buffer");
     this.#scratch = new Uint8Array(SCRATCH_PAGES * source.meta.pageSize);
@@ -259,6 +261,7 @@ class FileCheck {
       checkPageDepth(origin, depth);
       const page = this.#readPage(origin, parent, index);
       checkKeyRange(origin, page, low, high);
+      // The root bucket has only buckets. A leaf with an ordinary key belongs to some other bucket.
       const isLeafOfRootBucket = figures.path.length === 0 && page.leaf;
       if (isLeafOfRootBucket && page.count > 0 && !page.isBucketAt(0)) {
         throw pageError(origin, "BOLT_PAGE_TYPE", 0, NO_LIST_OF_BUCKETS);

@@ -68,6 +68,8 @@ async function inspect(
   onProgress?: OnProgress,
 ): Promise<BoltFileReport> {
   requireFields("the platform", dependencies, ["disk", "clock"]);
+  // The check below counts the free pages and verifies the sum of the page checksums, so opening
+  // the file need not do either.
   const opened = await openFile(dependencies, path, {
     readOnly: true,
     searchesFreePages: false,

@@ -10,12 +10,18 @@ import type { PageSet } from "../format/page-set.ts";
 import type { State } from "../transaction.ts";
 import type { PageChecksum } from "../format/tree-sum.ts";
 
-/** The result of planning: everything that must be written to make a state durable. */
+/**
+ * The result of planning: everything that must be written to make the new _state_, which is one
+ * version of the database, durable.
+ */
 export interface PlannedCommit {
   readonly state: State;
   /** The nodes to write, ordered by page id. */
   readonly nodes: readonly Node[];
-  /** The checksums of the pages that leave the tree. */
+  /**
+   * The checksums of the pages that leave the tree. The commit subtracts them from the sum in the
+   * meta page (`../format/tree-sum.ts`).
+   */
   readonly freedChecksums: readonly PageChecksum[];
   /** The ids for the free list in the file; undefined if this commit writes no list. */
   readonly freeListIds: PageSet | undefined;
@@ -53,6 +59,7 @@ export class CommitPlan implements PageAllocator {
    * lowest free pages, or else new pages at the end of the file.
    */
   allocate(pageCount: number): number {
+    // The free list returns 0 if it has no run of that many pages.
     const freeId = this.#freeList.allocate(pageCount, this.txid);
     if (freeId !== 0) return freeId;
 

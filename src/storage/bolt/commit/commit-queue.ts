@@ -122,7 +122,8 @@ export class CommitQueue {
         // 1. Grow the file and sync its size, so that a crash cannot cut off the new pages.
         await this.#writer.grow(meta.highWater);
 
-        // 2. Write the pages. Their checksums are known only now, and complete the meta.
+        // 2. Write the pages. Their checksums are known only now. They complete the meta, which
+        //    stores the sum of all checksums of its tree (`../format/tree-sum.ts`).
         await this.#writer.writePages(commit);
         const writtenChecksums = commit.nodes.map(({ checksum }) => checksum);
         meta.treeSum = sumAfter(
@@ -156,14 +157,21 @@ export class CommitQueue {
     this.#wakeDurableWaiters();
   }
 
-  /** Unpins the nodes of a commit that has become durable, and evicts the previous commit's leaves. */
+  /**
+   * Unpins the _nodes_ (changed copies of pages) of a commit that has become durable, so that the
+   * cache may evict them. It also evicts the previous commit's leaves, because most new data is not
+   * read soon.
+   */
   #releaseNodes(nodes: readonly Node[]): void {
     for (const node of nodes) this.#pages.unpin(node.id);
     for (const leaf of this.#newestLeaves) this.#pages.dropWritten(leaf.id, leaf);
     this.#newestLeaves = nodes.filter((node) => node.leaf);
   }
 
-  /** Does the work of `BoltDatabase.makeDurable`. Later calls return the same promise. */
+  /**
+   * Writes and syncs the meta page of the opened state again, because an earlier process may have
+   * failed to sync it (see `BoltDatabase.makeDurable`). Later calls return the same promise.
+   */
   makeOpenedStateDurable(): Promise<void> {
     if (!this.#settings.sync || this.#settings.readOnly) return Promise.resolve();
     if (this.#openedMetaRewrite === undefined) {
@@ -178,6 +186,7 @@ export class CommitQueue {
    * the newer state, which could otherwise still seem intact.
    */
   async #discardNewerMeta(): Promise<void> {
+    // A meta goes to the page `txid % 2`, so the id before the opened one replaces the newer meta.
     await this.#writer.writeMeta({ ...this.#openedMeta, txid: this.#openedMeta.txid - 1 });
     await this.#writer.writeMeta(this.#openedMeta);
   }

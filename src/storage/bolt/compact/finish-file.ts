@@ -1,6 +1,6 @@
 /**
  * Completes the database file that a defragmentation or a salvage builds, after a `TreeBuilder` has
- * written its trees.
+ * written its trees. A _salvage_ rebuilds a damaged database from the pages that are left.
  */
 import type { DiskFile } from "../../../base/platform/disk.ts";
 import { grownBytes, mapBytes } from "../commit/file-growth.ts";
@@ -16,14 +16,17 @@ import type { PageAppender } from "./page-appender.ts";
 export interface FinishOptions {
   /** The root page of the root bucket. */
   readonly root: number;
-  /** The value for `TreeSum.isAdopted`. */
+  /**
+   * Whether the sum of the page checksums, which the meta pages store, says nothing about writes
+   * that were lost before it was first computed. See `TreeSum.isAdopted`.
+   */
   readonly isAdopted: boolean;
   /**
    * An amount by which the stored sum of the page checksums is deliberately wrong, so that a copy
    * still shows a lost write of its source. See `compactBolt`.
    */
   readonly sumError?: number;
-  /** See `DatabaseSettings`. */
+  /** bbolt's `InitialMmapSize`, which affects the size of the file. See `DatabaseSettings`. */
   readonly initialMapBytes?: number | undefined;
 }
 
@@ -57,6 +60,7 @@ export async function finishFile(
       freeList,
       highWater,
       txid,
+      // The appender has ended every page with a checksum, which is called its seal.
       isAllSealed: true,
       treeSum,
     });

@@ -1,7 +1,8 @@
 /**
- * Writes the pages of the database file that a defragmentation or a salvage builds, one after
- * another, from a few reused buffers. `append` is synchronous: it begins a write in the background
- * whenever a buffer is full. The caller limits the memory by calling `waitForWrites` regularly.
+ * Writes the pages of the database file that a defragmentation or a salvage (the rebuilding of a
+ * damaged database) builds, one after another, from a few reused buffers. `append` is synchronous:
+ * it begins a write in the background whenever a buffer is full. The caller limits the memory by
+ * calling `waitForWrites` regularly.
  *
  * The error of a failed write or sync is thrown by the next `waitForWrites` or `finish`. No write
  * begins once a failure is known.

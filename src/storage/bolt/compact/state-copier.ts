@@ -3,8 +3,8 @@
  * trees, for a defragmentation. It is the inner part of `compactBolt`, which decides when the copy
  * pauses, and waits for its writes.
  *
- * The copier also adds up the checksums of the pages that it reads, so that the sum that the source
- * stores (`../format/tree-sum.ts`) is checked without a second pass.
+ * The copier also adds up the checksums of the pages that it reads, so that the _tree sum_ that the
+ * source stores (`../format/tree-sum.ts`) is checked without a second pass.
  */
 import { compareBytes } from "../../../base/binary/bytes.ts";
 import type { CooperativeTask } from "../../../base/cooperative-task.ts";
@@ -27,7 +27,8 @@ export interface AppendedKeys {
   readonly bucket: Uint8Array;
   /**
    * Passes the next few keys to `add`. They must ascend, and be greater than all keys that the copy
-   * has. Returns whether it should be called again. It is also called again after a `PageMiss`.
+   * has. Returns whether it should be called again. It is also called again if it has stopped at a
+   * page that must first be read from the disk (`../page-miss.ts`).
    */
   readonly next: (add: (key: Uint8Array, value: Uint8Array) => void) => boolean;
 }
@@ -37,7 +38,10 @@ export class StateCopier {
   readonly #target: PageAppender;
   /** The sum of the checksums of the source's pages so far, without `#pendingChecksums`. */
   #knownSum = 0;
-  /** The checksums of nodes that had no value yet, because their commit was still being written. */
+  /**
+   * The checksums that had no value yet when their pages were read. Such a page was still a `Node`,
+   * the changed copy of a page, because its commit had not encoded it.
+   */
   readonly #pendingChecksums: PageChecksum[] = [];
 
   constructor(target: PageAppender) {
@@ -76,6 +80,7 @@ export class StateCopier {
     const tree = new TreeBuilder(this.#target);
     let lastKey: Uint8Array | undefined;
     for (const item of this.#borrowLeaves(bucket, bucket.rootPage(), 0)) {
+      // An item that is not a leaf is a wait for the disk, and is passed on to the caller.
       if (item === undefined || item instanceof Promise) {
         yield item;
         continue;
@@ -88,6 +93,7 @@ export class StateCopier {
       lastKey = leaf.keyAt(leaf.count - 1).slice();
 
       if (!(leaf instanceof Page)) {
+        // The leaf is a `Node` of a recent commit, and has no encoded bytes to copy from.
         yield* this.#copyElements(bucket, leaf, tree);
       } else if (hasNestedBuckets(leaf)) {
         yield* this.#copyElements(bucket, leaf.copy(), tree);

@@ -1,11 +1,11 @@
 /**
- * Builds the tree of a bucket from ascending keys, bottom-up, for a defragmentation or a salvage.
- * Keys are collected in a leaf. When the leaf is full, it is written, and its first key is added to
- * the branch above. A full branch is treated in the same way. So each page is written once, and
- * only the last page of each level is in memory.
+ * Builds the tree of a bucket from ascending keys, bottom-up, for a defragmentation or a salvage
+ * (the rebuilding of a damaged database). Keys are collected in a leaf. When the leaf is full, it
+ * is written, and its first key is added to the branch above. A full branch is treated in the same
+ * way. So each page is written once, and only the last page of each level is in memory.
  *
- * A leaf is collected as bytes, and not as a `Node`, because objects for millions of keys would
- * keep the garbage collector busy.
+ * A leaf is collected as bytes, and not as a `Node` (`../tree/node.ts`), because objects for
+ * millions of keys would keep the garbage collector busy.
  */
 import { writeUint32LE } from "../../../base/binary/bytes.ts";
 import {
@@ -46,8 +46,9 @@ export function packedBytesOf(keyValueBytes: number, pageSize = PAGE_BYTES_DEFAU
 }
 
 /**
- * Returns the size up to which the builder fills a leaf, given its `leafSizeMax`. A leaf of large
- * elements, which may take several pages, is filled completely.
+ * Returns the size up to which the builder fills a leaf, given its size limit from `leafSizeMax`.
+ * That limit is one page, or several pages for a leaf of large elements. Such a leaf is filled
+ * completely, except for the _seal_, the checksum at its end.
  */
 function fullLeafSize(sizeMax: number, pageSize: number): number {
   return sizeMax === pageSize ? pageSize * FILL_PERCENT : sizeMax - SEAL_BYTES;
@@ -114,6 +115,7 @@ export class TreeBuilder {
     const isPlainLeaf = this.#lastBranches.length === 0 && !this.#hasBuckets;
     if (isPlainLeaf && this.#leafSize <= this.#pages.pageSize / 4) {
       const value = new Uint8Array(BUCKET_HEADER_BYTES + this.#leafSize);
+      // An inline bucket has no page of its own, so its root and the id of its leaf are 0.
       writeBucketHeader(value, 0, sequence);
       this.#encodeLeaf(value.subarray(BUCKET_HEADER_BYTES), 0, 1);
       return value;

@@ -54,7 +54,10 @@ const TXID_AT = META_AT + 48;
 const META_CHECKSUM_AT = META_AT + 56;
 /** End of the bytes of a meta page that bbolt's format defines. */
 export const META_OF_BBOLT_END = META_CHECKSUM_AT + 8;
-/** The offset of `Meta.treeSum`. The 8 bytes before it are the seal that stores `Meta.isAllSealed`. */
+/**
+ * The offset of `Meta.treeSum`. The 8 bytes before it are the seal that stores `Meta.isAllSealed`.
+ * That seal takes 0 in place of a page's id.
+ */
 const TREE_SUM_AT = META_OF_BBOLT_END + 8;
 /**
  * The end of the used bytes of a meta page. The tree sum (4 bytes) is followed by a seal (8) over
@@ -213,7 +216,10 @@ export function sequenceFromNumber(value: number): Sequence {
   return { low: value >>> 0, high: Math.floor(value / TWO_32) };
 }
 
-/** The sum of the checksums of a state's branches and leaves; see `tree-sum.ts`. */
+/**
+ * The sum of the checksums of all branches and leaves in one committed version of the database. It
+ * detects a write that the disk has lost (`tree-sum.ts`).
+ */
 export interface TreeSum {
   /** The sum modulo 2^32, as a signed integer. */
   readonly value: number;
@@ -370,6 +376,7 @@ export function encodeMeta(bytes: Uint8Array, id: number, meta: Meta): void {
  * and a product that stays below 2^53.
  */
 function checksum(bytes: Uint8Array, start: number, end: number): Uint64Halves {
+  // These are the two halves of FNV's initial value, the offset basis.
   let low = 0x8422_2325;
   let high = 0xcbf2_9ce4;
   for (let at = start; at < end; at++) {
@@ -382,7 +389,10 @@ function checksum(bytes: Uint8Array, start: number, end: number): Uint64Halves {
   return { low, high };
 }
 
-/** Reads the header of a bucket from the value of its key. */
+/**
+ * Reads the header of a bucket from the value of its key. The root is 0 if the bucket is inline,
+ * and its only leaf then follows the header in that value.
+ */
 export function readBucketHeader(value: Uint8Array): { root: number; sequence: Sequence } {
   return {
     root: readUint64LE(value, 0),

@@ -44,7 +44,10 @@ export class PageSet {
     return true;
   }
 
-  /** Finds the lowest `length` consecutive ids from `from` on. Returns the first of them, or 0. */
+  /**
+   * Finds the lowest `length` consecutive ids from `from` on. Returns the first of them, or 0 if
+   * there is no such run. That is unambiguous, because page 0 is a meta page, and is never free.
+   */
   findRun(from: number, length: number): number {
     if (length === 1) return this.#findFirst(from);
     const words = this.#words;

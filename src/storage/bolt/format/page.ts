@@ -6,9 +6,10 @@
  * to which the elements point. The accessors check no bounds. They rely on `parsePage`, which has
  * checked every page from the file before anything else reads it.
  *
- * Keys and values are returned as views of the page's bytes. A page's bytes never change, unless
- * the page is _borrowed_, which means that it was read into a shared buffer (see `PageUse`). A view
- * then stays valid for as long as it is referenced, and keeps the whole page in memory.
+ * Keys and values are returned as views of the page's bytes. A page's bytes never change, so a view
+ * stays valid for as long as it is referenced, and keeps the whole page in memory. The exception is
+ * a _borrowed_ page, which was read into a shared buffer that a later read overwrites (see
+ * `PageUse` in `../cache/page-store.ts`).
  */
 import { compareBytes, readUint32LE } from "../../../base/binary/bytes.ts";
 import {
@@ -29,8 +30,8 @@ import {
 import { checksumOf, NO_CHECKSUM, type PageChecksum } from "./tree-sum.ts";
 
 /**
- * A branch or leaf as a reader sees it. It is either an encoded `Page`, or a `Node` that a write
- * transaction has made.
+ * A branch or leaf as a reader sees it. It is either an encoded `Page`, or a `Node`: the changed
+ * copy of a page that a write transaction has made (`../tree/node.ts`).
  */
 export interface TreePage {
   readonly leaf: boolean;
@@ -47,8 +48,8 @@ export interface TreePage {
   /** A number that identifies this object. An id cannot do that, because ids are reused. */
   readonly serial: number;
   /**
-   * The `serial` of the last parent whose range of keys this page was checked against. It saves
-   * `PageStore` from repeating the check.
+   * The `serial` of the last parent whose range of keys this page was checked against; 0 before the
+   * first check. It saves `PageStore` from repeating the check.
    */
   checkedParentSerial: number;
   /** Set by a read, and cleared by the cache's clock algorithm. */
@@ -136,6 +137,7 @@ export class Page implements TreePage {
   search(key: Uint8Array): number {
     // This is the inner loop of every get, so it looks at the page's kind only once.
     const bytes = this.bytes;
+    // In a branch's element, the key's offset is the first field.
     const keyOffsetAt = this.leaf ? LEAF_KEY_OFFSET_AT : 0;
     const keySizeAt = this.leaf ? LEAF_KEY_SIZE_AT : BRANCH_KEY_SIZE_AT;
     let low = 0;

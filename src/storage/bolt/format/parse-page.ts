@@ -126,6 +126,8 @@ export function parseHeader(origin: PageOrigin, bytes: Uint8Array, highWater: nu
   if (id !== origin.id) throw pageError(origin, "BOLT_PAGE_ID", 0, `the page has the id ${id}`);
   const kind = readUint16LE(bytes, KIND_AT);
   const pageCount = readUint32LE(bytes, OVERFLOW_AT) + 1;
+  // This rejects only a page whose overflow pages reach past the end. The range of the page's own
+  // id is left to the caller (see `checkPageId`).
   if (origin.id + pageCount > Math.max(highWater, origin.id + 1)) {
     const detail = `it takes ${pageCount} pages, the file has [0, ${highWater})`;
     throw pageError(origin, "BOLT_PAGE_BOUNDS", OVERFLOW_AT, detail);
@@ -260,6 +262,7 @@ function checkPageCount(
   usedBytes: number,
   bytes: Uint8Array,
 ): void {
+  // An inline leaf is a part of a value, so it has no overflow pages, however large it is.
   const isWholeInlineLeaf =
     origin.inlineIn !== undefined && pageCount === 1 && usedBytes === bytes.length;
   if (isWholeInlineLeaf) return;

@@ -191,6 +191,7 @@ export class DamagedFile {
     const origin = this.#origin(id);
     return catchDamage(origin, () => {
       const page = this.borrowAgain(id);
+      // A tree that is this deep is taken to contain a cycle, and so to use a page twice.
       if (used.has(id) || depth >= DEPTH_MAX) {
         throw pageError(origin, "BOLT_PAGE_SHARED", 0, "the page is in use twice");
       }
@@ -281,12 +282,18 @@ export class DamagedFile {
     return false;
   }
 
+  /**
+   * Returns the kind in a page's header; undefined unless the page begins with the header of a
+   * branch, leaf or free list that has the page's own id.
+   */
   #kindAt(id: number): number | undefined {
     return readKindAt(this.#file, id, this.pageSize);
   }
 
   #origin(id: number): PageOrigin {
     const { path, pageSize, metas } = this;
+    // If the newest meta says that every page has a seal (Walnut's page checksum), a page without a
+    // seal is damaged.
     return originOf(path, { pageSize, isAllSealed: metas[0]?.isAllSealed }, id);
   }
 }

@@ -1,11 +1,12 @@
 /**
  * The B+tree of one bucket, as one transaction sees and changes it.
  *
- * A committed page never changes, because readers and the last durable state may still need it. So
+ * A committed page never changes, because readers and the last durable commit may still need it. So
  * the first change to a leaf copies that leaf, and all branches above it, into `Node`s (copy on
  * write). The tree is then a mix of nodes and unchanged pages, and reads of the same transaction
  * see the changes at once. The commit rebalances the nodes, assigns new pages to them, and frees
- * the pages that they replace.
+ * the pages that they replace. The page that a node replaces is its _origin_. In a branch, a child
+ * is either a node or a number, which is the id of an unchanged page.
  *
  * Two things differ from bbolt:
  *
@@ -315,10 +316,12 @@ export class BucketTree {
       this.pages.checkDepth(depth, page);
       if (isChangeable(page)) {
         const { originId, originPageCount, originChecksum } = page;
+        // A node without an origin is new, or is the leaf of an inline bucket.
         if (originId !== 0) {
           found.push({ id: originId, pageCount: originPageCount, checksum: originChecksum });
         }
       } else if (id !== 0) {
+        // Only the leaf of an inline bucket has the id 0 here, and it occupies no page.
         found.push({ id, pageCount: page.pageCount, checksum: page.checksum });
       }
 
@@ -348,6 +351,7 @@ export class BucketTree {
       free: (id, pageCount, checksum) => allocator.free(id, pageCount, checksum),
       childOf: (parent, index) =>
         this.#keptSiblings?.get(parent.childAt(index) as number) ?? pages.childOf(parent, index),
+      // A database with resident pages is set up so that changes avoid waiting for the disk.
       mayBlockForLeaves: !pages.hasResidentPages,
     };
 
@@ -358,6 +362,7 @@ export class BucketTree {
       this.#rootId = newRoot;
     } else {
       this.#root = newRoot;
+      // The new root has no page until `assignPages`, and gets none if the bucket becomes inline.
       this.#rootId = 0;
     }
   }

@@ -51,18 +51,22 @@ const LOOP_COPY_BYTES_MAX = 48;
 
 /**
  * Stands for the arrays that a node of its kind does not use, so that thousands of nodes need not
- * allocate them. It always stays empty.
+ * allocate them. It always stays empty, so it also serves as an empty list of indexes.
  */
 const UNUSED: never[] = [];
 
 /** Takes the pages that leave the tree in a commit. */
 export interface PageFreer {
-  /** Frees a page and its overflow pages, and subtracts its checksum from `Meta.treeSum`. */
+  /**
+   * Frees a page and its overflow pages, and subtracts its checksum from the sum that the meta page
+   * stores (`../format/tree-sum.ts`).
+   */
   free(id: number, pageCount: number, checksum: PageChecksum): void;
 }
 
 export class Node implements TreePage {
   readonly leaf: boolean;
+  // The page cache uses the next four fields, which `TreePage` in `../format/page.ts` describes.
   readonly serial = nextSerial();
   checkedParentSerial = 0;
   isRecentlyUsed = true;
@@ -412,6 +416,7 @@ function nodeFromPage(page: TreePage, omittedIndexes: readonly number[]): Node {
 export function encodeNode(node: Node, bytes: Uint8Array): void {
   const count = node.keys.length;
   const kind = node.leaf ? PageKind.leaf : PageKind.branch;
+  // The leaf of an inline bucket has a `pageCount` of 0, but its header must say "no overflow".
   writePageHeader(bytes, { id: node.id, kind, count, pageCount: Math.max(node.pageCount, 1) });
 
   // The elements have a fixed size. Their keys and values follow them, and `at` is the next offset

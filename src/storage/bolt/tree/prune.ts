@@ -63,6 +63,7 @@ export function pruneRange(
     // 3. Delete the chosen keys. That may shrink `leaf`, so first see whether the range ends in it.
     const isLastLeaf: boolean = stopKey !== undefined || endIndex < leaf.count;
     if (deletedIndexes.length > 0) {
+      // A change cannot be repeated after a miss, so any read that it still needs must block.
       runBlocking(() => tree.removeFromLeaf(startKey, leaf, deletedIndexes));
     }
     if (isLastLeaf) return stopKey;
@@ -73,7 +74,7 @@ export function pruneRange(
 
 /**
  * Descends to the leaf of a key. A non-blocking read also keeps the siblings of the branches on the
- * way, so that the commit need not block either.
+ * way, so that the commit need not block either when it merges a branch that has shrunk.
  */
 function findLeafToPrune(tree: BucketTree, key: Uint8Array, pageUse: PrunePageUse): LeafToPrune {
   const { pages } = tree;

@@ -7,6 +7,9 @@
  * bbolt does this in two passes, `node.rebalance` and `node.spill`. Here one pass is enough,
  * because it works bottom-up: the children of a node are final before the node itself is
  * processed.
+ *
+ * A child that is a number is the id of an unchanged page. A node's _origin_ is the page of which
+ * it is a copy. That page is freed here if the node leaves the tree.
  */
 import { Node, type PageFreer } from "./node.ts";
 import type { TreePage } from "../format/page.ts";
@@ -138,10 +141,12 @@ function mergeShrunkChildren(branch: Node, context: RebalanceContext): void {
     child.hasShrunk = false;
     const isLargeEnough = child.size > context.pageSize / 4 && child.count >= child.elementsMin;
     if (isLargeEnough) continue;
+    // An only child has no sibling to merge with.
     if (branch.count === 1) return;
 
     const siblingIndex = index === 0 ? 1 : index - 1;
     if (child.leaf && !context.mayBlockForLeaves) {
+      // A miss means that the sibling would have to be read from the disk (`../page-miss.ts`).
       const sibling = tryNonBlocking(() => childAsNode(context, branch, siblingIndex));
       if (sibling instanceof PageMiss) continue;
     }

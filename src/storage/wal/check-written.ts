@@ -17,6 +17,7 @@ import { segmentsWithoutGap } from "./segment-names.ts";
 import type { WrittenLog } from "./writer.ts";
 
 const ignore = (): undefined => undefined;
+/** The reader passes each record to a _sink_. This check needs only the reader's own tests. */
 const IGNORING_SINK: RecordSink = {
   entry: ignore,
   state: ignore,
@@ -51,9 +52,9 @@ export async function checkWrittenLog(
     disk.open(joinPath(directory, name), "read"),
   );
   try {
-    // 2. Read only up to the writer's offset, because later saves would look like the remains of a
-    //    write that a crash has interrupted. With `segmentBytes: 0`, the reader expects no zeros
-    //    after the last record.
+    // 2. Read only up to the writer's offset, because later saves (calls of `WalWriter.save`) would
+    //    look like the remains of a write that a crash has interrupted. With `segmentBytes: 0`, the
+    //    reader expects no zeros after the last record.
     const segments = opened.map((each) =>
       each.name === lastSegment.name ? { ...each, size: Math.min(each.size, offset) } : each,
     );
@@ -61,7 +62,8 @@ export async function checkWrittenLog(
     const { end } = await readLog(clock, segments, () => IGNORING_SINK, options);
 
     // 3. The log must be this member's, and must reach the writer's offset. That offset can lie
-    //    within a large save, which is written in parts.
+    //    within a large save, which is written in parts. The reader may then find entries without
+    //    their hard state, which it reports as an `incomplete-save`, and which is no damage here.
     if (!equalBytes(end.metadata, metadata)) {
       const detail = `the log in ${directory} is that of another member`;
       throw new WalError("WAL_METADATA_CONFLICT", detail);

@@ -60,7 +60,8 @@ export async function createWal(
   /** The first segment, while this call holds its lock. */
   let file: DiskFile | undefined;
   let isRenamed = false;
-  // Some file systems cannot rename a directory while a file in it is open.
+  // Some file systems cannot rename a directory while a file in it is open. Step 5 then calls this
+  // function.
   const giveUpLock = async (): Promise<void> => {
     const lockedFile = file;
     file = undefined;
@@ -146,6 +147,7 @@ export async function createWal(
  * another process may have replaced it or written to it.
  */
 function requireAsCreated(directory: string, found: WalContents, metadata: Uint8Array): void {
+  // A hard state of term 0 means that none was saved.
   const isUnused = found.entries.length === 0 && found.hardState.term === 0;
   if (isUnused && equalBytes(found.metadata, metadata)) return;
   const finding = `another process has written to ${directory} while it was created`;

@@ -38,7 +38,10 @@ export type WalErrorCode =
   | "WAL_WRITE_FAILED"
   /** A sync has failed. The log accepts no more writes. */
   | "FSYNC_FAILED"
-  /** The log rejects a write, because an earlier write or sync failed, or a save was invalid. */
+  /**
+   * The log rejects a write, because an earlier write or sync failed, or an earlier call of `save`
+   * or `saveSnapshot` was invalid.
+   */
   | "WAL_POISONED"
   /** The log rejects a write, because it was closed. */
   | "WAL_CLOSED";

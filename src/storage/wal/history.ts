@@ -7,7 +7,7 @@
  * `walnut doctor` judges a data directory by the same summary.
  *
  * `readHistory` is as strict as opening the log, and rejects corruption. `salvageHistory` makes the
- * same summary from what is left of a corrupted log.
+ * same summary from what is left of a corrupted log (`history/salvage-history.ts`).
  */
 import { joinPath } from "../../base/platform/paths.ts";
 import type { EntryType } from "../../base/proto/raft.ts";
@@ -26,7 +26,7 @@ import { segmentsWithoutGap } from "./segment-names.ts";
 import { SegmentSummaries, type SegmentSummary } from "./history/segment-summary.ts";
 import type { LogHistory } from "./history/log-history.ts";
 
-/** Options of `readHistory`. `ReadOptions` explains the first three. */
+/** Options of `readHistory`. `ReadOptions` in `reading/reader.ts` explains the first three. */
 export interface HistoryOptions {
   readonly onProgress?: OnProgress | undefined;
   readonly segmentBytes?: number | undefined;
@@ -72,9 +72,14 @@ export async function readHistoryBySegment(
 export function reachOfLogAlone(
   history: Pick<LogHistory, "ranges" | "restoredAt"> | undefined,
 ): number {
+  // `restoredAt` is 0 unless a restore has begun the log. The restored keys are in no entry.
   return history?.restoredAt === 0 ? reachFrom(history.ranges, 0) : 0;
 }
 
+/**
+ * Passes all records of a log to a _sink_, which is the object that builds the summary. The reader
+ * may need two passes, and calls `makeSink` for each, with the index in the first segment's name.
+ */
 async function readIntoSink<Sink extends HistorySink>(
   { disk, clock }: ReadDependencies,
   directory: string,
@@ -132,6 +137,7 @@ class HistoryBySegment extends HistorySink {
   }
 
   override dropAfter(index: number): void {
+    // `HistorySink` needs no such call: it finds the discarded entries from the snapshot itself.
     this.segments.dropAfter(index);
   }
 

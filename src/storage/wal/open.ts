@@ -4,8 +4,9 @@
  * Which segments does a restart read? A member reads its log twice:
  *
  * 1. It must first choose a snapshot, and may use only a snapshot that the log has recorded. So
- *    `readHistory` reads all segments, released or not, but keeps only a summary. It skips only the
- *    segments before a gap in the sequence numbers. etcd calls `ValidSnapshotEntries` for this.
+ *    `readHistory` reads all segments, even those that a snapshot has made unnecessary, but keeps
+ *    only a summary. It skips only the segments before a gap in the sequence numbers. etcd calls
+ *    `ValidSnapshotEntries` for this.
  * 2. It then opens the log at that snapshot, here. This reads the last segment whose name has an
  *    index at or below the snapshot's index, and all later segments (`segmentsFrom`). The entries
  *    after the snapshot and the last hard state go to raft.
@@ -70,7 +71,8 @@ export function openWal(
  * `openWal` with a memory budget, for a member. The package does not publish it.
  *
  * @param keptBytesMax if the segments between the first and the last have more bytes than this, the
- *   data of the entries stays on the disk. The entries are then `FiledEntry`s, not plain values
+ *   data of the entries stays on the disk. The entries are then `FiledEntry`s, which read their
+ *   data from a segment when it is used (`filed-entry.ts`)
  */
 export async function openWalWithin(
   keptBytesMax: number,
@@ -137,7 +139,9 @@ async function rewriteSegment(
   end: LogEnd,
   segmentBytes: number,
 ): Promise<number> {
-  // Even a full segment gets some zeros, so that the file does not end with a record.
+  // Even a full segment gets some zeros, so that the file does not end with a record. A last
+  // segment that ends that way can look as if a crash had cut it short
+  // (`damage/torn-or-corrupt.ts`).
   const nextSectorBoundary = Math.ceil((end.offset + 1) / SECTOR_BYTES) * SECTOR_BYTES;
   const fileSize = Math.max(segmentBytes, nextSectorBoundary);
   await copyBytes(file, file, end.offset);

@@ -1,6 +1,6 @@
 /**
  * Reads the entries after a snapshot into memory (etcd's `ReadAll`). `readLog` checks each record
- * on the way, and a `ContentsSink` collects the entries.
+ * on the way, and passes it to a _sink_, here a `ContentsSink`, which collects the entries.
  */
 import type { Clock } from "../../base/platform/clock.ts";
 import { EMPTY_HARD_STATE, type Entry, type HardState } from "../../base/proto/raft.ts";
@@ -45,7 +45,10 @@ export interface WalContents {
 /** How the entries of a log are read. */
 export interface ContentsOptions extends Pick<WalOptions, "segmentBytes"> {
   readonly onProgress?: OnProgress | undefined;
-  /** The end of the log from an earlier read, whose zeros need no second check. See `ReadOptions`. */
+  /**
+   * The end of the log that an earlier read has found, with only preallocated zeros after it. Those
+   * zeros are then not read again. See `ReadOptions` in `reading/reader.ts`.
+   */
   readonly zerosFrom?: SegmentOffset | undefined;
 }
 
@@ -78,7 +81,8 @@ export async function readWal(
  * Reads the entries after a snapshot from open segments, and finds where the log ends.
  *
  * @param keptBytesMax if the segments between the first and the last have more bytes than this, the
- *   data of the entries stays on the disk, and the entries are `FiledEntry`s
+ *   data of the entries stays on the disk, and the entries are `FiledEntry`s, which read it from
+ *   there when it is used (`filed-entry.ts`)
  */
 export async function readContents(
   clock: Clock,
@@ -99,6 +103,7 @@ export async function readContents(
     zerosFrom,
     chunkBytesMax: START_CHUNK_BYTES,
   });
+  // The log must have a record of the snapshot, or the two do not belong together.
   sink.match.requireFound(directory, segments[0]!.name);
 
   const { metadata, hardState, damagedTail } = end;

@@ -59,6 +59,8 @@ export async function repairWal(
   if (names.length === 0) throw new WalError("WAL_NOT_FOUND", `there is no log in ${directory}`);
   const segments = await openSegments(names, ({ name }) => openLocked(disk, directory, name));
   try {
+    // A repair does not know the snapshot from which the member starts, so it accepts any gap in
+    // the indexes. It needs only the end of the log, and ignores what the sink collects.
     const options = { openAt: ACCEPT_ALL_GAPS };
     const { end } = await readLog(clock, segments, () => new SummarySink(), options);
     const report = await truncateDamagedTail(disk, directory, segments.at(-1)!, end);
@@ -82,6 +84,7 @@ export async function truncateDamagedTail(
   end: LogEnd,
 ): Promise<RepairReport> {
   const { name, file } = segment;
+  // The torn bytes are `[offset, dirtyEnd)`. Only zeros follow them.
   const { offset, dirtyEnd, damagedTail } = end;
   const bytesRemoved = dirtyEnd - offset;
   const report = { segment: name, offset, bytesRemoved, damagedTail };

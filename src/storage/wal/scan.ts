@@ -1,10 +1,10 @@
 /**
- * Lists every record of a log with its position, for tools that inspect or salvage a log. etcd's
- * nearest counterpart is `etcd-dump-logs --raw`.
+ * Lists every record of a log with its position, for tools that inspect a log, or recover what is
+ * left of a damaged log. etcd's nearest counterpart is `etcd-dump-logs --raw`.
  *
  * Unlike `readLog`, the strict reader with which a member starts, the scan does not fail at damage,
- * and does not apply the `LogRules`. An unreadable part becomes a record of the kind `damage`, and
- * the scan continues after it.
+ * and does not check that the records make sense as a raft log (`format/log-rules.ts`). An
+ * unreadable part becomes a record of the kind `damage`, and the scan continues after it.
  */
 import type { Disk } from "../../base/platform/disk.ts";
 import { joinPath } from "../../base/platform/paths.ts";
@@ -30,7 +30,10 @@ export type { ScannedRecord } from "./reading/segment-scanner.ts";
 export interface ScanOptions {
   /** Segments that end before this index are skipped. */
   readonly fromIndex?: number | undefined;
-  /** The name of the only file to read: a segment, or the `.broken` copy of a segment. */
+  /**
+   * The name of the only file to read: a segment, or the `.broken` copy that a repair has made of a
+   * segment.
+   */
   readonly file?: string | undefined;
   readonly onProgress?:
     | ((progress: { readonly bytesRead: number; readonly bytesTotal: number }) => void)
@@ -79,6 +82,7 @@ export async function* scanWal(
   let tornOffset: number | undefined;
 
   for (const segment of files) {
+    // While `earlierFilesBytes` is 0, nothing has been read, so a purged segment leaves no gap.
     const mayBePurged = earlierFilesBytes === 0 || options.onPurged !== undefined;
     const file = mayBePurged
       ? await maybeOpenSegment(disk, directory, segment)

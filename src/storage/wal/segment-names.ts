@@ -122,7 +122,8 @@ function requireConsecutive(directory: string, before: SegmentName, after: Segme
 
 /**
  * Returns the newest segments whose sequence numbers are consecutive. A power failure during a
- * purge can leave older segments before a gap. They had been released, so nobody needs them.
+ * purge can leave older segments before a gap. A purge deletes only segments that a snapshot has
+ * made unnecessary (`retention.ts`), so nobody needs them.
  */
 export function segmentsWithoutGap(segments: readonly SegmentName[]): SegmentName[] {
   let first = segments.length - 1;

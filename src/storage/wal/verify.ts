@@ -61,6 +61,7 @@ export async function verifyWal(
   try {
     const options = { openAt: snapshot.index, onProgress };
     const { sink, end } = await readLog(clock, segments, () => new SummarySink(snapshot), options);
+    // The log must have a record of the snapshot, or the two do not belong together.
     sink.match!.requireFound(directory, segments[0]!.name);
 
     const { metadata, hardState, lastIndex, damagedTail } = end;
@@ -131,7 +132,10 @@ export async function findDamagedTail(
   }
 }
 
-/** Collects the snapshot records and the ranges of indexes of a log, but none of its entries. */
+/**
+ * Collects the snapshot records and the ranges of indexes of a log, but none of its entries. It is
+ * a _sink_: `readLog` passes it each record that has passed its checks.
+ */
 export class SummarySink implements RecordSink {
   readonly snapshots: WalSnapshot[] = [];
   readonly match: SnapshotMatch | undefined;

@@ -32,6 +32,7 @@ function describeMissing(missing: WalPlace["missing"]): string {
   if (missing === undefined) return "it is unknown which entries are missing";
   const { low, high } = missing;
   if (high === undefined) return `entries from ${low} on are missing`;
+  // The range is `[low, high)`. If it is empty, the damaged record may have been a hard state.
   if (high <= low) return `entry ${low} or the state saved with it is missing`;
   if (high === low + 1) return `entry ${low} is missing`;
   return `entries ${low} to ${high - 1} are missing`;

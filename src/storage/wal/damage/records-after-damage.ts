@@ -45,7 +45,7 @@ const DAMAGED_DATA_START_MAX = 8 + 2 + 6 + 1 + 8;
 const CHECKSUM_BUDGET_FACTOR = 64;
 const CHECKSUM_BUDGET_BYTES_MIN = 65_536;
 
-/** The state of the log before the damage. */
+/** The state of the log before the damage. A field is undefined if no record has set it yet. */
 export interface LogBeforeDamage {
   readonly lastIndex: number | undefined;
   readonly state: HardState | undefined;
@@ -82,7 +82,10 @@ type ChainedRecord = DecodedRecord & {
   readonly isFirstOfChain: boolean;
 };
 
-/** Searches the _tail_ of a segment: its bytes from the damaged frame on. */
+/**
+ * Searches the _tail_ of a segment: its bytes from the damaged frame on. Its `dirtyBytes` are its
+ * length without the zeros at its end (`segment-tail.ts`).
+ */
 export function findRecordsAfterDamage(
   tail: SegmentTail,
   before: LogBeforeDamage,
@@ -91,7 +94,8 @@ export function findRecordsAfterDamage(
   search.run();
   const { records, lowestLoneIndex, highestLoneIndex } = search;
 
-  // The damaged frame itself can begin a chain, but is no entry after the damage.
+  // The damaged frame itself can begin a chain, but is no entry after the damage. A _lone_ entry is
+  // in no chain, and `highestLoneIndex` is 0 if there is none.
   const entries = records.filter((record) => record.kind === "entry");
   const firstChained = entries.find(({ dataStart }) => dataStart > DAMAGED_DATA_START_MAX);
   const firstLoneIndex = highestLoneIndex > 0 ? lowestLoneIndex : undefined;
@@ -228,6 +232,7 @@ class ChainSearch {
       // The checksum before the first frame is unknown, so that frame cannot be checked.
       if (frames.length > 0) {
         this.#budgetBytes -= dataEnd - dataStart;
+        // A CRC record only begins a segment, so it cannot continue a chain.
         if (type === RecordType.crc) break;
         if (chainCrc(crc, bytes, dataStart, dataEnd) !== parser.crc) break;
       }
@@ -238,7 +243,10 @@ class ChainSearch {
     return { frames, end: at };
   }
 
-  /** Returns undefined for invalid data, and for a record that occurs only in a segment's head. */
+  /**
+   * Returns undefined for invalid data, and for a CRC or metadata record, which only begins a
+   * segment.
+   */
   #maybeDecode({ type, dataStart, dataEnd }: Frame): DecodedRecord | undefined {
     const { bytes } = this.#tail;
     switch (type) {
@@ -266,6 +274,8 @@ class ChainSearch {
     if (record.kind === "snapshot") return true;
     if (record.kind === "state") return state === undefined || record.state.term >= state.term;
 
+    // A new entry lies after the commit index, and no further beyond the end of the log than the
+    // tail has space for entries.
     const isCommitted = state !== undefined && record.index <= state.commit;
     if (isCommitted) return false;
     const entryCountMax = this.#tail.dirtyBytes / ENTRY_FRAME_BYTES_MIN;

@@ -7,7 +7,10 @@ import type { Clock } from "../../../base/platform/clock.ts";
 import { endWithoutZeros, firstNonZero } from "../format/frames.ts";
 import type { SegmentStream } from "../reading/segment-stream.ts";
 
-/** At most this many bytes are kept. The evidence of a later save may follow the largest entry. */
+/**
+ * At most this many bytes are kept. The limit is that high because the record that proves the
+ * damage to be corruption (`records-after-damage.ts`) may come after an entry of the largest size.
+ */
 const TAIL_BYTES_MAX = ENTRIES_BYTES_MAX;
 
 export interface SegmentTail {

@@ -95,7 +95,7 @@ export interface SegmentFindings {
   /** Whether the file has the size at which a writer cuts, and so may end without zeros. */
   readonly isFull: boolean;
   readonly stop: ReaderStop;
-  /** The bytes from the stop on. */
+  /** The bytes from the stop on. `tail.dirtyBytes` counts them without the zeros at the end. */
   readonly tail: SegmentTail;
   /** The rules that have checked all records before the stop. */
   readonly rules: LogRules;
@@ -111,6 +111,7 @@ export interface SegmentFindings {
 export function judgeSegmentEnd(findings: SegmentFindings): DamagedTail | undefined {
   const { segment, stop, tail, rules } = findings;
   const { reason } = stop;
+  // Nothing but zeros follows the last record: the file ends there, or the length field is zero.
   const isClean = tail.dirtyBytes === 0 && (reason === "end" || reason === "zero");
 
   // 1. A cut syncs the old segment and the head of the new segment before the new segment gets its
@@ -200,6 +201,8 @@ function corruptionAtStop(
 ): WalError {
   // The loss ends at the first readable entry after the damage, or else at the next segment.
   const { firstIndex } = findRecordsAfterDamage(tail, rules);
+  // It begins after the last entry that was read. If there was none, the segment's name gives that
+  // index, except that the first segment is named 0 and begins with entry 1.
   const low = Math.max(1, (rules.lastIndex ?? segment.index - 1) + 1);
   const high = firstIndex !== undefined && firstIndex > low ? firstIndex : nextSegment?.index;
   return corruptionError({

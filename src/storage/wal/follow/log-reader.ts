@@ -220,6 +220,7 @@ export class LogReader {
   }
 
   #sleep(ms: number): Promise<void> {
+    // With "process", the timer keeps the process alive during the pause.
     return new Promise((resolve) => void this.#clock.after(ms, resolve, "process"));
   }
 
@@ -262,7 +263,8 @@ export class LogReader {
   /** Reads from the current offset to the end of the records that the file has. */
   async #readFile(file: DiskFile, state: SegmentState): Promise<ReadResult> {
     const reader = this.#segmentReader;
-    // A server that has restarted may have replaced the last save that was read.
+    // A server that has restarted may have truncated and replaced the last records that were read.
+    // In that case, go back to where the segment is known to be synced.
     if (state === "growing" && !(await reader.isUnchanged(file))) reader.rewind();
 
     const chunkBytes = state === "growing" ? GROWING_CHUNK_BYTES : CHUNK_BYTES;
@@ -273,6 +275,8 @@ export class LogReader {
       if (end === "more") continue;
 
       if (end === "invalid") return "invalid";
+      // `zero` is a length field of zero. The writer removes the zeros from a segment before it
+      // begins the next one, so zeros in a complete segment are suspect, and are left to `scanWal`.
       if (end === "zero" && state === "complete") return "invalid";
       if (end === "zero" && state === "last" && (await reader.hasBytesAfter(file))) {
         return "invalid";
@@ -354,7 +358,7 @@ export class LogReader {
 
   /**
    * Polls for appended records until the receiver cancels. An incomplete record is read again at
-   * the next poll, and so is the last save if the server has replaced it.
+   * the next poll, and so are the last records if a restarted server has replaced them.
    */
   async #follow(lastSegment: SegmentName): Promise<void> {
     let segment = lastSegment;

@@ -46,6 +46,10 @@ export class SegmentFollower implements RecordReceiver {
   hasBegun = false;
 
   readonly #reader: SegmentReader = new SegmentReader(this);
+  /**
+   * Finds the uncommitted entries that a snapshot from the leader has replaced, and the indexes
+   * that it has skipped (`../history/replaced-entries.ts`).
+   */
   readonly #replacedEntries = new ReplacedEntries(({ low, high }, lastIndex) =>
     this.#onMissing(low, high, lastIndex),
   );
@@ -62,7 +66,10 @@ export class SegmentFollower implements RecordReceiver {
     this.lastIndex = Math.max(0, segment.index - 1);
   }
 
-  /** How far the segment has been read, how far it is known to be synced, and its checksums. */
+  /**
+   * How far the segment has been read, and how far it is known to be synced. `crc` is the running
+   * checksum at `offset`, and `headCrc` is the checksum with which the segment begins.
+   */
   get position(): Readonly<Pick<SegmentReader, "offset" | "syncedOffset" | "crc" | "headCrc">> {
     return this.#reader;
   }
@@ -102,8 +109,9 @@ export class SegmentFollower implements RecordReceiver {
     this.#replacedEntries.onSnapshot(index, term);
     if (index <= this.lastIndex) return;
 
-    // The snapshot leaves a gap, which is reported at once, as if the snapshot were committed.
-    // Before the segment's first entry, only the segment's name shows where the gap begins.
+    // The snapshot leaves a gap, which is reported at once. If `#replacedEntries` waits for the
+    // snapshot's commit, it is told that the snapshot is committed. It ignores a snapshot before
+    // the segment's first entry. Only the segment's name shows where the gap begins then.
     if (this.#replacedEntries.isPending) this.#replacedEntries.onCommit(index);
     else this.#onMissing(this.lastIndex + 1, index, index);
   }

@@ -229,6 +229,7 @@ export class SegmentReader {
   #passOn(bytes: Uint8Array): "valid" | "invalid" {
     const { type, dataStart, dataEnd } = this.#parser;
     if (type === RecordType.entry) {
+      // `decode` returns undefined for a valid entry, and otherwise what is wrong with it.
       if (this.#entry.decode(bytes, dataStart, dataEnd) !== undefined) return "invalid";
       this.#receiver.onEntry(this.#entry, bytes);
     } else if (type === RecordType.state) {

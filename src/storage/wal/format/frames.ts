@@ -87,6 +87,7 @@ export class FrameParser {
     // The usual case avoids the product, which would turn every offset that is derived from the
     // size into a floating-point number.
     const size = sizeHigh === 0 ? sizeLow : sizeHigh * TWO_32 + sizeLow;
+    // The top bit says that the frame has padding, and the lowest three bits say how many bytes.
     const padding = (paddingByte & 0x80) === 0 ? 0 : paddingByte & 0x07;
     const frameBytes = FRAME_HEADER_BYTES + size + padding;
     this.frameBytes = frameBytes;

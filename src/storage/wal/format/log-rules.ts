@@ -68,7 +68,7 @@ export class LogRules {
   readonly #terms = new TermRuns();
   /** A reused buffer, in which `#isCanonical` encodes a hard state. */
   readonly #scratch = new WireWriter(64);
-  /** The term at `lastIndex`. */
+  /** The term at `lastIndex`; 0 before the first entry or snapshot. */
   #lastTerm = 0;
   #recordsInSegment = 0;
   /**
@@ -228,6 +228,7 @@ export class LogRules {
       if (state.commit < previous.commit) {
         return violation(`commit decreases from ${previous.commit} to ${state.commit}`);
       }
+      // A vote of 0 means that the member has not voted.
       const hasVotedInTerm = state.term === previous.term && previous.vote !== 0n;
       if (hasVotedInTerm && state.vote !== previous.vote) {
         return violation(
@@ -277,6 +278,7 @@ export class LogRules {
     // which was merely recorded in this segment, does not.
     const isAtEnd = snapshot.index > (this.lastIndex ?? this.#firstIndex - 2);
     if (isAtEnd || this.snapshotDiscardsEntries) {
+      // The snapshot of index 0 only marks the beginning of a log, and stands for no entry.
       if (snapshot.index > 0) this.#terms.set(snapshot.index, snapshot.term);
       this.lastIndex = snapshot.index;
       this.#lastTerm = snapshot.index > 0 ? snapshot.term : IMPOSSIBLE_TERM;

@@ -25,8 +25,9 @@ interface Discard extends IndexRange {
   readonly position: SegmentOffset;
   readonly mark: EntryMark;
   /**
-   * The discard counts only if the log has a hard state of at least this term. Otherwise the save
-   * with the discarding entry is incomplete, and a start ignores it.
+   * The discard counts only if the log has a hard state of at least this term. Otherwise a crash
+   * has come between the discarding entry and its hard state, and a start ignores that entry. The
+   * term is 0 if a snapshot has discarded the entries, which always counts.
    */
   readonly requiredTerm: number;
 }
@@ -85,6 +86,10 @@ export class EntryMarks {
     this.#lastIndex = index;
   }
 
+  /**
+   * Called when a leader's snapshot has replaced the entries in `range`, and the log now ends at
+   * `lastIndex` (`replaced-entries.ts`).
+   */
   #onReplaced(range: IndexRange, lastIndex: number): void {
     this.#addDiscard(range, "replaced", 0);
     // The snapshot has also discarded the entries after the new end of the log.

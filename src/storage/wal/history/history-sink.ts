@@ -1,6 +1,7 @@
 /**
  * Builds a `LogHistory`, the summary from which a member's start and `walnut doctor` judge a
- * write-ahead log. The log may be damaged.
+ * write-ahead log. It is a _sink_, to which a reader passes the records in order. The log may be
+ * damaged.
  *
  * The hard part is to say which entries can be trusted. The log is append-only, so it still has the
  * uncommitted entries that a later leader has replaced. Usually the replacing entries show that.
@@ -57,9 +58,13 @@ export class HistorySink implements RecordSink {
    * the snapshot.
    */
   #pendingSnapshot: WalSnapshot | undefined;
+  /** The number of entries with which `snapshot restore` has begun the log; 0 for any other log. */
   #restoredAt = 0;
 
-  /** The number of bytes that could not be read since the last entry. */
+  /**
+   * The number of bytes that could not be read since the last entry. It is infinite after damage of
+   * unknown size.
+   */
   #damagedBytes = 0;
   /** For each damaged part, the last index before it. */
   readonly #indexesBeforeDamage = new Set<number>();
@@ -149,6 +154,8 @@ export class HistorySink implements RecordSink {
       this.#lastTerm = this.#terms.at(index)!;
     }
     this.#pendingSnapshot = snapshot;
+    // The snapshot takes effect at once if it is committed already, or if the hard state that
+    // commits it may have been in the damage before it.
     if (this.#isAfterDamage || index <= commit) this.#installPendingSnapshot();
   }
 
@@ -216,7 +223,8 @@ export class HistorySink implements RecordSink {
     this.#pendingSnapshot = undefined;
 
     if (this.#contradicts(snapshot)) {
-      // One entry differs from the cluster's, so the entries before it may differ, too.
+      // One entry differs from the cluster's, so the entries before it may differ, too. No entry is
+      // kept.
       this.#ranges.dropAfter(-1);
     } else {
       const staysOnlyMember = snapshot.confState?.voters.length === 1 && this.#isOnlyMember;

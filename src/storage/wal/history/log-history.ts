@@ -14,11 +14,12 @@ export interface LogHistory {
   /** All segments in the directory. */
   readonly allSegments: readonly SegmentName[];
   /**
-   * The segments that were read: the newest segments without a gap between them. After a salvage,
-   * these are all segments except those that have the content of an older segment.
+   * The segments that were read: the newest segments without a gap between them. From
+   * `salvageHistory`, these are all segments except those that have the content of an older
+   * segment.
    */
   readonly segments: readonly SegmentName[];
-  /** Identifies the member and the cluster. It is empty if no segment has a readable head. */
+  /** Identifies the member and the cluster. It is empty if no metadata record is readable. */
   readonly metadata: Uint8Array;
   /** The last hard state. All its fields are zero if the log has none. */
   readonly hardState: HardState;
@@ -44,7 +45,7 @@ export interface LogHistory {
    * that index lies within a range.
    */
   readonly damagedAfter: readonly number[];
-  /** The torn end that `readHistory` has found. A salvage reports it as damage instead. */
+  /** The torn end that `readHistory` has found. `salvageHistory` reports it as damage instead. */
   readonly damagedTail: DamagedTail | undefined;
   readonly counts: LogCounts;
   /** The end of an undamaged log, after which its last segment has only zeros. */

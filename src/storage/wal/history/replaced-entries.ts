@@ -97,7 +97,11 @@ export class ReplacedEntries {
   }
 
   onSnapshot(index: number, term: number): void {
+    // There is nothing to report if the end of the log is unknown, or if the snapshot covers only
+    // entries that are certain to be committed.
     if (this.#lastIndex === UNKNOWN || index <= this.settledIndex) return;
+    // A snapshot within the log agrees with it, unless the entry at its index is known to have
+    // another term.
     const agreesWithLog = index <= this.#lastIndex && (this.#terms.at(index) ?? term) === term;
     if (agreesWithLog) return;
 

@@ -52,9 +52,10 @@ export async function salvageHistory(
 
 /** The segments in the directory that have the same metadata, and so belong to one member. */
 class MemberLog {
+  /** Receives the records of this log, and builds its summary. */
   readonly sink: HistorySink;
   readonly segmentNames: string[] = [];
-  /** Undefined until the head of a segment could be read. */
+  /** Undefined until the metadata record of a segment could be read. */
   metadata: Uint8Array | undefined;
   /**
    * Whether the log's first entry is at or above the index in its segment's name. If it is not, the
@@ -130,8 +131,8 @@ class Salvage {
     const rankedLogs = this.#logs.toSorted((a, b) => compareLogs(a, b, isKnownMember));
     const ownLog = rankedLogs[0] ?? this.#currentLog;
 
-    // A segment gets its name only after its head is synced, so a last segment without a head has
-    // lost its content.
+    // A segment gets its name only after its _head_ (CRC record, metadata and hard state) is
+    // synced, so a last segment without a head has lost its content.
     if (this.#lastReadableName !== this.#allSegments.at(-1)?.name) ownLog.sink.damage();
 
     const reason = "the segment belongs to another member or cluster";

@@ -24,7 +24,11 @@ import { SnapshotMatch } from "./snapshot-match.ts";
 /** Entries share a block up to this size. A larger entry has a block of its own. */
 const BLOCK_BYTES_MAX = kibibytes(64);
 
-/** Whether the data of the collected entries is copied into memory, or stays in the segments. */
+/**
+ * Whether the data of the collected entries is copied into memory, or stays in the segments. In the
+ * second case, an entry with data is a `FiledEntry`, which reads it when it is used
+ * (`../filed-entry.ts`).
+ */
 export type DataLocation = "memory" | "segment";
 
 /** An entry whose data is still `[dataStart, dataEnd)` of the reader's chunk. */
@@ -34,7 +38,10 @@ interface PendingEntry extends Omit<Entry, "data"> {
 }
 
 export class ContentsSink implements RecordSink {
-  /** The entries after the snapshot. The list is complete only after `endChunk`. */
+  /**
+   * The entries after the snapshot. The list is complete only after `endChunk`, which the reader
+   * calls before it reuses its buffer, the _chunk_.
+   */
   readonly entries: Entry[] = [];
   /** Looks for the record of the snapshot. */
   readonly match: SnapshotMatch;

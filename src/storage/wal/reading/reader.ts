@@ -3,7 +3,8 @@
  * is the loop of etcd's `ReadAll`.
  *
  * Opening, verifying, repairing and summarizing a log all use this one loop, so they always agree
- * on whether a log is valid. They differ only in the `RecordSink` that receives the records.
+ * on whether a log is valid. They differ only in the _sink_ (`RecordSink`) that receives the
+ * records.
  *
  * Each _frame_, which is one record with its length field and padding, is checked in this order:
  *
@@ -151,9 +152,10 @@ export interface LogEnd extends SegmentEnd {
 /**
  * Reads and checks all of `segments`, which must not be empty, and passes the records to a sink.
  *
- * A crash can cut a save between its entries and its hard state. If those entries have a new term,
- * they must be dropped, but the sink has received them by the time that this shows. So the log is
- * then read a second time, into a new sink, and only up to that save.
+ * A _save_ appends some entries and then a hard state, and a crash can come between the two. If
+ * those entries have a new term, they must be dropped, but the sink has received them by the time
+ * that this shows. So the log is then read a second time, into a new sink, and only up to that
+ * save.
  *
  * @param makeSink is called once for each pass
  * @throws WalError unless the log is intact, or has only a torn end
@@ -193,6 +195,7 @@ class ReadPass {
   readonly #parser = new FrameParser();
   readonly #fields = new EntryFields();
   readonly #rules: LogRules;
+  /** Computes the checksums of the records in the stream's buffer. */
   readonly #crcWindow = new Crc32cWindow();
   readonly #spares = new SpareBuffers();
   readonly #counts = { segments: 0, bytes: 0, records: 0, entries: 0, states: 0, snapshots: 0 };
@@ -207,7 +210,10 @@ class ReadPass {
    * the heap.
    */
   #crc = 0;
-  /** The position of the entry with which `isAheadOfState` of the rules last became true. */
+  /**
+   * The position of the entry with which `isAheadOfState` of the rules last became true. That flag
+   * says that an entry has a higher term than the last hard state.
+   */
   #firstEntryAheadOfState: SegmentOffset | undefined;
   #earlierSegmentsBytes = 0;
   #bytesReadAtLastYield = 0;
@@ -448,7 +454,8 @@ class ReadPass {
   async #finishSegment(stream: SegmentStream, reason: StopReason): Promise<SegmentEnd> {
     const segment = this.#segment;
     const { zerosFrom, segmentBytes = SEGMENT_BYTES } = this.#options;
-    // The frame must be examined first, because reading the tail overwrites the stream's buffer.
+    // The frame must be examined first, because reading the _tail_, which is the rest of the file,
+    // overwrites the stream's buffer.
     const stop = this.#examineStop(stream, reason);
 
     const isAtKnownEnd = zerosFrom?.segment === segment.name && zerosFrom.offset === stop.offset;
@@ -464,6 +471,7 @@ class ReadPass {
       rules: this.#rules,
       lastIndex: this.#lastIndex,
     });
+    // `dirtyBytes` is the length of the tail without the zeros at its end.
     return { offset: stop.offset, dirtyEnd: stop.offset + tail.dirtyBytes, damagedTail };
   }
 

@@ -138,7 +138,7 @@ export class SegmentScanner {
       if (second !== "record" || parser.type === RecordType.crc) continue;
       if (chainCrc(crc, bytes, parser.dataStart, parser.dataEnd) !== parser.crc) continue;
 
-      // The first frame's own checksum starts a new chain.
+      // The checksum before the first frame is unknown, so the one that it stores is trusted.
       this.crc = undefined;
       return true;
     }

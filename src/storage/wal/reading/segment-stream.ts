@@ -97,8 +97,8 @@ export class SegmentStream {
    * does nothing while a chunk is being read ahead.
    *
    * The last segment of a log is preallocated, so it is mostly zeros. Zeros that were never written
-   * are not read at all. The operating system has the written zeros in memory, and reading them in
-   * this thread takes a third of the time.
+   * are not read at all. The operating system has the written zeros in memory, so they are read
+   * synchronously, which takes a third of the time of reads through another thread.
    */
   async skipZeros(clock: Clock): Promise<void> {
     if (this.#nextChunk !== undefined || this.#nextReadOffset >= this.size) return;
@@ -192,6 +192,7 @@ export class SegmentStream {
   #readAhead(): void {
     const count = Math.min(this.#chunkBytes, this.size - this.#nextReadOffset);
     if (count <= 0) return;
+    // A chunk that is the whole file follows no other chunk, and so needs no headroom.
     const isWholeFile = count === this.size;
     const buffer = this.#spares.take(isWholeFile ? count : HEADROOM_BYTES_MIN + count);
     this.#nextChunk = this.#read(buffer, count, this.#nextReadOffset);

@@ -2,7 +2,9 @@
  * The segments that a writer holds open and locked (etcd's `WAL.locks`), and the release and
  * deletion of older segments. `retention.ts` has the rules, and this file carries them out.
  *
- * The locks keep a second process from writing to the log, and from deleting a needed segment.
+ * A segment is _released_ (unlocked and closed) when a snapshot has made it unnecessary. A _purge_
+ * later deletes it. The locks keep a second process from writing to the log, and from deleting a
+ * needed segment.
  */
 import { describeError } from "../../../base/errors.ts";
 import { PURGE_INTERVAL_MS } from "../../../base/limits.ts";
@@ -14,7 +16,7 @@ import { segmentsAmong, type SegmentName } from "../segment-names.ts";
 
 /**
  * While the file system frees the blocks of a segment, a sync of the log may have to wait. So after
- * a removal that took this long, the purge pauses, and the saves can catch up.
+ * a removal that took this long, the purge pauses, and the writes to the log can catch up.
  */
 const SLOW_REMOVAL_MS = 10;
 const REMOVAL_PAUSE_MS_MAX = 500;
@@ -93,6 +95,7 @@ export class LockedSegments {
     for (const { name } of purgeable) {
       if (wasLastRemovalSlow) {
         if (isStopping()) break;
+        // With "process", the timer keeps the process alive during the pause.
         await new Promise<void>((resolve) => void clock.after(pauseMs, resolve, "process"));
       }
       const startedAt = clock.now();

@@ -25,7 +25,10 @@ type EntryWithOptionalType = Omit<Entry, "type"> & Partial<Entry>;
 export class SaveCheck {
   readonly #rules: LogRules;
 
-  /** @param rules the rules that have checked the log while it was read; new rules for a new log */
+  /**
+   * @param rules the rules that have checked the log while it was read. A new log gets new rules,
+   * which begin at index 0
+   */
   constructor(
     lastIndex: number,
     state: HardState | undefined,
@@ -46,6 +49,8 @@ export class SaveCheck {
     for (const entry of entries) this.#checkEntry(entry);
     if (state !== undefined) this.#checkState(state);
 
+    // `isAheadOfState` says that an entry has a higher term than the last hard state. The reader
+    // would take that for an interrupted save, and drop the entry.
     if (rules.isAheadOfState) {
       throw new InvariantError(
         `entries after term ${rules.state!.term} need a state of their term in the same save`,
@@ -73,6 +78,8 @@ export class SaveCheck {
     const copy = rules.checkSnapshot(encodeWalSnapshot(snapshot));
     throwIfViolation(copy);
 
+    // The snapshot of index 0 marks the beginning of a log, and has term 0. Any other snapshot may
+    // contradict an entry only if that entry is not committed, as a leader's snapshot can.
     const isCommitted = index <= (rules.state?.commit ?? 0);
     const hasWrongTerm = index === 0 ? term !== 0 : contradictsLog && isCommitted;
     if (hasWrongTerm) {

@@ -42,6 +42,7 @@ export class SegmentAppender {
   readonly #dependencies: WalDependencies;
   readonly #segments: LockedSegments;
   readonly #encoder: RecordEncoder;
+  /** Prepares the file of the next segment in the background. */
   readonly #pipeline: SegmentPipeline;
   readonly #segmentBytes: number;
   readonly #slowSyncMs: number;
@@ -53,7 +54,7 @@ export class SegmentAppender {
   #writtenBytes = 0;
   /**
    * Whether some bytes are written, but not synced. This is never true between two batches of the
-   * `WriteQueue`.
+   * `WriteQueue`, because a batch that writes ends with a sync.
    */
   #hasUnsyncedBytes = false;
   #isCutting = false;
@@ -160,6 +161,7 @@ export class SegmentAppender {
     }
 
     // Usually the records replace preallocated zeros, and one call both writes and syncs them.
+    // Telling that call where the zeros end allows it a faster write.
     const startedAt = this.#dependencies.clock.now();
     this.#reportEncodingTime(startedAt);
     try {
@@ -209,7 +211,7 @@ export class SegmentAppender {
     await this.#syncLastSegment();
 
     // 4. Give the file its name, and sync the directory. Otherwise a power failure could lose the
-    //    name, and with it all saves that are acknowledged from now on.
+    //    name, and with it all records that are acknowledged from now on.
     const path = joinPath(directory, name);
     await this.#callDisk("WAL_WRITE_FAILED", "rename", () => disk.rename(temporaryPath, path));
     await this.#callDisk("FSYNC_FAILED", "sync of the directory", () => disk.syncFolder(directory));

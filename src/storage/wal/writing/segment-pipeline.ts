@@ -7,7 +7,7 @@
  * on zeros after the last record.
  *
  * The file gets its full size and its disk space at once, so that a full disk is detected here and
- * not in the middle of a save.
+ * not in the middle of a _save_, the append of entries and a hard state.
  *
  * Some file systems cannot allocate space. There the file is filled with zeros from the front:
  *
@@ -142,6 +142,7 @@ export class SegmentPipeline {
 
   /** Tells the filling to stop after its current piece, and wakes it if it waits. */
   #stopFilling(): void {
+    // Without `#preparesAhead`, the filling has only just been started by `take`, and must finish.
     this.#mustStopFilling = this.#preparesAhead;
     this.#endPause?.();
     this.#onGrowth?.();

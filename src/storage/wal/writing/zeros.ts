@@ -1,9 +1,9 @@
 /**
  * Preallocates the unused part of a WAL segment with zeros.
  *
- * The zeros serve two purposes. A save that overwrites them does not change the size of the file,
- * so its sync is cheaper. And a sector that did not reach the disk before a crash still reads as
- * zeros, by which the reader recognizes a torn write.
+ * The zeros serve two purposes. A write of records that overwrites them does not change the size of
+ * the file, so its sync is cheaper. And a sector that did not reach the disk before a crash still
+ * reads as zeros, by which the reader recognizes a torn write.
  */
 import type { DiskFile } from "../../../base/platform/disk.ts";
 import { kibibytes, mebibytes } from "../../../base/units.ts";

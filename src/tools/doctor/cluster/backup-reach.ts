@@ -98,6 +98,7 @@ function maybeDifference(backup: BackupTip, cluster: ClusterTip): string | undef
     return `the backup ${url} is of cluster ${backupId.toString(16)}, but ${endpoint} is a member of cluster ${clusterId.toString(16)}`;
   }
 
+  // With this code, the members report that the backup does not accept their uploads.
   const isRejectedByMembers =
     upload?.url === url && upload.problems.some(({ code }) => code === "BACKUP_OTHER_CLUSTER");
   const isAheadOfLeader = cluster.isLeader && cluster.index < backup.index;

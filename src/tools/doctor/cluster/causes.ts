@@ -10,7 +10,8 @@ import type { Problem } from "./finding.ts";
 
 /**
  * Matches the waits of autopilot that explain a missing leader, although no member need be lost. A
- * wait is a reason why autopilot cannot act (`checks/autopilot.ts`).
+ * wait is a reason why autopilot cannot act (`checks/autopilot.ts`). The finding for a wait has the
+ * wait's code with the prefix `autopilot-`.
  */
 export const BLOCKING_WAITS: string =
   "peer-tls|no-election|unreached|two-clusters|duplicate|other-name|forked|replaced|behind-backup|backup-unread";

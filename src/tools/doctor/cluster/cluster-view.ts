@@ -5,7 +5,8 @@
  *
  * A member that does not respond is called "silent". Silence alone proves little, because only this
  * machine may be unable to reach the member. So the view also asks what the other members, and the
- * member's autopilot (`checks/autopilot.ts`), have reported about it.
+ * member's autopilot (`checks/autopilot.ts`), have reported about it. A member is "unasked" if no
+ * URL is known to lead to it. It counts as silent, too.
  */
 import { majorityOf } from "../../../base/majority.ts";
 import { MEMBER_CERTIFICATE_MS, type PortSecurity } from "../../../base/reports/security-page.ts";
@@ -126,6 +127,7 @@ export class ClusterView {
    * if the metrics of other members were read, and showed no connection to it.
    */
   isUnchecked(member: MemberFacts): boolean {
+    // `pagesProblem` is null for a member whose metrics, which list its connections, were read.
     const hasWitness = this.responding.some(({ state }) => state.pagesProblem === null);
     return isUnasked(member) && (this.isConnected(member) || !hasWitness);
   }
@@ -151,7 +153,8 @@ export class ClusterView {
 
   /**
    * The names of the voters that have run before, and of which no process can be seen now. Without
-   * a member list, the result has the endpoints at which no process responds.
+   * a member list, the result has the endpoints at which no process responds. A name is left out if
+   * a member of a former cluster still runs under it (`StrayEndpoint.leftOverName`).
    */
   get absentNames(): string[] {
     const { listProblem, strayEndpoints, autopilot } = this.facts;
@@ -178,8 +181,9 @@ export class ClusterView {
   }
 
   /**
-   * Whether the cluster uses a cluster directory. It is undefined if the user has none, and no
-   * member has sent its security page, which only root gets.
+   * Whether the cluster uses a cluster directory, which `walnut init` writes with the members'
+   * addresses and private keys. The facts call such a directory `folder`. The result is undefined
+   * if the user has none, and no member has sent its security page, which only root gets.
    */
   get hasClusterDir(): boolean | undefined {
     if (this.facts.folder !== undefined) return true;
@@ -279,7 +283,9 @@ export class ClusterView {
 
   /**
    * Whether a person must choose between two histories of the cluster. That choice also decides
-   * which side gets the backup.
+   * which side gets the backup. Autopilot waits with the code `forked` if a member's history
+   * conflicts with that of another member or of the backup, and with `replaced` if a restore or a
+   * forced start has replaced the member's cluster.
    */
   get hasHistoryChoice(): boolean {
     const waits = this.facts.autopilot.flatMap((autopilot) => autopilot.waits);

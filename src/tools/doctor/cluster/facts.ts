@@ -126,8 +126,8 @@ export interface JournalRow {
   /** The explanation in words. It is null for a client that may not read the member list. */
   readonly reason: string | null;
   /**
-   * The `reason` of a wait without the text of its choices. Releases before 0.3 send neither this
-   * field nor `unreached`.
+   * The `reason` of a wait without the text of its choices, the commands that it offers. Releases
+   * before 0.3 send neither this field nor `unreached`.
    */
   readonly situation?: string;
   /** The names of the members that do not respond, and what `reason` says after those names. */
@@ -213,7 +213,10 @@ export interface MemberState {
    * were the same both times that it was asked. The revision then belongs to that exact index.
    */
   readonly isSteady: boolean;
-  /** The result of a linearizable read, which succeeds only if a quorum confirms the leader. */
+  /**
+   * The result of a linearizable read, which succeeds only if a quorum confirms the leader.
+   * `failure` is null after a success.
+   */
   readonly read: { readonly failure: string | null } | Unknown;
   readonly dbBytes: number;
   readonly dbBytesInUse: number;
@@ -284,7 +287,10 @@ export interface MemberState {
   readonly servesAnybody: boolean;
   /** The number of requests for keys of the v2 API since etcd's start. It is 0 without metrics. */
   readonly v2Requests: number;
-  /** The codes of `SWITCH_WARNINGS` that Walnut has logged since its start. */
+  /**
+   * The codes of the warnings about a switch from etcd that Walnut has logged since its start
+   * (`base/versions/switch-warnings.ts`).
+   */
   readonly switchWarnings: readonly string[];
 }
 
@@ -358,7 +364,10 @@ export interface BackupPage {
     readonly stateAt: number;
     readonly index: number;
   } | null;
-  /** The number of the backup's current timeline, and the last entry that the backup has. */
+  /**
+   * The number of the backup's current timeline, and the last entry that the backup has. A timeline
+   * is one unbroken history in the backup. Its number is 0 if the member does not know it.
+   */
   readonly timeline: number;
   readonly lastIndex: number;
   /** For how long the backup has lacked writes of the cluster. */
@@ -369,10 +378,17 @@ export interface BackupPage {
   readonly rehearsalAgeSeconds: number | null;
   /** How the last rehearsal has ended: `restored`, `checked` or `failed`. */
   readonly rehearsalOutcome: string | null;
+  /** For how long the next rehearsal has been due, or 0 if none is due. */
   readonly rehearsalOverdueSeconds: number;
-  /** The time since this process last found that entries were deleted before their upload. */
+  /**
+   * The time since this process last found a gap: points in time that cannot be restored, because
+   * entries or objects of the backup are lost.
+   */
   readonly gapAgeSeconds?: number | null;
-  /** The end of the backup, as the member has last read it from the backup storage. */
+  /**
+   * The end of the backup, as the member has last read it from the backup storage. `timeline` is 0
+   * if the storage had no backup.
+   */
   readonly seen?: Readonly<{
     timeline: number;
     timelineId: string;

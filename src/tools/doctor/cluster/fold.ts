@@ -68,6 +68,7 @@ export interface Decision {
  */
 export function maybeDecision(findings: readonly Finding[]): Decision | undefined {
   const wait = findings.find(
+    // Only a wait of autopilot has a `brief`: its description, divided into fields.
     ({ brief, steps }) => brief !== undefined && steps.some(({ choice }) => choice),
   );
   if (wait === undefined) return undefined;
@@ -101,6 +102,7 @@ function choicesKey({ steps }: Finding): string {
  */
 export function foldIncidents(incidents: readonly Incident[]): Incident[] {
   const notable = incidents.filter(({ kind, cause }) => {
+    // A start has a cause only if it follows a crash.
     const isOrderlyStart = kind === "start" && cause === null;
     return kind !== "autopilot" && !isOrderlyStart;
   });

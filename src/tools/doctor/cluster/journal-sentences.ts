@@ -26,6 +26,8 @@ export function actionSentence(member: string, row: Row): JournalSentence {
 
 /** Describes a wait, for example as `m3 cannot reach m1.` */
 export function waitSentence(member: string, row: Row): JournalSentence {
+  // A wait for members that do not respond has their `names`, and the `rest` of its reason, which
+  // may give advice.
   if (row.unreached) {
     return {
       lead: `${member} cannot reach ${row.unreached.names}`,

@@ -139,6 +139,8 @@ export function judgeCluster(facts: ClusterFacts, connection: Connection): Judge
 /** Whether the facts show that the cluster has what a check examines. Most checks always apply. */
 function applies(check: CheckName, cluster: ClusterView): boolean {
   const { members, autopilot, clusterId } = cluster.facts;
+  // The check `backup` also applies to a cluster from `snapshot restore --copy`, which its ID
+  // shows, because such a cluster is warned if it has no backup.
   const optionalChecks: Partial<Record<CheckName, () => boolean>> = {
     authorities: () => members.some(issuesCertificates),
     folder: () => members.some(showsClusterDir),

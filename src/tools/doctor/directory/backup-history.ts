@@ -33,6 +33,7 @@ export async function isOfSameHistory(
   { record, position }: BackupEnd,
 ): Promise<boolean> {
   const { cluster } = identityOf(facts);
+  // Only the log has the cluster ID, so it is null for a directory without its log.
   if (cluster !== null && cluster !== record.clusterId) return false;
 
   // If the directory lacks the cluster ID, or the backup's last entry, the members must be the

@@ -3,7 +3,8 @@
  *
  * This file has no rules of its own, so that the table cannot disagree with the server. `planStart`
  * chooses the snapshot, the segments are those that `openWal` opens for that snapshot, and
- * `retention.ts` says which segments a purge removes.
+ * `retention.ts` says which segments a purge removes. A member "holds" the segments that a purge
+ * must not remove, and "releases" them once a snapshot covers them.
  */
 import type { Disk } from "../../../base/platform/disk.ts";
 import { joinPath } from "../../../base/platform/paths.ts";
@@ -94,7 +95,10 @@ export interface RoleFacts {
   readonly segmentsKept: number;
 }
 
-/** Returns the index after which a start replays the log, or 0 if it replays the whole log. */
+/**
+ * Returns the index after which a start replays the log, or 0 if it replays the whole log. That is
+ * the index of a `.snap` file, or else of a snapshot's `record` in the log.
+ */
 export function replayedAfter({ plan }: PlannedStart): number {
   return (plan.snapshot ?? plan.record)?.index ?? 0;
 }

@@ -36,8 +36,13 @@ export interface PlannedStart {
 /** The part of `planStart`'s decision that concerns the log. */
 export interface LogVerdict {
   /**
-   * How the log ends. `refused` means that the start fails, and `repaired` that a torn end has been
-   * cut off already. The other values are those of `EndVerdict`.
+   * How the log ends.
+   *
+   * - `whole`: The log is complete.
+   * - `torn`: A crash has interrupted a write, and the start cuts that end off.
+   * - `repaired`: A torn end has been cut off already.
+   * - `fetch`: The log lacks entries that `db` has applied, and the leader sends them again.
+   * - `refused`: The start fails.
    */
   readonly end: "whole" | "torn" | "repaired" | "fetch" | "refused";
   /** The error with which `planStart` rejects the directory, if it does. */
@@ -103,7 +108,7 @@ export async function readDatabaseBeside(
 /**
  * Judges the end of a log, and plans the start that would follow.
  *
- * @param log the log of `layout`, as the strict reader has read it
+ * @param log the log of `layout`, as `readHistoryBySegment` has read it without error
  */
 export async function judgeLog(
   { disk, clock }: VerdictPlatform,
@@ -171,6 +176,7 @@ async function wasRepaired(
   { walDir }: Layout,
   { damagedTail: tail }: LogHistory,
 ): Promise<boolean> {
+  // A `short-file` is a segment that ends with its last record, without the usual zeros.
   if (tail?.kind !== "short-file") return false;
   const copy = await disk.stat(joinPath(walDir, brokenName(tail.segment)));
   return copy !== undefined && copy.size > tail.offset;

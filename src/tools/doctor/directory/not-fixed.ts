@@ -4,6 +4,9 @@
  * One kind of repair is a salvage, which writes a new `db` from what is left of a damaged one. It
  * has flags of its own. This file also decides when those flags do not fit the repair that a
  * directory needs, so that `--fix` must change nothing.
+ *
+ * In a verdict (`recovery/verdict/verdict.ts`), `recovery` is the planned repair, `lost` is what
+ * that repair loses, or null, and `refusal` is the error with which a start fails.
  */
 import type { ExaminedDirectory } from "../../../recovery/verdict/clusters.ts";
 import { conditionOf } from "../../../recovery/verdict/conditions.ts";
@@ -59,8 +62,9 @@ export function ignoresSources({ verdict: { lost, recovery } }: ExaminedDirector
 
 /**
  * Whether the repair has no use for the basis that `--keep-db` or `--all-pages` chooses. Only the
- * salvage of a `db` with a wrong page checksum has a basis. The result is also false if `db` is
- * missing, because the repair may then finish such a salvage that was interrupted.
+ * salvage of a `db` with a wrong page checksum, which shows that the disk has lost a write, has a
+ * basis. The result is also false if `db` is missing, because the repair may then finish such a
+ * salvage that was interrupted.
  */
 export function ignoresBasis({ facts, verdict }: ExaminedDirectory): boolean {
   if (facts.db.state === "missing") return false;

@@ -9,6 +9,11 @@
  * moved aside when new files take their place. Only `fix.ts` changes a directory. The rest of the
  * module reads files, or only computes text.
  *
+ * In a verdict (`recovery/verdict/verdict.ts`), `plan` is what a start does, and `refusal` is the
+ * error with which it fails. `recovery` is the repair that `--fix` would make, and `lost` is what
+ * even that repair loses, or null. A salvage is the repair that writes a new `db` from what is left
+ * of a damaged one.
+ *
  * The commands work exactly as printed, both for root and for the user of the server: names, URLs
  * and IDs come from the directory, paths are quoted, and new files get the right owner. Commands
  * that need values from the user are given as a `template` instead.
@@ -54,7 +59,8 @@ const LEARNER_CAVEAT =
  * Only the next obstacle is treated. For example, no repair works on a full disk, and an alarm can
  * be cleared only when the member runs.
  *
- * @param inferred the directory's member according to `inferOwner`, if its files do not name it
+ * @param inferred the directory's member if its files do not name it, but the directories of all
+ *   other members leave only this one
  * @param backup the continuous backup of the cluster, if `doctor` has found one
  */
 export function waysOut(
@@ -119,6 +125,8 @@ function damageWays(
   if (startsWithAllData) return repairs;
 
   const replacements = hasQuorum ? [replaceWay(facts, inferred)] : [];
+  // The membership is in doubt if the files do not show whether the cluster has other voters. A
+  // `memberCount` of 0 means that the number of members is unknown.
   const isMembershipInDoubt = isIndexUnknown
     ? memberCount === 0
     : verdict.recovery === undefined && areMembersInDoubt(facts);
@@ -152,10 +160,10 @@ function damageWays(
 }
 
 /**
- * Adds the second salvage (`salvage/ways.ts`) of a `db` whose page checksum is wrong. Such a file
- * can be salvaged from its tree, or from all its pages. The verdict prefers one of the two, but
- * only the user knows how many keys there were. So the other salvage is offered directly after the
- * preferred salvage.
+ * Adds the second salvage (`salvage/ways.ts`) of a `db` whose page checksum is wrong, which shows
+ * that the disk has lost a write. Such a file can be salvaged from its tree, or from all its pages.
+ * The verdict prefers one of the two, but only the user knows how many keys there were. So the
+ * other salvage is offered directly after the preferred salvage.
  */
 function withOtherSalvage(
   ways: WayOut[],
@@ -214,8 +222,10 @@ function repairWays(facts: DirectoryFacts, verdict: Verdict, mayHaveLeader: bool
 }
 
 /**
- * Whether a leader may remember entries that this member no longer has. After `--fix`, only the
- * marker file `damaged-end` still shows that, as the fact `awaitsEntries`.
+ * Whether a leader may remember entries that this member no longer has. A repair then has
+ * `healedAt`, and the plan of a start has `damagedEnd`. Both keep the member from voting until it
+ * has those entries again. After `--fix`, only the marker file `damaged-end` still shows that, as
+ * the fact `awaitsEntries`.
  */
 function mayLackAcknowledgedEntries(facts: DirectoryFacts, { recovery, plan }: Verdict): boolean {
   if (recovery !== undefined) return recovery.healedAt !== undefined || facts.awaitsEntries;

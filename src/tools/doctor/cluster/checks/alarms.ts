@@ -54,6 +54,7 @@ function noSpaceSteps(cluster: ClusterView): Step[] {
 
 /** Advises clearing the alarm CORRUPT only if the hashes of all voters are known to be equal. */
 function corruptSteps(cluster: ClusterView): Step[] {
+  // A gap is something that a check could not read, here the hash of a voter.
   const { findings = [], gaps = [] } = checkHashes(cluster);
 
   // If the members differ, the finding of the check `hashes` has the steps.

@@ -19,7 +19,10 @@ import { type Outcome, type Problem, step } from "../finding.ts";
 const PORTS = ["peer", "client"] as const;
 type Port = (typeof PORTS)[number];
 
-/** The authorities of one port for which a member has the private key, with the newest last. */
+/**
+ * The authorities of one port for which a member has the private key, with the newest last.
+ * `isSigner` marks the authority that signs new certificates.
+ */
 type Authorities = readonly { readonly id: string; readonly isSigner: boolean }[];
 
 /** Whether the member issues its own certificates. The check applies if any member does. */
@@ -61,6 +64,7 @@ export function whyStepIsUnsafe(
   if (outdated.length > 0) {
     return `Copy the cluster directory to ${namesOf(outdated)}, where the ${port} authorities differ`;
   }
+  // Only members use the peer port, so no client can be locked out there.
   if (port === "peer") return undefined;
 
   // 2. No client may depend on the old authority any more.
@@ -77,6 +81,7 @@ function dependsOnOldAuthority(
   newest: Authorities[number],
   now: string,
 ): boolean {
+  // `authorityId` is null if none of the member's own authorities has signed the certificate.
   const isOfOldAuthority = authorityId !== null && authorityId !== newest.id;
   if (!isOfOldAuthority || notAfter <= now) return false;
 

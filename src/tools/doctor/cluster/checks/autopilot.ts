@@ -3,11 +3,20 @@
  *
  * Autopilot is the mode in which members free space, replace wiped members and repair damage by
  * themselves (docs/operate/autopilot.md). When it cannot act, it reports a "wait", whose `name` is
- * a code for the cause. `AUTOPILOT_WAITS` explains the codes.
+ * a code for the cause. `base/reports/autopilot-codes.ts` explains all codes. These matter most
+ * here:
  *
- * A waiting member offers commands as choices, but it judges only from what it can see itself.
- * `doctor` also sees the other members. So it withholds a choice that would split a cluster which
- * has a leader, and puts a step that loses nothing before the choices that lose writes.
+ * - `forked`: The member's history conflicts with that of another member or of the backup.
+ * - `replaced`: A restore or a forced start has replaced the member's cluster.
+ * - `two-clusters`: The members on autopilot's list belong to different clusters.
+ * - `behind-backup`: The backup has later entries than the member.
+ * - `backup-unread`: The member must check the backup before it goes on, but cannot.
+ *
+ * A waiting member offers commands as choices: `continue` goes on from the member's own data, and
+ * `set-aside` moves its files away so that it starts empty. But the member judges only from what it
+ * can see itself. `doctor` also sees the other members. So it withholds a choice that would split a
+ * cluster which has a leader, and puts a step that loses nothing before the choices that lose
+ * writes.
  */
 import { counted } from "../../../../base/display/counted.ts";
 import { groupsOf } from "../../../../base/majority.ts";
@@ -110,6 +119,7 @@ function waitProblem(cluster: ClusterView, group: readonly ReportedWait[]): Prob
     ...problem,
     summary: `${opening}: ${reason ?? waitSentence(subject, wait).lead}.`,
     ...(brief && { brief: { ...brief, finding: `${opening}: ${brief.finding}` } }),
+    // The reason is null if the user may not read it.
     steps: wait.reason === null ? [READ_WAIT_REASON_STEP, ...steps] : steps,
   };
 }
@@ -132,8 +142,8 @@ function waitSteps(cluster: ClusterView, wait: ReportedWait): Step[] {
   // After a lost quorum, only the check `quorum` sees enough to advise a command.
   if (name === "no-quorum" && cluster.responding.length > 0) return [];
 
-  // 2. The remedies that lose nothing. A member that is down may have the writes that a choice
-  //    would give up.
+  // 2. The remedies that lose nothing. A `cure` is a command that ends the wait without a choice. A
+  //    member that is down may have the writes that a choice would give up.
   const ways: Step[] = [];
   if (brief?.cure !== undefined) ways.push({ ...step(brief.advice ?? ""), template: [brief.cure] });
   const mayGiveUpWrites = choices.length > 0 || name === "two-clusters";
@@ -156,6 +166,8 @@ function waitSteps(cluster: ClusterView, wait: ReportedWait): Step[] {
 
 /** Says what to do about a rejected peer certificate, as far as the facts show the cause. */
 function tlsRemedy({ wrongClock, hasClusterDir, silent }: ClusterView): string {
+  // `wrongClock` names whose clock is far off. It is null if the clocks agree, and undefined if
+  // that is unknown. The clock of this machine does not matter between two members.
   if (wrongClock && wrongClock !== "this machine") return `Correct the clock of ${wrongClock}`;
 
   const lacksFacts = wrongClock === undefined || silent.length > 0 || hasClusterDir === undefined;

@@ -4,7 +4,9 @@
  *
  * `doctor` does not read the backup storage. It judges from each member's "page", the JSON document
  * at `/walnut/backup`. Normally only the leader uploads, so only the leader's page shows how
- * current the backup is. But any member may lead next, so the settings of all members count.
+ * current the backup is. But any member may lead next, so the settings of all members count. A
+ * page's `duty` says why its member uploads: as the `leader`, as a `stand-in` while it has no
+ * leader, or not at all (`none`).
  *
  * This file judges the progress of the backup. `backup/settings.ts` judges the members' settings,
  * and `backup/failures.ts` reports the tasks that fail.
@@ -70,10 +72,14 @@ export function checkBackup(cluster: ClusterView): Outcome {
     ...differentRecipientProblems(backups),
     ...automaticRestoreProblems(backups),
   ];
+  // These gaps are what the check could not read (`finding.ts`), and not gaps in the backup. A
+  // member without a backup has the page null, which is no gap.
   const gaps = cluster.gaps(({ backup }) => backup ?? {});
 
   if (leader !== undefined) {
     const limits = followerLimits(backups);
+    // `stored` says whether the leader has just found its newest upload in the backup storage. A
+    // member of an earlier release never says so. That is a limit: no run of the check can see it.
     const { stored = null, problems } = leader.page;
     const unverified = `${nameOf(leader.member)}: whether the backup storage still has what it has uploaded`;
     if (stored === null) limits.push(unverified);
@@ -234,8 +240,12 @@ function differentStorageProblems(
 /**
  * Whether a member's last reading of the backup contradicts the leader's. In one storage, a member
  * that has read after the leader must have found at least what the leader found.
+ *
+ * A reading is the field `seen`: the backup's newest timeline (one unbroken history) with its last
+ * entry. Timelines are numbered from 1, and each also has a random ID.
  */
 function seesOtherStorage({ url, seen }: BackupPage, leader: BackupPage): boolean {
+  // The leader reports the timeline 0 until it knows the end of the backup.
   if (!seen || !leader.seen || leader.timeline === 0) return false;
   if (url !== leader.url || seen.ageSeconds > READING_AGE_SECONDS_MAX) return false;
 

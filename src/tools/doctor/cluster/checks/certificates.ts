@@ -28,7 +28,10 @@ const NOTICE_MS = 30 * DAY_MS;
  */
 const NOTICE_SHARE = 0.2;
 
-/** How to renew a certificate, by its use. */
+/**
+ * How to renew a certificate, by its use. `client` is the user's own certificate, and `seen` is
+ * that of any client which a member has seen.
+ */
 const RENEWALS: Readonly<Record<CertificateUse, string>> = {
   server:
     "Replace the member's files of --cert-file and --key-file; it reads them at the next connection",
@@ -41,7 +44,10 @@ const RENEWALS: Readonly<Record<CertificateUse, string>> = {
     "Issue a new certificate for the authority, give it to all members and clients, and restart the members one at a time",
 };
 
-/** The renewals that are different in a cluster that has a cluster directory. */
+/**
+ * The renewals that are different in a cluster that has a cluster directory, with whose keys the
+ * members issue their own certificates (`cluster-dir.ts`).
+ */
 const RENEWALS_WITH_CLUSTER_DIR: Partial<typeof RENEWALS> = {
   seen: "Give that client a new certificate; `walnut certificate NAME --force` writes one",
   authority:
@@ -57,6 +63,8 @@ type Validity = Exclude<CertificateFacts["validity"], Unknown>;
  */
 export function checkCertificates(cluster: ClusterView): Outcome {
   const outcome = checkPort(cluster, "client");
+  // `listProblem` says why the member list could not be read. A gap is something that the check
+  // could not read (`finding.ts`).
   if (cluster.facts.listProblem !== null) return withGaps(outcome, missingListGaps(cluster));
 
   const hasTls = cluster.facts.certificates.some(({ use }) => use === "server");
@@ -223,6 +231,7 @@ function maybeCertificateProblem(
     const isOwnClockAhead =
       cluster.wrongClock === "this machine" && isAnyMemberClockBefore(cluster, validUntil);
     const remedy = isOwnClockAhead ? "Correct the clock of this machine" : renewal;
+    // The expired certificate of some other client affects only that client.
     const severity = use === "seen" ? "warning" : "critical";
     return problem("certificate-expired", severity, `expired at ${notAfter}`, remedy);
   }
@@ -272,6 +281,7 @@ function renewalAdvice(
   use: CertificateUse,
   owners: readonly MemberFacts[],
 ): string {
+  // A member whose clock is behind can issue itself a certificate that has expired already.
   const lateOwner = owners.find((owner) => cluster.hasLateClock(owner));
   if (lateOwner !== undefined) {
     return `Correct the clock of ${nameOf(lateOwner)}, which has dated it`;
@@ -280,7 +290,10 @@ function renewalAdvice(
   return RENEWALS[use];
 }
 
-/** Whether the clock of any member has not passed `time` yet. */
+/**
+ * Whether the clock of any member has not passed `time` yet. `events.aheadMs` says how far a
+ * member's clock is ahead of this machine's.
+ */
 function isAnyMemberClockBefore(cluster: ClusterView, time: number): boolean {
   const now = Date.parse(cluster.facts.time);
   return cluster.responding.some(
@@ -291,6 +304,7 @@ function isAnyMemberClockBefore(cluster: ClusterView, time: number): boolean {
 
 /** Names the machine whose clock is likely to be wrong if a certificate is not valid yet. */
 function suspectedClock({ wrongClock }: ClusterView): string {
+  // `wrongClock` is undefined if no member has reported its time, and null if the clocks agree.
   if (wrongClock === undefined) return "this machine, or of the one that issued the certificate";
   return wrongClock ?? "the machine that issued the certificate";
 }

@@ -5,6 +5,7 @@
  * `walnut init` writes a cluster directory. It has the member list, the certificate authorities and
  * the secrets of a cluster, and is copied to each machine by hand. A wrong copy may show only at
  * the member's next start. The members report a fingerprint of each file, so no secret is sent.
+ * `facts.folder` is the user's own copy, which is undefined without `--cluster-dir`.
  */
 import { groupsOf } from "../../../../base/majority.ts";
 import type { ClusterDirFile } from "../../../../base/reports/security-page.ts";
@@ -49,6 +50,7 @@ export function checkClusterDir(cluster: ClusterView): Outcome {
 }
 
 function invalidFileProblems(cluster: ClusterView, members: readonly MemberFacts[]): Problem[] {
+  // A file that is missing or invalid has no fingerprint.
   const groups = groupByAffectedFiles(members, ({ fingerprint }) => fingerprint === null);
   return groups.map(({ ids, names, fileNames }) => ({
     code: "folder-invalid",
@@ -153,6 +155,8 @@ function groupByAffectedFiles(
  * cluster's member list has. With that file, a plain restart of the member may fail.
  */
 function maybeLineProblem(cluster: ClusterView, member: MemberFacts): Problem | undefined {
+  // There is nothing to compare for a member that was added but has not started, or if the member
+  // list is unknown.
   if (member.name === "" || member.peerUrls.length === 0) return undefined;
 
   // If the member has started with this very file, its flags may override its line.
@@ -225,6 +229,7 @@ function undoLineStep(cluster: ClusterView, formerValue: string): Step {
  */
 function passwordProblems(cluster: ClusterView, members: readonly MemberFacts[]): Problem[] {
   const ownDirectory = cluster.facts.folder;
+  // A member sets `isNotInUse` on this file if root has a different password in the cluster.
   const isUnusedEverywhere = members.every(
     (member) => maybeSameFile(cluster, member, ROOT_PASSWORD_FILE)?.isNotInUse,
   );

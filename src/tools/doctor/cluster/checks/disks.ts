@@ -116,6 +116,10 @@ function maybeSpeedProblem(cluster: ClusterView, member: RespondingMember): Prob
 /**
  * Whether a lasting lack of CPU time explains the member's slow syncs. Walnut sees the end of a
  * sync only when its thread runs again, so waiting for the CPU makes the disk seem slow.
+ *
+ * A stall is a recorded period in which the member's thread or disk was late. It has `lackedCpu` if
+ * the thread waited for a processor for an unknown cause. `laggingMinutes` counts the recent
+ * minutes in which the event loop lagged.
  */
 function lacksCpu(cluster: ClusterView, member: RespondingMember): boolean {
   const stalls = recentStalls(cluster, member);

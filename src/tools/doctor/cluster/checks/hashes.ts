@@ -103,6 +103,7 @@ function maybeHashDifference(cluster: ClusterView): Difference | undefined {
  * member that has missed the last writes, although its hash up to its own revision is right.
  */
 function maybeRevisionDifference(cluster: ClusterView): Difference | undefined {
+  // A steady member has applied all committed entries, and has not moved between two requests.
   const steady = cluster.responding.filter(({ state }) => state.isSteady);
   const [atSameIndex = []] = groupsOf(steady, ({ state }) => state.appliedIndex);
   const groups = groupsOf(atSameIndex, ({ state }) => state.revision);

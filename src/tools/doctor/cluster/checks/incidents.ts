@@ -47,6 +47,7 @@ export function checkIncidents(cluster: ClusterView): Outcome {
   }
 
   const recent = incidentsIn(cluster).filter(({ time, ms = 0 }) => time + ms >= since);
+  // An election is orderly if the leader was stopped, or has transferred the leadership.
   const elections = recent.filter(({ kind, cause }) => kind === "election" && !isOrderly(cause));
   const stalls = recent.filter(({ kind }) => kind === "stall");
   return {
@@ -192,6 +193,7 @@ function maybeRemarkFromMetrics(
   { at }: Period,
 ): string | undefined {
   const member = cluster.responding.find(({ id }) => id === memberId);
+  // `events` is null for a member that records none.
   if (member === undefined || member.state.events !== null) return undefined;
 
   const hasRestartedSince = (member.state.run?.startedAt ?? 0) >= at;

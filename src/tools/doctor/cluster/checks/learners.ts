@@ -31,6 +31,7 @@ function describeLearners({ facts }: ClusterView, learners: readonly MemberFacts
 }
 
 function hasCaughtUp(cluster: ClusterView, learner: RespondingMember): boolean {
+  // `committedBefore` is the highest commit index that any member had when the check began.
   const hasEnoughOfLog =
     learner.state.appliedIndex >= PROMOTION_LOG_SHARE * cluster.facts.committedBefore;
   return hasEnoughOfLog && entriesBehind(cluster, learner) <= LAG_ENTRIES_MAX;
@@ -42,6 +43,7 @@ function promotionNote(cluster: ClusterView, learner: RespondingMember): Problem
     lag === 0
       ? "has caught up"
       : `is ${counted(lag, "entry", "entries")} behind, which is close enough`;
+  // Autopilot (`autopilot.ts`) may manage the members, by a list of those that should exist.
   const promotion = cluster.managesMembers
     ? cluster.checkAgain(
         "Autopilot promotes it if it is on the list, and removes it otherwise. Check again",

@@ -67,11 +67,13 @@ export function offersToContinue({ facts }: ClusterView): ContinueOffer[] {
  */
 export function lostQuorumProblem(cluster: ClusterView, responses: string): Problem {
   const survivor = bestSurvivor(cluster);
+  // `members` is the part of autopilot that manages the membership.
   const lastResort = cluster.hasAutopilot(survivor, "members")
     ? continueAloneSteps(cluster, survivor)
     : forceNewClusterSteps(cluster, survivor);
 
-  // The voters that could not be asked may complete a quorum.
+  // The voters that could not be asked, because no URL is known to lead to them, may complete a
+  // quorum.
   const unasked = cluster.voters.filter(isUnasked);
   const mayHaveQuorum =
     unasked.length > 0 && cluster.respondingVoters.length + unasked.length >= cluster.majority;
@@ -223,7 +225,8 @@ function forceNewClusterSteps(cluster: ClusterView, survivor: RespondingMember):
 
 /** Returns the step that saves the survivor's data before the new cluster changes it. */
 function backupStep(cluster: ClusterView, survivor: RespondingMember): Step {
-  // A snapshot needs the same rights as a hash, and a learner serves neither.
+  // A snapshot needs the same rights as a hash, so a known hash shows that the user may save one. A
+  // learner serves no hash, and so always gets the other step.
   const canSaveSnapshot = isKnown(survivor.state.hash);
   if (!canSaveSnapshot) {
     return {
@@ -251,6 +254,7 @@ function addMembersSteps(
   if (cluster.facts.listProblem !== null) {
     return [addUnknownMembersStep(cluster, survivor), promote];
   }
+  // A member without a name was added but has never started, and is not added again.
   return formerMembers
     .filter((member) => member.name !== "")
     .flatMap((member) => [cluster.addAgainStep(member, [survivor]), promote]);

@@ -3,8 +3,9 @@
  * own `db` damaged. A member finds that in a defragmentation, or after another member has rejected
  * its snapshot.
  *
- * Unlike etcd, Walnut has checksums for the pages of `db`. A wrong page checksum shows that the
- * disk has lost a write (docs/recover/damaged-disk.md#a-disk-has-lost-a-write).
+ * Unlike etcd, Walnut has checksums for the pages of `db`. It also stores their sum, which is
+ * called the page checksum. A wrong sum shows that the disk has lost a write
+ * (docs/recover/damaged-disk.md#a-disk-has-lost-a-write).
  */
 import { type RespondingMember, type ClusterView, nameOf } from "../cluster-view.ts";
 import { hostPageOf } from "../facts.ts";

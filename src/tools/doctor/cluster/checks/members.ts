@@ -4,7 +4,9 @@
  * peer URLs (`peer-urls.ts`).
  *
  * A member that does not respond is called "silent". Its removal is offered only as an alternative
- * to starting it, and never for a member to which another member is connected.
+ * to starting it, and never for a member to which another member is connected. A member is
+ * "waiting" if its process runs with autopilot (`autopilot.ts`), but does not serve yet. An
+ * endpoint that belongs to no listed member is a "stray".
  */
 import { type ClusterView, nameOf, autopilotName } from "../cluster-view.ts";
 import {
@@ -67,6 +69,7 @@ function describeResponses(cluster: ClusterView): string {
 function silentMemberProblem(cluster: ClusterView, member: MemberFacts): Problem {
   const name = nameOf(member);
   if (cluster.isWaiting(member)) return waitingProblem(name, [member.id]);
+  // A member publishes its client URLs at its first start.
   if (member.clientUrls.length === 0) return neverStartedProblem(cluster, member);
 
   const reason = reasonOfSilence(cluster, member);
@@ -228,6 +231,7 @@ function firstStartSteps(cluster: ClusterView, member: MemberFacts): Step[] {
   const name = wasAddedLater ? `the member at ${member.peerUrls.join(",")}` : member.name;
   const start = {
     ...cluster.startStep([name], settings),
+    // Any of these settings starts the member with an empty data directory.
     loses: settings === "" ? null : "any writes that only its old files have",
   };
 
@@ -237,7 +241,10 @@ function firstStartSteps(cluster: ClusterView, member: MemberFacts): Step[] {
   return [start, step("Or, if it was added by mistake, remove it", remove)];
 }
 
-/** Reports an endpoint that belongs to no listed member. */
+/**
+ * Reports an endpoint that belongs to no listed member. It has a `leftOverName` if its member is
+ * left over from a former cluster, which the checked cluster has replaced.
+ */
 function strayEndpointProblem(cluster: ClusterView, stray: StrayEndpoint): Problem {
   const { endpoint, answer: responder, leftOverName } = stray;
   const autopilot = cluster.facts.autopilot.find((each) => each.endpoint === endpoint);
@@ -267,6 +274,7 @@ function strayEndpointProblem(cluster: ClusterView, stray: StrayEndpoint): Probl
 
 function silentEndpointSteps(cluster: ClusterView): Step[] {
   if (cluster.facts.listProblem !== null) return [];
+  // These are the members that autopilot should maintain, but cannot reach.
   const names = cluster.unreachedNames;
   return [names ? cluster.startStep([names]) : step("Compare it with the member list")];
 }

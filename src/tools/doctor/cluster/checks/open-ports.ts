@@ -38,6 +38,7 @@ function openUrlsOf(member: MemberFacts, port: "client" | "peer"): readonly stri
   const { state, peerUrls, clientUrls } = member;
   const isPlainHttp = (url: string): boolean => url.startsWith("http:");
   if (port === "peer") return peerUrls.filter(isPlainHttp).filter(isOnNetwork);
+  // `servesAnybody` is set if the member has served a read without a certificate and a user.
   if (!isKnown(state) || !state.servesAnybody) return [];
   return [state.endpoint, ...clientUrls.filter(isPlainHttp)].filter(isOnNetwork);
 }
@@ -71,8 +72,9 @@ function disabledAuthProblems(cluster: ClusterView): Problem[] {
   );
   if (!isDisabled) return [];
 
-  // A cluster directory (`cluster-dir.ts`) enables authentication. So either somebody has disabled
-  // it, or a move to TLS is still under way, which a port without TLS shows.
+  // A cluster directory (`cluster-dir.ts`), which a page reports as `folder`, enables
+  // authentication. So either somebody has disabled it, or a move to TLS is still under way, which
+  // a port without TLS shows.
   const isAuthExpected =
     pages.some(({ folder }) => folder !== undefined) &&
     pages.every(({ plainClientUrls }) => plainClientUrls.length === 0);

@@ -27,6 +27,7 @@ export function checkQuorum(cluster: ClusterView): Outcome {
   const doesMajorityRespond = hasList && cluster.respondingVoters.length >= cluster.majority;
   const seen = describeResponses(cluster);
 
+  // A member counts as serving if it has served a linearizable read.
   if (cluster.serving.length > 0) {
     return { seen: hasList && !doesMajorityRespond ? "a quorum has confirmed a read" : seen };
   }
@@ -39,8 +40,9 @@ export function checkQuorum(cluster: ClusterView): Outcome {
     return { seen, findings: [blockedElectionProblem(cluster, waits)] };
   }
 
-  // Of the members that reach each other, only one offers to continue. So several offers show that
-  // members run with their data, but are cut off from each other.
+  // Of the members that reach each other, only one offers `walnut autopilot continue`, which goes
+  // on without the missing members. So several offers show that members run with their data, but
+  // are cut off from each other.
   if (doesMajorityRespond || offersToContinue(cluster).length > 1) {
     return { seen, findings: [noElectionProblem(cluster, doesMajorityRespond)] };
   }
@@ -108,6 +110,7 @@ function connectionSteps(cluster: ClusterView, failures: readonly Unknown[]): St
 
 /** Returns the steps for a cluster in which every process that runs is waiting. */
 function waitingClusterSteps(cluster: ClusterView): Step[] {
+  // These are the members on autopilot's list of members that it cannot reach.
   const names = cluster.unreachedNames;
   if (names === undefined) {
     return [cluster.absentNames.length > 0 ? cluster.startStep() : READ_WAIT_REASON_STEP];
@@ -142,7 +145,12 @@ function checkFailedReads(cluster: ClusterView, seen: string): Outcome {
   return { seen, findings: [problem] };
 }
 
-/** Whether a wait of autopilot explains why there is no leader. */
+/**
+ * Whether a wait of autopilot explains why there is no leader. A wait is a reason why autopilot
+ * cannot act, and its choices are the commands that it offers to a person. In the wait `no-answer`,
+ * a member waits for other members to respond. If that wait has a choice, the member is the only
+ * voter, and does not start without them.
+ */
 function blocksElection({ name, choices = [] }: JournalWait): boolean {
   return matchesCode(BLOCKING_WAITS, name) || (name === "no-answer" && choices.length > 0);
 }

@@ -29,6 +29,8 @@ const PREFIXES_NAMED_MAX = 5;
 export function showsQuotas({ state }: MemberFacts): boolean {
   if (!isKnown(state)) return false;
   const page = state.quotas;
+  // Without the page, the quotas show only in the metrics, as `quotaLines`. A page's `fault` says
+  // why the file, or one of its lines, is not in effect.
   if (page === null) return state.quotaLines.length > 0;
   return page.quotas.length > 0 || page.fault !== null;
 }

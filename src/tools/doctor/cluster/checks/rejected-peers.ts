@@ -11,8 +11,9 @@ import { hostPageOf, isKnown } from "../facts.ts";
 import type { PartialOutcome, Problem } from "../finding.ts";
 
 export function checkRejectedPeers(cluster: ClusterView): PartialOutcome {
-  // This finding advises adding the callers to `--endpoints`. A cluster that is there already has
-  // its own finding, so its calls are not reported.
+  // This finding advises adding the callers to `--endpoints`. A cluster that is there already shows
+  // among `strayEndpoints`, which belong to no listed member. It has its own finding, so its calls
+  // are not reported.
   const reportedClusterIds = cluster.facts.strayEndpoints.flatMap(({ answer }) =>
     isKnown(answer) ? [answer.clusterId] : [],
   );

@@ -28,7 +28,10 @@ const STUCK_SECONDS_MIN = 2;
  */
 const STEP_DOWN_SHOWN_SECONDS = 3_600;
 
-/** Returns the number of committed entries that a member has not applied. */
+/**
+ * Returns the number of committed entries that a member has not applied. It counts only those that
+ * were committed before the member's state was read, so that later writes do not look like lag.
+ */
 export function entriesBehind(cluster: ClusterView, member: RespondingMember): number {
   return Math.max(0, cluster.facts.committedBefore - member.state.appliedIndex);
 }
@@ -80,6 +83,7 @@ function maybeStuckEntriesProblem(
     return { ...problem, code: "entries-stuck", severity: "critical", summary };
   }
 
+  // `steppedDownAt` is in seconds since 1970. It is 0, and so long ago, if that never happened.
   const secondsSinceStepDown = Date.parse(cluster.facts.time) / 1000 - steppedDownAt;
   if (secondsSinceStepDown > STEP_DOWN_SHOWN_SECONDS) return undefined;
   const summary = `${name} gave up the leadership within the last hour, because ${cause}.`;

@@ -14,6 +14,7 @@ import { type Problem, step } from "../finding.ts";
 
 export function revocationProblems(cluster: ClusterView): Problem[] {
   const members = cluster.facts.members.filter((member) => securityPageOf(member) !== undefined);
+  // `folder` is the user's own cluster directory. It is undefined without `--cluster-dir`.
   const ownSerials = cluster.facts.folder?.revoked;
 
   // A member also remembers the revocations that its file has lost.

@@ -59,6 +59,7 @@ function nearQuotaProblem(cluster: ClusterView, members: readonly RespondingMemb
 
 function describeSize(state: MemberState): string {
   const size = humanBytes(state.dbBytes);
+  // The quota is Infinity if there is none, or if it is unknown.
   if (quotaOf(state) === Infinity) return size;
   return `${size} of ${humanBytes(quotaOf(state))} (${Math.round(quotaShareOf(state) * 100)} %)`;
 }
@@ -77,6 +78,7 @@ export function checkReclaimable(cluster: ClusterView): Outcome {
     (member) =>
       `${humanBytes(freeBytesOf(member.state))} of ${humanBytes(member.state.dbBytes)} on ${nameOf(member)}`,
   );
+  // The findings for the alarm and for a nearly full quota have their own steps to free space.
   const hasOtherFindingSteps = cluster.hasAlarm("NOSPACE") || cluster.responding.some(isNearQuota);
   const problem: Problem = {
     code: "free-pages",
@@ -126,7 +128,7 @@ function stepsBesideAutopilot(
   disarmSteps: readonly Step[],
 ): Step[] {
   // Autopilot clears only the alarm of its own member, so nobody clears the alarm of a member that
-  // does not respond.
+  // does not respond. An alarm whose member is unknown (null) may be such an alarm.
   const mayHaveOrphanedAlarm = cluster.alarms.some(({ member }) =>
     cluster.silent.some(({ id }) => member === null || member === id),
   );

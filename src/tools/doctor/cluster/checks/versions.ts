@@ -106,7 +106,7 @@ function mixedClusterProblems(cluster: ClusterView): Problem[] {
   const hasWalnutMember = cluster.etcdMembers.length < cluster.responding.length;
   if (!hasWalnutMember) return [];
 
-  // A member whose metrics cannot be read may be Walnut, too.
+  // A member whose metrics cannot be read has a `pagesProblem`, and may be Walnut, too.
   const etcdMembers = cluster.etcdMembers.filter(({ state }) => state.pagesProblem === null);
   return [
     ...applyProblems(etcdMembers, cluster, cluster.mayHaveAuth),

@@ -14,7 +14,7 @@ const RESTART_ADVICE =
   "A member's certificate names the host that the file members had at its start. If you have changed that file, restart the member, " +
   "or undo the change. Otherwise use that host (--endpoints)";
 
-/** Returns the facts with that advice replaced, if the user has a cluster directory. */
+/** Returns the facts with that advice replaced, if the user has a cluster directory (`folder`). */
 export function withClusterDirAdvice(facts: ClusterFacts): ClusterFacts {
   if (facts.folder === undefined) return facts;
   return {

@@ -213,7 +213,10 @@ export class EndpointProbe implements Disposable {
     this.close();
   }
 
-  /** Reads the member's events, and converts their times to this machine's clock. */
+  /**
+   * Reads the member's events, and converts their times to this machine's clock. Returns null if
+   * the member records no events, as with etcd.
+   */
   async #events(): Promise<MemberState["events"]> {
     const askedAt = wallNow();
     const page = await this.#fetchAsUser(EVENTS_PATH);
@@ -229,6 +232,7 @@ export class EndpointProbe implements Disposable {
     return { ...byClock(record, madeAt), aheadMs: record.now - madeAt };
   }
 
+  /** Reads the page on the member's machine. Returns null if the member has no such page. */
   async #host(): Promise<MemberState["host"]> {
     const page = await this.#fetchAsUser(HOST_PATH);
     if (!isKnown(page)) return page;
@@ -237,6 +241,7 @@ export class EndpointProbe implements Disposable {
     return page.status < 500 ? null : unexpectedStatus(HOST_PATH, page);
   }
 
+  /** Reads the page on ports and certificates, which only root gets. Returns null without it. */
   async #security(): Promise<MemberState["security"]> {
     const page = await this.#fetchAsUser(SECURITY_PATH);
     return isKnown(page) && page.status === 200 ? parseSecurityPage(page.text) : null;

@@ -64,7 +64,8 @@ export async function gatherFacts(
   };
 
   try {
-    // 2. Visit the user's endpoints, and learn the member list. This takes at most three timeouts.
+    // 2. Visit the user's endpoints, and learn the member list, the roster. A visit is the first
+    //    round of requests to one URL (`endpoint-probe.ts`). This takes at most three timeouts.
     const endpointVisits = new Map(await visitAll(endpoints));
     const roster = rosterOf(endpointVisits);
 

@@ -79,7 +79,10 @@ async function readHashes(
   return new Map(voters.map((voter, i) => [voter, hashes[i]!]));
 }
 
-/** Combines a member's latest sample with the pages and metrics of its visit. */
+/**
+ * Combines a member's latest sample with the metrics of its visit, and with its pages, which are
+ * Walnut's JSON reports under `/walnut/`. `MemberState` explains each field.
+ */
 function stateOf(
   { visit, latest }: SampledMember,
   alarms: MemberState["alarms"],

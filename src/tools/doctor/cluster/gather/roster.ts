@@ -17,13 +17,19 @@ import {
 import type { Visit } from "./endpoint-probe.ts";
 import { advertisersOf, type Contact, isSameAddress, locate, urlsOfMissing } from "./discovery.ts";
 
-/** What each URL has responded to the first requests (`EndpointProbe.visit`). */
+/**
+ * What each URL has responded to the first requests (`EndpointProbe.visit`). A visit has the
+ * member's progress as `sample`, and its copy of the member list as `list`.
+ */
 export type Visits = ReadonlyMap<string, Visit | Unknown>;
 
 /** A member as the member list has it, without its state. */
 export type ListedMember = Omit<MemberFacts, "state">;
 
-/** The members of the cluster that is being checked. The fields are those of `ClusterFacts`. */
+/**
+ * The members of the cluster that is being checked. `listProblem` says why the member list could
+ * not be read, and is null if it was read.
+ */
 export interface Roster {
   readonly clusterId: string | null;
   readonly listProblem: string | null;

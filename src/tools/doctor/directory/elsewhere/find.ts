@@ -86,10 +86,12 @@ async function maybeMisplacedError(
 /** Returns the layouts that may have what a directory lacks: other `member`s, or other logs. */
 async function candidateLayouts(disk: Disk, facts: DirectoryFacts): Promise<Layout[]> {
   const { layout, log, db, walDir } = facts;
+  // A running server uses this directory, so its paths are right.
   if (db.state === "locked") return [];
 
   // A data directory that contains its log is the right directory, even if it lacks `db`.
   const containsLog = log.state !== "missing" && walDir === undefined;
+  // `lastKnownIndex` is 0 if no file shows that the member has ever had an entry.
   const lacksDb = db.state === "missing" || db.state === "empty" || lastKnownIndex(facts) === 0;
   if (lacksDb && !containsLog) {
     const memberLayouts = await nearbyMemberLayouts(disk, layout);
@@ -104,6 +106,7 @@ async function candidateLayouts(disk: Disk, facts: DirectoryFacts): Promise<Layo
 /** Whether the log is missing, or does not fit `db`. */
 function lacksOwnLog(facts: DirectoryFacts): boolean {
   if (facts.log.state === "missing") return true;
+  // `refusal` is the error with which a start on these files would fail.
   const code = judge(facts).refusal?.code;
   return code === "LOG_BEHIND_DB" || code === "CLUSTER_MISMATCH";
 }
@@ -111,6 +114,8 @@ function lacksOwnLog(facts: DirectoryFacts): boolean {
 /** Returns a layout for each `member` directory near the given layout, with its most likely log. */
 async function nearbyMemberLayouts(disk: Disk, given: Layout): Promise<Layout[]> {
   const hasGivenLog = await walExists(disk, given.walDir);
+  // The siblings of the data directory may belong to other members. So they are searched only if
+  // the log exists, and the directory `member` that belongs to it does not.
   const includesSiblings = hasGivenLog && (await disk.stat(given.memberDir)) === undefined;
 
   const layouts: Layout[] = [];
@@ -135,6 +140,7 @@ async function nearbyMemberLayouts(disk: Disk, given: Layout): Promise<Layout[]>
 
 /** Whether `candidate` has the files that `facts` lacks. An old copy of the log does not count. */
 function hasMissingFiles(facts: DirectoryFacts, candidate: DirectoryFacts): boolean {
+  // If the given layout has a log, only a layout from which the member starts is better.
   if (facts.log.state !== "missing" && !judge(candidate).starts) return false;
 
   // If the given log is of another cluster, its indexes say nothing about the candidate.

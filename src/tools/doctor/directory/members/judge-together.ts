@@ -45,6 +45,8 @@ export async function judgeTogether(
   const groups = groupByCluster(examined);
 
   // 1. Find the paths whose cluster is unknown. Each may belong to a member of any of the clusters.
+  //    A directory without a cluster ID is such a path if it lists no members. It is one, too, if
+  //    it lists several, and there are other groups.
   const unassigned = groups
     .filter(({ id, directories }) => id === null && directories.length === 1)
     .map(({ directories }) => directories[0]!)

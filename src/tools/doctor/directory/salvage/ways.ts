@@ -6,6 +6,10 @@
  * had the resulting state. After a wrong page checksum, which shows that the disk has lost a write,
  * there are two salvages, which differ in their "basis": the pages of the file's tree, or all pages
  * of the file.
+ *
+ * `facts.salvage` describes what a salvage would keep. Its `report.loss` is null if it would lose
+ * nothing. A verdict's `recovery` is the repair that `--fix` would make, and the `reach` of that
+ * repair is the last entry that it keeps, or 0 if that is unknown.
  */
 import { counted } from "../../../../base/display/counted.ts";
 import { shellPath } from "../../../../base/display/shell-word.ts";
@@ -82,6 +86,8 @@ export function laterWritesWays(facts: DirectoryFacts, { recovery }: Verdict): W
   if (facts.salvage === undefined || !hasExactRepair) return [];
 
   const { loss, index } = facts.salvage.report;
+  // `index` is the last entry that the salvage has applied. The revisions in the damaged file show
+  // that the file had applied at least `appliedIndexMin`.
   const hasLaterWrites = Math.max(index, facts.salvage.appliedIndexMin) > recovery.reach;
   if (loss === null || !hasLaterWrites) return [];
 

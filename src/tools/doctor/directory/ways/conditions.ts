@@ -25,7 +25,10 @@ export function checkCommand(facts: DirectoryFacts): string {
   return doctorCommand({ dataDir: facts.directory, walDir: facts.walDir }) + searchFlag(facts);
 }
 
-/** Returns `--no-search` with a space before it if the user has given that flag, or else nothing. */
+/**
+ * Returns `--no-search` with a space before it if the user has given that flag, or else nothing.
+ * The flag turns off the search for misplaced files (`../elsewhere/find.ts`).
+ */
 export function searchFlag({ skipsSearch }: DirectoryFacts): string {
   return skipsSearch ? " --no-search" : "";
 }
@@ -85,6 +88,8 @@ function freeSpaceWay(facts: DirectoryFacts, fullDirectory: string): WayOut {
  */
 function removeSegmentsWays(facts: DirectoryFacts, { plan }: Verdict): WayOut[] {
   const segments = facts.start?.log.segments ?? [];
+  // A start begins at a `.snap` file, or else at a snapshot's record in the log. With neither, or
+  // if the start fails, the index is 0, which releases no segment.
   const snapshotIndex = (plan?.snapshot ?? plan?.record)?.index ?? 0;
   const released = segments.slice(0, countReleased(segments, snapshotIndex));
   if (released.length === 0) return [];

@@ -74,6 +74,7 @@ export function changeLeaderWay(facts: DirectoryFacts, repairCommands: readonly 
 export function mayPeersHaveQuorum(facts: DirectoryFacts, inferred?: Member): boolean {
   if (areMembersInDoubt(facts)) return true;
   const voterCount = membersOf(facts).filter(({ isLearner }) => !isLearner).length;
+  // A count of 0 means that the files list no voters, so their number is unknown.
   if (voterCount === 0 || voterCount > 2) return true;
   return membershipOf(facts, inferred).self?.isLearner === true;
 }
@@ -82,7 +83,8 @@ export function mayPeersHaveQuorum(facts: DirectoryFacts, inferred?: Member): bo
  * Returns the way that removes the member from its cluster, and adds it again with an empty data
  * directory. That loses nothing while the other members have a quorum.
  *
- * @param inferred the directory's member according to `inferOwner`, if its files do not name it
+ * @param inferred the directory's member if its files do not name it, but the directories of all
+ *   other members leave only this one
  */
 export function replaceWay(facts: DirectoryFacts, inferred: Member | undefined): WayOut {
   const { id, self, peers, endpoints } = membershipOf(facts, inferred);

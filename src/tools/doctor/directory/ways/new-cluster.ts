@@ -47,7 +47,8 @@ interface RestoreTarget {
 
 /**
  * Returns the ways out of a lost majority, with the way that loses least first. The list is empty
- * unless the cluster's outlook is `check-others` or `no-majority`.
+ * unless the cluster's outlook is `check-others` (a quorum needs members whose directories were not
+ * examined) or `no-majority` (there is no quorum even with those).
  */
 export function clusterWays(
   cluster: ClusterVerdict,
@@ -57,7 +58,8 @@ export function clusterWays(
   const { outlook, members, sound } = cluster;
   if (outlook !== "check-others" && outlook !== "no-majority") return [];
 
-  // `--force-new-cluster` needs a member that starts. For a restore, a usable `db` is enough.
+  // `--force-new-cluster` needs a `sound` member, which is running, or can start with all its data.
+  // For a restore, a usable `db` is enough.
   const mostEntriesFirst = (a: ExaminedDirectory, b: ExaminedDirectory): number =>
     lastKeptIndex(cluster, b) - lastKeptIndex(cluster, a);
   const survivor = sound.toSorted(mostEntriesFirst)[0];
@@ -92,7 +94,8 @@ function lastCommittedIndex({ facts }: ExaminedDirectory): number {
 
 /**
  * Returns the last entry that a new cluster gets from a member. The member's log counts only if the
- * member is `sound`: it is running, or can start with all its data.
+ * member is `sound`. Of any other member only `db` counts, and the result is 0 if that is not
+ * usable.
  */
 function lastKeptIndex({ sound }: ClusterVerdict, member: ExaminedDirectory): number {
   if (sound.includes(member)) return lastCommittedIndex(member);

@@ -6,6 +6,10 @@
  * There are two kinds of backups. `doctor` may have found the continuous backup, and then knows its
  * last entry. It knows nothing of the user's snapshot files, so the ways that use such a file have
  * a placeholder for its path, and say which entries it must have.
+ *
+ * The "reach" of a way or a repair is the last entry that it keeps, or 0 if it keeps none. A
+ * verdict's `recovery` is the repair that `--fix` would make, and `lost` is what even that repair
+ * loses, or null (`recovery/verdict/verdict.ts`).
  */
 import { joinPath } from "../../../../base/platform/paths.ts";
 import { shellPath, shellWord } from "../../../../base/display/shell-word.ts";
@@ -41,9 +45,11 @@ export function restoreWays(facts: DirectoryFacts, verdict: Verdict): WayOut[] {
   // If a start succeeds, it keeps more than any backup has.
   if (plan !== undefined) return fromDb;
 
-  // Any backup may have more than a salvage that loses keys, so such a salvage does not count.
+  // Any backup may have more than a salvage (a new `db` from what is left of the damaged one) that
+  // loses keys, so such a salvage does not count.
   const losesKeys = verdict.recovery?.from === "salvage" && facts.salvage!.report.loss !== null;
   const exactRepair = losesKeys ? undefined : verdict.recovery;
+  // `lost.entries` is null if entries may be lost, but no file shows any.
   const keepsAllKnownEntries =
     lost === null || (lost.entries === null && exactRepair !== undefined);
   if (keepsAllKnownEntries) return fromDb;
@@ -69,6 +75,7 @@ export function withBackupWays(
   if (lost === null && backup.index <= localIndex) return ways;
 
   const reach = reachFrom(replayableRanges(facts), backup.index);
+  // `damagedAfter` has the index of the last entry before each damaged part of the log.
   const doesLogContinueBackup =
     reach > backup.index && !historyOf(facts)!.damagedAfter.includes(backup.index);
   const continueWays = doesLogContinueBackup ? [continueBackupWay(facts, backup, reach)] : [];
@@ -164,6 +171,10 @@ function continueSnapshotFileWays(facts: DirectoryFacts, reach: number): WayOut[
   const offeredRanges = rangesWorthTrying(ranges, reach).toReversed();
 
   return offeredRanges.map(({ low, high }, position) => {
+    // A backup that ends directly before the range is normally enough. If damage may lie between
+    // the two, `walnut recover` would stop there, so the backup must have the range's first entry.
+    // If `snapshot restore` has begun this log, at the index `restoredAt`, the backup must be later
+    // than that. For any other log, `restoredAt` is 0.
     const followsDamage = facts.log.state === "damaged" || damagedAfter.includes(low - 1);
     const backupIndexMin = Math.max(followsDamage ? low : low - 1, restoredAt + 1);
 

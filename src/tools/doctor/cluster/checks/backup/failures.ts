@@ -113,6 +113,7 @@ function otherLeaderSteps(
   if (wasTried) return [];
 
   const ageSecondsMax = Math.min(lagSeconds - PAGE_SKEW_SECONDS, READING_AGE_SECONDS_MAX);
+  // `seen` is a member's last reading of the storage. Its `timeline` is 0 if it found no backup.
   const recentReaders = backups.filter(
     ({ page: { seen } }) => seen?.timeline && seen.ageSeconds < ageSecondsMax,
   );
@@ -126,6 +127,14 @@ function otherLeaderSteps(
 /**
  * Returns the ways to a working backup for a cluster whose URL has the backup of another cluster.
  * The cluster can use another URL, take the backup's data, or take the backup over.
+ * `base/reports/backup-rejection.ts` defines the causes. These have steps of their own:
+ *
+ * - `left-over`: This cluster was restored, and gets the backup once the last member of the former
+ *   cluster has stopped.
+ * - `copy`: This cluster comes from `snapshot restore --copy`.
+ * - `other-addresses`: This cluster has all that the backup has, but may be a clone.
+ * - `old-disk`: This cluster is at the addresses of the backup's owner, but lacks writes that the
+ *   backup has. It had no writes of its own up to `rejection.revision`.
  */
 function rejectionSteps(cluster: ClusterView, { member, page, rejection }: Failure): Step[] {
   // If a person must choose between two histories, that choice also decides who gets the backup.
@@ -175,6 +184,7 @@ function rejectionSteps(cluster: ClusterView, { member, page, rejection }: Failu
 /** Returns the step that replaces the cluster's data with the backup's. The caller adds its loss. */
 function takeBackupDataStep({ managesMembers }: ClusterView, url: string): Step {
   const prepare = `stop the clients, check again, and see that \`walnut archive verify ${shellWord(url)}\` passes`;
+  // If autopilot manages the members, empty members restore the backup by themselves.
   const restore = managesMembers
     ? ""
     : `, run \`walnut snapshot restore ${shellWord(url)}\` for each`;

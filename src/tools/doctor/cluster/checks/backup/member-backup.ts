@@ -35,8 +35,9 @@ export function membersOf(backups: readonly MemberBackup[]): RespondingMember[] 
 }
 
 /**
- * Returns the step that moves the leadership to the first candidate that is a working voter, and
- * whose backup has no problem. There is no step without such a candidate.
+ * Returns the step that moves the leadership to the first candidate that is a working voter
+ * (`ClusterView.representatives`), and whose backup has no problem. There is no step without such a
+ * candidate.
  *
  * @param qualification a clause that says why the new leader is expected to upload
  */

@@ -71,7 +71,10 @@ export function differentUrlProblems(backups: readonly MemberBackup[]): Problem[
   ];
 }
 
-/** Reports a backup storage that has no conditional writes. */
+/**
+ * Reports a backup storage that has no conditional writes. `isConditional` is null, and nothing is
+ * reported, until a member has found that out.
+ */
 export function unconditionalProblems(backups: readonly MemberBackup[]): Problem[] {
   const members = membersOf(backups.filter(({ page }) => page.isConditional === false));
   if (members.length === 0) return [];
@@ -110,6 +113,7 @@ export function unencryptedProblems(backups: readonly MemberBackup[]): Problem[]
 
 /** Reports that the members encrypt the backup for different keys, which age calls recipients. */
 export function differentRecipientProblems(backups: readonly MemberBackup[]): Problem[] {
+  // `recipientsId` is a fingerprint of a member's recipients. It is null without encryption.
   const recipientsIds = [...new Set(backups.flatMap(({ page }) => page.recipientsId ?? []))];
   if (recipientsIds.length < 2) return [];
 

@@ -14,8 +14,8 @@
  * batch has been read.
  *
  * If the caller passes `onDamage`, the view survives damaged pages. At the first damage it salvages
- * the readable rows into a temporary copy, and continues in that copy. It does so only once: damage
- * in the copy is an error. The original file is never written.
+ * the readable rows into a temporary copy (`salvaged-file.ts`), and continues in that copy. It does
+ * so only once: damage in the copy is an error. The original file is never written.
  */
 import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.ts";
 import type { Clock } from "../../base/platform/clock.ts";
@@ -149,6 +149,8 @@ export class DatabaseFile implements KeyValueSource {
     const point = databasePoint(transaction);
     this.revision = point.revision;
     this.compactRevision = point.compactRevision;
+    // Only a salvaged copy can have this key. It says that the copy's compact revision is a
+    // stand-in for the real one, which could not be read.
     this.isCompactionKnown =
       transaction.bucket(META_BUCKET)?.get(META_KEYS.unknownCompaction) === undefined;
     this.applied = { consistentIndex: point.consistentIndex, term: point.term };
@@ -370,6 +372,8 @@ export class DatabaseFile implements KeyValueSource {
     const sorter = new KeySorter(disk, temporaryDirectory, sorterLimits);
     this.#sorters.add(sorter);
     try {
+      // This is the encoded revision at which the next step begins, or undefined after the last
+      // row.
       let nextStart: Uint8Array | undefined = revisionBytes(0, 0);
       while (nextStart !== undefined) {
         nextStart = this.#current.keyBucket.scanIntoSorter(sorter, nextStart, options);

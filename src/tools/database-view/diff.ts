@@ -119,8 +119,9 @@ async function relateHistories(
 }
 
 /**
- * Whether both databases have applied the log up to the same entry. Term 1 proves nothing: every
- * restored database is at the same entry of that term, whatever its snapshot was.
+ * Whether both databases have applied the log up to the same entry. Index 0 means that no entry is
+ * recorded as applied. Term 1 proves nothing either: every restored database is at the same entry
+ * of that term, whatever its snapshot was.
  */
 function haveAppliedSameEntries(
   { applied: a }: DatabaseFile,

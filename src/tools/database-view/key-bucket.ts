@@ -182,8 +182,9 @@ export class KeyBucket {
   }
 
   /**
-   * Reads the newest version of each key. None of the keys may be deleted. If the scan has recorded
-   * the offsets of all rows, they are read from there, which is faster than searching the tree.
+   * Reads the newest version of each key that the sorter has yielded. None of the keys may be
+   * deleted. If the scan has recorded the offsets of all rows, they are read from there, which is
+   * faster than searching the tree.
    */
   readNewestVersions(histories: readonly KeyHistory[]): readonly KeyValue[] {
     const { file, transaction } = this.#source;

@@ -98,6 +98,7 @@ export class KeySorter {
     records[record + IS_DELETION] = isDeletion ? 1 : 0;
     records[record + STORED_BYTES] = storedBytes;
     records[record + VALUE_BYTES] = valueBytes;
+    // No version is at offset 0 of the file, so 0 stands for an unknown offset.
     records[record + OFFSET] = offset ?? 0;
 
     this.#collectedCount++;

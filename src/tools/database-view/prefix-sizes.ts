@@ -284,6 +284,7 @@ function mergeSurplusParts(
   let prefixes = 0;
   for (const part of parts.slice(partsMax - 1)) {
     addAmount(amount, part.amount);
+    // A part of the kinds `all` and `directly` has the count 0, but stands for one prefix.
     prefixes += Math.max(1, part.prefixes);
   }
   const mergedPart: Part = { prefix: rootPrefix, kind: "others", prefixes, amount };

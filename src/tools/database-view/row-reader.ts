@@ -15,7 +15,10 @@ import type { KeySummary } from "./key-run.ts";
 /** Rows with at most this many bytes between them are read with one system call. */
 const GAP_BYTES_MAX = 1024;
 
-/** A version that is not a deletion, and whose offset is known. */
+/**
+ * A version that is not a deletion, and whose offset is known. `main` and `sub` are the two parts
+ * of its revision. That revision is the key of its row, and begins at `offset`.
+ */
 export type LocatedRow = Pick<KeySummary, "main" | "sub" | "newestBytes"> & {
   readonly offset: number;
 };

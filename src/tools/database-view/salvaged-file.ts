@@ -27,6 +27,7 @@ interface SalvagedFileDependencies {
 export function isDamage(error: unknown): boolean {
   if (error instanceof BoltError) {
     const { code } = error;
+    // A locked or closed file, or one in an unsupported version of the format, may well be intact.
     return code !== "BOLT_LOCKED" && code !== "BOLT_CLOSED" && code !== "BOLT_VERSION";
   }
   if (error instanceof MvccError) return error.code === "MVCC_CORRUPT";
@@ -69,6 +70,7 @@ export async function maybeSalvage(
     return copy;
   } catch (error) {
     await copy?.close();
+    // The file cannot be salvaged. The caller then reports the damage that it has met itself.
     if (error instanceof SalvageError) return undefined;
     throw error;
   }

@@ -29,6 +29,7 @@ export async function fetchSnapshot(
       onProgress,
     );
     if (checksum === "right") return file;
+    // The checksum is the last part of a snapshot, so a transfer without it is incomplete.
     const why = checksum === "missing" ? "ended early" : "does not match its SHA-256";
     throw new ViewError(
       "VIEW_TRANSFER",

@@ -17,7 +17,9 @@ export interface SizesReport {
   readonly bytes: number;
   readonly file: FileParts;
   readonly revision: number;
+  /** The revision of the last compaction, or 0 if there was none. */
   readonly compactRevision: number;
+  /** False if damage has made the revision of the last compaction unreadable. */
   readonly isCompactionKnown: boolean;
   /** The number of keys that exist. */
   readonly keys: number;

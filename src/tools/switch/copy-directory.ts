@@ -63,6 +63,7 @@ export async function copyAndClose(disk: Disk, source: DiskFile, to: string): Pr
     const lastChunkOffset = size - (size % CHUNK_BYTES);
     for (let offset = lastChunkOffset; offset >= 0; offset -= CHUNK_BYTES) {
       const chunk = await readStableChunk(source, offset, buffers);
+      // `truncate` has filled the target with zeros already.
       if (!chunk.equals(ZERO_CHUNK)) await target.write([chunk], offset);
     }
   } finally {

@@ -10,7 +10,8 @@
  * 2. The replay from entry 1, or from an earlier snapshot, applies the clients' earlier requests.
  *    It shows whether both servers apply them alike, which matters while they share a cluster.
  *
- * The member's own files are only read.
+ * The member's own files are only read. A result that could not be obtained is an `Unknown`, which
+ * has the reason (`doctor/cluster/facts.ts`).
  */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -117,12 +118,14 @@ export function runOnCopy(
 
   const run = async (directory: string): Promise<DryRun> => {
     const copy = layoutOf(directory);
+    // `held` has a disk on which the log's segments stay readable, even if etcd purges them.
     const target = await withHeldLog(dependencies, layout.walDir, (held) =>
       copyMember(held, member, copy),
     );
     const facts = await dependencies.withProgress("Reading", (show) =>
       readLayout(dependencies, copy, { onProgress: (_, done, total) => show(done, total || done) }),
     );
+    // `refusal` is the error with which a start of Walnut would fail, if it would.
     const { refusal } = judge(facts);
     if (refusal === undefined) return replayCopy(dependencies, copy, target, base);
 
@@ -170,6 +173,7 @@ async function copyMember(
 }
 
 async function askHash(client: Client, endpoint: string): Promise<Target> {
+  // The revision 0 stands for the newest revision, here and in the replay's `hashKv`.
   const { hash, compactRevision, header } = await client.hashKv(endpoint, 0);
   const { raftIndex } = await client.status(endpoint);
   return { value: hash, revision: header?.revision ?? 0, compactRevision, index: raftIndex };
@@ -253,9 +257,12 @@ async function replayAndCompare(
     replay(dependencies, {
       walDir: copy.walDir,
       database: replayedPath(copy),
-      // A start checks the page checksum, too.
+      // In a `db` that Walnut has written, the sum of the page checksums shows whether the disk has
+      // lost a write. A start checks that sum, so the replay does, too.
       pageSum: "check",
       ...(base === undefined ? {} : { base }),
+      // The commit index in the copied log may lag behind the one that etcd has reported. With 0,
+      // the replay goes by the log alone.
       committedTo: isKnown(target) ? target.index : 0,
       onProgress: ({ bytesDone, bytesTotal }) => show(bytesDone, bytesTotal),
       onStart: async (store) => {

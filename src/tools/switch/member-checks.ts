@@ -4,6 +4,10 @@
  * checks judge what was read from the running members, and the result of a dry run on a copy of
  * that directory (`dry-run.ts`). They do no I/O.
  *
+ * Each check returns an `Outcome`, as those of `walnut doctor` do (`doctor/cluster/finding.ts`). It
+ * has a few words on what was `seen`, the problems or `findings`, the `gaps` that could not be
+ * checked this time, and the `limits` that no run can check.
+ *
  * The checks of the settings, the service and the memory need the server's flags and limits, so
  * they are in `cli/switch/`.
  */
@@ -71,6 +75,7 @@ export function checkCluster({ cluster, health, own }: SwitchedMember): Outcome 
   const gaps = health.checks.flatMap(({ notChecked }) => notChecked);
   const limits = health.checks.flatMap(({ notCovered }) => notCovered);
 
+  // A doubtful voter has not responded to this check, but may still be running.
   const { majority, doubtfulVoters } = cluster;
   const otherVoterCount = cluster.respondingVoters.filter((voter) => voter !== own).length;
   const lacksQuorum = otherVoterCount < majority;

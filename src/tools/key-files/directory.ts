@@ -112,6 +112,7 @@ class DirectoryReader {
       if (stats.size > VALUE_BYTES_MAX) {
         throw invalidFileError(location, "this file is larger than any server accepts");
       }
+      // A file has no lease, and the line 0 says that the key stands for a whole file.
       yield { key, value: readValue(path, location), lease: 0n, line: 0 };
     }
   }

@@ -10,7 +10,8 @@ import { quoteBytes } from "../../base/go/go-quote.ts";
 /**
  * - `KEY_FILE_INVALID`: The file cannot be read, has a syntax error, repeats a key, is too large,
  *   or has another program's format.
- * - `KEY_FILE_INCOMPLETE`: `walnut export` has masked or decoded a value, so its bytes are missing.
+ * - `KEY_FILE_INCOMPLETE`: `walnut export` has masked the credentials in a value, or has written it
+ *   as a decoded object of Kubernetes. So its stored bytes are missing.
  */
 export class KeyFileError extends CodedError<"KEY_FILE_INVALID" | "KEY_FILE_INCOMPLETE"> {
   override readonly name = "KeyFileError";
@@ -26,7 +27,10 @@ export class MalformedFileError extends KeyFileError {
   }
 }
 
-/** Returns a location such as `flags.yaml, line 3`. For line 0, it is only the name. */
+/**
+ * Returns a location such as `flags.yaml, line 3`. Line 0 stands for a whole file, whose location
+ * is only its name.
+ */
 export function locationOf(name: string, line: number): string {
   return line === 0 ? name : `${name}, line ${line}`;
 }

@@ -75,6 +75,7 @@ export function maybeKeyValueOfLine(
   if (!hasPrefix(key, prefix)) return undefined;
 
   const lease = leaseOf(fields, location);
+  // A key with a lease belongs to a running program and is never imported, so it needs no value.
   const value = lease === 0n ? valueOfLine(fields, key, json, location) : NO_BYTES;
   return { key, value, lease, line };
 }
@@ -87,6 +88,7 @@ export function maybeKeyValueOfLine(
 function fieldsOfLine(json: string, location: string): Fields {
   const fields = maybeParsedLine(json, location);
   if (!isObject(fields)) {
+    // This is the first line of a list that is spread over several lines.
     if (json === "[") {
       throw invalidFileError(
         location,
@@ -126,6 +128,8 @@ function maybeParsedLine(json: string, location: string): unknown {
  * @throws KeyFileError if the line lacks them: its value is missing, masked, decoded or encrypted
  */
 function valueOfLine(fields: Fields, key: Uint8Array, json: string, location: string): Uint8Array {
+  // `export` writes the field `object` if it has decoded an object of Kubernetes, and the field
+  // `masked` if it has hidden credentials.
   const isDecoded = "object" in fields;
   if ("masked" in fields) {
     throw incompleteValueError(

@@ -67,6 +67,7 @@ export function* keysOfMap(
   const entries =
     syntax === "json" ? entriesOfJson(lineFeedText, name) : entriesOfYaml(lineFeedText, name);
   const seenKeys = new Set<string>();
+  // These are the top-level fields by which the format of another program can be recognized.
   const foreignFields: Record<string, unknown> = {};
 
   for (const entry of entries) {

@@ -51,7 +51,8 @@ export function hasKeyFileName(path: string): boolean {
 }
 
 /**
- * Reads a whole key file into memory. Keys with a lease are left out.
+ * Reads a whole key file into memory. Keys with a lease are left out, because they belong to a
+ * running program, as a lock does.
  *
  * @throws KeyFileError
  */
@@ -91,6 +92,7 @@ export async function* readKeyFile(
 
     const stream = createReadStream(path);
     for await (const batch of readKeyStream(stream, path, options)) {
+      // A pipe has the size 0, so there is no total for its progress.
       if (stats.size > 0) options.onProgress?.(stream.bytesRead, stats.size);
       yield batch;
     }

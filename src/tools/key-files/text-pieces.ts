@@ -48,6 +48,8 @@ export async function* textPieces(
     firstByte ??= chunk[0];
 
     // A piece ends at the last line feed of a chunk, unless that is the first chunk to have one.
+    // That chunk may have only one whole line, and the first piece needs two. An `end` of 0 means
+    // that no piece ends in this chunk.
     const isUtf8 = (firstByte ?? 0) < UTF16_MARK_BYTE_MIN;
     const linesEnd = isUtf8 ? chunk.lastIndexOf(LINE_FEED) + 1 : 0;
     const end = hasWholeLine ? linesEnd : 0;

@@ -75,6 +75,8 @@ export function yamlEntry(keyValue: KeyAndValue, mask: MaskedValue | undefined):
 /** Parses a value that is a JSON map or list, if an import would store the same bytes for it. */
 function maybeNested(value: Uint8Array): unknown {
   const text = textOf(value);
+  // An import could take a nested value that contains `MASKED_MARK` for a masked value, and reject
+  // it. As a string, the same value is accepted.
   if (!/^[[{]/.test(text) || text.includes(MASKED_MARK)) return undefined;
 
   const json = maybeJson(text);
@@ -84,6 +86,7 @@ function maybeNested(value: Uint8Array): unknown {
 
 /** Whether the reader gets exactly this key and value from a YAML entry. */
 function isReadBackAs(entry: string, { key, value }: KeyAndValue): boolean {
+  // `export` escapes control characters for a terminal. The entry must be right in that form.
   const text = escapeLines(entry);
   // At the start of a file, these characters would be a byte order mark, or announce JSON.
   if (text.startsWith("\ufeff") || text.startsWith("{")) return false;

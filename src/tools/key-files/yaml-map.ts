@@ -259,6 +259,7 @@ export class YamlMap {
         "the value is empty, because & begins an anchor; quote what begins with &",
       );
     }
+    // A `#` without a space after it, as in `color: #fff`, was probably meant as the value.
     if (/^[ \t]*#\S/.test(this.#text.slice(start, start + 80))) {
       this.#reject(
         node,

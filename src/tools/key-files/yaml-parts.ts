@@ -130,8 +130,11 @@ export class YamlParts {
   #takeFinishedEntries(): ParsedNode[] {
     // The parser's stack has the document, and then the document's top-level node.
     const map = this.#parser.stack[1];
+    // Only a map in the indented style is split. Its last entry may be unfinished, and so stays in
+    // the parser.
     if (map?.type !== "block-map" || map.items.length < 2) return [];
-    // Until the last entry has a key, the parser may still add a comment to the entry before it.
+    // Until the last entry has a key, which its separator `sep` shows, the parser may still add a
+    // comment to the entry before it.
     if (map.items.at(-1)!.sep === undefined) return [];
     const finishedMap = { ...map, items: map.items.splice(0, map.items.length - 1) };
 

@@ -98,8 +98,9 @@ async function hasDatabase({ disk }: DbDependencies, { db }: DbSource): Promise<
 }
 
 /**
- * Calls `work` in a read transaction. If that fails, it tries again with what can be salvaged from
- * the damaged database.
+ * Calls `work` in a read transaction. If the source has `viewOf`, the read uses that view, which
+ * does not change while a member writes (`log-source.ts`). If the read fails, it tries again with a
+ * salvaged view, which has what is left of the damaged database.
  */
 async function withRead<Value>(
   dependencies: DbDependencies,

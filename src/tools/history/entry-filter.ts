@@ -69,6 +69,7 @@ export class EntryFilter {
 
   #mayChangeKeys(request: InternalRaftRequest, keys: KeyInterval): boolean {
     if (request.leaseRevoke !== undefined) {
+      // A revocation deletes the keys of its lease, so it counts if a wanted key was attached.
       const hadWantedKey = this.#leasesOfKeys.delete(request.leaseRevoke.ID);
       return hadWantedKey;
     }

@@ -29,7 +29,10 @@ import type { TimeBounds } from "./time-text.ts";
 /** The tolerated difference between the clocks of the members and of the machine with the files. */
 export const CLOCK_DIFFERENCE_MS = 60_000;
 
-/** This many chunks of a log are read in advance, to see whether its first IDs have exact times. */
+/**
+ * This many chunks of a log are read in advance, to see whether its first IDs have exact times. A
+ * chunk is what `LogReader` reads between two calls of `onPause`.
+ */
 const SAMPLE_CHUNKS = 4;
 
 /** In a followed log, bounds that are closer together than this are shown as one time. */
@@ -61,7 +64,9 @@ export class EntryTimes {
 
   // These fields describe the current segment.
   #segmentSequence = 0;
+  /** When the entries arrived in the archive. It is undefined if the source has no such times. */
   #arrivals: Arrivals | undefined;
+  /** The bounds from the Kubernetes objects. It is undefined if their clock cannot be trusted. */
   #objectTimes: ObjectTimes | undefined;
   /** Entries after this index may have been appended after the file's time was read. */
   #lastDatedIndex = Infinity;
@@ -72,7 +77,10 @@ export class EntryTimes {
   #isExact = false;
   #requestMs = 0;
 
-  /** The current entry and all later entries were written after this time. */
+  /**
+   * The current entry and all later entries were written after this time. It is 0 if no such time
+   * is known.
+   */
   #sinceMs = 0;
   /** The times of the last two polls of a followed log. It is undefined before the first wait. */
   #polls: { readonly previousMs: number; readonly latestMs: number } | undefined;
@@ -177,7 +185,7 @@ export class EntryTimes {
     }
 
     // If an ID is much older than the records before it, it does not have the time of its request,
-    // even if it seemed to come from Walnut.
+    // even if it seemed to come from Walnut, for which `source` is `clock` (`request-times.ts`).
     const isCurrent = request.ms + CLOCK_DIFFERENCE_MS >= this.#sinceMs;
     this.#isExact = request.source === "clock" && isCurrent;
     this.#requestMs = request.ms;
@@ -189,6 +197,7 @@ export class EntryTimes {
     if (this.#isExact) return { after: this.#requestMs, before: this.#requestMs };
 
     if (this.#polls !== undefined) {
+      // The log is being followed, so the entry has appeared since the poll before the latest.
       const now = this.#clock.wallNow();
       const { previousMs } = this.#polls;
       return { after: now - previousMs < EXACT_MS ? now : previousMs, before: now };

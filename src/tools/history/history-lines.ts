@@ -99,6 +99,8 @@ function* shownVersions(
     const decoded =
       value === undefined ? undefined : readShownValue(textFromUtf8(key), value, { showSecrets });
     const object = decoded?.kind === "object" ? decoded.object : undefined;
+    // `masked` is set if credentials were found in the value. A `damaged` Kubernetes object cannot
+    // be searched for credentials, so it counts as secret, too (`../kubernetes/shown-value.ts`).
     const isSecret = decoded?.masked !== undefined || (decoded?.kind === "damaged" && !showSecrets);
 
     let changes: readonly string[] = [];

@@ -56,7 +56,7 @@ export async function indexAtTime(
 
 /** Dates each request of a log, and compares its bounds with the wanted time. */
 class TimeSearch extends IgnoringReceiver {
-  /** The first entry that was read. */
+  /** The first entry that was read, or 0 if none was read yet. */
   firstIndex = 0;
   /** The last request that was certainly made by the wanted time, and the last that may have been. */
   low = 0;
@@ -96,6 +96,7 @@ class TimeSearch extends IgnoringReceiver {
     if (this.firstIndex === 0) this.firstIndex = index;
     if (type !== EntryType.normal || !this.#parts.read(bytes, dataStart, dataEnd)) return;
     this.#times.onEntry(this.#parts, bytes, index);
+    // The member is -1 for an entry without a request ID, such as a new leader's empty entry.
     if (this.#times.member < 0) return;
 
     const { after, before } = this.#times.bounds();

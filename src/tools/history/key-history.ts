@@ -95,7 +95,7 @@ export async function readKeyHistory(
   let matched = db.kind === "known" ? matchHistory(key, db, entries) : undefined;
   if (matched?.isComplete === true) return { versions: matched.versions, notes };
 
-  // 2. Replay.
+  // 2. Replay. It looks the key up only after the entries in `log`, so it needs all of them.
   if (scratch !== undefined && options.skipsReplay !== true && !log.hasOmittedEntries) {
     const versions = await maybeReplayKey(dependencies, source, key, log, {
       scratch,
@@ -159,6 +159,8 @@ function matchHistory(
   const unclearIndexes: number[] = [];
   for (const [position, match] of matchVersions(key, rows, appliedEntries).entries()) {
     const entry = appliedEntries[position]!;
+    // An `older` entry has made a version that a compaction has removed from `db`. An entry of the
+    // kind `perhaps` has either done that or changed nothing (`match-entries.ts`).
     switch (match.kind) {
       case "row":
         entriesByRow.set(match.row, entry);
@@ -198,6 +200,8 @@ function inferVersions(
   const versions: KeyVersion[] = [];
   let facts = initialFacts;
   for (const entry of entries) {
+    // These are all things that the request can have done to the key: nothing, a deletion, or one
+    // of its puts.
     const effects = effectsOn(key, entry.request, facts, entry.applied);
     const changes = effects.filter((effect) => effect !== "nothing");
     if (changes.length === 0) continue;
@@ -222,7 +226,7 @@ function inferVersions(
 /**
  * Drops the entries that were rejected, and adds the known outcomes to the other entries.
  *
- * @param marks what is known about the outcome of each entry
+ * @param marks what is known about the outcome of each entry (`outcomes/marks.ts`)
  */
 function withOutcomes(entries: readonly TouchingEntry[], marks: Marks): TouchingEntry[] {
   return entries.flatMap((entry): TouchingEntry[] => {

@@ -136,7 +136,7 @@ class LogPrinter extends IgnoringReceiver {
   #shownIndex = 0;
   /** The index of the newest snapshot whose record was read. */
   #snapshotIndex = 0;
-  /** Why entries are missing before the next entry, if that is known. */
+  /** The damage or the purge that the reader has reported since the last entry, if any. */
   #gapCause: "damage" | "purge" | undefined;
   /** The indexes in the names of the oldest segment, and of the first segment that was read. */
   readonly #oldestSegmentIndex: number;
@@ -240,6 +240,8 @@ class LogPrinter extends IgnoringReceiver {
     } else if (index > this.#lastIndex + 1) {
       this.#noteGap(index);
     }
+    // This is the oldest entry that the log has if it is the first to be read, and nothing was
+    // skipped or lost before it.
     const isOldestEntry =
       this.#lastIndex === 0 &&
       this.#gapCause === undefined &&
@@ -343,7 +345,7 @@ class LogPrinter extends IgnoringReceiver {
   /**
    * Notes that the entries before `nextIndex` are missing, if the gap begins in the wanted range. A
    * gap comes from a purge, from a snapshot, from damage, or from an archiver that has not copied
-   * the log for too long.
+   * the log for too long. An archiver is the process that keeps a copy of a member's log.
    */
   #noteGap(nextIndex: number): void {
     const lastRead = this.#lastIndex;
@@ -366,6 +368,8 @@ class LogPrinter extends IgnoringReceiver {
   #noteReplaced(low: number, high: number): void {
     const first = Math.max(low, this.#fromIndex);
     const last = Math.min(high, this.#lastIndex, this.#toIndex);
+    // `ReplacedEntries` takes any gap in the indexes for a snapshot. After damage or a purge, the
+    // gap has that cause instead.
     if (first > last || this.#gapCause !== undefined) return;
     this.#output.note(
       `entries ${first} to ${last} may have had no effect: a new leader's snapshot replaced them`,
@@ -393,6 +397,7 @@ class LogPrinter extends IgnoringReceiver {
   /** Writes all waiting lines, and marks the lines whose entries are not known to be committed. */
   async #writeRemainingLines(): Promise<void> {
     const committedTo = Math.max(this.#commitIndex, this.#options.committedTo ?? 0);
+    // In a cluster with a single member, every entry in the log counts as committed.
     await this.#writeLinesUpTo(this.#names.isSingle ? Infinity : committedTo);
     if (this.#buffer.lineCount === 0 || this.#isOutputClosed) return;
 

@@ -69,6 +69,8 @@ export async function logSourceOf(disk: Disk, { layout, archive }: FoundLog): Pr
   const source = { walDir: layout.walDir, snapDir: layout.snapDir, db: layout.dbPath };
   if (archive === undefined) return source;
 
+  // An archive may have files of times, which record when its entries were copied. The last of
+  // those records, `lastArrival`, also shows where the archive's log ends.
   const hasTimes = (await listTimes(disk, archive)).length > 0;
   const snapshots = await listSnapshots(disk, archive);
 

@@ -40,8 +40,11 @@ export function matchVersions(
   rows: readonly KeyRow[],
   entries: readonly MatchableEntry[],
 ): readonly Match[] {
+  // Element `n` is what is known about the key once the first `n` rows exist.
   const factsByRowCount = [undefined, ...rows].map(factsAfter);
 
+  // A step is one thing that the entry can have done. `before` and `after` are the numbers of rows
+  // that exist before and after the entry.
   const stepsFrom = (entryPosition: number, before: number): Step[] => {
     const { request, mayBeRejected, applied } = entries[entryPosition]!;
     const facts = factsByRowCount[before]!;

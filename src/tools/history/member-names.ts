@@ -110,7 +110,7 @@ export class MemberNames {
     return member === undefined ? shortIdOf(id) === shortId : member.id === id;
   }
 
-  /** Follows a configuration change. */
+  /** Follows a configuration change. An update changes only peer URLs, so it keeps the name. */
   onConfChange(data: Uint8Array): void {
     try {
       const { type, nodeId, context } = decodeConfChange(data);

@@ -38,6 +38,7 @@ export class MemberSearch {
 
   /** Returns the message for a member that was not found, which lists the known members. */
   describeFailure(): string {
+    // The text of an unknown member begins with an ellipsis, which `--member` would not accept.
     const known = [...this.#seenShortIds].map((id) => this.#names.textOf(id).replace("…", ""));
     const advice =
       known.length === 0

@@ -66,10 +66,13 @@ export async function maybeReplayKey(
       onProgress: ({ bytesDone, bytesTotal }) => onProgress(bytesDone, bytesTotal),
       onEntry,
     });
+    // A replay that has stopped at damage or at a gap may have missed later versions.
     return end === undefined || end.kind === "end" ? versions : undefined;
   } catch (error) {
     if (error instanceof ReplayError) return undefined;
 
+    // A damaged base only rules out the replay. Without a base, the error is about the scratch
+    // database itself, and is thrown.
     const isDamage = error instanceof BoltError || error instanceof MvccError;
     if (isDamage && start.base !== undefined) return undefined;
 

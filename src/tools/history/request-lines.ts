@@ -93,10 +93,14 @@ export class RequestLines {
   readonly #names: MemberNames;
   readonly #timeText: TimeText;
   readonly #filter: EntryFilter;
+  /** Describes the writes of a Kubernetes API server, such as `delete Pod shop/web-1`. */
   readonly #summaries: RequestSummaries;
   readonly #timeWidth: number;
 
-  /** The columns time, member and user of the previous line, and the values that they show. */
+  /**
+   * The columns time, member and user of the previous line, and the values that they show. The
+   * initial values match no entry.
+   */
   #cachedColumns: Uint8Array = new Uint8Array(0);
   #cachedValues = { after: -1, before: -1, member: -2, user: "", namesVersion: -1 };
 
@@ -169,6 +173,7 @@ export class RequestLines {
     try {
       decoded = decodeRaftRequest(data);
     } catch (error) {
+      // A filter by key or by lease can select only a decoded v3 request.
       if (!this.#filter.needsRequest) this.#addUndecodable(index, user, data, error);
       return;
     }
@@ -249,7 +254,9 @@ export class RequestLines {
   }
 
   #addJsonLine(index: number, user: string, request: unknown, summary?: string): void {
+    // This is the lowest 16 bits of the member's ID, or -1 if the entry has no request ID.
     const { member } = this.#times;
+    // A mark says what is known about the outcome of a request (`outcomes/marks.ts`).
     const mark = this.#options.admission?.marks.of(index);
     const line = {
       index,
@@ -292,6 +299,7 @@ export class RequestLines {
 
   /** Returns the outcome in brackets, if the line needs to show it, and the line feed. */
   #endOfTextLine(index: number, showsBranches: boolean): string {
+    // Without outcomes, the mark `applied` stands in, because its text is empty.
     const text = markText(this.#options.admission?.marks.of(index) ?? "applied", showsBranches);
     return text === "" ? "\n" : `  [${text}]\n`;
   }

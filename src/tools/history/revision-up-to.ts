@@ -64,6 +64,7 @@ class LastWriteCollector extends IgnoringReceiver {
     this.writes = this.writes.filter((write) => write.index < index);
 
     if (type !== EntryType.normal || !this.#parts.read(bytes, dataStart, dataEnd)) return;
+    // The field numbers from `put` to `txn` are those of puts, deletions and transactions.
     if (this.#parts.kind < RequestField.put || this.#parts.kind > RequestField.txn) return;
     const decoded = decodeRaftRequest(bytes.slice(dataStart, dataEnd));
     if (decoded.kind !== "v3") return;

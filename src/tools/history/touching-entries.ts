@@ -130,6 +130,7 @@ class TouchingCollector extends IgnoringReceiver {
   }
 
   result(): TouchingEntries {
+    // In a cluster with a single member, every entry in the log counts as committed.
     const lastCommitted = this.#names.isSingle
       ? this.#lastIndex
       : Math.max(this.#commitIndex, this.#committedTo);
@@ -230,6 +231,7 @@ class TouchingCollector extends IgnoringReceiver {
       user,
       request,
       size: data.length,
+      // A request names a user only with authentication, and that user may lack the permission.
       mayBeRejected: user !== "" || this.#hadAlarm,
     });
     this.#entryBytes += data.length;
@@ -249,8 +251,8 @@ class TouchingCollector extends IgnoringReceiver {
   }
 
   /**
-   * Drops the entries from `low` to `high`, which a snapshot has replaced, and any after
-   * `lastIndex`.
+   * Drops the entries from `low` to `high`, which a leader's snapshot has replaced, and any after
+   * `lastIndex`, where the log now ends.
    */
   #dropReplaced(low: number, high: number, lastIndex: number): void {
     const isReplaced = ({ index }: TouchingEntry): boolean => low <= index && index <= high;

@@ -24,7 +24,8 @@ import { ObjectTimes, type Stamp } from "./object-times.ts";
 /**
  * A stamp is judged by its neighbours, and the stamps at the ends of a segment need neighbours,
  * too. So the previous segment contributes its stamps back to this many Lease objects, and the next
- * segment contributes this many chunks.
+ * segment contributes this many chunks. A chunk is what `LogReader` reads between two calls of
+ * `onPause`.
  */
 const PREVIOUS_LEASE_STAMPS = 200;
 const NEXT_SEGMENT_CHUNKS = 2;
@@ -124,7 +125,8 @@ class StampCollector extends IgnoringReceiver {
 
     if (type !== EntryType.normal || !this.#parts.read(bytes, dataStart, dataEnd)) return;
     this.#requestTimes.read(this.#parts, bytes);
-    // Walnut's entries have exact times, and need no stamps.
+    // The source `clock` means that Walnut has put the exact time into the request's ID
+    // (`../request-times.ts`). Such an entry needs no stamp.
     if (this.#requestTimes.source === "clock") return;
 
     const written = maybeWrittenValue(this.#parts, bytes, dataStart, dataEnd);
@@ -153,6 +155,8 @@ function maybeStampOf(index: number, { verb, value }: WrittenValue): Stamp | und
   const seconds = newestTime(facts);
   if (seconds === 0) return undefined;
 
+  // Only a Lease object has a time of renewal. A plain put does not say whether it creates its
+  // object, so it counts as a creation if the object has no later time than that of its creation.
   if (facts.renewedAt > 0) return { index, seconds, of: "lease" };
   const isCreation = verb === "create" || (verb === "put" && seconds === facts.createdAt);
   return { index, seconds, of: isCreation ? "creation" : "change" };

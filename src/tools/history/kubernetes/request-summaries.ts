@@ -36,7 +36,7 @@ const ANONYMOUS_MANAGERS = ["", "unknown", "before-first-apply", "ancient-change
 /** The times in the last write of a key, in seconds since 1970. */
 interface LastWrite {
   readonly newestSeconds: number;
-  /** The object's `deletionTimestamp`, or 0 if it has none. */
+  /** When the deletion of the object was requested, or 0 if it was not. */
   readonly deletedAt: number;
 }
 
@@ -47,7 +47,11 @@ export class RequestSummaries {
   readonly #lastWritesByKey = new Map<string, LastWrite>();
   /** The kinds of the objects so far, by the part of their keys before the namespace and the name. */
   readonly #kindsByPrefix = new Map<string, string>();
-  /** All writes that are not remembered are older than this time, in milliseconds since 1970. */
+  /**
+   * All writes that are not remembered are older than this time, in milliseconds since 1970. It is
+   * Infinity if no such time is known. An update of a key that is not remembered then names no
+   * client.
+   */
   #unseenUntilMs = Infinity;
   #hasBegun = false;
 
@@ -106,7 +110,8 @@ export class RequestSummaries {
     facts: ObjectFacts,
     time: TimeBounds,
   ): string {
-    // A time in the object is new if it is after `seenSeconds`, and fits the time of the entry.
+    // A time in the object is new if it is after `seenSeconds`, and fits the time of the entry. A
+    // created object has no earlier write that could have been missed, so its limit is 0.
     const lastWrite = this.#seesEachWrite ? this.#lastWritesByKey.get(key) : undefined;
     const unseenSeconds = verb === "create" ? 0 : this.#unseenUntilMs / 1000;
     const seenSeconds = lastWrite?.newestSeconds ?? unseenSeconds;

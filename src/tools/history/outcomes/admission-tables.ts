@@ -4,6 +4,10 @@
  * members. The result is the request's mark, which says what is known about its outcome
  * (`marks.ts`). Permissions and members are checked with the server's own code.
  *
+ * The mark `admitted` means that no permission check and no alarm has rejected the request, which
+ * may still have failed for another reason. The mark `unconditional` belongs to a request that is
+ * never rejected, and so does not depend on the tables.
+ *
  * The tables usually come from a database. They are exact for the entries after that database's
  * last entry. For earlier entries, they are only presumed to have been the same (`admission.ts`).
  */
@@ -160,6 +164,7 @@ export class AdmissionTables {
     if (request.alarm !== undefined) return this.#onAlarm(request.alarm);
     if (isAuthKind(kind)) return this.#onAuthRequest(request);
     if (this.state.alarms.has(AlarmType.CORRUPT)) return "rejected:SERVER_CORRUPT";
+    // A compaction fails if its revision is compacted or in the future. The tables cannot tell.
     if (request.compaction !== undefined) return "admitted";
     if (request.leaseGrant !== undefined) {
       return this.#onLeaseGrant(request.leaseGrant, request.header?.ID ?? 0n);
@@ -237,7 +242,8 @@ export class AdmissionTables {
     const exists = this.#existsBeforeGrantOrRevoke(ID);
     if (exists === true) return "rejected:LEASE_EXISTS";
 
-    // The lease exists now, even if this grant has failed because the lease existed before.
+    // The lease exists now, even if this grant has failed because the lease existed before. It is
+    // certainly new if the server has generated its ID.
     const isNew = exists === false || isGeneratedLease(ID, requestId);
     this.#setLease(ID, { exists: true, owner: isNew ? NO_OWNER : undefined });
     return isNew ? "applied" : "admitted";
@@ -307,6 +313,8 @@ export class AdmissionTables {
       return undefined;
     });
 
+    // A read at a given revision fails if that revision is compacted or in the future. A put that
+    // keeps the value or the lease fails if its key is missing.
     let mayFail = readsAtRevision;
     let usesMissingLease = false;
     for (const write of writes) {
@@ -326,7 +334,13 @@ export class AdmissionTables {
     return request.txn.compare.length === 0 ? "then" : "accepted";
   }
 
-  /** Notes that the caller may attach a key to a lease. Returns whether that lease exists, if known. */
+  /**
+   * Notes that the caller may attach a key to a lease. Returns whether that lease exists, if that
+   * is known.
+   *
+   * The `owner` of a lease is the only caller that has attached keys to it. It is `NO_OWNER` until
+   * a key is attached, and undefined if the keys may be anybody's (`known-state.ts`).
+   */
   #attachKey(lease: bigint): boolean | undefined {
     const { exists, owner } = this.#factsOfLease(lease);
     if (!this.isExact && this.state.isStoredOnly(lease)) {

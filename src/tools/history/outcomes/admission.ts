@@ -46,7 +46,10 @@ export class Admission {
    */
   readonly #divergences: Map<number, number>;
 
-  /** Tells from the request IDs whether Walnut has received a request. */
+  /**
+   * Tells from the request IDs whether Walnut or etcd has received a request. Its `source` is
+   * `clock` for Walnut, `counter` for etcd, or `unknown`. Its times are not used here.
+   */
   readonly #senders = new RequestTimes(0);
   #commitIndex = 0;
   /** The first entry of each term. It tells a repeated entry from an entry of a new leader. */
@@ -113,6 +116,7 @@ export class Admission {
       this.#dropTables();
     }
     if (this.#termStarts.at(-1)?.term !== term) this.#termStarts.push({ index, term });
+    // The entries that add the initial members are configuration changes in term 1.
     if (type === EntryType.normal || term > 1) this.#isBootstrapping = false;
     this.lastIndex = index;
 
@@ -121,7 +125,9 @@ export class Admission {
     const tables = this.#tables;
     this.marks.set(index, this.#markOf(entry, bytes, tables));
 
-    // 3. At the database's own last entry, the presumed tables become exact.
+    // 3. At the database's own last entry, the presumed tables become exact. The term is 0 if the
+    //    database does not store it. Another term shows that the database has applied another
+    //    entry.
     if (tables?.state.index === index) {
       const stateTerm = tables.state.term;
       if (stateTerm === 0 || stateTerm === term) tables.confirm(index);
@@ -188,6 +194,9 @@ export class Admission {
 
     const { kind } = parts;
     const isAuth = isAuthKind(kind);
+    // `kind` is a field number of `InternalRaftRequest`. From `put` to `alarm`, these are the
+    // writes of keys, compactions, grants and revocations of leases, and alarms. Any other request,
+    // unless it is about authentication, is `unconditional`: it is never rejected.
     const concernsTables = isAuth || (kind >= RequestField.put && kind <= RequestField.alarm);
     if (!concernsTables) return "unconditional";
 
@@ -198,6 +207,7 @@ export class Admission {
 
     tables.mayBeEtcd = mayBeEtcd;
     const verdict = tables.followRequest(index, kind, bytes.subarray(dataStart, dataEnd));
+    // The verdict `diverges` says that the tables may differ from what the server really did.
     if (verdict !== "diverges") return verdict;
 
     this.#noteDivergence(index);

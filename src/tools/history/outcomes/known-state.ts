@@ -85,6 +85,7 @@ export class KnownState {
     return this.lease(id, false) === STORED_LEASE;
   }
 
+  /** Notes what a request has shown about a lease. `isExact` means the same as for `lease`. */
   setLease(id: bigint, facts: LeaseFacts, isExact: boolean): void {
     if (facts.exists === false && isExact && this.#storedLeases !== undefined) {
       // From the entry at `index` on, a lease that is listed nowhere is missing. So a revoked lease

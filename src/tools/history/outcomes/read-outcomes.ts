@@ -7,6 +7,9 @@
  * each entry a mark, which says what is known about its outcome (`marks.ts`). If the outcome of a
  * wanted request is still open after that, the log is replayed, from entry 1 or from a database.
  *
+ * The quick pass starts from a state, which holds the users, roles, alarms, leases and members of a
+ * new cluster or of a database (`known-state.ts`).
+ *
  * Unlike `walnut undo`, this file never infers outcomes from the values in a later database. If
  * several requests are equal, that would be a guess. An outcome that is not certain stays unknown.
  */
@@ -48,7 +51,10 @@ export interface OutcomeOptions extends FilterOptions {
   readonly committedTo?: number | undefined;
   /** Whether a log of any size is replayed. */
   readonly isThorough?: boolean;
-  /** The path of a scratch file. A second file may be made beside it. Both are removed at the end. */
+  /**
+   * The path of a scratch file. If a running server has locked its database, a copy of that
+   * database is made beside the scratch file. Both files are removed at the end.
+   */
   readonly scratch: string;
   readonly onProgress: (done: number, total: number) => void;
   /** Called between the chunks of the quick pass, which waits for the returned promise. */
@@ -70,6 +76,8 @@ export function readOutcomes(
   source: LogSource,
   options: OutcomeOptions,
 ): Promise<Outcomes> {
+  // The log may be read several times. Holding it keeps its segments readable, even if a running
+  // server purges them meanwhile.
   return withHeldLog(dependencies, source.walDir, async (heldDependencies) => {
     try {
       return await new OutcomeReader(heldDependencies, source, options).read();
@@ -107,7 +115,7 @@ class OutcomeReader {
 
     // 2. Some outcomes depend on whether a server was etcd or Walnut. If the entries from its start
     //    are purged, it takes many of its request IDs to show that it was Walnut. A further pass
-    //    can use that knowledge from the first entry on.
+    //    can use that knowledge from the first entry on. In `senders`, `clock` stands for Walnut.
     const { lacksSender, senders } = pass.admission;
     if (lacksSender && senders.values().some((source) => source === "clock")) {
       const states = await this.#readStates();
@@ -175,6 +183,7 @@ class OutcomeReader {
     const open = pass.maybeOpenRange();
     if (open === undefined) return false;
     const { admission } = pass;
+    // A base is usable only if the log continues it without a gap.
     const bases = [undefined, ...(this.#databases ?? [])].filter(
       (base) => appliedIndexOf(base) >= pass.firstIndex - 1,
     );
@@ -183,6 +192,7 @@ class OutcomeReader {
     let isCutShort = false;
     for (const [position, base] of bases.entries()) {
       const baseIndex = appliedIndexOf(base);
+      // After `replayableTo`, a replay may differ from what the server really did.
       const lastIndex = Math.min(open.last, admission.replayableTo(baseIndex));
       const reachesOpenEntry = lastIndex >= nextIndex && lastIndex > baseIndex;
       const hasCloserBase = bases
@@ -252,7 +262,10 @@ class QuickPass extends IgnoringReceiver {
   readonly #options: OutcomeOptions;
   readonly #filter: EntryFilter;
   readonly #stopsWithoutState: boolean;
-  /** The wanted entries whose outcome a replay can show. `Marks` serves as a compact set here. */
+  /**
+   * The wanted entries whose outcome a replay can show. `Marks` serves as a compact set here, in
+   * which any mark other than `unknown` means that the entry is included.
+   */
   readonly #candidates = new Marks();
   #commitIndex = 0;
 
@@ -325,6 +338,8 @@ class QuickPass extends IgnoringReceiver {
       const request = maybeRequestIn(bytes.subarray(dataStart, dataEnd));
       return request !== undefined && this.#filter.matches(request);
     }
+    // The other kinds are not decoded, and count as wanted. Only a compaction certainly concerns no
+    // key and no lease.
     return parts.kind !== RequestField.compaction;
   }
 }
@@ -337,5 +352,6 @@ function markOfApplied({ rejection, response }: AppliedEntry): Mark {
   if (rejection !== undefined) return `rejected:${rejection.code}`;
   const succeeded = (response as Partial<TxnResponse> | undefined)?.succeeded;
   if (succeeded === undefined) return "applied";
+  // These marks name the branch that a transaction has taken.
   return succeeded ? "then" : "else";
 }

@@ -62,7 +62,10 @@ import {
 } from "./timeline.ts";
 
 export interface PlanOptions extends Sources {
-  /** The requests to undo. If they are undefined, the last deletion of `namespace` is undone. */
+  /**
+   * The first and the last request to undo, each as an index or a revision. If they are undefined,
+   * the last deletion of `namespace` is undone.
+   */
   readonly points: Points | undefined;
   /** The requests between the points that are not undone. */
   readonly exceptions?: Exceptions | undefined;
@@ -111,6 +114,8 @@ export async function visitPlan(
   if (options.points !== undefined) checkPoints(options.points);
 
   try {
+    // The log may be read several times. Holding it keeps its segments readable, even if a running
+    // server purges them meanwhile.
     await withHeldLog(dependencies, walDir, async (heldDependencies) => {
       // 1. Find the databases of the source, and the databases that the user has named.
       const own = await findDatabases(dependencies, sources, liveCopyPath);
@@ -184,9 +189,12 @@ class PlanSearch {
     const [newest] = this.#databases;
     const bases = this.#databases.filter((database) => isOldEnough(database, points));
     for (const base of bases) {
+      // Findings are the evidence of damage in a database. Those of a member's own files are
+      // already reported, but a backup is examined only when it is used.
       if (base.findings === undefined) {
         onFindings?.(base.name, await findingsOf(this.#dependencies, base, walDir));
       }
+      // A consistent index of 0 does not show at which entry the log would continue the database.
       let isContinuedByLog = false;
       if (walDir !== undefined && base.consistentIndex > 0) {
         isContinuedByLog = await this.#tryReplay(base, walDir);
@@ -229,6 +237,8 @@ class PlanSearch {
     } catch (error) {
       if (this.#isFound) throw error;
 
+      // A mismatch means that the log and the base belong to different histories. That ends the
+      // search if the user has named this base. Any other database is only dropped.
       const isMismatch = error instanceof ReplayError && error.code === "REPLAY_BASE_MISMATCH";
       const isNamedByUser = base?.path === this.#options.base;
       if (isMismatch && isNamedByUser) throw error;
@@ -255,6 +265,8 @@ class PlanSearch {
     };
     try {
       await withDeducedTimeline(this.#dependencies, options, async (timeline) => {
+        // The stretch is the part of the log that was used. Its text is shown only if the search
+        // fails.
         const { stretch, backup } = timeline;
         if (walDir !== undefined) {
           this.#failures.add(
@@ -273,7 +285,8 @@ class PlanSearch {
   }
 
   /**
-   * Makes the plan and visits it, if the timeline has the requests.
+   * Makes the plan and visits it, if the timeline has the requests. `gap` describes the part of the
+   * history that a deduced timeline lacks, and is undefined for a replayed timeline.
    *
    * @param located undefined if the user has named no points, but only a namespace
    */
@@ -286,6 +299,7 @@ class PlanSearch {
     const prefix = this.#prefix;
 
     let requests = located;
+    // The root is the key prefix of the API server that has deleted the namespace, if known.
     let root: string | undefined;
     if (requests === undefined) {
       const deletion = findNamespaceDeletion(timeline, name!, prefix);

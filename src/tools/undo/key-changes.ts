@@ -54,7 +54,8 @@ export function mapChangesIn<Result extends object>(
 ): Result[] {
   const { store } = timeline;
 
-  // The file is sorted by revision, and the key index has the revision of each old value.
+  // The file is sorted by revision, and the key index has the revision of each old value. A key
+  // without an old value is sorted by its first change.
   const keys = Array.from(keyStepsIn(store, steps, isWanted), ({ key, first, last }, position) => {
     const keyText = latin1FromBytes(key);
     const { main, sub } = store.revisionBefore(keyText, first) ?? { main: first, sub: 0 };
@@ -144,6 +145,7 @@ function* firstRowsIn(store: Store, steps: Steps, isWanted: KeyPredicate): Gener
     const previous = step === first ? undefined : store.revisionBefore(keyText, step);
     const isFirstRow = previous === undefined ? !recreatedKeys.has(keyText) : previous.main < first;
 
+    // A row without a key-value is a deletion.
     const mayBeRecreated =
       keyValue === undefined && step < last && store.newestChangeOf(key)! > step;
     if (mayBeRecreated) recreatedKeys.add(keyText);
@@ -151,6 +153,10 @@ function* firstRowsIn(store: Store, steps: Steps, isWanted: KeyPredicate): Gener
   }
 }
 
+/**
+ * Whether a step is left out because it is not known to belong to the selected requests. Only a
+ * timeline that was inferred from an incomplete log has such steps (`deduced/deduce.ts`).
+ */
 function isIgnored({ ignored }: Steps, step: number): boolean {
   return ignored !== undefined && step >= ignored.first && step <= ignored.last;
 }

@@ -149,6 +149,7 @@ class BytesByPosition {
 
   constructor(capacity: number) {
     this.#addresses = new Int32Array(capacity).fill(NO_ADDRESS);
+    // The heap may move its items, and then reports their new addresses.
     this.#heap = new ByteHeap((position, address) => {
       this.#addresses[position] = address;
     });

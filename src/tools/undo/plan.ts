@@ -3,10 +3,10 @@
  * which they must be written.
  *
  * There may be millions of keys, so a plan does not hold their values, but reads them on demand
- * from its timeline, which is the rebuilt history of the keys (`timeline.ts`). Plain keys, which
- * are not Kubernetes objects, come first and are not held at all. Kubernetes objects must be sorted
- * (`kubernetes/write-order.ts`), so the plan holds an outline of each object: its change without
- * the values.
+ * from its timeline, which is the rebuilt history of the keys (`timeline.ts`). The revisions of a
+ * timeline are called steps. Plain keys, which are not Kubernetes objects, come first and are not
+ * held at all. Kubernetes objects must be sorted (`kubernetes/write-order.ts`), so the plan holds
+ * an outline of each object: its change without the values.
  */
 import { latin1FromBytes } from "../../base/binary/text.ts";
 import type { CodedError } from "../../base/errors.ts";
@@ -125,6 +125,8 @@ export class Plan {
    */
   isCreation({ createRevision, version }: KeyValue): boolean {
     const { revision } = this.#timeline.historyPositionOf(this.#steps.first);
+    // If the revision of the first request is not known, only a key that was written just once is
+    // accepted.
     return revision === undefined ? version === 1 : createRevision >= revision;
   }
 

@@ -57,6 +57,7 @@ export function isOldEnough(
   const { from } = points;
 
   // A database does not record which entry has made a revision, so the replay must apply the entry.
+  // A consistent index of 0 does not show where in the log the database ends.
   if ("index" in from) return consistentIndex > 0 && consistentIndex < from.index;
   return compactRevision < from.revision;
 }
@@ -98,6 +99,7 @@ export async function withReplayedTimeline(
     walDir,
     ...(base === undefined ? {} : { base: base.path }),
     database: scratch,
+    // With `continues`, the target only marks where the replay begins to keep the history.
     to: keptPoints.from,
     // The rest of the log shows which keys were changed again.
     continues: true,
@@ -196,6 +198,7 @@ class PointFinder {
     this.#appliedIndex = index;
 
     if (isAtPoint(applied, from)) {
+      // If the entry has changed no key, the steps begin with the next revision.
       this.#firstStep = hasChanges ? revision : revision + 1;
       this.#from = { index, revision: hasChanges ? revision : undefined };
       this.#rejection = rejection;

@@ -33,6 +33,10 @@ export type HistoryVerdict =
   /** No key could be compared, because of a compaction, later changes or missing permissions. */
   | { readonly kind: "unproven" };
 
+/**
+ * The part of a plan that the check needs. `gap` is undefined if the plan's states are exact, as
+ * after a replay of the log. Otherwise they were deduced from an incomplete log, and may be wrong.
+ */
 type Source = Pick<Plan, "gap" | "newestRevision" | "stages" | "newestStateOf">;
 type Server = Pick<PutBackServer, "txn">;
 
@@ -112,7 +116,8 @@ async function compareFirstKeys(
     if (agreement === "agrees") isConfirmed = true;
   }
 
-  // The mistake may have deleted every key. A denied read does not show that.
+  // The requests to undo may have deleted every key, and then no key is left to compare. A denied
+  // read does not show that, and neither does a read at a later revision than the source's end.
   const hasNoKeys = result !== "denied" && keyValues.length === 0 && !isEndCompacted;
   return { kind: isConfirmed || hasNoKeys ? "same" : "unproven" };
 }

@@ -46,6 +46,7 @@ export function likelyPath(
 
   const { writes, readsAtRevision } = pathOf(request, (txn) => {
     const facts = txn.compare.map(({ key }) => factsOf(key));
+    // Each truth is true or false, or undefined if the facts do not decide the compare.
     const likelyTruths = txn.compare.map((compare, i) => evaluate(compare, () => facts[i]!));
     const certainTruths = likelyTruths.map((truth, i) => (facts[i]!.isCertain ? truth : undefined));
     const isDecided = certainTruths.includes(false) || !certainTruths.includes(undefined);

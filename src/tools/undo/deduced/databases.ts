@@ -7,6 +7,9 @@
  * A pass stores each change of a key as a record, and numbers these changes as steps
  * (`known-keys.ts`). Entries are numbered by their position: 1 is the first entry that is read, and
  * 0 stands for everything before it.
+ *
+ * A record that may be wrong has a doubt, which names the cause (`../timeline.ts`). The doubt
+ * `backup` means that the record is from a backup, and that the key may have changed since.
  */
 import { equalBytes } from "../../../base/binary/bytes.ts";
 import { latin1FromBytes } from "../../../base/binary/text.ts";
@@ -33,6 +36,7 @@ import type { LogPass } from "./log-pass.ts";
 import type { RevisionBounds } from "./revision-bounds.ts";
 
 const BATCH_ROWS = 256;
+/** An empty `end` selects all keys from `key` on. */
 const ALL_KEYS = { key: "\0", end: "" };
 
 /** A row of a database's `key` bucket: one version of a key, or its deletion. */
@@ -45,10 +49,11 @@ interface DatabaseRow {
 export interface SeedOptions {
   /** A database that has applied a part of the log, or that ends where the log begins. */
   readonly database: BaseFile | undefined;
-  /** A database that ends earlier, so that its values may be outdated. */
+  /** A database that ends before the log begins, so that its values may be outdated. */
   readonly backup: BaseFile | undefined;
   /** A finished pass without seeds, which shows the keys that the log itself changes. */
   readonly unseededPass: LogPass;
+  /** The lowest and the highest possible revision after each position (`revision-bounds.ts`). */
   readonly bounds: RevisionBounds;
 }
 
@@ -138,6 +143,7 @@ function mayBeFromLog(
   if (!isTombstone) return false;
 
   // The deletion of a range or of a lease leaves no record for a key that the pass did not know.
+  // Such a deletion is called blind. Its `range` is undefined if it has revoked a lease.
   const isLeaseRevoked = pass.hasRevoked(keys.get(key)?.lease ?? 0n);
   const keyText = latin1FromBytes(key);
   return pass.blindDeletions.some(({ position, range }) => {
@@ -146,6 +152,10 @@ function mayBeFromLog(
   });
 }
 
+/**
+ * Makes a seed from a row. `KeyRecord` explains the fields. A seed counts as chained, because its
+ * mod revision is known, so that a request that compares with an older one is recognized.
+ */
 function recordOfRow(row: DatabaseRow, doubt: Doubt | undefined): KeyRecord {
   const { revision, isTombstone, keyValue } = row;
   if (isTombstone) return { ...MISSING_RECORD, revision, doubt, isChained: true };
@@ -168,7 +178,8 @@ function recordOfRow(row: DatabaseRow, doubt: Doubt | undefined): KeyRecord {
 /**
  * Compares the rows of a database with the newest record of each key. If a row has the value that
  * an entry wrote, the row's revision is noted as the revision of that entry, which makes the entry
- * an anchor (`revision-bounds.ts`). The pass must have stopped at the database's consistent index.
+ * an anchor: an entry from which the revisions of its neighbours are counted
+ * (`revision-bounds.ts`). The pass must have stopped at the database's consistent index.
  *
  * @returns the steps that have created their keys, where the requests alone do not show that
  */
@@ -182,6 +193,7 @@ export async function matchDatabaseRows(
     const record = pass.keys.get(row.keyValue.key);
     if (record === undefined) return;
     const position = pass.positionOf(record.step);
+    // At position 0, the record is a seed, which no entry of the log has made.
     if (position === 0 || !isRowOfRecord(row, record, pass.keys)) return;
 
     // If a newer row of the key matches too, its anchor replaces this anchor.

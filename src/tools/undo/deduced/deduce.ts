@@ -18,10 +18,11 @@
  * undo looks up old values (`../timeline.ts`).
  *
  * Where a result stays open, a pass takes the likely one, and marks the written value with a
- * `Doubt`.
+ * `Doubt`, which says why the value may be wrong.
  *
- * The files of this directory number entries by their position: 1 is the first entry that is read,
- * and 0 stands for everything before it.
+ * Only one stretch of the log is read, which is a sequence of entries with no damage and no gap
+ * (`log-stretch.ts`). The files of this directory number entries by their position: 1 is the first
+ * entry that is read, and 0 stands for everything before it.
  */
 import type { BaseFile } from "../../../recovery/replay/base-files.ts";
 import type { ReplayDependencies, ReplayProgress } from "../../../recovery/replay/replay.ts";
@@ -52,10 +53,11 @@ export interface DeducedOptions {
 
 /** What a pass knows about the revisions when it starts. */
 interface PriorKnowledge {
+  /** The lowest and the highest possible revision after each entry. */
   readonly bounds: RevisionBounds;
   /**
    * After this position, a key that neither the seeds nor the log have shown is known to be
-   * missing.
+   * missing. It is Infinity if there is no such position.
    */
   readonly completeAfter: number;
   /** A revision that the cluster had reached before the first entry. */
@@ -81,6 +83,7 @@ export async function withDeducedTimeline(
   // The keys of the first pass stay open, because every later pass chooses its seeds with them.
   const unseededKeys = await KnownKeys.create(dependencies, scratch[0]);
   try {
+    // The first pass knows nothing: bounds that come from no evidence allow any revision.
     const unseeded = await runPass(dependencies, options, sources, unseededKeys, {
       bounds: new RevisionEvidence(entryCountOf(sources.stretch)).solve(),
       completeAfter: Infinity,
@@ -140,6 +143,8 @@ function positionOfCompleteness(
 ): number {
   if (database === undefined) return Infinity;
   const { last } = bounds.positionsOf(database.compactRevision);
+  // `last` is -1 if the bounds do not show such a position. But the database has certainly reached
+  // that revision by its own last entry.
   return last < 0 ? positionIn(stretch, database.consistentIndex) : last;
 }
 
@@ -155,7 +160,8 @@ async function runPass(
   const pass = new LogPass(keys, { entryCount, hasAuth, bounds, completeAfter });
 
   // 1. Follow the entries. At the last entry that the oldest database has applied, its rows show
-  //    the revisions of the values that the pass has at that position.
+  //    the revisions of the values that the pass has at that position. Without a database, that
+  //    position is -1, which no entry has.
   const [oldest] = databases;
   const matchPosition = oldest === undefined ? -1 : positionIn(stretch, oldest.consistentIndex);
   let creationSteps = new Set<number>();
@@ -176,7 +182,8 @@ async function runPass(
     }
   }
 
-  // 2. Each database shows the revision after its last applied entry.
+  // 2. Each database shows the revision after its last applied entry. That makes the entry an
+  //    anchor, from which the revisions of other entries are counted.
   for (const { consistentIndex, revision } of databases) {
     pass.evidence.addAnchor(positionIn(stretch, consistentIndex), revision, "database");
   }

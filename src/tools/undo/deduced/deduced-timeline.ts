@@ -12,7 +12,8 @@
  * 3. the changes that the entries of the log have made.
  *
  * Entries are numbered by their position: 1 is the first entry that is read, and 0 stands for
- * everything before it.
+ * everything before it. The backup is a database that ends before the log begins. The part of the
+ * history between the two is called the gap.
  */
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
 import type { BaseFile } from "../../../recovery/replay/base-files.ts";
@@ -42,6 +43,7 @@ export interface PassResult {
   readonly pass: LogPass;
   /** The steps that have created their keys, where only the database shows that. */
   readonly creationSteps: ReadonlySet<number>;
+  /** The lowest and the highest possible revision after each entry. */
   readonly bounds: RevisionBounds;
 }
 
@@ -82,17 +84,22 @@ export class DeducedTimeline implements Timeline {
     // A deletion leaves a record, too. So a key without a record is unknown, and not missing.
     if (keyValue === undefined) return "unknown";
     const { exists, value, lease, doubt, revision, step } = decodeRecord(keyValue);
+    // A key exists without a known value after a put with `ignoreValue`.
     if (value === undefined) return exists ? "unknown" : "missing";
     return {
       value,
       valueBytes: value.length,
       lease,
       doubt,
+      // A record from the log has the revision 0, since its revision is that of its entry.
       revision: revision === 0 ? this.historyPositionOf(step).revision : revision,
     };
   }
 
   stateBefore(key: Uint8Array, step: number, oldKeyValue: KeyValue | undefined): KeyState {
+    // `previous` is what the change has revealed about the state before it: that the key was
+    // `missing`, or that the backup's value is `confirmed` as still current. `doubt` is set if the
+    // change itself may be wrong.
     const { previous, doubt } = decodeRecord(keyValueAt(this.store, key, step)!);
     if (this.#creationSteps.has(step)) return "missing";
 
@@ -180,8 +187,9 @@ export class DeducedTimeline implements Timeline {
   }
 
   /**
-   * Whether an entry between two positions may have deleted unknown keys under the prefix. The
-   * revocation of a lease counts only if it is the only selected entry.
+   * Whether an entry between two positions may have deleted unknown keys under the prefix. Such a
+   * deletion is called blind. The blind revocation of a lease, which has no `range`, is presumed to
+   * find no keys (`log-pass.ts`). So it counts only if it is the only selected entry.
    */
   #hasBlindDeletion(firstPosition: number, lastPosition: number, prefix: string): boolean {
     return this.#pass.blindDeletions.some(({ position, range }) => {
@@ -216,6 +224,8 @@ export class DeducedTimeline implements Timeline {
     }
 
     const name = `revision ${point.revision}`;
+    // The revision may have been reached at `first`, and has certainly been reached at `last`. Each
+    // is -1 if there is no such position.
     const { first, last } = this.#bounds.positionsOf(point.revision);
     if (first < 0 || first > this.#pass.position) {
       throw notReachedError(name, `the last one is ${this.#bounds.high(this.#pass.position)}`);

@@ -1,6 +1,7 @@
 /**
  * Predicates on the key range of a deletion, with which `walnut undo` infers which keys a request
- * may have deleted (`deduce.ts`). A range without an `end` is a single key.
+ * may have deleted (`deduce.ts`). A range without an `end` is a single key. A range with an empty
+ * `end` has all keys from its `key` on.
  */
 import { isBefore } from "../../../base/collections/key-set.ts";
 import type { TextKeyRange } from "../../../storage/mvcc/key-index/key-index.ts";

@@ -37,7 +37,10 @@ export interface KeyRecord {
   /** Undefined if the key is missing, or if a put with `ignoreValue` has kept an unknown value. */
   readonly value: Uint8Array | undefined;
   readonly lease: bigint;
-  /** Why the record may be wrong. It is undefined if the record is certain. */
+  /**
+   * Why the record may be wrong: it is from a `backup` and may be outdated, or its `request` may
+   * have failed. It is undefined if the record is certain.
+   */
   readonly doubt: Doubt | undefined;
   /**
    * What the change has revealed about the state before it: that the key was `missing`, or that the

@@ -8,6 +8,11 @@
  * A pass has two results. `keys` gets a record for each change, with a doubt unless the change is
  * proven. `evidence` gets the facts from which the next revision bounds are computed.
  *
+ * The doubt `request` means that the write is only presumed, since its request may have failed. The
+ * doubt `backup` means that the record is from the backup, a database that ends before the log
+ * begins, so that the key may have changed since. In a record, a version or a revision of 0 is not
+ * known.
+ *
  * The records are numbered as steps (`known-keys.ts`). The first steps are the seeds, which are the
  * versions from before the log. Entries are numbered by their position: 1 is the first entry that
  * is read, and 0 stands for everything before it.
@@ -58,10 +63,10 @@ export interface BlindDeletion {
   readonly range: TextKeyRange | undefined;
 }
 
-/** The deletion of a key or a range, or the revocation of a lease. */
+/** The deletion of a key or a range, or the revocation of a lease. Only the latter has an `ID`. */
 type Deletion = Exclude<KeyAction, PutRequest>;
 
-/** Whether a statement likely holds. Only these four values exist, so `===` compares them. */
+/** Whether a statement likely holds. Only the four values below exist, so `===` compares them. */
 interface Guess {
   readonly holds: boolean;
   readonly isCertain: boolean;
@@ -152,6 +157,7 @@ export class LogPass {
     for (const compare of request.txn?.compare ?? []) this.#contestPresumedWrite(compare);
 
     // 2. Guess the branch, whether the server accepted the request, and whether it changed a key.
+    //    `hasRaisedRevision` is undefined if the bounds do not show the latter.
     const hasRaisedRevision = this.#options.bounds.hasChanged(position);
     const path = this.#choosePath(request, hasRaisedRevision);
     const accepted = this.#guessAccepted(request, path);
@@ -194,12 +200,16 @@ export class LogPass {
   /**
    * Handles a compare with 0, which shows that a client takes a key for missing. If the write in
    * the key's record is only presumed, that write may be the one that was outdated and failed, and
-   * not this request. The record then no longer counts as chained (`KeyRecord.isChained`).
+   * not this request. The record then no longer counts as chained. A chained record ends a series
+   * of writes that have each compared the key's mod revision, and is trusted to have the mod
+   * revision that the next compare names (`KeyRecord.isChained`).
    */
   #contestPresumedWrite({ key, targetUnion: operand }: Compare): void {
     if (operand?.value !== 0) return;
     const record = this.keys.get(key);
     if (record?.doubt !== "request") return;
+    // A version is unknown if the key's history begins before the log, and `confirmed` says that
+    // the write has built on the backup's value.
     const restsOnStateBeforeLog = record.version === 0 || record.previous === "confirmed";
     if (restsOnStateBeforeLog) this.#contestedSteps.add(record.step);
   }
@@ -342,7 +352,11 @@ export class LogPass {
     };
   }
 
-  /** Returns the lowest and the highest mod revision that the key of a record can have. */
+  /**
+   * Returns the lowest and the highest mod revision that the key of a record can have. A record
+   * from the log has the revision of its entry, which is greater than `revisionAbove`. A seed has
+   * its own `revision`, but a key from the backup may have been written again before the log.
+   */
   #modRevisionOf(record: StoredRecord): readonly [low: number, high: number] {
     const { bounds } = this.#options;
     const position = this.positionOf(record.step);
@@ -355,7 +369,8 @@ export class LogPass {
 
   /**
    * Learns revisions from the compares that were met. A request that names a key's mod revision
-   * shows the revision of the entry that last wrote the key.
+   * shows the revision of the entry that last wrote the key. That entry becomes an anchor, from
+   * which the revisions of other entries are counted (`revision-bounds.ts`).
    */
   #addAnchorsFromCompares(path: LikelyPath, isProven: boolean): void {
     for (const compare of path.metCompares) {
@@ -366,6 +381,7 @@ export class LogPass {
 
       const writerPosition = this.positionOf(record.step);
       const isWriterReliable = record.isChained || (isProven && record.doubt === undefined);
+      // A record at position 0 is a seed, which no entry of the log has written.
       if (writerPosition > 0 && isWriterReliable) {
         this.evidence.addAnchor(writerPosition, required.value, "compare");
       }
@@ -439,6 +455,7 @@ export class LogPass {
       lease: put.ignoreLease ? (old?.lease ?? 0n) : put.lease,
       doubt: isProven ? undefined : "request",
       previous,
+      // The mod revision is that of this entry, which the bounds give.
       revision: 0,
       ...continueChain(old, compared, isProven),
       version,

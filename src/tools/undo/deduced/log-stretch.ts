@@ -93,6 +93,7 @@ export async function* requestsOf(
   dependencies: ReadDependencies,
   { walDir, stretch, committedTo, onProgress }: StretchOptions,
 ): AsyncGenerator<readonly (InternalRaftRequest | undefined)[]> {
+  // The term 0 tells `readCommitted` not to check the term of that entry.
   const after = { index: stretch.first - 1, term: 0 };
   for await (const entries of readCommitted(dependencies, walDir, {
     after,

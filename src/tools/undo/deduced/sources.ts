@@ -49,6 +49,7 @@ export async function selectSources(
   if (stretch === undefined) return undefined;
 
   const indexBefore = stretch.first - 1;
+  // A consistent index of 0 does not show where in the log the database ends.
   const databases = sorted.filter(
     ({ consistentIndex: index }) => index > 0 && index >= indexBefore && index <= stretch.last,
   );

@@ -43,6 +43,7 @@ export function findNamespaceDeletion(
     const object = objectKeyOf(key);
     if (object === undefined) continue;
     const { root } = object;
+    // The prefix may be only the beginning of a root, or may go on to a resource below the root.
     const fitsPrefix = root.startsWith(prefix) || prefix.startsWith(root);
     if (!fitsPrefix) continue;
 
@@ -90,6 +91,7 @@ function maybeLastDeletion(
 
   // An encrypted namespace does not show its mark. But every namespace has the service account
   // `default`, which is deleted between the mark and the first update of the namespace's status.
+  // `isTerminating` returns undefined for an encrypted value.
   const earlierState = versions[markPosition - 1]?.state;
   const isEncrypted = typeof earlierState === "object" && isTerminating(earlierState) === undefined;
   if (isEncrypted) {
@@ -109,8 +111,12 @@ function hasBeginning(timeline: Timeline, namespaceKey: Uint8Array, { first }: S
 }
 
 /**
- * Widens a deletion that has begun before the log to the whole gap between the backup and the log.
- * Such a deletion is known only from the keys that the backup has and the database lacks.
+ * If the log's beginning is purged, a timeline may be made from an older backup, the member's
+ * database and the rest of the log. The changes between the backup and the log are called the gap,
+ * and their order is known only in part.
+ *
+ * This widens a deletion that has begun in the gap to the whole gap. Such a deletion is known only
+ * from the keys that the backup has and the database lacks, such as the default service account.
  */
 function withGap(timeline: Timeline, steps: Steps, accountDeletions: readonly number[]): Steps {
   const accountStep = accountDeletions.at(-1) ?? steps.first;

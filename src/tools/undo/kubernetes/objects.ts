@@ -82,7 +82,7 @@ export function factsOf(state: KeyState): ObjectFacts | undefined {
 /** Whether a namespace is being deleted. Returns undefined if its value is encrypted or absent. */
 export function isTerminating(state: KeyState): boolean | undefined {
   if (typeof state === "string" || readValue(state.value).kind === "encrypted") return undefined;
-  // An object in CBOR is not decoded, but its bytes have the phase as plain text.
+  // If the value cannot be decoded as an object, its bytes may still have the phase as plain text.
   return factsOf(state)?.isTerminating ?? latin1FromBytes(state.value).includes("Terminating");
 }
 

@@ -19,6 +19,7 @@ import { factsOf, objectKeyOf } from "./objects.ts";
 
 /** An object that waits to be written, with the facts that decide its position in the order. */
 export interface PendingObject {
+  /** The object's change without its values, which would take too much memory. */
   readonly change: ChangeOutline;
   readonly uid: string | undefined;
   readonly ownerUids: readonly string[];

@@ -75,10 +75,12 @@ export async function visitServerPlan(
       to: { index: undefined, revision: revisions.last },
       rejection: undefined,
       isIncomplete: false,
+      // Only a plan that is inferred from an incomplete log has a gap (`../plan.ts`).
       gap: undefined,
       newestRevision: server.revision,
       warnings: [],
       isCreation: ({ createRevision }) => createRevision >= revisions.first,
+      // The spool does not have the current values, so the check of the history gets none.
       newestStateOf: () => "unknown",
       stages: () => [readChanges(spool, revisions).filter(isSelected)],
       *outlines() {
@@ -143,6 +145,7 @@ async function* changedKeys(
   for await (const matches of matchSorted(before, after)) {
     const changed = matches.filter(({ a, b }) => a?.modRevision !== b?.modRevision);
     if (changed.length === 0) continue;
+    // `matchSorted` uses `value` only to limit the size of its batches.
     yield changed.map((match) => ({ key: match.key, value: match.a?.value ?? NO_BYTES, match }));
   }
 }

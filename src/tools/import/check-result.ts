@@ -42,6 +42,7 @@ export async function checkResult(
   options: CheckOptions,
 ): Promise<void> {
   rejectLeasedKeys(plan);
+  // `start` is the cluster's state before the plan. It is undefined if there was no key to read.
   if (plan.start === undefined) return;
 
   try {
@@ -121,6 +122,7 @@ async function compareAt(
   let keyCount = 0;
   for await (const matches of comparison.matches(source)) {
     options.signal?.throwIfAborted();
+    // An `ignored` key has a lease, and the import has never meant to write it (`plan.ts`).
     const different = matches
       .map(planKey)
       .find(({ kind }) => kind !== "equal" && kind !== "ignored");

@@ -25,7 +25,8 @@ type Batches = AsyncGenerator<readonly SourceKeyValue[]>;
 export function movedSource(source: KeySource, from: Uint8Array, to: Uint8Array): KeySource {
   if (equalBytes(from, to)) return source;
 
-  // Callers ask about a moved key, while the source knows only the original key.
+  // `isLeftOut` tells whether a key belongs to a hidden file that the source has skipped. Callers
+  // ask about a moved key, while the source knows only the original key.
   const isLeftOut = (key: Uint8Array): boolean => {
     if (source.isLeftOut === undefined || !equalBytes(key.subarray(0, to.length), to)) return false;
     return source.isLeftOut(Buffer.concat([from, key.subarray(to.length)]));
@@ -34,6 +35,7 @@ export function movedSource(source: KeySource, from: Uint8Array, to: Uint8Array)
 }
 
 async function* movedBatches(source: KeySource, from: Uint8Array, to: Uint8Array): Batches {
+  // A prefix is open if it ends in a letter or a digit, and so possibly in the middle of a name.
   const openPrefix = [from, to].map((prefix) => textFromUtf8(prefix)).find(isOpenPrefix);
   // For the key `/staging/a`, a move from `/staging` to `/production` is right. A move to
   // `/production/` would double the slash.

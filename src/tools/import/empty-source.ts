@@ -12,7 +12,7 @@ import type { KeySource, SourceKeyValue } from "./key-source.ts";
 /** A source that has no key without a lease. */
 export interface EmptySource {
   readonly name: string;
-  /** The prefix below which the source was read. */
+  /** The prefix below which the source was read. It is empty if all keys were read. */
   readonly prefix: string;
   readonly hasLeasedKeys: boolean;
 }

@@ -18,6 +18,7 @@ export function planFingerprint(
   plan: ImportPlan,
   maskValue: (key: Uint8Array, value: Uint8Array) => Uint8Array,
 ): string {
+  // A plan that had no key to read has no `start`, and so does not know the cluster's ID.
   const fingerprint = new Fingerprint("import", plan.start?.clusterId ?? 0n);
   for (const { kind, key, before, after, modRevision } of plan.changes()) {
     // The owner of a leased key may write it at any time, and the import leaves it alone.

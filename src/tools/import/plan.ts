@@ -112,6 +112,7 @@ export class ImportPlan {
   /** The names that the records refer to by index. */
   readonly #sourceNames: (string | undefined)[] = [];
   readonly #spool: Spool;
+  /** Runs the garbage collector now and then, so that the buffers of old records are freed. */
   readonly #collector = new BufferCollector();
 
   constructor(temporary: TemporaryDirectory, limits: TxnLimits, scope: PlanScope) {
@@ -187,6 +188,7 @@ export class ImportPlan {
       batch.push({
         key: planned.key,
         value: planned.after,
+        // The plan does not keep a lease's ID. Any number other than 0 says that there is a lease.
         lease: planned.kind === "ignored" ? 1n : 0n,
       });
       bytes += recordBytesOf(planned);

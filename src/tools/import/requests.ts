@@ -69,6 +69,7 @@ export function guardedWrite(changes: readonly Change[]): TxnRequest {
   };
 }
 
+/** Returns a put of the source's value, `after`, or a deletion if the source lacks the key. */
 function writeOperationOf({ key, after: value }: Change): RequestOp {
   if (value === undefined) {
     const deletion = { key, rangeEnd: EMPTY_BYTES, prevKv: false };

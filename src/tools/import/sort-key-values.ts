@@ -30,6 +30,7 @@ export async function* sortKeyValues(
 ): AsyncGenerator<readonly SourceKeyValue[]> {
   const values = new Spool(temporary);
   const sorter = new KeySorter(temporary.disk, temporary.directory, SORTER_LIMITS);
+  // This runs the garbage collector now and then, so that the buffers of old values are freed.
   const collector = new BufferCollector();
   try {
     // 1. Collect the whole file.
@@ -56,6 +57,7 @@ export async function* sortKeyValues(
         batch.push({
           key,
           value: values.read(offset, valueBytes),
+          // The lease's ID was not kept. Any number other than 0 says that there is a lease.
           lease: isDeletion ? 1n : 0n,
           line,
         });

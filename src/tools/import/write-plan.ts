@@ -137,6 +137,7 @@ function isAsPlanSaw({ modRevision }: Change, keyValue: KeyValue | undefined): b
 
 /** Whether a key-value that was read at `revision` shows the change as made in that revision. */
 function isWrittenAt({ after }: Change, keyValue: KeyValue | undefined, revision: number): boolean {
+  // A change without a new value is a deletion.
   if (after === undefined) return keyValue === undefined;
   return keyValue?.modRevision === revision && equalBytes(keyValue.value, after);
 }

@@ -58,6 +58,7 @@ export async function readUsersFile(
   unlisted: UnlistedPolicy,
 ): Promise<UsersFile> {
   const sections = await readSections(entries, name);
+  // This value has no content, and serves only to throw errors that name the file.
   const file = new FileValue(null, name);
   if (sections.size === 0) {
     file.reject("it has no roles and no users; `walnut auth export` prints an example");

@@ -63,7 +63,10 @@ export function scalarText(text: string): string {
   });
 }
 
-/** Returns the fields with which the file describes a key range. */
+/**
+ * Returns the fields with which the file describes a key range. A prefix that ends in a letter or a
+ * digit is written as `open-prefix`, because `read-file.ts` rejects it as a `prefix`.
+ */
 function rangeFields({ key, rangeEnd }: KeyRange): Record<string, Uint8Array> {
   if (rangeEnd.length === 0) return { key };
   if (isOpenEnd(rangeEnd)) return { from: key };

@@ -3,6 +3,8 @@
  * of a backup (`source.ts`). This file finds the part of a source that the command needs: its log,
  * a database, or the member's data directory. If the source lacks that part, the error tells the
  * user what to name or run instead.
+ *
+ * An archive is a local directory with a copy of a member's log and snapshots of its database.
  */
 import {
   listSnapshots,
@@ -207,6 +209,7 @@ const CHECK_COMMANDS = {
  * @throws SourceError for a single file, an archive, a backup or a server.
  */
 export function directoryPathOf(source: Source): string {
+  // An `unknown` source is a path that was not recognized, or that does not exist.
   if (source.kind === "directory" || source.kind === "unknown") return source.path;
 
   let advice = "name the --data-dir of a stopped member";

@@ -103,7 +103,8 @@ export async function findSource(disk: Disk, given: string, path: string = given
 /**
  * Whether `root` is an archive. An archive and the directory `member` both have a subdirectory
  * `wal`, so only their other files tell them apart. An archive that was downloaded from a backup
- * may lack any of its own files, so a single one is enough.
+ * may lack any of its own files, so a single one is enough. These files are `archive.json`, the
+ * snapshots, and the times at which the entries were copied (`backup/archive/layout.ts`).
  */
 async function isArchive(disk: Disk, root: string, layout: Layout | undefined): Promise<boolean> {
   const exists = async (path: string): Promise<boolean> => (await disk.stat(path)) !== undefined;

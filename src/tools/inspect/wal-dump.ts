@@ -25,7 +25,10 @@ export interface DumpOptions {
   /** Shows only the entries with an index in `[from, to]`, and the records that follow each. */
   readonly from?: number;
   readonly to?: number;
-  /** The name of the only file to show: a segment, or the `.broken` copy of one. */
+  /**
+   * The name of the only file to show: a segment, or the `.broken` copy that a repair of the log
+   * has made of a segment.
+   */
   readonly file?: string | undefined;
   readonly json?: boolean;
   /**

@@ -15,7 +15,8 @@
  * its number.
  *
  * In this file, `path` names the field that is being decoded, such as `Pod.spec`, for errors. A tag
- * of protobuf is `number * 8 + wireType`.
+ * of protobuf is `number * 8 + wireType`. A field with an empty name is an inlined message, whose
+ * fields belong to its parent in JSON.
  */
 import { WireError, WireReader, WireType } from "../../base/binary/wire.ts";
 import { damagedObjectError } from "./errors.ts";
@@ -228,7 +229,10 @@ function readFields(
   return { values, unknown };
 }
 
-/** Reads the value that follows a tag. `type` is a simple type, or the full name of a message. */
+/**
+ * Reads the value that follows a tag. `type` is the full name of a message, or a simple type: a
+ * scalar, or a message with a JSON form of its own, such as a time (`simple-values.ts`).
+ */
 function readFieldValue(
   reader: WireReader,
   wireType: number,
@@ -264,6 +268,7 @@ function addEntry(
     }
   }
 
+  // In a map, Go decodes missing bytes as empty bytes, which JSON shows as "" and not as null.
   const missing = type === "bytes" ? "" : emptyValue(type, path, depth);
   setField(map, name ?? "", value === undefined ? missing : value.json);
 }

@@ -114,6 +114,7 @@ export function mayHaveCredentials(
  * returns false, the value is none. If it returns true, only decoding can tell.
  */
 export function mayBeObject(value: Uint8Array, start = 0, end = value.length): boolean {
+  // No stored form of an object is this short.
   if (end - start < 4) return false;
   const first = value[start]!;
   if (first === 0 && isCompressionFrame(value, start)) return true;

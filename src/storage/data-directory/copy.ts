@@ -54,7 +54,8 @@ export async function copyDatabaseFile(
 ): Promise<boolean> {
   const source = await disk.open(sourcePath, "read");
   try {
-    // If the lock is free, it also keeps a server from starting during the copy.
+    // A running server holds the exclusive lock, so this attempt then fails. If it succeeds, the
+    // shared lock keeps a server from starting during the copy.
     const isServerRunning = !source.tryLock("database-shared");
     const target = await disk.open(targetPath, "replace");
     try {

@@ -1,6 +1,7 @@
 /**
  * Reads what a `db` says about itself: how far it has applied the log, its members, its versions
- * and its revision. This takes only a few pages, however large the file is.
+ * and its revision. This takes only a few pages, however large the file is. The rows are read
+ * through a "table", which gets them by the name of their bucket (`database-file.ts`).
  *
  * The keys of the bucket `meta` are named in `storage/mvcc/backend/meta-keys.ts`, because the MVCC
  * store, which this module builds on, writes some of them.
@@ -47,9 +48,9 @@ export interface DatabaseFacts extends AppliedIndex {
    */
   readonly isBlank: boolean;
   /**
-   * Set if the file was salvaged from a damaged `db`, and the salvage may have lost the setting
-   * that enables authentication. It stays set until a start has decided whether to serve without
-   * authentication.
+   * Set if the file was rebuilt from the readable part of a damaged `db` (`recovery/salvage/`), and
+   * the setting that enables authentication may have been lost. It stays set until a start has
+   * decided whether to serve without authentication.
    */
   readonly hasLostAuth?: true;
 }

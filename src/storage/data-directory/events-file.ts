@@ -1,6 +1,9 @@
 /**
- * Reads `member/events.json`, in which a member keeps its recent events. etcd ignores the file. If
- * it is missing, a start counts as Walnut's first start on this data directory.
+ * Reads `member/events.json`, in which a member keeps its recent events, such as its starts and its
+ * stalls (`base/incidents/events.ts`). etcd ignores the file.
+ *
+ * If the file is missing, a start counts as Walnut's first start on this data directory. Such a
+ * start checks the etcd releases of the member's peers (`server/member/start/peer-releases.ts`).
  */
 import { type EventRecord, parseEventRecord } from "../../base/incidents/events.ts";
 import type { Disk } from "../../base/platform/disk.ts";

@@ -8,7 +8,8 @@
  *     DIR/member/snap/*.snap.db   a database that a leader has sent
  *
  * Walnut adds small files to `DIR/member`, which etcd ignores. This module owns the following
- * files. A _revision bump_ is a jump of the revision after a possible loss of writes.
+ * files. A _revision bump_ is a jump of the revision after a possible loss of writes. _Autopilot_
+ * is Walnut's automatic management of a cluster (`autopilot/`).
  *
  *     autopilot.json              what autopilot remembers (`notesPathOf`)
  *     copy-of.json                the source of a copied cluster (`copy-origin.ts`)
@@ -58,7 +59,8 @@ export function layoutOfMember(memberDir: string, walDir?: string): Layout {
 
 /**
  * Returns the path of the file in which autopilot keeps its notes about a member. A member without
- * autopilot has this file only after `--force-new-cluster`.
+ * autopilot has this file only after `--force-new-cluster`: the notes then record the flag, so that
+ * a restart does not obey it again (`autopilot/history/force-flag.ts`).
  */
 export function notesPathOf(dataDir: string): string {
   return joinPath(layoutOf(dataDir).memberDir, "autopilot.json");

@@ -18,11 +18,15 @@ const SUBDIRECTORIES_MAX = 1000;
 
 /**
  * Matches the name of a directory that a server or a repair has not finished, or that autopilot has
- * moved aside because it had no data.
+ * moved aside because it had no data. Autopilot is Walnut's automatic management of a cluster, and
+ * renames such a directory to `NAME.unused-TIME` (`autopilot/set-aside.ts`).
  */
 const LEFTOVER_NAME = /\.(?:tmp|repair\w*|unused-\w+)$/;
 
-/** Matches the path of a log that a repair or autopilot has replaced. */
+/**
+ * Matches the path of a log that has been replaced. A repair renames the old directory to
+ * `NAME.broken`, and autopilot renames it to `NAME.CAUSE-TIME`.
+ */
 const REPLACED_LOG_PATH = /\.(?:broken|[a-z]+-\d{8}T\d{6}Z)(?:\/wal)?$/;
 
 /**
@@ -54,7 +58,8 @@ export async function memberDirsNear(
 /**
  * Finds directories other than the layout's `walDir` that contain segments. It searches in, beside
  * and above both the data directory and `walDir`. It leaves out a log that has been replaced, and a
- * log that belongs to another `db` or to an archive.
+ * log that belongs to another `db` or to an archive, which is a backup in a local directory
+ * (`backup/archive/layout.ts`).
  */
 export async function walDirsNear(
   disk: DirectoryLister,

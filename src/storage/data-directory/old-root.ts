@@ -5,8 +5,9 @@
  * reused for rows. If the disk loses that write, a bucket's tree points to the old list of buckets.
  * The page is well formed, and a scan skips nested buckets, so the rows would vanish silently.
  *
- * etcd never nests buckets. So a bucket inside a bucket proves the damage, even in a file without a
- * page checksum.
+ * etcd never nests buckets. So a bucket inside a bucket proves the damage, even in a file that
+ * lacks the sum of page checksums by which Walnut normally detects a lost write
+ * (`bolt/format/tree-sum.ts`).
  */
 import { utf8FromText } from "../../base/binary/text.ts";
 import { corruptDatabaseError } from "../mvcc/errors.ts";
@@ -16,8 +17,9 @@ import type { BoltRead } from "../mvcc/backend/bolt-interface.ts";
 /**
  * Whether one of etcd's buckets ends with a nested bucket.
  *
- * Only the last key of each bucket is checked. The names of buckets sort after all revisions, so an
- * old root passes the check of the key order only if it stands in for the last page of a tree.
+ * Only the last key of each bucket is checked. The keys of an old root are names of buckets, which
+ * sort after all revisions. Anywhere but in the last page of a tree they would be out of order,
+ * which the check of the key order detects.
  */
 export function hasOldRoot(transaction: BoltRead): boolean {
   return Object.values(BUCKETS).some((name) => {

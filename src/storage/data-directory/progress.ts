@@ -18,7 +18,7 @@ export interface AppliedIndex {
 export interface Progress extends AppliedIndex {
   /**
    * Undefined if `db` stores no configuration. After a restore it still describes the old cluster,
-   * so use `confStateOfDatabase` for the actual voters.
+   * so use `confStateOfDatabase` (`recovery/replay/configuration.ts`) for the actual voters.
    */
   readonly confState: ConfState | undefined;
 }

@@ -33,6 +33,8 @@ export function pastLearnerAdditions(
     if (type !== EntryType.confChange || index > consistentIndex) continue;
     const change = decodeConfChange(data);
     const addsLearner = change.type === ConfChangeType.addLearnerNode;
+    // The addition of a voter gets no outcome. It is tracked because it may be the entry from which
+    // `db` knows the ID.
     const addsVoter =
       change.type === ConfChangeType.addNode && !decodeChangeContext(change.context).isPromote;
     if (!addsLearner && !addsVoter) continue;

@@ -205,10 +205,14 @@ export class Membership {
    * Checks a change against the current members, like etcd's `ValidateConfigurationChange`. Every
    * member checks each committed change, and all must come to the same result.
    *
-   * @param index the index of the change's entry, under which a past outcome is looked up
+   * @param index the index of the change's entry, under which the past outcome of a learner's
+   *   addition is looked up. No entry has the default index 0, so only `--max-learners` decides
+   *   then.
    * @returns the reason for the rejection, or undefined if the change may be applied
    */
   validate(change: ConfChange, index = 0): MembershipError | undefined {
+    // `--force-new-cluster` writes this kind of change where the rules below would keep the local
+    // member from becoming a voter (`forced-voter.ts`). It is always applied.
     if (isForcedVoter(change)) return undefined;
 
     const id = change.nodeId;
@@ -337,6 +341,8 @@ export class Membership {
 
     if (table !== undefined) {
       table.put(CLUSTER_BUCKET, CLUSTER_VERSION_KEY, utf8FromText(version));
+      // The version `3.0.0` means that the cluster has not decided yet. It says nothing about the
+      // format of `db`.
       if (isDecidedVersion(version)) alignStorageVersion(table, version);
 
       // After a cancelled downgrade, the cluster has yet to return to its earlier version

@@ -83,6 +83,7 @@ export async function resolvePeerUrls(
     deadline.hasPassed = true;
     timeout.resolve({ failure: "timed out" });
   };
+  // With "process", the pending timer keeps the process alive while the caller waits.
   const timer = platform.clock.after(LOOKUP_TIMEOUT_MS, onTimeout, "process");
 
   const resolvedByCanonicalUrl = new Map<string, string>();

@@ -110,7 +110,7 @@ export interface AutopilotTransport {
  * The peer port, and single requests to other members.
  *
  * Each request takes a list of peer URLs, which are tried in order. It resolves with undefined if
- * none of them responds.
+ * none of them responds. The parameter `local` identifies the member that asks.
  */
 export interface PeerTransport {
   /** Starts to serve the peer port, and to connect to the members that `Peers.add` adds. */
@@ -202,7 +202,8 @@ export interface Peers {
   failureOf?(id: bigint): DialFailure | undefined;
 
   /**
-   * Exchanges digests of auth tokens with a peer.
+   * Exchanges digests of auth tokens with a peer. That keeps a simple token that is in use on one
+   * member valid on all members, which etcd does not do (`server/member/access/token-sharing.ts`).
    *
    * @returns the response, or `absent` if the peer does not know this kind of request. It is
    *   undefined if the peer does not respond.

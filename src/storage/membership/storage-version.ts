@@ -47,8 +47,9 @@ export function readClusterVersion(table: Pick<BucketTable, "get">): string | un
  * Returns the version of the cluster that wrote `db`, or undefined if `db` stores no version at
  * all.
  *
- * That is normally the cluster version. While a cluster has not decided on its version, the storage
- * version stands in for it (`server/member/cluster/own-version.ts`).
+ * That is normally the cluster version. A cluster that has not decided on its version has the
+ * version `3.0.0`, and the storage version then stands in for it
+ * (`server/member/cluster/own-version.ts`).
  */
 export function readWrittenVersion(table: Pick<BucketTable, "get">): string | undefined {
   const clusterVersion = readClusterVersion(table);
@@ -72,6 +73,7 @@ export function prepareRestoredVersion(
   let version = readWrittenVersion(table) ?? IMPLIED_VERSION;
   if (versionMax !== undefined && isOlderVersion(versionMax, version)) {
     version = clusterVersionFor(versionMax);
+    // An undecided cluster version stays as it is. Only the storage version is lowered then.
     if (isDecidedVersion(readClusterVersion(table))) {
       table.put(CLUSTER_BUCKET, CLUSTER_VERSION_KEY, utf8FromText(version));
     }

@@ -79,6 +79,7 @@ export function decodeSnapshotFile(bytes: Uint8Array, path: string): Snapshot {
   const snapshotOffset = bytes.length - envelope.data.length;
 
   const computedCrc = crc32c(0, envelope.data);
+  // The stored checksum follows the tag of its field, so the error locates it at offset 1.
   if (computedCrc !== envelope.crc) {
     throw new SnapshotError(
       "SNAP_CRC_MISMATCH",
@@ -107,6 +108,7 @@ function decodeEnvelope(bytes: Uint8Array, path: string): SnapshotEnvelope {
     throw malformedError(path, 0, "the envelope cannot be read", error);
   }
 
+  // As in etcd, a checksum of 0 counts as missing, because an absent field also decodes as 0.
   if (envelope.data.length === 0 || envelope.crc === 0) {
     const missingField = envelope.crc === 0 ? "checksum" : "snapshot";
     throw new SnapshotError(

@@ -146,6 +146,7 @@ export class SnapshotStore {
         this.#log.warn("found unexpected non-snap file; skipping", { path: name });
       }
     }
+    // The disk lists the files by name, and the names sort from the oldest snapshot to the newest.
     return snapshots.reverse();
   }
 

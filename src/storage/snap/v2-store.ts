@@ -200,6 +200,8 @@ export class V2Store {
     const names = splitPath(request.path);
     if (names[0] === "0" || names.length > PATH_DEPTH_MAX) return false;
 
+    // Before 3.5, etcd let a request change the TTL of a directory. The cluster version in the
+    // store decides which rule applies. A store without a version follows the rule of 3.5.
     const clusterVersion = this.#tree.find(CLUSTER_VERSION_PATH)?.value ?? "";
     const isBefore35 = /^3\.[0-4]\./.test(clusterVersion);
     for (const change of this.#tree.apply(request, isBefore35)) recordChange(this.#history, change);

@@ -104,7 +104,8 @@ export class V2Tree {
 
   /**
    * Applies a request, and returns its changes. A read and a request that fails have no changes,
-   * and only a `SYNC` can have more than one.
+   * and only a `SYNC` can have more than one. etcd's leader proposes a `SYNC` with its current
+   * time, and all nodes that have expired by that time are removed.
    *
    * @param canUpdateDirectories whether the TTL of a directory can be changed, as before etcd 3.5
    */
@@ -157,6 +158,7 @@ export class V2Tree {
 
     // The request has `prevExist=true`, so it may only update an existing node.
     if (node === undefined) return undefined;
+    // A directory has no value, so its update may only change the TTL.
     const mayUpdate = isKey(node) || (canUpdateDirectories && request.val === "");
     return mayUpdate ? this.#update("update", node, request) : undefined;
   }
@@ -189,6 +191,7 @@ export class V2Tree {
       const created = this.#create(request);
       return created === undefined ? undefined : { ...created, action: "set" };
     }
+    // A set cannot replace a directory.
     if (!isKey(previous)) return undefined;
 
     const created = this.#create({ ...request, val: refresh ? previous.value : request.val });

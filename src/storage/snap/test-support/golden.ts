@@ -1,13 +1,10 @@
-/**
- * The snapshot file written by real etcd (see golden/README.md). Compiled tests run from dist/, the
- * file stays in src/.
- */
+/** The snapshot file written by real etcd (see golden/README.md). */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
 export const GOLDEN_NAME = "0000000000000003-0000000000000016.snap";
 
-/** The repository's root, relative to the compiled tests (`dist/src/storage/snap/test-support`). */
+/** The repository's root. */
 export const REPOSITORY = join(import.meta.dirname, "../../../..");
 
 export function goldenSnapshot(): Uint8Array {

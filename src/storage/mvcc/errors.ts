@@ -86,7 +86,7 @@ export function corruptDatabaseError(
 type BackendErrorCode =
   /** A commit has failed, so all writes are rejected. */
   | "BACKEND_FAILED"
-  /** The backend has been closed or abandoned. */
+  /** The backend has been closed, or its member has failed (`Backend.abandon`). */
   | "BACKEND_CLOSED"
   /** The defragmented copy could not be made. `db` is unchanged, and stays in use. */
   | "DEFRAGMENT_FAILED"

@@ -1,7 +1,8 @@
 /**
  * Applies one put or deletion to all parts of the store: the key index, the bucket `key`, the
  * leases, and the sizes that the quotas of key prefixes use (`LiveSizes`). The caller chooses the
- * change's revision, and notifies the watchers.
+ * change's revision, and notifies the watchers. A variable named `row` is the number under which
+ * the key index stores a key.
  */
 import { EMPTY_BYTES } from "../../base/binary/bytes.ts";
 import { invariant } from "../../base/errors.ts";

@@ -110,6 +110,7 @@ export interface StoreOptions extends CompactionOptions {
   readonly leases?: LeaseAttacher;
   /** Called every few milliseconds while the index is rebuilt, and once at the end of that scan. */
   readonly onProgress?: (progress: RestoreProgress) => void;
+  /** Is notified of each write, as the watchers need to be (`store-observer.ts`). */
   readonly observer?: Observer;
   /** Existing counters that the store should continue. By default, it starts its own at 0. */
   readonly counts?: OperationCounts;
@@ -420,7 +421,8 @@ export class Store implements ReadView {
       // Rows above the current revision belong to a transaction that has not ended.
       const main = mainOf(key, keyStart);
       if (main > this.#revision) return false;
-      // A row without a value is no change. It only records a revision bump.
+      // A row without a value is no change. It only records a revision bump: a jump of the
+      // revision, which a restore or a repair makes.
       if (valueStart === valueEnd) return true;
 
       const deleted = isTombstoneKey(key, keyStart, keyEnd);
@@ -526,14 +528,19 @@ export class Store implements ReadView {
     return readRange(source, query);
   }
 
-  /** Returns the memory that the reads of one response may use, if it has no reservation of its own. */
+  /**
+   * Returns the memory that the reads of one response may use, if it has no reservation of its own.
+   * Key-values beyond a reservation stay in `db`, and are read again while the response is sent.
+   * With `savesMemory` nothing is reserved, so that happens to every large result.
+   */
   #newReservation(): KeyValueReservation {
     return new FixedReservation(this.#savesMemory ? 0 : RESPONSE_BYTES_MAX);
   }
 
   /**
-   * Pins the history for a response that is read from `db` while it is sent. A write transaction
-   * may replace what it has read, so its pin is at the revision before the transaction.
+   * Asks compactions to wait for a response that is read from `db` while it is sent
+   * (`compaction/revision-pins.ts`). A write transaction may replace what it has read, so its pin
+   * is at the revision before the transaction.
    */
   readonly #pinRevision = (revision: number, belongsToWrite: boolean): RevisionPin => {
     const { readPins, writePins } = this.#compactor.waits;
@@ -768,6 +775,8 @@ export class Store implements ReadView {
 
   /** Runs a scan of the whole history in time slices, and makes all compactions wait for it. */
   async #measure<Result>(scan: (store: MeasuredStore) => CooperativeTask<Result>): Promise<Result> {
+    // Unlike in `Store.hold`, 0 is a plain revision here. It is below all rows, so every compaction
+    // that would delete a row waits.
     const release = this.#compactor.waits.hold(0);
     try {
       const steps = scan({ backend: this.#backend, index: this.#index, revision: this.#revision });

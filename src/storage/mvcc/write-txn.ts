@@ -30,11 +30,11 @@ export interface WriteTxnOwner {
     request: RangeRequest,
     currentRevision: number,
   ): CooperativeTask<EncodedRange>;
-  /** See `Store.deletionReadsPreviousKeyValue`. */
+  /** Whether deleting this key makes a watcher read the key's previous key-value. */
   deletionReadsPrevious(key: Uint8Array): boolean;
-  /** See `Store.fetchKeyValue`. */
+  /** Waits until the newest key-value of a key can be read without the disk. */
   fetchNewest(key: Uint8Array): CooperativeTask<void>;
-  /** See `Observer.onLargeChange`. */
+  /** Tells the watchers about one changed key of a transaction that is too large to keep. */
   onLargeChange(key: Uint8Array): void;
   /**
    * Publishes the transaction, and returns the store's new revision.
@@ -138,7 +138,8 @@ export class WriteTxn implements ReadView {
       const rows: number[] = [];
       const nextKey = this.#collectRows(range, from, revision, rows);
       for (const row of rows) {
-        // A large transaction keeps no changes and reads no key-values, so it needs no copy.
+        // A large transaction keeps no changes and reads no key-values, so a view of the key is
+        // enough, and no copy is made.
         const key = this.isLarge ? index.viewOf(row) : index.keyOf(row);
         if (owner.deletionReadsPrevious(key)) yield* owner.fetchNewest(key);
         this.#delete(row, key);

@@ -107,8 +107,9 @@ export interface BackendSnapshot {
 }
 
 /**
- * The heap memory that a row of a changed page occupies until the commit, for the views of its key
- * and of its value. For a tiny row, that is several times the row's own size.
+ * A row is a key of a bucket with its value. This is the heap memory that a row of a changed page
+ * occupies until the commit, for the views of its key and of its value. For a tiny row, that is
+ * several times the row's own size.
  */
 const ROW_HEAP_BYTES = 256;
 
@@ -120,9 +121,11 @@ export class Backend implements BucketWriter {
   /** Called once, when a commit fails. */
   onFailure: (error: BackendError) => void;
   /**
-   * The corruption that a check of the stored file has found: a damaged page, or a wrong page
-   * checksum (`wrong-sum`), which means that the disk has lost a write. The code that runs the
-   * check sets this field.
+   * The corruption that a check of the stored file has found: a damaged page (`page`), or a wrong
+   * page checksum (`wrong-sum`). The code that runs the check sets this field.
+   *
+   * The page checksum is the sum of the checksums of all pages of the tree, which Walnut stores in
+   * the meta page (`bolt/format/tree-sum.ts`). A wrong sum means that the disk has lost a write.
    */
   foundDamage: "wrong-sum" | "page" | undefined;
 
@@ -163,8 +166,8 @@ export class Backend implements BucketWriter {
    * Opens `db`, or creates it if it is missing. Also removes the temporary file that an interrupted
    * defragmentation may have left.
    *
-   * @param firstEngine opens the file now. The files that defragmentations create later are always
-   *   opened by `options.engine`
+   * @param firstEngine opens the file now, and may have options that must apply only once. The
+   *   files that defragmentations create later are always opened by `options.engine`
    */
   static async open(
     dependencies: BackendDependencies,
@@ -313,8 +316,10 @@ export class Backend implements BucketWriter {
 
   /**
    * The term in which a restored cluster holds its first election, or 0 if it simply uses the next
-   * term. A restore stores it as the sequence number of the bucket `meta`, so that the log, the
-   * keys and the hash are the same as after a restore by etcdutl.
+   * term. Some clients reject a cluster whose term has fallen, so a restored cluster that may have
+   * its old ID continues above its old term. A restore stores the term as the sequence number of
+   * the bucket `meta`, so that the log, the keys and the hash are the same as after a restore by
+   * etcdutl.
    */
   get restoredTerm(): number {
     return this.#batch.bucket(BUCKETS.meta)?.sequence ?? 0;
@@ -719,6 +724,8 @@ export class Backend implements BucketWriter {
     } finally {
       this.#isClosed = true;
       committer.cancelTimer();
+      // Writing the free list takes a commit. A backend that has committed nothing skips that, so
+      // that its file stays unchanged.
       if (committer.failure === undefined && committer.commitCount > 0) await this.#writeFreeList();
       this.#batch.rollback();
       await this.#batch.database.close();

@@ -26,6 +26,7 @@ export function makeBoltEngine(options: BoltOptions = {}): BoltEngine {
     open: async (dependencies, path) => {
       const database = await openBolt(dependencies, path, {
         initialMapBytes: INITIAL_MAP_BYTES,
+        // This is bbolt's `NoFreelistSync`: an ordinary commit does not write the free list.
         syncFreeList: false,
         ...options,
       });
@@ -38,6 +39,7 @@ export function makeBoltEngine(options: BoltOptions = {}): BoltEngine {
       return database;
     },
     // Every read comes from a database that this engine has opened, so it is a bolt transaction.
+    // `beside` says that a server is running, so that the copy uses only its idle time.
     compact: (read, dependencies, path, live) =>
       compactBolt(read as ReadTransaction, dependencies, path, { beside: true, ...live }),
   };

@@ -39,7 +39,10 @@ export interface BoltEngine {
 export interface LiveSource {
   /** Returns the number of writes to the source so far. The copy pauses to leave time for them. */
   readonly writes: () => number;
-  /** Called if the source's page checksum is wrong, which means that the disk has lost a write. */
+  /**
+   * Called if the checksums of the source's pages do not add up to the sum in its meta page, which
+   * means that the disk has lost a write (`bolt/format/tree-sum.ts`).
+   */
   readonly onWrongSum: () => void;
   /**
    * The rows that have been appended to one bucket since the read began. The copy may include them.
@@ -169,7 +172,8 @@ export interface BoltBucket {
   /** Deletes a key, and returns whether it existed. */
   delete(key: Uint8Array): boolean;
   /**
-   * Walks the keys in `[from, to)` in order, and deletes the keys for which `decide` says so.
+   * Walks the keys in `[from, to)` in order, and deletes the keys for which `decide` says so. The
+   * bytes are only lent to `decide`, as in `forEachLent`.
    *
    * @param onLeafEnd called after the keys of each leaf. Their bytes are valid only until it
    *   returns

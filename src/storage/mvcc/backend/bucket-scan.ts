@@ -72,8 +72,9 @@ function scanStep(
   try {
     bucket.forEachLent(from, visitWithinLimits, onLeafEnd);
   } catch (error) {
-    // Repeating this step would visit its rows twice. So it ends here, and the next step begins at
-    // the uncached page.
+    // An uncached page stops the walk with a `PageMiss`, and `untilRead` repeats the step once the
+    // page has arrived (`bolt/page-miss.ts`). But a step that has visited rows would visit them
+    // twice. So it ends here, and the next step begins at the uncached page.
     if (error instanceof PageMiss && rowCount > 0) return error.key!;
     throw error;
   }

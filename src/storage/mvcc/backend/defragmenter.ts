@@ -1,7 +1,7 @@
 /**
  * Runs an online defragmentation: it replaces `db` with a copy that has no free pages. etcd blocks
- * all reads and writes while it makes that copy. Walnut lets them continue, and records the changes
- * that the copy misses:
+ * all reads and writes while it makes that copy. Walnut lets them continue. It begins a read
+ * transaction to copy from (the pin), and records the changes that the copy misses:
  *
  * ```text
  * old file   pin -- changes, commits ---------- commits suspended --------------+
@@ -71,7 +71,10 @@ interface DefragmenterOptions {
 
 /** Runs one defragmentation at a time. */
 export class Defragmenter {
-  /** Whether a copy has found a wrong page checksum, which means that the disk has lost a write. */
+  /**
+   * Whether a copy has found that the checksums of the pages do not add up to the sum in the meta
+   * page, which means that the disk has lost a write (`bolt/format/tree-sum.ts`).
+   */
   hasSeenChecksumMismatch = false;
 
   readonly #dependencies: BoltDependencies;

@@ -27,8 +27,9 @@ export const META_KEYS = {
    */
   unknownCompaction: bytesFromLatin1("walnutUnknownCompactRev"),
   /**
-   * Says that this file was salvaged from a damaged `db`, and that an `auth enable` may have been
-   * lost. The key stays until an operator has decided about authentication. etcd ignores it.
+   * Says that this file was rebuilt from the readable part of a damaged `db` (`recovery/salvage/`),
+   * and that an `auth enable` may have been lost. The key stays until an operator has decided about
+   * authentication. etcd ignores it.
    */
   lostAuth: bytesFromLatin1("walnutLostAuth"),
 } as const;

@@ -67,7 +67,8 @@ export class MissedChanges {
   #appliedCount = 0;
 
   /**
-   * @param appendOnlyBucket the bucket whose new keys sort after all its existing keys
+   * @param appendOnlyBucket the bucket whose new keys sort after all its existing keys, which is
+   *   `key`
    * @param fillPercent how full the pages of that bucket become in the copy
    */
   constructor(appendOnlyBucket: string, fillPercent: number) {
@@ -131,7 +132,8 @@ export class MissedChanges {
 
   /**
    * Fetches the pages that applying the next `changesMax` changes needs: pages of the copy for the
-   * recorded changes, and pages of `db` for the appended keys.
+   * recorded changes, and pages of `db` for the appended keys. At an uncached page, `untilRead`
+   * waits for the disk without blocking, and then calls its function again (`bolt/page-miss.ts`).
    */
   *prefetch(copy: BoltWrite, current: CurrentBuckets, changesMax: number): CooperativeTask<void> {
     const nextChanges = this.#changes.slice(this.#appliedCount, this.#appliedCount + changesMax);
@@ -140,7 +142,7 @@ export class MissedChanges {
       yield* untilRead(() => copy.bucket(bytesFromLatin1(bucket))?.prepare?.(key));
     }
 
-    // After a page miss, the traversal continues behind the last key that it has visited.
+    // After a wait for a page, the traversal continues behind the last key that it has visited.
     let lastVisitedKey = this.#lastCopiedKey;
     let keysLeft = changesMax;
     const visit = (key: Uint8Array): boolean => {

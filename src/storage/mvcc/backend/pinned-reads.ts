@@ -6,8 +6,9 @@
  * replace `db`. The old database is then retired: it serves its remaining reads, and is closed when
  * the last of them ends.
  *
- * A pinned read keeps old pages of the file, and so does not delay compactions. A revision pin
- * (`compaction/revision-pins.ts`) is a different thing: it protects a read of the live store.
+ * Bolt keeps the old pages that a pinned read sees, so a compaction need not wait for that read. A
+ * revision pin (`compaction/revision-pins.ts`) is a different thing: it protects a read of the live
+ * store.
  */
 import { describeError } from "../../../base/errors.ts";
 import type { Log } from "../../../base/platform/log.ts";

@@ -58,6 +58,8 @@ export class CompactionPace {
     const isSpeedRequested = this.#pauseMsMin < COMPACTION_PAUSE_MS;
     if (!isAhead || isSpeedRequested) return this.#pauseMsMin;
 
+    // `pauseBesideWrites` is proportional to the batch's cost, up to a fixed time for each recent
+    // put. So it is 0 if nobody has written.
     return Math.max(this.#pauseMsMin, pauseBesideWrites(batchMs * BATCH_COST_FACTOR, recentPuts));
   }
 }

@@ -35,7 +35,10 @@ export class CompactionSweep {
 
   /** The key at which the next batch begins. */
   #nextKey = revisionBytes(0, 0);
-  /** How often in a row the next batch has stopped at an uncached page. */
+  /**
+   * How often in a row the next batch has stopped at an uncached page. After too many such stops,
+   * `tryNonBlocking` lets the batch block on the disk, so that it is certain to make progress.
+   */
   #missCount = 0;
   #scannedRowCount = 0;
   #scannedBytes = 0;
@@ -45,8 +48,9 @@ export class CompactionSweep {
     this.#clock = clock;
     this.#options = options;
 
-    // Members compare this hash, so it must equal etcd's. If nothing is kept, etcd's hash covers
-    // all the rows that are deleted.
+    // Members compare this hash, so it must equal etcd's. Up to `previousRevision`, the hash
+    // normally covers only the rows in `keep`. But if `keep` is empty, etcd's hash also covers the
+    // rows that are deleted, and undefined tells the hasher to do the same.
     const { previousRevision, revision, keep } = options;
     this.#hasher = new HistoryHasher(previousRevision, revision, keep.size > 0 ? keep : undefined);
   }

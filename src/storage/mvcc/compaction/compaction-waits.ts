@@ -84,6 +84,7 @@ export class CompactionWaits {
   constructor(clock: Clock, compactor: WaitingCompactor) {
     this.#clock = clock;
     this.#compactor = compactor;
+    // The pin of a read expires once it has not been used for `CLIENT_STALL_MS`, which is 5 s.
     this.readPins = new RevisionPins(clock, compactor, () => CLIENT_STALL_MS);
     this.writePins = new RevisionPins(clock, compactor, () => this.#writePinIdleMsMax());
   }
@@ -168,6 +169,7 @@ export class CompactionWaits {
   async pause(pauseMs: number): Promise<void> {
     if (this.#compactor.isClosed) return;
     const { promise: ended, resolve } = Promise.withResolvers<void>();
+    // With "process", the pending timer keeps the process alive while the compaction waits.
     const timer = this.#clock.after(pauseMs, resolve, "process");
     this.#endPause = () => {
       timer.cancel();

@@ -142,6 +142,7 @@ export class Compactor implements WaitingCompactor {
     this.#revision = marks.finished ?? -1;
     this.#completeFrom = Math.max(this.#revision, marks.scheduled ?? -1);
 
+    // A scheduled revision of 0 counts as no compaction, since there is nothing to delete up to it.
     const scheduled = marks.scheduled ?? 0;
     const wasInterrupted = scheduled !== 0 && scheduled > this.#revision;
     if (!wasInterrupted) return;
@@ -210,12 +211,14 @@ export class Compactor implements WaitingCompactor {
     const startedAt = clock.now();
     await backend.commitNow();
 
-    // 2. Let the watchers catch up. After that, watchers can no longer read below the revision.
+    // 2. Let the watchers catch up, including those whose client's stream is full. After that,
+    //    watchers can no longer read below the revision.
     if (waits.isNeededByWatchers(revision, true)) await waits.waitForWatchers(revision);
     this.#completeFrom = revision;
 
     // 3. Wait for the reads and responses that began before the request. New reads below the
-    //    compact revision are rejected, so they cannot prolong this wait.
+    //    compact revision are rejected, so they cannot prolong this wait. A read that takes several
+    //    event loop iterations has registered its revision as a hold (`compaction-waits.ts`).
     for (const hold of waits.holds) {
       if (hold.revision < revision) await hold.released;
     }
@@ -236,11 +239,14 @@ export class Compactor implements WaitingCompactor {
       if (this.#isClosed) throw closedError(revision);
       const result = sweep.runBatch();
       if (result === "finished") break;
+      // A `PageMiss` says that the batch has stopped at an uncached page, which is being fetched.
       if (result instanceof PageMiss) {
         await result.fetched;
         continue;
       }
 
+      // Wait if too many deletions are uncommitted, and then pause. An urgent compaction makes no
+      // pause, and only lets the event loop run after half a time slice.
       await backend.whenPrunable();
       if (this.isUrgent) {
         const isSliceOver = clock.now() - sliceStartedAt >= SLICE_MS_MAX / 2;

@@ -42,7 +42,8 @@ export class IndexScans {
   /**
    * Adds to the empty set `keep` the revisions that a read at `revision` sees, like etcd's
    * `treeIndex.Keep`. If there are none, it adds the revisions that a read at `fallbackRevision`
-   * sees.
+   * sees. `HashKV` passes the compact revision there, for the reason that `hashes/history-hash.ts`
+   * gives.
    */
   collectVisible(revision: number, fallbackRevision: number, keep: RevisionSet): Promise<void> {
     return this.#enqueue(async () => {
@@ -64,6 +65,7 @@ export class IndexScans {
   /** Scans all slices of the index, and yields to the event loop every `REQUEST_SLICE_MS`. */
   async #scanInSlices(scanSlice: SliceScan): Promise<void> {
     const clock = this.#clock;
+    // The empty string is the position of the first slice.
     let position: ScanPosition | undefined = "";
     while (position !== undefined) {
       const startedAt = clock.now();

@@ -82,7 +82,11 @@ export class ClosedStore {
     return { hash: hasher.hash, revision, compactRevision };
   }
 
-  /** Returns the `keep` set for a `HistoryHasher`, by the same rule as a running store. */
+  /**
+   * Returns the `keep` set for a `HistoryHasher`, by the same rule as a running store
+   * (`history-hash.ts`). Up to the compact revision, the hash covers only the revisions in that
+   * set. Returns undefined if nothing has been compacted.
+   */
   #collectCoveredRevisions(revision: number): RevisionSet | undefined {
     if (this.#compactRevision <= 0) return undefined;
     const keep = new RevisionSet();
@@ -93,6 +97,7 @@ export class ClosedStore {
 
   /** Adds to `keep` the revisions that a read at `revision` sees. */
   #collectVisible(revision: number, keep: RevisionSet): void {
+    // The index is scanned in slices, and the empty string is the position of the first slice.
     let position: ScanPosition | undefined = "";
     while (position !== undefined) position = this.#index.keepSlice(position, revision, keep);
   }
@@ -119,6 +124,7 @@ export class ClosedStore {
     });
     // A compaction that is only scheduled counts, too, because a member would finish it.
     this.#compactRevision = Math.max(marks.finished ?? -1, marks.scheduled ?? -1);
+    // A compaction may have deleted the newest rows, and the revision must not go back with them.
     this.#revision = Math.max(this.#revision, this.#compactRevision);
   }
 

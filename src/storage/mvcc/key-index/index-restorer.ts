@@ -36,6 +36,10 @@ export class IndexRestorer {
   readonly #index: KeyIndex;
   readonly #backend: Backend;
   readonly #leases: LeaseAttacher;
+  /**
+   * Detects a lost write from the order of the rows. A gap between revisions only suggests such a
+   * loss, but a revision that goes back proves it.
+   */
   readonly #sequence: RevisionSequence;
   /** The key-value of the current row. It is reused, so that a row allocates nothing. */
   readonly #keyValue = new StoredKeyValue();

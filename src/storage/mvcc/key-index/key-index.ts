@@ -137,6 +137,7 @@ export class KeyIndex {
 
   /** Whether the key exists at the newest revision. */
   isLive(row: number): boolean {
+    // "Marked" is `RowOrder`'s word for the rows that it counts, which here are the live keys.
     return this.#rows.isMarked(row);
   }
 
@@ -245,6 +246,7 @@ export class KeyIndex {
     const hash = hashOf(bytes, start, end);
     const row = this.#table.find(hash, bytes, start, end);
     if (row === NO_ROW) {
+      // A deleted key has no create revision and no version, so both are 0.
       this.#addRow(hash, bytes, start, end, main, storedSubOfTombstone(sub), 0, 0);
     } else if (this.isLive(row)) {
       this.#appendRevision(row, main, storedSubOfTombstone(sub));
@@ -545,6 +547,7 @@ export class KeyIndex {
    */
   #sliceAt(position: ScanPosition): Slice {
     if (typeof position === "number") return this.#sliceFromRow(position);
+    // Without an order, the only position that is a string is the beginning of the scan.
     if (!this.#order.isBuilt) return this.#sliceFromRow(0);
 
     const rows = this.#order.allRows().chunkFrom(bytesFromLatin1(position));

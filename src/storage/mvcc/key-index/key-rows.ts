@@ -56,6 +56,7 @@ export class KeyRows implements OrderedRows {
 
   constructor(allocate: Allocate = allocateInMemory) {
     this.#allocate = allocate;
+    // The heap moves the keys out of a block that has become sparse, and reports each new address.
     const onKeyMoved = (row: number, address: number): void => {
       this.#blockOf(row).words[wordOffsetOf(row) + KEY_ADDRESS] = address;
     };
@@ -178,8 +179,9 @@ export class KeyRows implements OrderedRows {
   }
 
   /**
-   * Whether the key exists at the newest revision: its stored sub revision is not that of a
-   * tombstone. `RowOrder` calls such rows marked, and keeps a count of them.
+   * Whether the key exists at the newest revision, which it does unless its stored sub revision is
+   * negative, as that of a tombstone is. `RowOrder` calls the rows of existing keys marked, and
+   * keeps a count of them.
    */
   isMarked(row: number): boolean {
     return this.#blockOf(row).numbers[numberOffsetOf(row) + SUB]! >= 0;

@@ -77,7 +77,11 @@ export class KeyValueBlocks {
     return this.#isDiscarded;
   }
 
-  /** Frees the blocks. From now on, a new key-value only adds to `bytes`, and gets no address. */
+  /**
+   * Frees the blocks, for example because the response has run out of memory
+   * (`key-value-loader.ts`). From now on, a new key-value only adds to `bytes`, and the address
+   * that is returned for it means nothing.
+   */
   discard(): void {
     this.#isDiscarded = true;
     for (const block of this.#blocks.splice(0)) this.#recycle(block);

@@ -13,6 +13,9 @@
  *
  * Two kinds of index occur here. A position is an index into `FoundKeys`, and a slot is an index
  * into the response: `order[slot]` is the position of the key that belongs into that slot.
+ *
+ * A page miss is a read that needs an uncached page. `untilRead` then pauses the task until the
+ * page has arrived, and calls its function again (`bolt/page-miss.ts`).
  */
 import { EMPTY_BYTES } from "../../../base/binary/bytes.ts";
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.ts";
@@ -101,6 +104,7 @@ export class KeyValueLoader {
   *maybeLoadSingle(): CooperativeTask<EncodedKeyValues | undefined> {
     const { rows, mains, subs } = this.#found;
     writeRevision(this.#revisionKey, mains[0]!, subs[0]!);
+    // The argument `true` says that the page is read once, and need not be cached.
     const stored = yield* untilRead(() =>
       this.#source.backend.getNear(BUCKETS.key, this.#revisionKey, true),
     );
@@ -118,6 +122,8 @@ export class KeyValueLoader {
   *load(order: Uint32Array): CooperativeTask<EncodedKeyValues> {
     const { request, reservation, isPiece = false } = this.#query;
     const canBeDeferred = reservation !== undefined && !this.#isSecondRead;
+    // A second read loads one part of a long response. So does the read of a piece, which is one
+    // message of the call `RangeStream`.
     const blocks = new KeyValueBlocks(order.length, this.#isSecondRead || isPiece);
     const addresses = new Float64Array(order.length);
     const sizes = canBeDeferred ? new Uint32Array(order.length) : undefined;
@@ -153,7 +159,10 @@ export class KeyValueLoader {
     this.#reservedBytes = 0;
   }
 
-  /** Returns a result that calls `load` again for each of its parts, while it is sent. */
+  /**
+   * Returns a result that calls `load` again for each of its parts, while it is sent. The result
+   * pins its revision, which asks compactions to wait for it (`compaction/revision-pins.ts`).
+   */
   #defer(order: Uint32Array, sizes: Uint32Array, bytes: number): EncodedKeyValues {
     const { revision, belongsToWrite = false } = this.#query;
     this.#isSecondRead = true;
@@ -203,7 +212,8 @@ export class KeyValueLoader {
       if (this.#isSecondRead) {
         readStep();
       } else {
-        // A page miss at the first key repeats the step. A miss at a later key only ends it.
+        // After a page miss at the first key, the step is repeated. After a miss at a later key,
+        // the repeated call does nothing, and the loop begins a new step at that key.
         yield* untilRead(() => {
           if (cursor.readCount === stepStart) readStep();
         });
@@ -308,6 +318,7 @@ export class KeyValueLoader {
    */
   *#fillFromIndex({ order, blocks, addresses, sizes }: Load): CooperativeTask<Uint32Array> {
     const { index, leases } = this.#source;
+    // Without the leases, only `db` knows the lease of a key, so all slots are read from there.
     if (leases?.leaseOf === undefined) return yield* identityOrder(order.length);
     const { withoutLeases = false } = this.#query.request;
     const { rows, mains, subs } = this.#found;

@@ -152,6 +152,7 @@ export class KeyValueReader {
       return { kvs: [], count, revision: currentRevision };
     }
 
+    // A limit of 0 means no limit, because `kvs.length` never equals it after a push.
     const limit = options.limit ?? 0;
     const kvs: KeyValue[] = [];
     index.visitAt(range, revision, (_row, main, sub) => {
@@ -165,8 +166,9 @@ export class KeyValueReader {
   }
 
   /**
-   * Waits until the newest key-value of a key can be read without the disk. See
-   * `Store.fetchKeyValue`.
+   * Waits until the newest key-value of a key can be read without the disk. `untilRead` pauses the
+   * task while an uncached page is fetched (`bolt/page-miss.ts`). `Store.fetchKeyValue` says when
+   * this is needed.
    */
   *fetchNewest(key: Uint8Array): CooperativeTask<void> {
     const index = this.#index;
@@ -185,7 +187,12 @@ export class KeyValueReader {
     yield;
   }
 
-  /** Reads the row of a revision. This is fastest if the row is near the row that was read last. */
+  /**
+   * Reads the row of a revision. This is fastest if the row is near the row that was read last.
+   *
+   * @param isReadOnce whether the row's page is unlikely to be needed again, and so not worth
+   *   caching
+   */
   #readRow(main: number, sub: number, isReadOnce: boolean): Uint8Array {
     writeRevision(this.#revisionScratch, main, sub);
     const stored = this.#backend.getNear(BUCKETS.key, this.#revisionScratch, isReadOnce);

@@ -34,23 +34,31 @@ export interface RangeSource {
   readonly index: KeyIndex;
   readonly backend: Backend;
   readonly clock: Pick<Clock, "now">;
-  /** Knows the lease of each live key. Undefined if only the values in `db` have all lease IDs. */
+  /**
+   * Knows the lease of each live key. It is undefined if the start has found a key whose lease does
+   * not exist, because only the key-value in `db` has the ID of such a lease.
+   */
   readonly leases: Pick<LeaseAttacher, "leaseOf"> | undefined;
-  /** Pins a revision for a response whose key-values are read from `db` while it is sent. */
+  /**
+   * Pins a revision for a response whose key-values are read from `db` while it is sent. The pin
+   * asks compactions to wait for that response (`compaction/revision-pins.ts`).
+   */
   pinRevision(revision: number, belongsToWrite: boolean): RevisionPin;
 }
 
 /** The options of a range that come from its caller in the member, and not from the client. */
 export interface ReadOptions {
   /**
-   * Whether the range is one piece of a streamed range, which is read as a series of ranges with a
-   * limit. The limit must be moderate, because memory is allocated for that many keys. A piece
-   * needs no exact count. It reports `lastKey`, after which the next piece begins.
+   * Whether the range is one piece of a streamed range (the call `RangeStream`), which is read as a
+   * series of ranges with a limit. The limit must be moderate, because memory is allocated for that
+   * many keys. A piece needs no exact count. It reports `lastKey`, after which the next piece
+   * begins.
    */
   readonly isPiece?: boolean;
   /**
    * The memory reservation for the key-values. If it is missing, the store allows as much memory as
-   * the largest response needs, unless the store was opened to save memory.
+   * the largest response needs, unless the store was opened with `savesMemory`, which reserves
+   * none.
    */
   readonly reservation?: KeyValueReservation | undefined;
   /**
@@ -65,7 +73,10 @@ export interface RangeQuery extends ReadOptions {
   readonly range: TextKeyRange;
   /** The revision to read at. */
   readonly revision: number;
-  /** Whether that revision is the newest revision of the index when the first step runs. */
+  /**
+   * Whether that revision is the newest revision of the index when the read begins. The index can
+   * then count the keys of the range without visiting them.
+   */
   readonly isNewest: boolean;
   /** The revision that the response reports as the current revision. */
   readonly currentRevision: number;
@@ -88,7 +99,10 @@ export interface EncodedKeyValues {
    */
   parts(): Iterable<Uint8Array>;
   decode(): CooperativeTask<KeyValue[]>;
-  /** Releases the history that the key-values still need. Call it if nobody will read them. */
+  /**
+   * Lets compactions stop waiting for key-values that are still in `db`. Call it if nobody will
+   * read the key-values.
+   */
   discard?(): void;
 }
 

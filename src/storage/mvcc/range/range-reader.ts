@@ -62,7 +62,8 @@ export function* readRange(source: RangeSource, query: RangeQuery): CooperativeT
 function* readInPhases(source: RangeSource, query: RangeQuery): CooperativeTask<EncodedRange> {
   const { request, currentRevision } = query;
 
-  // 1. Find the keys.
+  // 1. Find the keys. The scan filters only by mod revision. A filter by create revision needs a
+  //    second pass, and so does a sort by create revision or version (`sortFields`).
   const { found, count } = yield* scanIndex(source.index, query);
   const filtersByCreation = request.minCreateRevision !== 0 || request.maxCreateRevision !== 0;
   if (filtersByCreation || found.sortFields !== undefined) {
@@ -74,7 +75,8 @@ function* readInPhases(source: RangeSource, query: RangeQuery): CooperativeTask<
     return { keyValues: NO_KEY_VALUES, more, count, revision: currentRevision };
   }
 
-  // A single key needs no sort.
+  // A single key needs no sort. This shortcut returns the key-value as it is stored, so it cannot
+  // serve `keysOnly`. It returns undefined if the key-value exceeds the reserved memory.
   const loader = new KeyValueLoader(source, query, found);
   if (found.length === 1 && !request.keysOnly) {
     const singleKeyValue = yield* loader.maybeLoadSingle();
@@ -92,6 +94,8 @@ function* readInPhases(source: RangeSource, query: RangeQuery): CooperativeTask<
     keyValues = yield* loader.load(order.subarray(0, returnedCount));
   }
 
+  // The call `RangeStream` reads a range as a series of pieces with a limit. Its next piece begins
+  // after `lastKey`.
   const hasNextPiece = more && query.isPiece === true;
   if (!hasNextPiece) return { keyValues, more, count, revision: currentRevision };
   const lastKey = source.index.keyOf(found.rows[returnedCount - 1]!);
@@ -113,6 +117,7 @@ function* readSortedByValue(
   const order = yield* identityOrder(found.length);
   const { blocks, addresses } = yield* loader.loadUnsorted(order);
 
+  // The loader has discarded the blocks if the values exceed the memory that is reserved for them.
   if (blocks.isDiscarded) {
     yield* sortByStoredValues(order, source, found, isDescending);
   } else {

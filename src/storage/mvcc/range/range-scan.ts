@@ -45,8 +45,8 @@ export function* scanIndex(index: KeyIndex, query: RangeQuery): CooperativeTask<
   const keysMax = scannedKeysMax(request);
 
   // The index knows the count at the newest revision. At an older revision, the scan must go on to
-  // the end of the range to count the keys. A streamed range is read in pieces, which need no
-  // count.
+  // the end of the range to count the keys. The call `RangeStream` reads a range as a series of
+  // pieces with a limit, and these need no count.
   const knownCount = isNewest && !isPiece ? index.countAt(range, revision, true) : undefined;
   const mustCount = knownCount === undefined && !isPiece;
 
@@ -119,6 +119,7 @@ export function* filterAndFillSortFields(
       version = index.versionOf(row);
     } else {
       writeRevision(revisionKey, main, sub);
+      // If the page is not cached, `untilRead` pauses the task until it has arrived.
       const stored = yield* untilRead(readStored);
       storedFields.read(checkedKeyValue(source, stored, row, main, sub));
       createRevision = storedFields.createRevision;

@@ -55,6 +55,8 @@ export function* sortWithoutValues(
   // The keys are unique, and the scan has found them in ascending order.
   if (request.sortTarget === Target.KEY) return isDescending ? order.reverse() : order;
 
+  // The main revision of a found key is its mod revision. For the other two targets, `sortFields`
+  // has the version or the create revision.
   const fields = request.sortTarget === Target.MOD ? found.mains : found.sortFields!;
   if (isDescending) {
     yield* goSortInSteps(order, (a, b) => fields[b]! < fields[a]!);
@@ -81,6 +83,8 @@ export function* sortByLoadedValues(
     if (position % KEYS_PER_STEP === 0) yield;
   }
 
+  // The head of a value is a number made of a few of its bytes, and a smaller head means a smaller
+  // value (`value-heads.ts`). So only values with equal heads must be compared.
   const heads = yield* headsOf(valueAddresses.length, (position) =>
     blocks.valueAt(valueAddresses[position]!),
   );

@@ -34,15 +34,19 @@ export function maybeReadSmallRange(
 ): EncodedRange | undefined {
   const { index, backend } = source;
   const { range, revision, request, currentRevision } = query;
+  // A piece of a `RangeStream` must report its last key, which only the general path does.
   if (query.isPiece === true) return undefined;
 
   if (request.countOnly) {
+    // At an older revision, counting visits every key of the range, and so must be able to pause.
     if (!query.isNewest) return undefined;
     const count = index.countAt(range, revision, true);
     return { keyValues: NO_KEY_VALUES, more: false, count, revision: currentRevision };
   }
 
   const isPlain = !request.keysOnly && !isFiltered(request) && !isSorted(request);
+  // The backend is cold if its reads have been slow lately. The general path then fetches the pages
+  // in the background.
   if (!isPlain || backend.isCold) return undefined;
 
   const foundKeys: FoundKey[] = [];
@@ -56,6 +60,7 @@ export function maybeReadSmallRange(
   if (more) foundKeys.length = request.limit;
   if (count === 0) return { keyValues: NO_KEY_VALUES, more, count, revision: currentRevision };
 
+  // `tryNonBlocking` returns a `PageMiss` instead of waiting for an uncached page.
   const keyValues = tryNonBlocking(() => maybeCopyKeyValues(source, foundKeys));
   if (keyValues === undefined || keyValues instanceof PageMiss) return undefined;
   return { keyValues, more, count, revision: currentRevision };
@@ -75,6 +80,7 @@ function maybeCopyKeyValues(
   let bytes = 0;
   for (const [row, main, sub] of foundKeys) {
     writeRevision(revisionKey, main, sub);
+    // The last argument says that the page of a single key is read once, and need not be cached.
     const stored = source.backend.getNear(BUCKETS.key, revisionKey, isSingleKey);
     const keyValue = checkedKeyValue(source, stored, row, main, sub);
     bytes += keyValue.length;

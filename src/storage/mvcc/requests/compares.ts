@@ -39,8 +39,8 @@ const ZERO_KEY_VALUE: KeyValue = {
  * revision that the store had when the task began.
  *
  * @param view reads the key-values for compares that have a `range_end`. If other requests may
- *   write while the task pauses, it must be a `Store.frozenView`, and the caller must have a
- *   `Store.hold`
+ *   write while the task pauses, it must stay at one revision (`Store.frozenView`), and the caller
+ *   must make compactions wait (`Store.hold`)
  */
 export function* evaluateCompares(
   store: Store,
@@ -90,7 +90,10 @@ function maybeEvaluateInIndex(store: Store, compare: Compare): boolean | undefin
   return keys.every((revisions) => isTrueForRevisions(compare, revisions));
 }
 
-/** Evaluates a compare of a single key by reading its key-value at `revision` from `db`. */
+/**
+ * Evaluates a compare of a single key by reading its key-value at `revision` from `db`. If the page
+ * is not cached, `untilRead` pauses the task until it has arrived.
+ */
 function* evaluateKeyCompare(
   store: Store,
   revision: number,
@@ -173,7 +176,7 @@ function isTrueFor(compare: Compare, kv: KeyValue): boolean {
 /**
  * Returns a negative number, 0 or a positive number if the target field of `kv` is less than, equal
  * to or greater than the compare's operand. An operand whose kind does not match the target counts
- * as zero or as empty.
+ * as zero or as empty. An unknown target counts as equal, as in etcd.
  */
 function compareWithOperand(compare: Compare, kv: KeyValue): number {
   const operand = compare.targetUnion;

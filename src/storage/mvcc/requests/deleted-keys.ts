@@ -42,6 +42,7 @@ export class DeletedKeys {
   }
 }
 
+/** Whether a range is empty. An undefined `end` means one key, and "" means no upper bound. */
 function isEmptyRange({ key, end }: TextKeyRange): boolean {
   return end !== undefined && end !== "" && end <= key;
 }

@@ -53,7 +53,8 @@ const DEFAULT_RANGE_REQUEST = RangeRequest.create();
 
 /**
  * Converts a request's `key` and `range_end` to the form that the key index uses. An empty
- * `rangeEnd` means the single key, and `\0` means all keys from `key` on.
+ * `rangeEnd` means the single key, and `\0` means all keys from `key` on. The resulting `end` is
+ * undefined in the first case, and the empty string in the second.
  */
 export function keyRangeOf(key: Uint8Array, rangeEnd: Uint8Array): TextKeyRange {
   if (rangeEnd.length === 0) return { key: latin1FromBytes(key), end: undefined };
@@ -78,6 +79,7 @@ export function applyRange(view: ReadView, request: RangeRead): RangeResponse {
   const { kvs, count, revision } = view.range(keyRangeOf(request.key, request.rangeEnd), request);
   for (const kv of kvs) {
     if (request.keysOnly) kv.value = EMPTY_BYTES;
+    // Some etcd versions leave the lease out of a `keys_only` range (`request-rules.ts`).
     if (request.withoutLeases === true) kv.lease = 0n;
   }
   return { header: headerOf(revision), kvs, more: false, count };
@@ -91,6 +93,8 @@ export function* applyRangeInSteps(
   view: ReadView,
   request: RangeRead,
 ): CooperativeTask<RangeResponse> {
+  // One key is read synchronously. If its page is not cached, `untilRead` pauses the task until the
+  // page has arrived, and then repeats the read.
   if (isOneKey(request)) return yield* untilRead(() => applyRange(view, request));
 
   const range = keyRangeOf(request.key, request.rangeEnd);
@@ -218,7 +222,8 @@ export function putInTxn(txn: WriteTxn, request: PutRequest): PutResponse {
 
 /**
  * Whether a put, or a watcher of its key, reads the key-value that the put replaces. If so, call
- * `Store.fetchKeyValue` before the put.
+ * `Store.fetchKeyValue` before the put. It loads that key-value's page, for which the put itself
+ * cannot pause.
  */
 export function readsPreviousKeyValue(store: Store, request: PutRequest): boolean {
   return needsPreviousKeyValue(request) || store.isPreviousObserved(request.key);

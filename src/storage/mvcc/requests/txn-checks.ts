@@ -22,7 +22,8 @@ const CHECKS_PER_STEP = 256;
 
 /**
  * Checks the operations that a transaction will run, including those of nested transactions,
- * against the current store.
+ * against the current store. The `RequestRules` give the order of the checks, which differs between
+ * etcd versions.
  *
  * @throws MvccError `LEASE_NOT_FOUND`, `KEY_NOT_FOUND`, `MVCC_COMPACTED`, `MVCC_FUTURE_REVISION`
  */
@@ -60,6 +61,7 @@ export function checkRangeOperation(
 ): void {
   if (operation.request?.$case !== "requestRange") return;
   const { revision } = operation.request.value;
+  // 0 means the current revision, which is always available.
   if (revision === 0) return;
   if (revision > view.revision) throw futureRevisionError(revision, view.revision);
   if (revision < view.compactRevision) throw compactedError(revision, view.compactRevision);

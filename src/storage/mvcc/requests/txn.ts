@@ -1,5 +1,7 @@
 /**
- * Applies etcd's `Txn` request to the store. The rules of `requests.ts` hold here, too.
+ * Applies etcd's `Txn` request to the store. As in `requests.ts`, a function `…InSteps` returns a
+ * generator that pauses between short steps, and a function `…InSlices` runs such a generator
+ * itself. A parameter `rules` selects the behaviour of one etcd version (`request-rules.ts`).
  *
  * A transaction runs in three phases, as in etcd:
  *
@@ -78,8 +80,9 @@ export function* applyTxnInSteps(
   // is written out here, because a function of its own would cost another generator.
   const put = maybeSinglePut(succeeded ? request.success : request.failure);
   if (put !== undefined) {
-    // `applyPut` checks the lease, too, but only after `endGroup`, and the metrics must not count a
-    // rejected transaction.
+    // `endGroup` counts the transaction for the metrics (`operation-counts.ts`), which must not
+    // count a rejected transaction. So the lease is checked first, although `applyPut` checks it,
+    // too.
     checkLease(store, put.lease);
     store.counts.endGroup(operationsBefore);
     if (readsPreviousKeyValue(store, put)) yield* store.fetchKeyValue(put.key);
@@ -144,6 +147,7 @@ function* runOperation(
   rules: RequestRules,
 ): CooperativeTask<ResponseOp["response"]> {
   switch (request?.$case) {
+    // An operation without a request gets an empty response.
     case undefined:
       return undefined;
     case "requestRange": {
@@ -260,7 +264,8 @@ function* readTxn(
   const { revision, compactRevision } = store;
   const view = store.frozenView();
 
-  // The compares get a view of their own, so that they use none of the response's memory.
+  // A frozen view keeps reading at the present revision, whatever is written meanwhile. The
+  // compares get a view of their own, so that they use none of the response's memory.
   const succeeded = yield* evaluateCompares(store, request.compare, store.frozenView());
   const operations = succeeded ? request.success : request.failure;
   for (const operation of operations) checkRangeOperation({ revision, compactRevision }, operation);

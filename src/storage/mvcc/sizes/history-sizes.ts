@@ -138,6 +138,7 @@ function* scanChanges(
     const main = mainOf(rowKey, start);
     if (main > revision) return false;
     const row = index.find(keyValue.bytes, keyValue.keyStart, keyValue.keyEnd);
+    // The index lacks a key only if a compaction has removed it there, but not yet from `db`.
     if (row === NO_ROW) return true;
 
     const bytes = packedBytesOf(end - start + valueEnd - valueStart);

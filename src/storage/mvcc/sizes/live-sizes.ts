@@ -1,6 +1,7 @@
 /**
- * Keeps the size of each existing key and its value in memory, for the quotas of key prefixes. That
- * costs 4 bytes for each key, so a store does it only on request (`Store.keepSizes`).
+ * Keeps the size of each existing key and its value in memory, for Walnut's quotas, which limit the
+ * size of the keys under a prefix (`server/member/quotas/`). That costs 4 bytes for each key, so a
+ * store does it only on request (`Store.keepSizes`).
  *
  * Writes set their sizes as they happen, and `count` reads the sizes of all older keys from `db`.
  * `count` only ever sets the size of a key's newest key-value, and setting a size twice changes

@@ -90,7 +90,8 @@ export class LiveDelivery implements Observer {
 
       const isWanted = watcher.wants(event);
       if (isWanted && watcher.options.withPrevious) {
-        // After one page miss, the remaining watchers need not try again.
+        // `tryPrevious` returns a page miss if the previous key-value is in no cache. After one
+        // miss, the remaining watchers need not try again.
         if (!isPreviousUncached) isPreviousUncached = event.tryPrevious() !== undefined;
         if (isPreviousUncached) {
           this.#makeUnsynced(watcher, event.revision);
@@ -117,6 +118,7 @@ export class LiveDelivery implements Observer {
     }
 
     for (const watcher of watchers) {
+      // The events are undefined if the watcher's filters have rejected all of them.
       const events = watcher.pendingEvents;
       watcher.pendingEvents = undefined;
       if (watcher.state !== "synced") continue;
@@ -206,7 +208,8 @@ export class LiveDelivery implements Observer {
 
   /**
    * Returns true if a synced watcher can be given events now. Otherwise the watcher falls behind at
-   * `revision`, and is also stalled if its receiver is full.
+   * `revision`, and if its receiver is full, it is also stalled: it waits for the receiver before
+   * it waits for a scan.
    */
   #admitOrMakeUnsynced(watcher: Watcher, revision: number): boolean {
     const isReceiverReady = watcher.receiver.isReady;

@@ -80,11 +80,13 @@ export class WatchEvent {
   }
 
   /**
-   * Looks up the previous key-value, unless that would wait for the disk. Returns the page miss in
-   * that case. Any other failure is thrown later, by `previous`.
+   * Looks up the previous key-value, unless that would wait for the disk. In that case it returns a
+   * `PageMiss`, which says when the page has been fetched. Any other failure is thrown later, by
+   * `previous`.
    *
-   * @param missCount how many page misses in a row the caller has had. From `MISSES_MAX` on, the
-   *   lookup waits for the disk.
+   * @param missCount how many page misses in a row the caller has had. From `MISSES_MAX` on
+   *   (`bolt/page-miss.ts`), the lookup waits for the disk, so that the caller is certain to make
+   *   progress.
    */
   tryPrevious(missCount = 0): PageMiss | undefined {
     if (this.isCreation || this.#previousLookup !== undefined) return undefined;

@@ -44,6 +44,7 @@ export interface WatchedStore extends History {
  * begins one revision earlier. Returns the function that releases the hold.
  */
 export function holdHistoryFrom(history: History, firstRevision: number): () => void {
+  // A hold of 0 would mean the current revision.
   return history.hold(Math.max(1, firstRevision - 1));
 }
 
@@ -53,5 +54,6 @@ export function holdHistoryFrom(history: History, firstRevision: number): () => 
  * watcher may read all history that has not been removed yet.
  */
 export function compactRevisionFor(store: WatchedStore, watcher: Watcher): number {
+  // `delayedBy` is undefined until a write has left the watcher behind for the first time.
   return watcher.delayedBy === undefined ? store.compactRevision : store.completeFrom;
 }

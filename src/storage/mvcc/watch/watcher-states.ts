@@ -29,7 +29,10 @@ import type { Watcher, WatchReceiver } from "./watcher.ts";
 
 /** The memory for the events that are kept for stalled watchers. */
 const UNSENT_BYTES_MAX = mebibytes(16);
-/** Under a memory limit, those events also get no more than this share of `batchBytesMax`. */
+/**
+ * Under a memory limit, those events also get no more than this share of `batchBytesMax`, which
+ * limits the events that one watcher may get at once.
+ */
 const UNSENT_SHARE_MAX = 1 / 16;
 
 /** A large transaction that has ended, and whose events have yet to be sent. */
@@ -139,6 +142,7 @@ export class WatcherStates {
 
     for (const watcher of this.synced.all()) {
       this.synced.delete(watcher);
+      // The next revision of a synced watcher advances only when its keys change, so it may be old.
       watcher.nextRevision = Math.max(watcher.nextRevision, this.#lastRevision + 1);
       this.addUnsynced(watcher);
     }
@@ -230,6 +234,8 @@ export class WatcherStates {
   stall(watcher: Watcher): void {
     this.queue.delete(watcher);
     watcher.state = "stalled";
+    // `delayedBy` is set once a write has left a watcher behind, and makes compactions wait for it.
+    // They must not wait for a watcher that has merely started at a past revision.
     if (watcher.delayedBy !== undefined) watcher.delayedBy = "receiver";
     this.#stalledByReceiver.getOrInsertComputed(watcher.receiver, createWatcherSet).add(watcher);
   }

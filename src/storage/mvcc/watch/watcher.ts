@@ -74,7 +74,7 @@ export function equalOptions(a: WatcherOptions, b: WatcherOptions): boolean {
 export type WatcherState =
   /** The watcher has received everything, and gets new events at once. */
   | "synced"
-  /** The watcher waits for the events of a large transaction. */
+  /** The watcher waits for the events of a transaction that is too large to send at once. */
   | "delayed"
   /** The watcher waits in the queue for a scan of the history. */
   | "unsynced"
@@ -93,7 +93,8 @@ export class Watcher {
   readonly options: WatcherOptions;
   /**
    * The revision from which the client would watch again after a broken connection. The receiver
-   * sets it.
+   * sets it, and may send a progress notification once a compaction has passed it
+   * (`server/member/watches/progress-reporter.ts`).
    */
   resumesAt = 0;
 
@@ -109,7 +110,8 @@ export class Watcher {
    * Why the watcher last fell behind: the server has postponed its events, or its receiver was
    * full. It is first set when a write leaves the watcher behind, and is never cleared. Starting at
    * a past revision does not set it, and neither does a replacement of the store. Compactions wait
-   * only for a watcher that has such a reason.
+   * only for a watcher that has such a reason. Despite its name, the field is not limited to the
+   * state `delayed`.
    */
   delayedBy: "server" | "receiver" | undefined = undefined;
   /** The events that are being collected for the watcher from the transaction that has just ended. */

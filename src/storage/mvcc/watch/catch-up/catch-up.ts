@@ -68,7 +68,10 @@ export class CatchUp {
     return this.#delivery.eventCount;
   }
 
-  /** Whether there is work that can be done now: a store is attached, and no fetch is pending. */
+  /**
+   * Whether there is work that can be done now: a store is attached, and no fetch is pending. No
+   * store is attached while a snapshot from the leader replaces it.
+   */
   get hasWork(): boolean {
     if (this.#states.store === undefined || this.#pendingFetch !== undefined) return false;
     return (

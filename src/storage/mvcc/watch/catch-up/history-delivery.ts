@@ -6,6 +6,9 @@
  * A receiver takes the events of watchers, and is usually a client's watch stream. Watchers may be
  * cancelled, and receivers may fill up, during any pause of a task and during any call of a
  * receiver. So the state of a watcher is checked again just before it is served.
+ *
+ * The queue holds the unsynced watchers. A batch is a group of watchers that need the same events
+ * (`watcher-batch.ts`).
  */
 import { WATCH_SCAN_BYTES_MAX } from "../../../../base/limits.ts";
 import type { CooperativeTask } from "../../../../base/cooperative-task.ts";
@@ -61,6 +64,8 @@ export class HistoryDelivery {
     if (leader === undefined) return;
 
     const from = leader.nextRevision;
+    // The leader is the watcher that the scan is begun for. If a compaction is waiting for the
+    // leader, the scan may still read below the store's compact revision.
     const compactRevision = compactRevisionFor(store, leader);
     // Compactions must be held back before the first pause, while the history is known to be
     // complete.
@@ -86,6 +91,7 @@ export class HistoryDelivery {
       // The list still has the watchers that were cancelled in the meantime.
       if (watcher.state !== "delayed") continue;
 
+      // A watcher with a start revision in the future gets nothing of this transaction.
       const startsLater = watcher.nextRevision > revision;
       if (startsLater) {
         this.#states.advance(store, watcher, revision + 1);
@@ -141,6 +147,7 @@ export class HistoryDelivery {
       if (requeuedCount === REQUEUED_WATCHERS_MAX || !receiver.isReady) return false;
       requeuedCount++;
 
+      // If no events were kept for the watcher, a scan of the queue will read its events.
       const unsentBatch = this.#states.unstall(watcher);
       if (unsentBatch === undefined) continue;
       // A watcher whose history is compacted gets no more events. A later scan will end it.
@@ -179,6 +186,7 @@ export class HistoryDelivery {
         }
 
         const isStillWaiting = watcher.state === "unsynced" || watcher.state === "delayed";
+        // A scan takes along watchers that are a little ahead, and may have ended before them.
         const isAheadOfScan = watcher.nextRevision > endRevision;
         if (!isStillWaiting || isAheadOfScan) continue;
 

@@ -1,12 +1,15 @@
 /**
  * One scan of the history in `db`, for many watchers that are behind. It reads each change once,
  * and adds its event to every batch that wants it. A batch is a group of watchers that need the
- * same events (`watcher-batch.ts`). It sends nothing.
+ * same events (`watcher-batch.ts`). The first watcher of a batch stands for all of them. The scan
+ * sends nothing.
  *
  * A scan ends when it has found about as many events as one event loop iteration may send, or has
  * reached a limit on bytes or changes. But a watcher must get all changes of a revision together,
  * and a revision may have hundreds of thousands. So a scan consists of steps. It can pause within a
- * revision, and keeps the events that it has found until it continues.
+ * revision, and keeps the events that it has found until it continues. A step also ends at a page
+ * miss: a read that needs an uncached page starts to fetch it, and stops instead of blocking
+ * (`bolt/page-miss.ts`).
  *
  * Invariants:
  *
@@ -92,7 +95,10 @@ export class HistoryScan {
   #nextSub = 0;
   /** The result of the scan: the first revision that it has not read. */
   #endRevision = 0;
-  /** How many steps in a row have ended with a page miss before their first change. */
+  /**
+   * How many steps in a row have ended with a page miss before their first change. After too many,
+   * `tryNonBlocking` lets a step block on the disk, so that it is certain to make progress.
+   */
   #missCount = 0;
 
   // These counters decide when a step ends. Each step resets them.
@@ -316,6 +322,7 @@ export class HistoryScan {
     const miss = event?.tryPrevious(this.#missCount);
     if (miss !== undefined) miss.throw();
 
+    // The second limit applies only if the steps are configured to be tiny.
     const unpackedEventsMax = Math.min(
       UNPACKED_EVENTS_MAX,
       2 * this.#options.limits.changesPerStepMax,
@@ -370,8 +377,9 @@ export class HistoryScan {
 
   /**
    * Enforces the memory limit after a batch has grown. A batch that exceeds the limit by itself is
-   * too large. Otherwise, the batch is postponed if all batches together exceed a quarter of the
-   * limit. The first batch is never postponed, so that every scan makes progress.
+   * too large, which ends its watchers. Otherwise, the batch is postponed to a later scan if all
+   * batches together exceed a quarter of the limit. The first batch is never postponed, so that
+   * every scan makes progress.
    */
   #dropIfTooLarge(batch: WatcherBatch, revision: number): void {
     const { batchBytesMax = Infinity } = this.#options.limits;

@@ -82,7 +82,8 @@ export class ScanPlanner {
 
       const isCompacted = watcher.nextRevision < compactRevisionFor(store, watcher);
       // If the server has postponed a watcher's events, the scan may find that the watcher wants
-      // none of them. The watcher can then catch up even though its receiver is full.
+      // none of them. The watcher can then catch up even though its receiver is full. But a
+      // compacted watcher must be notified, and so needs its receiver.
       const needsReceiver = watcher.delayedBy !== "server" || isCompacted;
       if (!watcher.receiver.isReady && needsReceiver) {
         this.#states.stall(watcher);

@@ -41,8 +41,10 @@ export class UnsentEvents {
   }
 
   /**
-   * Keeps the events of a batch for one of its watchers. It does nothing if they would take more
-   * than half of the cache, or if they cannot be packed.
+   * Keeps the events of a batch, a group of watchers that need the same events, for one of those
+   * watchers. They are kept packed: encoded into blocks (`packed-events.ts`). Nothing is kept if
+   * they would take more than half of the cache, or if the previous key-value of an event cannot be
+   * read.
    *
    * @param endRevision the first revision that the scan has not read
    */

@@ -28,7 +28,10 @@ const OPTION_COMBINATIONS = 8;
 export type DropReason =
   /** The events do not fit into memory beside those of the other batches. A later scan retries. */
   | { readonly kind: "postponed" }
-  /** While `revision` was read, the events of this batch alone have exceeded `batchBytesMax`. */
+  /**
+   * While `revision` was read, the events of this batch alone have exceeded the memory that a
+   * watcher's events may take (`WatchLimits.batchBytesMax`).
+   */
   | { readonly kind: "tooLarge"; readonly revision: number };
 
 export class WatcherBatch {

@@ -154,6 +154,7 @@ export class DataSource {
 
     if (this.view.kind === "file") {
       const writtenAt = (await fileTimes(location.path))?.modifiedMs;
+      // If the file was written after the first read, cached results are older than that write.
       if (writtenAt !== undefined && writtenAt <= readAt) {
         return { how: "written", time: writtenAt, revision };
       }
@@ -206,6 +207,7 @@ export class DataSource {
       return work(snapshot);
     }
 
+    // Without a database, the path of the source is opened, which throws the `SourceError`.
     const { log, db = this.location.path } = await this.files(onProgress);
     try {
       return await this.#withDatabaseFile(db, onProgress, work);
@@ -286,6 +288,8 @@ export class DataSource {
     // With `onDamage`, `openDatabase` would salvage the file again for each view.
     const { onDamage: _, ...strictDependencies } = this.#readerDependencies;
     const database = await openDatabase(strictDependencies, { path }, copyProgress(onProgress));
+    // If damage hides the last compaction, the file's revision is only an upper bound. It is then
+    // not shown.
     if (database.isCompactionKnown) this.#revision ??= database.revision;
     try {
       return await work(database);

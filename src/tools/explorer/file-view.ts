@@ -54,6 +54,7 @@ export async function readFileView(
     },
   );
 
+  // The commands come without `--endpoints`. `adviceView` adds the flags of the connection.
   const allAdvice = adviseOnSizes(report, { endpointFlag: "", stoppedPath });
   return {
     bytes: report.bytes,
@@ -73,6 +74,8 @@ function adviceView(
   const loses =
     reason === "compact" ? `the older versions of all keys, up to revision ${revision}` : null;
 
+  // Two kinds of advice call no server: `walnut defrag --data-dir=…` works on the files, and the
+  // advice on the quota is only a flag for the server.
   const callsServer = /^walnut (?!.* --data-dir=)/.test(command);
   if (!callsServer) return { title, loses, commands: [command] };
 

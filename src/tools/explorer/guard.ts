@@ -56,6 +56,7 @@ export function admit(
   const [path = "", query = ""] = pathAndQuery.split(/\?(.*)/s);
 
   // A link on another site may lead to the page itself, but not to its scripts or views.
+  // The value `none` means that the user has entered the address, or has opened a bookmark.
   const site = headers["sec-fetch-site"];
   const isFromAnotherSite = site !== undefined && site !== "same-origin" && site !== "none";
   if (isFromAnotherSite && path !== "") return rejection(403, "requested by another site");
@@ -63,6 +64,7 @@ export function admit(
   const isReload = path === RELOAD_PATH;
   const allowedMethod = isReload ? "POST" : "GET";
   if (method !== allowedMethod) return rejection(405, "wrong method");
+  // A browser sends `Origin` with every POST, so a POST without it does not come from the page.
   if (isReload && origin === undefined) return rejection(403, "no Origin");
 
   return { kind: "admitted", path, parameters: new URLSearchParams(query) };

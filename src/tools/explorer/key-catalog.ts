@@ -19,6 +19,7 @@ const BATCH_KEYS_MAX = 1_000;
 
 /** Close it after use. */
 export class KeyCatalog {
+  /** The sorted keys, each with a summary of its versions (`database-view/key-run.ts`). */
   readonly #run: KeyRun;
   /** Holds the parts of `#run` that do not fit into memory. */
   readonly #file: RunFile;
@@ -48,6 +49,7 @@ export class KeyCatalog {
         for (const history of histories) run.add(history.key, history);
         await file.spillIfNeeded([run]);
       }
+      // `seal` finishes the last block of keys, which a reader would otherwise not see.
       run.seal();
       return new KeyCatalog(run, file);
     } catch (error) {
@@ -60,6 +62,7 @@ export class KeyCatalog {
   async *histories({ prefix }: Pick<ReadOptions, "prefix"> = {}): AsyncGenerator<
     readonly KeyHistory[]
   > {
+    // The argument orders the runs of a merge. It does not matter here, because there is one run.
     const reader = this.#run.reader(0);
     let batch: KeyHistory[] = [];
 

@@ -117,6 +117,8 @@ function keySizeViews(
     };
     if (isDeletion) return { ...sizes, preview: { bytes: null, form: "note", text: "deleted" } };
 
+    // The catalog may be older than the file. The revision that it names may then be gone, or
+    // belong to another key. Such a key gets no preview either.
     const keyValue = valueBytes > previewBytesLeft ? undefined : database.newest(history);
     if (keyValue === undefined || !equalBytes(keyValue.key, key)) {
       return { ...sizes, preview: skippedPreview(valueBytes) };

@@ -48,7 +48,10 @@ interface OperationJson {
 /** The line of a transaction lists at most this many of its writes. */
 const LISTED_WRITES_MAX = 5;
 
-/** Describes the log entry that made a version of a key. A Kubernetes request gets its summary. */
+/**
+ * Describes the log entry that made a version of a key. A request of Kubernetes is described by
+ * what it does to its object (`history/kubernetes/request-summaries.ts`).
+ */
 export function requestView(
   wording: Wording,
   { index, time, member, user, request }: TouchingEntry,
@@ -62,7 +65,7 @@ export function requestView(
 /**
  * Describes whether a request was applied or rejected.
  *
- * @param mark what is known of the request's outcome
+ * @param mark what is known of the request's outcome (`history/outcomes/marks.ts`)
  * @param showsBothBranches whether the request's text lists both branches of a transaction
  */
 export function outcomeView(mark: Mark, showsBothBranches = false): OutcomeView {
@@ -132,6 +135,7 @@ function deletedRangeText(wording: KeyWording, deletion: WriteJson): string {
   const isPrefix = prefixEnd !== undefined && equalBytes(prefixEnd, rangeEnd);
   if (isPrefix) return `all keys that begin with ${keyText}`;
 
+  // In etcd's API, a `range_end` of one zero byte means that the range has no end.
   const hasNoEnd = rangeEnd.every((byte) => byte === 0);
   if (hasNoEnd) return `all keys from ${keyText} on`;
   return `all keys from ${keyText} to before ${wording.key(rangeEnd)}`;

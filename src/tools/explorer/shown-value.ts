@@ -34,6 +34,8 @@ type ValueText = Pick<VersionView, "value" | "stored" | "syntax" | "isCut" | "is
 export function valueText(key: string, value: Uint8Array): ValueText {
   const formattedText = describeValue(key, value, { hideManagedFields: true });
   const shownText = formattedText.slice(0, SHOWN_LENGTH_MAX);
+  // The kind `object` is an object of Kubernetes, and `json` is any other JSON object or array
+  // (`kubernetes/read-value.ts`). `masked` lists the masked fields, if there are any.
   const { kind, masked } = readShownValue(key, value, {});
   const isMasked = masked !== undefined;
 

@@ -42,6 +42,7 @@ export async function readStoredVersions(
         deleted: row.isDeletion,
         value: row.isDeletion ? undefined : value.slice(),
         lease: row.isDeletion ? undefined : lease,
+        // A database does not name the log entry, but it proves that the version has existed.
         entry: undefined,
         isCertain: true,
       });

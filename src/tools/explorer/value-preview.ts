@@ -32,6 +32,8 @@ export function previewOf(key: Uint8Array, value: Uint8Array): PreviewView {
   if (bytes > DECODED_BYTES_MAX) return skippedPreview(bytes);
   if (bytes === 0) return preview("note", "empty");
 
+  // The kinds `object`, `encrypted` and `damaged` are all objects of Kubernetes. The last two
+  // cannot be decoded, and `why` gives the reason (`kubernetes/read-value.ts`).
   const shown = readShownValue(latin1FromBytes(key), value, {});
   switch (shown.kind) {
     case "object":

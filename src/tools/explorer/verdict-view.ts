@@ -29,11 +29,14 @@ export async function examineDirectory(
   walDir: string | undefined,
   onProgress: OnProgress,
 ): Promise<Examination> {
+  // If files are missing, this also looks for them in the directories nearby.
   const basicFacts = await readWithNearbyDirectories(dependencies, path, {
     walDir,
     onProgress: (part, done, total) =>
       onProgress(part === "db" ? "Reading the keys" : "Reading the log", done, total),
   });
+  // A salvage rebuilds a damaged `db` from its readable pages. If a salvage is needed and possible,
+  // this adds its findings to the facts (`recovery/verdict/salvage/`).
   const facts = await withSalvageFacts(dependencies, basicFacts, {
     onProgress: (_, done, total) => onProgress("Reading the damaged database", done, total),
   });
@@ -46,6 +49,8 @@ export function verdictView(wording: Wording, { facts, verdict }: Examination): 
     kind: verdict.kind,
     title: verdictTitle(facts, verdict, report.summary[0] ?? ""),
     ...report,
+    // A way out is one way to repair or replace the directory. It has a `template`, with
+    // placeholders for the user to fill in, if the directory lacks values for exact commands.
     waysOut: waysOut(facts, verdict).map(({ title, loses, commands, template }) => ({
       title,
       loses,
@@ -60,8 +65,12 @@ export function verdictView(wording: Wording, { facts, verdict }: Examination): 
  * @param headline the first line of the summary that `doctor` prints
  */
 function verdictTitle(facts: DirectoryFacts, verdict: Verdict, headline: string): string {
+  // `refusal` is the error with which a start fails. `lost` is what even the best repair loses: it
+  // is null if no loss can be seen, and its `entries` are null if their indexes are not known.
+  // `recovery/verdict/verdict.ts` explains the kinds.
   const { kind, refusal, starts, lost } = verdict;
   if (refusal?.code === "DATA_DIR_LOCKED") return "In use by a server";
+  // `signs` lists the suspected corruption in `db`.
   if (facts.signs.length > 0 && lost === null) return "Possibly damaged";
 
   // The page calls a directory healthy only where `doctor` does so itself.

@@ -45,7 +45,10 @@ const NO_VALUE = {
 interface VersionsOptions {
   /** The number of newest versions to leave out. The page uses it to show older versions. */
   readonly skip: number;
-  /** Whether to replay the log if the requests alone do not determine the versions. */
+  /**
+   * Whether to replay the log if the requests alone do not determine the versions. A replay applies
+   * the whole log to a temporary database, which can take minutes.
+   */
   readonly mayReplay: boolean;
 }
 
@@ -155,6 +158,7 @@ async function readAllVersions(
       onProgress: (step, done, total) => onProgress(STEP_TEXTS[step], done, total),
     });
     const [firstSegment] = await listSegments(disk, log.walDir);
+    // A segment's name has the index at which the segment begins. A new log begins at 0.
     const hasFirstEntry = (firstSegment?.index ?? 0) <= 1;
     return {
       versions: history.versions,

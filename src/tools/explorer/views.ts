@@ -8,7 +8,10 @@
 
 /** A key or a prefix. */
 export interface Name {
-  /** The bytes in URL-safe base64. Requests name the key by this ID. */
+  /**
+   * The bytes in URL-safe base64. Requests name the key by this ID. It is empty for the empty
+   * prefix, and for a key of which only the beginning is known.
+   */
   readonly id: string;
   /** The form for people. It is escaped, and truncated if the key is long. */
   readonly text: string;
@@ -36,7 +39,7 @@ export interface CommandsView {
 
 /** The view `verdict`: the report of `walnut doctor` on a data directory. */
 export interface VerdictView {
-  /** The kind of the `Verdict` (`recovery/verdict/verdict.ts`). */
+  /** The conclusion in one word. `VerdictKind` in `recovery/verdict/verdict.ts` explains each. */
   readonly kind:
     | "healthy"
     | "repairable"
@@ -63,7 +66,7 @@ export interface RequestView {
   readonly index: number;
   /** Its time or the bounds of its time, with the zone. */
   readonly time: string;
-  /** The member that received the request. */
+  /** The member that received the request; `-` if that is not known. */
   readonly member: string;
   /** The user who sent the request; empty if the log does not say. */
   readonly user: string;

@@ -16,6 +16,7 @@ export function zonedTime(ms: number, timeText: TimeText): string {
  * offset changes between the bounds.
  */
 export function zonedBounds(bounds: TimeBounds, timeText: TimeText): string {
+  // A lower bound of 0 and an upper bound of Infinity mean that the bound is not known.
   const knownBounds = [bounds.after, bounds.before].filter((ms) => ms > 0 && ms < Infinity);
   const [firstZone, lastZone = firstZone] = knownBounds.map((ms) => zoneName(ms, timeText));
 

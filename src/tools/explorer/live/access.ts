@@ -87,6 +87,7 @@ export class ClusterAccess {
     if (user === undefined && token === undefined) return true;
     if (this.namedUrls.some((namedUrl) => isSameUrl(namedUrl, url))) return true;
 
+    // `anyServer` is set if the user has turned the verification of certificates off.
     const verifiesCertificates = tls?.anyServer !== true;
     return usesTls(url, this.#givenOptions) && verifiesCertificates;
   }

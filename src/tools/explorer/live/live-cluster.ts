@@ -81,6 +81,7 @@ interface LiveParameters {
   readonly from: Uint8Array;
   /** The number of leases before a page of `leases`. */
   readonly skip: number;
+  /** Which versions the view `key` reads, from the parameters `before` and `deleted`. */
   readonly versionsStart: VersionsStart;
 }
 
@@ -194,6 +195,7 @@ export class LiveCluster {
           parameters.has("find") && this.#viewer !== null && !mayRead(this.#viewer, key);
         if (isDenied) return DENIED_KEY_VIEW;
         if (key.length === 0) return undefined;
+        // `stamp` identifies the versions that the page already has (`keys/key-view.ts`).
         return this.#keyView(key, versionsStart, parameters.get("stamp"));
       }
       case "leases":
@@ -255,6 +257,8 @@ export class LiveCluster {
   }
 
   #browseView(prefix: Uint8Array, from: Uint8Array): BrowseView {
+    // A follower keeps its model, here a `Listing`, current through a watch
+    // (`keys/key-follower.ts`). Its `view` says whether it is keeping up.
     const { model: listing, view: following } = this.#listings.follow(
       `${idOfBytes(prefix)} ${idOfBytes(from)}`,
       () => new Listing(this.#options.wording, prefix, from),

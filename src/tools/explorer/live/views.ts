@@ -83,6 +83,7 @@ export interface BackupView {
 
 /** Something that a member with `--autopilot` has done on its own, or is waiting for. */
 export interface AutopilotRowView {
+  /** When the action or the wait began; 0 if the member's report has no valid time. */
   readonly time: number;
   readonly member: string;
   /** The code of the action or the wait, and the code of its reason. */
@@ -101,6 +102,7 @@ export interface CheckupView {
   readonly findings: readonly FindingView[];
   readonly checks: readonly {
     readonly name: string;
+    /** For example `healthy`, `warning`, `critical`, or `skipped` for a check that was not run. */
     readonly result: string;
     /** What the check has observed, in words. */
     readonly seen: string;
@@ -115,7 +117,10 @@ export interface CheckupView {
   readonly backup: BackupView | "none" | "idle" | "unknown";
   /** The waits and then the actions, each the newest first; null if no member runs autopilot. */
   readonly autopilot: readonly AutopilotRowView[] | null;
-  /** The incidents of the last hour, the newest first. */
+  /**
+   * The incidents of the last hour, the newest first. An incident is a sentence on something that
+   * has happened to the cluster, such as a change of the leader (`base/incidents/incidents.ts`).
+   */
   readonly incidents: readonly Pick<Incident, "time" | "kind" | "sentence">[];
   /** The quotas on prefixes, the fullest first. */
   readonly quotas: readonly PrefixQuota[];
@@ -140,6 +145,7 @@ export interface ClientsView {
   /** The heaviest connection is first. */
   readonly rows: readonly {
     readonly address: string;
+    /** Empty if the connection has no user. */
     readonly user: string;
     /** The share of the time of a member's thread, from 0 to 1. */
     readonly load: number;

@@ -40,6 +40,8 @@ export function checkupView(facts: ClusterFacts, connection: Connection): Checku
   return {
     time: checkedAt,
     verdict,
+    // Folding merges what several members have in common, and drops findings that are only symptoms
+    // of other findings (`doctor/cluster/fold.ts`).
     findings: foldFindings(facts, findings).map(findingView),
     checks: checks.map(({ check, result, seen }) => ({
       name: check,
@@ -73,6 +75,7 @@ function findingView({ severity, summary, steps }: Finding): FindingView {
     steps: steps.map(({ title, loses, commands, template = [] }) => ({
       title: escapeLine(title),
       loses: escapeUnlessNull(loses),
+      // A `template` has shell lines that the user must adapt. They run before `commands`.
       commands: [...template, ...commands].map(escapeLine),
     })),
   };
@@ -80,6 +83,7 @@ function findingView({ severity, summary, steps }: Finding): FindingView {
 
 /** @param checkedAt the time to which the ages in the members' reports refer */
 function backupView(cluster: ClusterView, checkedAt: number): CheckupView["backup"] {
+  // `page` is the report on its backup that a member serves over HTTP.
   const report = uploaders(cluster)[0]?.page;
   if (report === undefined) return backupStateWithoutUploader(cluster);
 
@@ -105,6 +109,7 @@ function backupStateWithoutUploader(cluster: ClusterView): "none" | "idle" | "un
     return isLeaderUnchecked ? "unknown" : "idle";
   }
 
+  // `backup` is null for a member that runs without `--backup-url`.
   const reportsNoBackup = members.some(({ state }) => isKnown(state) && state.backup === null);
   return reportsNoBackup ? "none" : "unknown";
 }
@@ -123,8 +128,8 @@ function autopilotRows(facts: ClusterFacts): AutopilotRowView[] {
 }
 
 /**
- * Lists the actions and the waits of one member. A wait that only a person can end is left out,
- * because the findings show it.
+ * Lists the actions and the waits of one member. A wait is something that keeps autopilot from
+ * acting. A wait that only a person can end is left out, because the findings show it.
  */
 function rowsOfAutopilot(facts: ClusterFacts, autopilot: MemberAutopilot): AutopilotRowView[] {
   const member = autopilotName(autopilot);

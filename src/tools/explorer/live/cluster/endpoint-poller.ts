@@ -64,6 +64,8 @@ export class EndpointPoller {
     const probe = this.#currentProbe();
 
     try {
+      // A sample is the member's status. If a call of the probe fails, it returns the reason in the
+      // field `unknown` instead of throwing, and `isKnown` is false (`doctor/cluster/facts.ts`).
       const sample = await probe.sample();
       if (!isKnown(sample)) {
         this.#state = { ...this.#state, lastPoll: { kind: "failed", problem: sample.unknown } };
@@ -79,6 +81,8 @@ export class EndpointPoller {
 
       const areDetailsDue = monotonicNow() - this.#detailsReadAt > DETAILS_INTERVAL_MS;
       if (areDetailsDue) await this.#readDetails(probe);
+      // The member has rejected the token, or has asked for a token. A new token would not help at
+      // a URL that is polled without credentials.
       if (probe.needsLogin && !this.#state.isAnonymous) void this.#access.renewToken();
     } finally {
       this.#pollStartedAt = undefined;

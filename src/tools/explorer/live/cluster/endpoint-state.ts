@@ -44,6 +44,7 @@ export interface EndpointState {
   // These details come from the member list and the metrics, which are read less often.
   readonly memberList: MemberList | undefined;
   readonly quotaBytes: number | undefined;
+  /** Null for etcd, and undefined if the metrics have not been read. */
   readonly walnutVersion?: string | null | undefined;
   /**
    * Recent readings of the histogram of WAL syncs, the newest last. Each counts all syncs since the

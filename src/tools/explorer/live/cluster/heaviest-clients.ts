@@ -18,7 +18,10 @@ const POLL_INTERVAL_MS = 1_000;
 const PERIOD_SECONDS = 5;
 const ROWS_MAX = 5;
 
-/** A connection that only checks health mostly makes these calls, and at most at this rate. */
+/**
+ * A connection that only checks health mostly makes these calls, and at most at this rate. `Range
+ * health` is a read of the key `health`.
+ */
 const HEALTH_CALLS = new Set(["Status", "MemberList", "Alarm", "AuthStatus", "Range health"]);
 const HEALTH_CALLS_PER_SECOND_MAX = 3;
 
@@ -80,6 +83,7 @@ function clientsView(
     } else if (response.kind === "failed") {
       gaps.add(`A member is left out: ${escapeLine(response.problem)}`);
     } else {
+      // The server has no such report, which means that it is etcd.
       gaps.add(
         "etcd keeps no figures by client. `walnut top` shows what its metrics and a watch tell.",
       );
@@ -118,6 +122,7 @@ function clientRow(row: RateRow): ClientsView["rows"][number] {
 /** Describes what a connection mostly does: its main call, or else that it watches. */
 function describeMainUse({ mostly: mainCall, watchers }: RateRow): string {
   if (mainCall === undefined) return (watchers ?? 0) > 0 ? "Watch" : "";
+  // A request for all keys has a zero byte as its key.
   const keys = mainCall.prefix === "\0" ? "(all keys)" : mainCall.prefix;
   return escapeLine(`${mainCall.method} ${keys}`);
 }

@@ -52,7 +52,12 @@ export function memberRows(
   return rows.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
 }
 
-/** Returns the row of a listed member. The first case that applies decides. */
+/**
+ * Returns the row of a listed member. The first case that applies decides.
+ *
+ * @param whereabouts where the member was found (`doctor/cluster/gather/discovery.ts`). Its field
+ *   `tried` has the polled URLs that only this member advertises.
+ */
 function rowOfMember(
   { id, clientUrls }: Advertised,
   name: string,
@@ -81,8 +86,8 @@ function rowOfMember(
   );
   if (ownEndpoint === undefined || !isResponding(ownEndpoint)) return rowAt(ownEndpoint);
 
-  // 5. Another member responds at its URL. If members of this cluster respond at all its URLs, that
-  //    says nothing about this member.
+  // 5. Another member responds at its URL. If members of this cluster respond at all its URLs
+  //    (`displaced`), that says nothing about this member.
   const role = whereabouts.kind === "displaced" ? "not asked" : "down";
   const problem = `${ownEndpoint.url}: another member responds, ${ownEndpoint.sample.id}`;
   return { ...withProblem(rowAt(ownEndpoint), role, problem), answeredAt: null };

@@ -187,6 +187,8 @@ export class KeyFollower<Model extends FollowedKeys> {
     for (;;) {
       await pause(CHECK_INTERVAL_MS, signal);
       if (signal.aborted) return "ended";
+      // `ClusterAccess` replaces its client when it finds further members, and later closes the old
+      // client. So the watch must move to the new client.
       if (this.#access.client !== client) return "client replaced";
 
       try {

@@ -133,6 +133,7 @@ export class KeyScan {
 
   /** Returns the `rangeEnd` of the window that begins at a key. */
   #windowEnd(key: Uint8Array): Uint8Array {
+    // A window whose prefix is no longer than the scan's own prefix covers the rest of the scan.
     if (this.#windowPrefixLength <= this.#prefix.length) return this.#end;
     return earlierEnd(this.#end, prefixEnd(key.subarray(0, this.#windowPrefixLength)));
   }

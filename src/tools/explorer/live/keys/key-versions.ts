@@ -30,7 +30,7 @@ const CURRENT_REVISION = 0;
 export interface VersionsStart {
   /** If it is given, only the versions before this revision are read. These never change. */
   readonly before: number | undefined;
-  /** The revision at which the page has seen the key being deleted. */
+  /** The revision at which the page has seen the key being deleted; undefined if it has not. */
   readonly deleted: number | undefined;
 }
 

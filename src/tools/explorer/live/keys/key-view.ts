@@ -37,6 +37,7 @@ export function liveKeyView(
   knownStamp: string | null,
 ): LiveKeyView {
   if (model.list === undefined) {
+    // The first read of the versions has not ended yet.
     return { following, stamp: "", key: null, olderThan: null, lease: null };
   }
 

@@ -40,7 +40,7 @@ const UNUSED_MS_MAX = 3_000;
 const LIST_PAUSE_MS_MIN = 1_000;
 const LIST_PAUSE_PER_LIST_TIME = 20;
 
-/** All times are monotonic milliseconds. */
+/** All times are monotonic milliseconds. A read that is due at the time 0 is due at once. */
 interface CachedLease {
   view: LeaseView;
   /** The first keys of the lease and the number of all; undefined until they have been read. */

@@ -91,6 +91,7 @@ export class Listing implements FollowedKeys {
     while (scan.nextKey !== undefined && rows.size <= ROWS_MAX) {
       const keyValues = await scan.readPage(SCAN_PAGE_KEYS);
       totalKeys ??= isFirstPage ? scan.keyCount : await scan.countWholePrefix();
+      // A key that is read counts like a created key, but it has no time of change.
       for (const keyValue of keyValues) this.#updateRow(rows, keyValue, "created", null);
 
       // If the keys end within a prefix's row, count the rest of that row instead of reading it.

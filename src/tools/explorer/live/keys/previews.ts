@@ -31,7 +31,10 @@ const UNUSED_MS_MAX = 3_000;
 interface CachedPreview {
   /** Null before the first read. */
   view: PreviewView | null;
-  /** The key's revision in the listing, and in `view`. While they differ, the value is read again. */
+  /**
+   * The key's revision in the listing, and in `view`. While they differ, the value is read again.
+   * `readRevision` is 0 before the first read, and after a failed read.
+   */
   listedRevision: number;
   readRevision: number;
   /** The monotonic times of the last request of a page, and of the earliest next read. */

@@ -73,6 +73,8 @@ function permissionView(
 ): PermissionView {
   const access = ACCESS_NAMES[permType] ?? "write";
   const hasNoEnd = equalBytes(rangeEnd, EVERYTHING_FROM);
+  // `EVERYTHING_FROM` is one zero byte. As a range's end it means that the range has no end, and as
+  // a key it is the smallest key.
   const coversAllKeys = hasNoEnd && compareBytes(key, EVERYTHING_FROM) <= 0;
   if (coversAllKeys) {
     return { access, kind: "prefix", key: nameOf(wording, EMPTY_BYTES), end: null };

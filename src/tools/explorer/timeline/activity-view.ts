@@ -35,12 +35,16 @@ export function activityView(
   options: ActivityOptions,
   age: ReadingAge,
 ): ActivityView {
+  // `table` has a row, called a change, for each write request. `log` describes the log, and is
+  // undefined if the changes come from the database alone. `stored` says which revisions the
+  // database has (`read/reading.ts`).
   const { table, log, stored } = reading;
   const start = table.countBelow("index", options.first);
   const end = table.countBelow("index", options.last + 1);
   const chart =
     start < end ? new Chart(wording, reading, { start, end }, options.prefersTimeAxis) : undefined;
 
+  // If the revision of the first change is not known, 0 keeps `hasOlderRevisions` false.
   const firstRevision = reading.isExact(0, 1) ? table.get(0).revision : 0;
   const timeNotes = chart === undefined ? [] : [timeNote(reading, chart)];
   return {
@@ -69,6 +73,8 @@ export function activityView(
 function timeNote({ log, source }: Reading, { hasTimes, axisUnits }: Chart): string {
   if (log === undefined) return "A database has no times, so the axis shows revisions.";
 
+  // The width of a time is the distance between its lower and upper bound, and 0 for an exact time.
+  // `widthOf` returns a quantile of these widths (`read/time-accuracy.ts`).
   const usualWidthMs = log.timeAccuracy.widthOf(0.9);
   const areAllExact = log.timeAccuracy.widthOf(1) === 0;
   const isBackup = source.view.kind === "archive";
@@ -125,6 +131,8 @@ function countNotes(reading: Reading): string[] {
 
 /** Says why counts are estimates. The page draws such bars pale. */
 function estimateNote({ matcher, databaseProblem }: Reading): string {
+  // The matcher has looked up the changes at the positions `[start, end)` in `db`
+  // (`read/result-matcher.ts`).
   const hasExactCounts = matcher !== undefined && matcher.start !== matcher.end;
   const subject = hasExactCounts ? "The counts of pale bars" : "The counts";
   const reason =

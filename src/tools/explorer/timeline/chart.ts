@@ -57,9 +57,12 @@ export class Chart {
     const uncertaintyMs = Math.max(1, log?.timeAccuracy.widthOf(0.9) ?? Infinity);
     const isLongEnough =
       last.axisTime - first.axisTime >= UNCERTAINTIES_PER_AXIS_MIN * uncertaintyMs;
+    // `after` is the lower bound of a change's time. It is 0 if there is no such bound, and NaN
+    // without a log.
     this.hasTimes = first.after > 0 && isLongEnough;
 
     if (this.hasTimes && prefersTimeAxis) {
+      // A bar is at least half as wide as the median distance between the bounds of a time.
       const barMsMin = log!.timeAccuracy.widthOf(0.5) / 2;
       this.axisKind = "time";
       this.axis = timeAxis(first.axisTime, last.axisTime, barMsMin, wording.time);

@@ -27,6 +27,7 @@ export async function readLogFilesView(
     last: log.last,
     segments,
     snapshots: facts.snapshots.map(({ index, state }) => ({ index, state })),
+    // `contentOf` returns what `doctor` has read from `db`, or undefined if that is unreadable.
     db: contentOf(facts)?.facts.consistentIndex ?? null,
     damage: [...log.damage, ...additionalDamage(facts, log)],
   };

@@ -34,6 +34,8 @@ export function rangeOptionsOf(parameters: URLSearchParams): RangeOptions | unde
   const to = numberParameter(parameters, "to", NO_END);
   if (from === undefined || to === undefined || from > to) return undefined;
 
+  // `deletion` names a mass deletion by its first request. No request has the number 0, so 0 stands
+  // for a missing parameter.
   const after = numberParameter(parameters, "after", 0);
   const deletion = numberParameter(parameters, "deletion", 0);
   if (after === undefined || deletion === undefined) return undefined;

@@ -70,6 +70,7 @@ export async function readPointInTimeView(
     "index" in point
       ? { index: point.index, notes: [] }
       : await findEntryAtTime(dependencies, source, point.time, onProgress);
+  // These are the ranges of consecutive entries that the log has. Each includes both its ends.
   const ranges = historyOf(source.facts)?.ranges ?? [];
   const firstIndex = ranges[0]?.low ?? 1;
   const lastIndex = ranges.at(-1)?.high ?? wantedIndex;
@@ -136,6 +137,7 @@ async function readNearbyLines(
   const options = {
     fromIndex: Math.max(1, index - NEARBY_ENTRIES),
     toIndex: index + NEARBY_ENTRIES,
+    // All these entries count as committed, so that `writeLog` marks none as uncommitted.
     committedTo: index + NEARBY_ENTRIES,
     json: true,
   };
@@ -162,6 +164,7 @@ function lineView(wording: Wording, marks: Marks, line: LogLine): RequestView & 
   const { index, time, memberName = "-", user = "", summary, request } = line;
   const after = time ?? line.after;
   const before = time ?? line.before;
+  // In `TimeBounds`, 0 and Infinity stand for bounds that are not known.
   const bounds = {
     after: after === undefined ? 0 : Date.parse(after),
     before: before === undefined ? Infinity : Date.parse(before),
@@ -199,7 +202,8 @@ async function findRecoveryTarget(
     db === undefined ? undefined : await readDatabasePoint(dependencies, db).catch(() => undefined);
 
   // 1. `recover` can replay the log forwards from a known state: the empty state of a cluster that
-  //    was never restored, or the state of `db`.
+  //    was never restored, or the state of `db`. `restoredAt` is 0 unless `snapshot restore` has
+  //    begun the log. `reachFrom` returns the last entry that follows an index without a gap.
   const baseIndexes: number[] = [];
   if (history.restoredAt === 0 && history.ranges[0]?.low === 1) baseIndexes.push(0);
   if (stored !== undefined && stored.consistentIndex > 0) baseIndexes.push(stored.consistentIndex);

@@ -84,6 +84,7 @@ function scopeText({ deletion, target }: Selection): string {
 
 /** Describes the time from one change to another. A date that both share is named once. */
 function periodText({ time }: Wording, first: Change, last: Change): string {
+  // `after` and `before` are the bounds of a change's time. They are equal for an exact time.
   const areExact = first.after === first.before && last.after === last.before;
   if (!areExact) return zonedBounds({ after: first.after, before: last.before }, time);
 
@@ -134,6 +135,7 @@ async function listChanges(
     const change = table.get(listsLatest ? end - 1 - done : start + done);
     if (includes !== undefined && !includes(change)) continue;
 
+    // `isLowerBound` says that the request may have deleted more keys than were counted.
     const mayHaveDeleted = change.deletes > 0 || change.isLowerBound;
     if (!listsOnlyDeletions || mayHaveDeleted) changes.push(change);
   }
@@ -144,7 +146,11 @@ function changeView(wording: Wording, { log }: Reading, change: Change): ChangeV
   const { index, revision, creates, updates, deletes, key } = change;
 
   // A request whose revision is in `db` was applied, even if the log alone does not prove that.
+  // A mark is what the log proves about a request's outcome, and it is open if that is incomplete
+  // (`history/outcomes/marks.ts`).
   const mark = log?.admission.marks.of(index) ?? "applied";
+  // The revision is 0 if it is not known. A request that changed nothing has the revision of an
+  // earlier request.
   const hasOwnRevision = revision > 0 && totalOf(change) > 0;
   return {
     ...outcomeView(hasOwnRevision && isOpen(mark) ? "applied" : mark),
@@ -155,6 +161,7 @@ function changeView(wording: Wording, { log }: Reading, change: Change): ChangeV
     deletes,
     isLowerBound: change.isLowerBound,
     isLeaseEnd: change.kind === "revoke",
+    // The table truncates keys to `TEXT_BYTES_MAX`, so a key of that length may be incomplete.
     key: nameOf(wording, key, key.length === TEXT_BYTES_MAX),
     isPrefix: isKeyPrefix(change),
     time: log === undefined ? "" : zonedBounds(change, wording.time),

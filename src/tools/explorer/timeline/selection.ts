@@ -34,7 +34,10 @@ export const SCAN_BATCH_CHANGES = 50_000;
 export type YieldScan = (done: number, total: number) => Promise<void>;
 
 export interface Selection {
-  /** The selected requests are among the positions `[start, end)` of the table. */
+  /**
+   * The selected requests are among the positions `[start, end)` of the table, which has a `Change`
+   * for each write request (`read/change-table.ts`).
+   */
   readonly start: number;
   readonly end: number;
   /** Tests a change at one of these positions. It is undefined if all of them are selected. */
@@ -166,6 +169,7 @@ function undoRangeOf(
   interruptions: readonly Interruption[],
 ): Pick<UndoTarget, "points" | "exceptions"> {
   const bounds = [first, last, ...interruptions.flatMap(({ previous, next }) => [previous, next])];
+  // A change has the revision 0 if its revision is not known.
   const field = bounds.every(({ revision }) => revision > 0) ? "revision" : "index";
   const exceptions = interruptions
     .map(({ previous, next }) => ({ from: previous[field] + 1, to: next[field] - 1 }))
@@ -183,6 +187,8 @@ function undoRangeOf(
 /** Returns whether a change may have written a key with the prefix. In doubt, it returns true. */
 function mayWriteBelow(change: Change, prefix: Uint8Array): boolean {
   const { key, kind, revision } = change;
+  // A change has the revision 0 if its request was not found in `db`. Its keys and counts are then
+  // only estimated from the log.
   const isEstimate = revision === 0;
   if (!isEstimate && totalOf(change) === 0) return false;
 

@@ -66,6 +66,10 @@ export class Timeline {
   readonly #source: DataSource;
   readonly #owner: TimelineOwner;
   readonly #backup: ServerBackup;
+  /**
+   * A `Reading` is a table of changes with the work that fills it. There is at most one from the
+   * log, and one from the database alone.
+   */
   readonly #readings = new Map<ChangeOrigin, Reading>();
 
   constructor(dependencies: ExplorerDependencies, source: DataSource, owner: TimelineOwner) {

@@ -71,7 +71,7 @@ export interface DeletionView {
   /** Together, `range` and `filter` select its requests in the view `range`. */
   readonly range: Range;
   readonly filter: Filter;
-  /** The number of deleted keys. `accuracy` says how exact it is. */
+  /** The number of deleted keys, or 0 if it is not known. `accuracy` says how exact it is. */
   readonly keys: number;
   readonly accuracy: "exact" | "about" | "at least";
   /** The prefix or the namespace of the keys, in words. */
@@ -186,6 +186,7 @@ export interface TimelineView {
     readonly first: number;
     readonly bytes: number;
   }[];
+  /** The `.snap` files. `state` is `usable`, or a word for the reason why a file is not. */
   readonly snapshots: readonly { readonly index: number; readonly state: string }[];
   /** The consistent index of `db`; null if it cannot be read. */
   readonly db: number | null;

@@ -61,7 +61,10 @@ export class Change implements Counts {
    */
   revision = 0;
 
-  /** The bounds of the request's time, as in `TimeBounds`. They are NaN without a log. */
+  /**
+   * The request was made between these times, in milliseconds since 1970. They are equal for an
+   * exact time. An unknown bound is 0 or Infinity, and without a log both are NaN.
+   */
   after = NaN;
   before = NaN;
   /**

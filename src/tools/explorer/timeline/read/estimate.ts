@@ -45,7 +45,7 @@ const EXISTING_KEY: KeyFacts = {
  * that has no way to change a key, such as a transaction that only reads.
  *
  * @param index the index of the request's entry
- * @param mark what is known of the request's outcome
+ * @param mark what is known of the request's outcome (`history/outcomes/marks.ts`)
  */
 export function estimateChange(
   keys: LiveKeys,
@@ -62,6 +62,7 @@ export function estimateChange(
     builder.setPossibleWrites([singleWrite]);
     if (isApplied) builder.applyWrite(singleWrite);
   } else if (txn !== undefined) {
+    // Without a function that chooses the branches, `pathOf` returns the writes of all branches.
     const possibleWrites = pathOf(request).writes;
     if (possibleWrites.length === 0) return undefined;
     builder.setPossibleWrites(possibleWrites);
@@ -103,11 +104,13 @@ function presumedWrites(keys: LiveKeys, request: KeyRequest, mark: Mark): readon
  */
 function presumeCompare(keys: LiveKeys, compare: Compare): boolean {
   const exists = keys.has(compare.key);
+  // A key that `keys` lacks is known to be absent only if `keys` has every existing key.
   if (exists || keys.isComplete) {
     return evaluate(compare, () => (exists ? EXISTING_KEY : MISSING_KEY)) ?? true;
   }
 
   // A client that requires a particular version or revision has read the key, so the key exists.
+  // The number 0 is the exception, because it requires the key to be absent.
   const requiredNumber = requiredBy(compare)?.value ?? 0;
   if (requiredNumber !== 0) keys.put(compare.key, undefined);
   return true;
@@ -138,6 +141,7 @@ function provenEffect(keys: LiveKeys, request: KeyRequest, mark: Mark, change: C
   if (writes.some(isPut)) return "some";
   const areKeysCertain = keys.isComplete && !keys.isGuessed;
   if (areKeysCertain) return change.deletes > 0 ? "some" : "none";
+  // A revocation names no keys, and which keys its lease had is not certain here.
   if (change.kind === "revoke") return "unknown";
   if (writes.length === 0) return "none";
 

@@ -37,9 +37,10 @@ import type { SlicedRead } from "./sliced-read.ts";
 import { TimeAccuracy } from "./time-accuracy.ts";
 
 /**
- * Entries have no timestamps, so only a lower and an upper bound of a change's time are known. The
- * chart shows the change midway between them, but at most this long after the lower bound. The
- * upper bound can be far too late, such as the time at which the files were copied.
+ * Walnut puts the time of a request into its ID, but etcd does not. For etcd's entries, only a
+ * lower and an upper bound of the time are known. The chart shows such a change midway between
+ * them, but at most this long after the lower bound. The upper bound can be far too late, such as
+ * the time at which the files were copied.
  */
 const AXIS_DELAY_MS_MAX = 5_000;
 
@@ -85,6 +86,7 @@ export async function readLogChanges(
   slices: SlicedRead,
 ): Promise<void> {
   const fileDates = await FileDates.read(dependencies.disk, log, fileTimes);
+  // `times` dates each entry as it is read. The 0 says that the reading begins at the log's start.
   const times = await EntryTimes.read(dependencies, log, fileDates, 0);
   const receiver = new ChangeReceiver(output.table, output.facts, times, slices);
   await new LogReader(dependencies, log.walDir, receiver).read();
@@ -103,7 +105,7 @@ class ChangeReceiver extends IgnoringReceiver {
   readonly #replacedEntries = new ReplacedEntries((range, lastIndex) =>
     this.#dropReplacedEntries(range, lastIndex),
   );
-  /** The `axisTime` of the last change. */
+  /** The time at which the chart shows the last change. No later change is shown before it. */
   #lastAxisTime = 0;
 
   constructor(table: ChangeTable, facts: LogFacts, times: EntryTimes, slices: SlicedRead) {

@@ -11,7 +11,9 @@ import { EMPTY_REVISION, type StoredRevision } from "./stored-revisions.ts";
 
 /**
  * Returns the possible steps of a request, supposing that `before` of the `revisions` existed
- * before it. A step that contradicts the request's estimate is marked as a surprise.
+ * before it. A step's `after` is the number of those revisions that existed after the request. A
+ * step that contradicts the request's estimate is marked as a surprise, and `matchEntries` prefers
+ * the assignments with few surprises.
  *
  * @param baseRevision the revision before the first of `revisions`
  */
@@ -21,6 +23,8 @@ export function possibleSteps(
   baseRevision: number,
   before: number,
 ): Step[] {
+  // `effect` is what the log alone proves: `none` and `some` say whether the request changed keys,
+  // and `if found` is an applied deletion whose keys may not have existed (`change.ts`).
   const { effect, foundNoKey } = change;
   if (effect === "none") return [{ before, after: before, changes: false }];
 
@@ -82,6 +86,7 @@ function canHaveMade(change: Change, stored: StoredRevision): boolean {
 function canWriteKey({ kind, low, high }: Change, key: Uint8Array): boolean {
   if (kind === "put" || kind === "delete") return equalBytes(low, key);
   if (compareBytes(key, low) < 0) return false;
+  // An empty `high` means that the range has no end.
   if (high.length === 0) return true;
 
   // If `high` is truncated, a key that looks equal to it may in truth be below it.

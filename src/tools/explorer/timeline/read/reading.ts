@@ -43,7 +43,10 @@ import {
 
 /** The clock is read once for this many revisions or changes. */
 const BATCH_SIZE = 8_000;
-/** After a log with more changes, the memory of its `LiveKeys` is worth a garbage collection. */
+/**
+ * Pass 2 tracks all existing keys (`live-keys.ts`). After a log with more changes than this, their
+ * memory is worth a garbage collection.
+ */
 const LARGE_LOG_CHANGES = 100_000;
 /** Times with wider bounds say nothing about the pauses between requests. */
 const USEFUL_TIME_WIDTH_MS_MAX = 30_000;
@@ -270,6 +273,7 @@ export class Reading {
 
   async #findMassDeletions(): Promise<void> {
     const { table } = this;
+    // For nine in ten requests, the bounds of the time are at most this far apart.
     const usualWidthMs = this.log?.timeAccuracy.widthOf(0.9) ?? Infinity;
     const finder = new MassDeletionFinder(usualWidthMs <= USEFUL_TIME_WIDTH_MS_MAX);
 

@@ -105,7 +105,8 @@ export class ResultMatcher {
     );
     if (firstCertain < 0) return false;
 
-    // 3. Store the results from that request on.
+    // 3. Store the results from that request on. A match of the kind `row` names the revision that
+    //    the request has made, and `nothing` means that it has made none.
     for (let request = firstCertain; request < changes.length; request++) {
       const position = batchStart + request;
       const change = changes[request]!;

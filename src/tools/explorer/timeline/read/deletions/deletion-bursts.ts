@@ -41,7 +41,7 @@ interface Burst {
   /** The highest score so far, and the deletion up to the request that reached it. */
   bestScore: number;
   bestDeletion: MassDeletion;
-  /** The position and the `axisTime` of the burst's last request. */
+  /** The position of the burst's last request among all changes, and its time on the chart. */
   lastPosition: number;
   lastTime: number;
 }

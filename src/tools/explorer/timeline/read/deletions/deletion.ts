@@ -28,8 +28,8 @@ export interface MassDeletion {
   /** The common prefix of the keys that its requests changed. */
   readonly prefix: Uint8Array;
   /**
-   * Is set for a burst in one Kubernetes namespace. The command that undoes it then covers every
-   * change of that namespace between `from` and `to`.
+   * Is set for a burst of small requests in one Kubernetes namespace (`deletion-bursts.ts`). The
+   * command that undoes it then covers every change of that namespace between `from` and `to`.
    */
   readonly namespace: string | undefined;
   /** The user who sent all requests; empty if there were several users, or none is known. */
@@ -74,6 +74,7 @@ export class DeletionBuilder {
 
   add(change: Change): void {
     const previous = this.#deletion;
+    // A change has the revision 0 if its request was not found in `db`.
     const isEstimate = change.revision === 0;
     this.#requests.push(change.index);
     this.#deletion = {

@@ -35,7 +35,7 @@ interface Series {
    * another large transaction can then continue the series.
    */
   hasRemainder: boolean;
-  /** The position and the `axisTime` of its last large transaction. */
+  /** The position of its last large transaction among all changes, and its time on the chart. */
   lastPosition: number;
   lastTime: number;
 }
@@ -75,6 +75,7 @@ export class TransactionSeries {
       if (change.deletes === 0) return false;
     } else {
       if (series.hasRemainder || !mayBeRemainderOf(series.builder.deletion, change)) return false;
+      // The deletion of a single key does not count as the remainder, so more of them may follow.
       series.hasRemainder = totalOf(change) > 1;
     }
 
@@ -114,8 +115,11 @@ function newSeries(position: number, change: Change): Series {
 }
 
 function isLargeTransaction(change: Change): boolean {
+  // The kind `mixed` is a transaction with several writes, or any revision of a source without a
+  // log. `isLowerBound` marks the deletion of a range of unknown size (`../change.ts`).
   if (change.kind !== "mixed" || change.isLowerBound) return false;
   const keyCount = totalOf(change);
+  // Only a change from a log has a time.
   const isFromLog = !Number.isNaN(change.axisTime);
   if (isFromLog) return keyCount >= MASS_DELETION_KEYS_MIN;
 

@@ -70,6 +70,7 @@ async function start(): Promise<void> {
   byId("source").title = session.source.name;
   byId("source").textContent = session.source.name;
   if (isLive(session)) {
+    // The view `viewer` has the permissions of a user without the role root. Otherwise it is null.
     session.limitedUser = await fetchWithoutParameters<ViewerView | null>("viewer");
   }
 

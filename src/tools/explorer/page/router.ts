@@ -52,7 +52,8 @@ export class Router {
 
     const { view: namedView, parameters } = addressOf(location.hash);
     const view = namedView === "" ? tabsOf(this.#session)[0]!.view : namedView;
-    // Only the value panel depends on this parameter, and it reads the address itself.
+    // `open` names the key whose value is shown beside a list. Only `value-panel.ts` depends on
+    // this parameter, and it reads the address itself.
     parameters.delete("open");
     this.#announce(view);
 

@@ -83,6 +83,8 @@ class Search {
   #summaryText({ next, unsearched }: SearchView): string {
     const matches = countText(this.matchList.childElementCount, "match", "matches");
     const keys = countText(this.#searchedCount, "key");
+    // `next` is null once all keys are searched. `unsearched` is null if the number of the
+    // remaining keys is not known.
     if (next !== null) {
       const rest = unsearched === null ? "More keys" : `${numberText(unsearched)} more`;
       return `Partial result: ${matches} among the first ${keys}. ${rest} were not searched yet.`;

@@ -42,10 +42,12 @@ export async function showTimeline(
   isLive: boolean,
 ): Promise<void> {
   const page = new TimelinePage(parameters, signal);
+  // `of=db` asks for the changes in the database. Without `of`, the changes come from the log.
   if (isLive && !parameters.has("of")) page.offerServerHistory();
   replaceContent([page.element]);
 
   let activity = await page.readActivity();
+  // `progress` becomes null when the whole source is read.
   while (activity.progress !== null) activity = await page.readActivity();
   await page.showChoiceOfAddress();
 }
@@ -125,6 +127,7 @@ class TimelinePage {
     this.#activity = activity;
 
     showAsOf(activity.asOf);
+    // `copy` is a sentence on what was read, and when.
     this.#sourceNote.textContent = activity.copy;
     this.#warnings.replaceChildren(
       ...activity.warnings.map((text) => element("p", { class: "tl-warning" }, text)),
@@ -264,10 +267,13 @@ class TimelinePage {
     const isZoomed = first !== undefined || last !== undefined;
     if (isZoomed) addLink("Zoom out", { ...current, first: undefined, last: undefined });
     if (hasTimes) {
+      // On an axis of revisions, a time without writes takes no space.
       if (axis === "time") addLink("Hide pauses", { ...current, axis: "revision" });
       else addLink("Show by time", { ...current, axis: undefined });
     }
 
+    // `hasServer` says that the chart shows the backup of a running server, and `hasOlderRevisions`
+    // that `db` has changes from before the beginning of the log.
     if (hasServer) addLink(SERVER_HISTORY_LABEL, { of: "db" });
     else if (hasOlderRevisions) addLink("Older changes in db", { of: "db" });
     if (of === "db") addLink("Back to the log", {});

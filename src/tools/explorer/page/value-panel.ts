@@ -188,6 +188,8 @@ function valueContent({ key, newest }: ValueView): HTMLElement[] {
     link(linkTo("versions", { key: key.id, deleted }), "Show its versions");
 
   if (newest === null || newest.value === null) {
+    // A version without a value is a deletion. With its revision, the live view of the key can find
+    // the versions before it.
     const deletedAt = newest?.revision ?? undefined;
     const note = noteParagraph("There is no such key now. ", versionsLink(deletedAt));
     return [panelHeader(key.text), note];

@@ -66,6 +66,7 @@ function replayOffer(key: Name): HTMLElement {
 function olderVersionsLink(view: VersionsView, isCopyOfServer: boolean): MaybeElement {
   const skip = view.skipped + view.versions.length;
   if (skip >= view.total) return undefined;
+  // Without `copy=1`, the link would lead to the live view of the key.
   const copy = isCopyOfServer ? 1 : undefined;
   const href = linkTo("versions", { key: view.key.id, skip, copy });
   return element("p", {}, link(href, "Older versions"));
@@ -83,6 +84,7 @@ function versionCard(
     "article",
     {
       class: isDeletion ? "card version deleted" : "card version",
+      // An update of a live view recognises the card by this ID (`live/morph.ts`).
       "data-id": revision ?? undefined,
     },
     element("h2", {}, `${revisionText}: ${what}`),
@@ -107,6 +109,7 @@ function versionCard(
 
 /** Says when, by whom and through which member a request was sent, and links to its log entry. */
 function requestParagraph({ index, time, member, user, text }: RequestView): HTMLElement {
+  // The member is `-` and the user is empty if the log does not name them.
   const memberText = member === "-" ? "an unknown member" : `member ${member}`;
   return element(
     "p",

@@ -54,6 +54,8 @@ const CHANGE_TONES: Readonly<Record<ChangeView["what"], Tone>> = {
 export function showBrowse(context: ViewContext): Promise<void> {
   return pollView<BrowseView>("browse", context, (view) => {
     const { following, total, prefix, above } = view;
+    // `following` says whether `walnut open` keeps up with the cluster. `total` is null until the
+    // cluster has sent the first keys.
     if (total === null) return { following, elements: undefined };
 
     const elements = [
@@ -157,6 +159,7 @@ function changesCard({ changes, prefix }: BrowseView): HTMLElement {
   // focus.
   const isFrozen = document.querySelector(".feed:hover, .feed:focus-within") !== null;
   const items = changes.map((change) => changeItem(change, prefix));
+  // An update of the page skips an element with `data-unchanged` (`morph.ts`).
   return card(
     "Changes",
     isFrozen ? "held while you point at it" : "the newest first",
@@ -166,10 +169,13 @@ function changesCard({ changes, prefix }: BrowseView): HTMLElement {
 
 function changeItem(change: ChangeView, viewPrefix: Name): HTMLElement {
   const { what, key, revision, time, others } = change;
+  // The live view finds the versions before a deletion only if it is given the revision of that
+  // deletion (`explorer/live/keys/key-versions.ts`).
   const deleted = what === "deleted" ? revision : undefined;
   const href = linkTo("versions", { key: key.id, deleted });
   const keyLink = element("a", { href, class: "key" }, relativeName(key, viewPrefix));
   const keys = element("span", {}, keyLink);
+  // `others` counts the further keys that the same request has changed in the same way.
   if (others > 0) keys.append(element("strong", {}, ` and ${numberText(others)} more`));
 
   return element(

@@ -63,6 +63,7 @@ function headlineOf({ members, checkup }: ClusterView): Headline {
   const countOf = (role: MemberView["role"]): number =>
     members.filter((member) => member.role === role).length;
   const downMembers = members.filter(({ role }) => role === "down");
+  // A member is `not asked` if no URL is known to lead to it, so it may be up or down.
   const askedCount = members.length - countOf("not asked");
 
   if (downMembers.length > 0 && downMembers.length === askedCount) {

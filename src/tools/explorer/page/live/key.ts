@@ -59,6 +59,7 @@ export function showLiveKey(
 /** Builds the view from the latest versions that have arrived, and from the latest response. */
 function liveKeyPage(versions: VersionsView, response: LiveKeyView): HTMLElement[] {
   const { key, above, total, notes } = versions;
+  // `olderThan` is the revision of the oldest shown version, or null if no older page exists.
   const { key: changedVersions, olderThan, lease } = response;
   const countSentence =
     total === 0

@@ -33,6 +33,7 @@ const COLUMNS: readonly Column[] = [
 export function showLeases(context: ViewContext): Promise<void> {
   return pollView<LeasesView>("leases", context, (view) => {
     const { following } = view;
+    // `asOf` is null until `walnut open` has listed the leases for the first time.
     const wasRead = following.asOf !== null;
     return { following, elements: wasRead ? leasesPage(view) : undefined };
   });

@@ -83,6 +83,7 @@ export function cardTable(
 
 /** Says how much time a lease has left, such as `12 s left`. */
 export function timeLeftText({ endsAt }: LeaseView): string {
+  // `endsAt` is null while the time is not known, and 0 for a lease that has ended.
   if (endsAt === null) return "…";
   return endsAt === 0 ? "ended" : `${durationText(endsAt - now())} left`;
 }

@@ -34,6 +34,8 @@ const PERMISSION_COLUMNS: readonly Column[] = [["Keys", "key"], ["Permission"]];
 /** Reads all users once, and shows them. This view is not polled. */
 export async function showUsers(context: ViewContext): Promise<void> {
   const view = await fetchView<UsersView>("users", context.parameters, context.signal);
+  // The cluster directory, which `--cluster-dir` names, has the cluster's certificate authority and
+  // its record of the issued certificates. `hasRecord` says whether that flag was given.
   const { time, isAuthEnabled, hasRecord, users } = view;
   showAsOf({ how: "read", time, revision: null });
 
@@ -123,6 +125,7 @@ function permittedKeys({ kind, key, end }: PermissionView, isLink: boolean): Chi
     return ["from ", keySpan(key.text), " to before ", keySpan(end.text)];
   }
 
+  // The empty prefix, whose ID is empty, covers all keys.
   const text = key.id === "" ? "all keys" : key.text;
   const href = linkTo(kind === "key" ? "versions" : "browse", { key: key.id });
   const name = isLink ? element("a", { href, class: "key" }, text) : keySpan(text);

@@ -72,6 +72,7 @@ export class ChangeList {
     }
 
     this.#lastIndex = changes.at(-1)?.index ?? 0;
+    // The latest requests are listed backwards, and a list can only be continued forwards.
     this.#moreButton.hidden = !(hasMore && isChosen);
     this.#emptyNote.hidden = this.#items.childElementCount > 0;
   }
@@ -101,6 +102,7 @@ export class ChangeList {
 function colourOf(change: ChangeView): string {
   const kind = CHANGE_KINDS.findLast(({ field }) => change[field] > 0);
   if (kind !== undefined) return kind.word;
+  // `isLowerBound` says that the request may have deleted more keys than were counted.
   return change.isLowerBound ? "deleted" : "unchanged";
 }
 

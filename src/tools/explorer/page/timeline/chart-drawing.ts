@@ -44,6 +44,7 @@ export function plotLayers({ bars, deletions, progress }: ActivityView): HTMLEle
   }
 
   layers.push(element("div", { class: "tl-bars" }, ...bars.map((bar) => barElement(bar, scale))));
+  // `progress` is null once the whole source is read. Until then, bars may still appear.
   if (bars.length === 0 && progress === null) {
     layers.push(element("p", { class: "tl-empty" }, "No changes are known here."));
   }

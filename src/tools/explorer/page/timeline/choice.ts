@@ -28,6 +28,8 @@ export function maybeChoiceOf(parameters: URLSearchParams): Choice | undefined {
     );
   }
 
+  // `namespace` keeps only the requests that changed objects of a Kubernetes namespace. `deletion`
+  // keeps only those of a mass deletion, which it names by the index of its first request.
   const namespace = parameters.get("namespace");
   const deletion = parameters.get("deletion");
   const filter = {

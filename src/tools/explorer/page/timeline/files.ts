@@ -77,6 +77,7 @@ function snapshotsParagraph({ snapshots, db }: TimelineView): HTMLElement {
     labels.length === 0
       ? "There are no snapshots."
       : `Snapshots after the entries ${labels.join(", ")}.`;
+  // `db` is the consistent index of the database, or null if that cannot be read.
   const dbText = db === null ? "" : ` db has the entries up to ${db}.`;
   return element("p", {}, snapshotsText, dbText);
 }

@@ -103,6 +103,9 @@ export class RangePanel {
       return;
     }
 
+    // `scope` says which requests the command covers, and is empty if it covers the whole range.
+    // `next` is the first request that did not fit into the command, or null. `undo` is null if
+    // nothing was changed, and its `points` are the range as the command names it.
     const { requests, total, scope, next, undo } = view;
     const { from, to } = choice.range;
     this.#firstIndex = from;

@@ -79,6 +79,7 @@ function deletionItem(deletion: DeletionView, choose: (choice: Choice) => void):
 }
 
 function deletedKeysText({ keys, accuracy }: DeletionView): string {
+  // A count of 0 means that a range was deleted, but the source does not show which keys it had.
   if (keys === 0) return "an unknown number of keys";
   return accuracy === "exact" ? countText(keys, "key") : `${accuracy} ${countText(keys, "key")}`;
 }

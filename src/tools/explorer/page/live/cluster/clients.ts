@@ -21,6 +21,7 @@ const COLUMNS: readonly Column[] = [
 export function clientsCard(clients: ClientsView | null): HTMLElement {
   if (clients === null) return emptyCard(TITLE, "Not known yet.");
 
+  // `gaps` has sentences on the members whose clients are missing from `rows`.
   const { seconds, rows, gaps } = clients;
   // An empty table proves that there were no calls only if nothing is missing from the reports.
   const hadNoCalls = rows.length === 0 && gaps.length === 0;

@@ -14,6 +14,7 @@ type Check = CheckupView["checks"][number];
 export function doctorCard(checkup: CheckupView | null): HTMLElement {
   if (checkup === null) return emptyCard("Doctor", "The checks are running.");
 
+  // `scope` is a sentence on which members were checked. It is null if all were, or none.
   const { time, findings, checks, scope } = checkup;
   const runChecks = checks.filter(({ result }) => result !== "skipped");
   const skippedNames = checks.filter(({ result }) => result === "skipped").map(({ name }) => name);

@@ -113,6 +113,7 @@ function backupFigure(checkup: CheckupView | null): Figure {
     return { value: UNKNOWN_VALUE, note: "not known yet" };
   }
   const { backup } = checkup;
+  // `none` means that no backup is configured, and `idle` that no member uploads to the backup.
   if (backup === "none") return { value: "None", note: "on the members that respond" };
   if (backup === "idle") {
     return { value: "Stopped", picture: badge("critical", "no member uploads") };

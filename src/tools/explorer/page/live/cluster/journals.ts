@@ -39,6 +39,7 @@ function incidentItem({ time, kind, sentence }: CheckupView["incidents"][number]
 }
 
 function autopilotItem({ time, lead, rest, isWait }: AutopilotRowView): HTMLElement {
+  // `lead` says what the member did or waits for, and `rest` continues that sentence.
   const text = element("p", {}, element("strong", {}, lead), noteSpan(...prose(rest)));
   if (isWait) text.prepend(badge("warning", "waiting"), " ");
   return element("li", {}, element("time", {}, timeText(time)), text);

@@ -62,6 +62,7 @@ function memberRow(member: MemberView): Row {
     element("strong", { title: `ID ${id}` }, name),
     element("span", { class: "url" }, url === name ? "" : url),
   ];
+  // The role is `unknown` until the first poll of the member has succeeded or failed.
   const roleCell = badge(ROLE_TONES[role], role === "unknown" ? "asking" : role);
   const otherCells = state === null ? [problemText(member)] : stateCells(state);
   const className = role === "down" ? "down" : undefined;
@@ -87,6 +88,7 @@ function stateCells(state: MemberStateView): Cell[] {
 /** Shows the 99th percentile of the WAL's syncs as a bound, with the period that it covers. */
 function syncLatencyCell({ sync }: MemberStateView): Cell {
   if (sync === null) return "–";
+  // The percentile comes from a histogram. `isAbove` says that it lies beyond the last bucket.
   const relation = sync.isAbove ? ">" : "≤";
   const period = sync.isRecent ? "last minute" : "since its start";
   return [`${relation} ${numberText(sync.ms)} ms`, " ", noteSpan(period)];

@@ -21,6 +21,7 @@ const PREFIX_COLUMNS: readonly Column[] = [["Prefix"], ["Used", "size"], ["Share
  */
 export function databaseMeter(state: MemberStateView): MaybeElement {
   const { dbBytes, dbBytesInUse, quotaBytes, alarms } = state;
+  // The quota is null if it is not known, and 0 if it is disabled.
   if (quotaBytes === null || quotaBytes === 0) return undefined;
 
   const fileShare = dbBytes / quotaBytes;

@@ -92,6 +92,8 @@ function maybeEndpointOf(
   allMembers: readonly Advertised[],
   results: readonly MemberListResult[],
 ): string | undefined {
+  // `silent` means that the member has not responded at its own URLs. In the two remaining cases,
+  // its URLs are shared with other members or lead to them (`doctor/cluster/gather/discovery.ts`).
   const location = locate(member, allMembers, results);
   if (location.kind === "answers") return location.contact.url;
   if (location.kind === "silent") return location.tried.find((result) => "problem" in result)?.url;
@@ -108,6 +110,7 @@ function listMembersAtEach(
 async function listMembersAt(endpoint: string, options: ClientOptions): Promise<MemberListResult> {
   const client = singleClient(endpoint, options);
   try {
+    // The call is not linearizable, so it needs no quorum.
     const { header, members } = await client.memberList(false);
     return { url: endpoint, memberId: header?.memberId.toString(16), members };
   } catch (error) {

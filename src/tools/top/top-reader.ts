@@ -132,6 +132,7 @@ export class TopReader {
     if (watchProblem !== undefined) notes.push(`The watch has ended: ${watchProblem}`);
 
     for (const { page } of readings) {
+      // The request log is the file of `--request-log`. The count is null for a member without it.
       if (!page?.droppedLogLines) continue;
       notes.push(
         `The request log of ${page.member.name} has dropped ${page.droppedLogLines} lines.`,

@@ -58,8 +58,8 @@ export async function memberDirsNear(
 /**
  * Finds directories other than the layout's `walDir` that contain segments. It searches in, beside
  * and above both the data directory and `walDir`. It leaves out a log that has been replaced, and a
- * log that belongs to another `db` or to an archive, which is a backup in a local directory
- * (`backup/archive/layout.ts`).
+ * log that belongs to another `db` or to an archive, which is a directory with the snapshots and
+ * segments of a backup (`backup/archive/layout.ts`).
  */
 export async function walDirsNear(
   disk: DirectoryLister,

@@ -206,8 +206,8 @@ export class Membership {
    * member checks each committed change, and all must come to the same result.
    *
    * @param index the index of the change's entry, under which the past outcome of a learner's
-   *   addition is looked up. No entry has the default index 0, so only `--max-learners` decides
-   *   then.
+   *   addition is looked up. The default, 0, finds no outcome, so the current `--max-learners`
+   *   applies.
    * @returns the reason for the rejection, or undefined if the change may be applied
    */
   validate(change: ConfChange, index = 0): MembershipError | undefined {

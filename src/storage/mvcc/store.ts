@@ -110,7 +110,10 @@ export interface StoreOptions extends CompactionOptions {
   readonly leases?: LeaseAttacher;
   /** Called every few milliseconds while the index is rebuilt, and once at the end of that scan. */
   readonly onProgress?: (progress: RestoreProgress) => void;
-  /** Is notified of each write, as the watchers need to be (`store-observer.ts`). */
+  /**
+   * Is notified of each write transaction. The watchers get their events in this way
+   * (`store-observer.ts`).
+   */
   readonly observer?: Observer;
   /** Existing counters that the store should continue. By default, it starts its own at 0. */
   readonly counts?: OperationCounts;

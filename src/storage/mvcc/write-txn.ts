@@ -30,11 +30,17 @@ export interface WriteTxnOwner {
     request: RangeRequest,
     currentRevision: number,
   ): CooperativeTask<EncodedRange>;
-  /** Whether deleting this key makes a watcher read the key's previous key-value. */
+  /**
+   * Whether a watcher will read the key's previous key-value as soon as the transaction ends. It is
+   * false if this deletion leaves the transaction large, because the watchers then read it later.
+   */
   deletionReadsPrevious(key: Uint8Array): boolean;
   /** Waits until the newest key-value of a key can be read without the disk. */
   fetchNewest(key: Uint8Array): CooperativeTask<void>;
-  /** Tells the watchers about one changed key of a transaction that is too large to keep. */
+  /**
+   * Tells the watchers about one changed key of a large transaction, whose changes are not kept in
+   * memory.
+   */
   onLargeChange(key: Uint8Array): void;
   /**
    * Publishes the transaction, and returns the store's new revision.

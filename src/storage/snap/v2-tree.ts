@@ -158,7 +158,7 @@ export class V2Tree {
 
     // The request has `prevExist=true`, so it may only update an existing node.
     if (node === undefined) return undefined;
-    // A directory has no value, so its update may only change the TTL.
+    // A directory has no value. Only its TTL can be updated, and only under the rule before 3.5.
     const mayUpdate = isKey(node) || (canUpdateDirectories && request.val === "");
     return mayUpdate ? this.#update("update", node, request) : undefined;
   }

@@ -1,6 +1,6 @@
 /**
- * How the next start of a member treats the end of its log, given the `db` beside the log. That is
- * the member's bolt database, to which it applies the entries.
+ * How the next start of a member treats the end of its log, given the `db` beside the log. `db` is
+ * the bolt database to which the member applies the entries.
  *
  * The log alone cannot always show that it has lost acknowledged entries. But a member applies only
  * entries that its log has synced, so a `db` that is ahead of the log proves such a loss. `walnut

@@ -186,7 +186,8 @@ export class CommitQueue {
    * the newer state, which could otherwise still seem intact.
    */
   async #discardNewerMeta(): Promise<void> {
-    // A meta goes to the page `txid % 2`, so the id before the opened one replaces the newer meta.
+    // A meta is written to the page `txid % 2`. So the first write, with the previous transaction
+    // id, overwrites the newer meta.
     await this.#writer.writeMeta({ ...this.#openedMeta, txid: this.#openedMeta.txid - 1 });
     await this.#writer.writeMeta(this.#openedMeta);
   }

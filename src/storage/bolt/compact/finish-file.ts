@@ -17,8 +17,9 @@ export interface FinishOptions {
   /** The root page of the root bucket. */
   readonly root: number;
   /**
-   * Whether the sum of the page checksums, which the meta pages store, says nothing about writes
-   * that were lost before it was first computed. See `TreeSum.isAdopted`.
+   * The meta pages store the sum of the page checksums, which detects a lost write. True marks that
+   * sum as _adopted_: it cannot show a write that the source had lost before the sum was first
+   * computed (`TreeSum.isAdopted`).
    */
   readonly isAdopted: boolean;
   /**

@@ -321,7 +321,7 @@ export class BucketTree {
           found.push({ id: originId, pageCount: originPageCount, checksum: originChecksum });
         }
       } else if (id !== 0) {
-        // Only the leaf of an inline bucket has the id 0 here, and it occupies no page.
+        // The test leaves out the leaf of an inline bucket, which has the id 0 and no page.
         found.push({ id, pageCount: page.pageCount, checksum: page.checksum });
       }
 
@@ -351,7 +351,7 @@ export class BucketTree {
       free: (id, pageCount, checksum) => allocator.free(id, pageCount, checksum),
       childOf: (parent, index) =>
         this.#keptSiblings?.get(parent.childAt(index) as number) ?? pages.childOf(parent, index),
-      // A database with resident pages is set up so that changes avoid waiting for the disk.
+      // After `BoltDatabase.makeResident`, a commit does not wait for the disk to merge a leaf.
       mayBlockForLeaves: !pages.hasResidentPages,
     };
 

@@ -66,7 +66,7 @@ export interface PageFreer {
 
 export class Node implements TreePage {
   readonly leaf: boolean;
-  // The page cache uses the next four fields, which `TreePage` in `../format/page.ts` describes.
+  // `TreePage` in `../format/page.ts` describes the next four fields.
   readonly serial = nextSerial();
   checkedParentSerial = 0;
   isRecentlyUsed = true;

@@ -141,7 +141,6 @@ function mergeShrunkChildren(branch: Node, context: RebalanceContext): void {
     child.hasShrunk = false;
     const isLargeEnough = child.size > context.pageSize / 4 && child.count >= child.elementsMin;
     if (isLargeEnough) continue;
-    // An only child has no sibling to merge with.
     if (branch.count === 1) return;
 
     const siblingIndex = index === 0 ? 1 : index - 1;

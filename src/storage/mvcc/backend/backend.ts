@@ -107,9 +107,9 @@ export interface BackendSnapshot {
 }
 
 /**
- * A row is a key of a bucket with its value. This is the heap memory that a row of a changed page
- * occupies until the commit, for the views of its key and of its value. For a tiny row, that is
- * several times the row's own size.
+ * The heap memory that a row (a key of a bucket with its value) of a changed page occupies until
+ * the commit, for the views of its key and of its value. For a tiny row, that is several times the
+ * row's own size.
  */
 const ROW_HEAP_BYTES = 256;
 
@@ -122,10 +122,10 @@ export class Backend implements BucketWriter {
   onFailure: (error: BackendError) => void;
   /**
    * The corruption that a check of the stored file has found: a damaged page (`page`), or a wrong
-   * page checksum (`wrong-sum`). The code that runs the check sets this field.
+   * sum of the page checksums (`wrong-sum`). The code that runs the check sets this field.
    *
-   * The page checksum is the sum of the checksums of all pages of the tree, which Walnut stores in
-   * the meta page (`bolt/format/tree-sum.ts`). A wrong sum means that the disk has lost a write.
+   * Walnut stores that sum in the meta page (`bolt/format/tree-sum.ts`). A wrong sum means that the
+   * disk has lost a write.
    */
   foundDamage: "wrong-sum" | "page" | undefined;
 

@@ -179,8 +179,8 @@ export class Committer {
   /**
    * Returns undefined if the caller may write more. If commits are blocked, and the batch has grown
    * to `BATCHES_QUEUED_MAX` times its full size, returns a promise that resolves when the blocker
-   * has ended. A `batchWritesMax` below the default does not lower this limit, because writers
-   * would then wait for commits far more often.
+   * has ended. A `batchWritesMax` below the default does not lower this limit, because a lower
+   * limit would make writers wait for commits far more often.
    *
    * @param batchBytes the bytes of the batch that count against the limit for this caller
    */

@@ -61,8 +61,8 @@ export interface CopySource {
   /** Returns the number of the backend's puts so far, so that the copy can leave time for them. */
   readonly countWrites: () => number;
   /**
-   * Called if the checksums of the copied pages do not add up to the page checksum, the sum that
-   * Walnut stores in the meta page (`bolt/format/tree-sum.ts`).
+   * Called if the checksums of the copied pages do not add up to the sum in the source's meta page
+   * (`bolt/format/tree-sum.ts`).
    */
   readonly onChecksumMismatch: () => void;
   /** Resolves when no commit of the backend is running, and none will start. */

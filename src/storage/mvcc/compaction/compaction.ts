@@ -211,8 +211,8 @@ export class Compactor implements WaitingCompactor {
     const startedAt = clock.now();
     await backend.commitNow();
 
-    // 2. Let the watchers catch up, including those whose client's stream is full. After that,
-    //    watchers can no longer read below the revision.
+    // 2. Give the watchers a limited time to catch up. With `true`, watchers whose client's stream
+    //    is full count, too. After that, watchers can no longer read below the revision.
     if (waits.isNeededByWatchers(revision, true)) await waits.waitForWatchers(revision);
     this.#completeFrom = revision;
 

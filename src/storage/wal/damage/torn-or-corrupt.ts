@@ -201,8 +201,8 @@ function corruptionAtStop(
 ): WalError {
   // The loss ends at the first readable entry after the damage, or else at the next segment.
   const { firstIndex } = findRecordsAfterDamage(tail, rules);
-  // It begins after the last entry that was read. If there was none, the segment's name gives that
-  // index, except that the first segment is named 0 and begins with entry 1.
+  // The loss begins after the last entry that was read, or else at the index in the segment's name.
+  // The name of the first segment has the index 0, although its first entry is 1.
   const low = Math.max(1, (rules.lastIndex ?? segment.index - 1) + 1);
   const high = firstIndex !== undefined && firstIndex > low ? firstIndex : nextSegment?.index;
   return corruptionError({

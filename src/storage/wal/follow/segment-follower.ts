@@ -109,9 +109,9 @@ export class SegmentFollower implements RecordReceiver {
     this.#replacedEntries.onSnapshot(index, term);
     if (index <= this.lastIndex) return;
 
-    // The snapshot leaves a gap, which is reported at once. If `#replacedEntries` waits for the
-    // snapshot's commit, it is told that the snapshot is committed. It ignores a snapshot before
-    // the segment's first entry. Only the segment's name shows where the gap begins then.
+    // The snapshot leaves a gap, which is reported at once, as if the snapshot were committed.
+    // `#replacedEntries` normally finds the gap. But it ignores a snapshot before the segment's
+    // first entry, so the gap then begins at the index in the segment's name.
     if (this.#replacedEntries.isPending) this.#replacedEntries.onCommit(index);
     else this.#onMissing(this.lastIndex + 1, index, index);
   }

@@ -68,7 +68,10 @@ export class LogRules {
   readonly #terms = new TermRuns();
   /** A reused buffer, in which `#isCanonical` encodes a hard state. */
   readonly #scratch = new WireWriter(64);
-  /** The term at `lastIndex`; 0 before the first entry or snapshot. */
+  /**
+   * The term at `lastIndex`. It is 0 before the first entry or snapshot, and `IMPOSSIBLE_TERM`
+   * while the log ends with the snapshot of index 0.
+   */
   #lastTerm = 0;
   #recordsInSegment = 0;
   /**

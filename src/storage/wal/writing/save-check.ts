@@ -78,8 +78,8 @@ export class SaveCheck {
     const copy = rules.checkSnapshot(encodeWalSnapshot(snapshot));
     throwIfViolation(copy);
 
-    // The snapshot of index 0 marks the beginning of a log, and has term 0. Any other snapshot may
-    // contradict an entry only if that entry is not committed, as a leader's snapshot can.
+    // The snapshot of index 0 marks the beginning of a log, and has term 0. A leader's snapshot may
+    // have another term than the entry at its index, but only if that entry is not committed.
     const isCommitted = index <= (rules.state?.commit ?? 0);
     const hasWrongTerm = index === 0 ? term !== 0 : contradictsLog && isCommitted;
     if (hasWrongTerm) {

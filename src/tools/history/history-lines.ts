@@ -99,8 +99,9 @@ function* shownVersions(
     const decoded =
       value === undefined ? undefined : readShownValue(textFromUtf8(key), value, { showSecrets });
     const object = decoded?.kind === "object" ? decoded.object : undefined;
-    // `masked` is set if credentials were found in the value. A `damaged` Kubernetes object cannot
-    // be searched for credentials, so it counts as secret, too (`../kubernetes/shown-value.ts`).
+    // `masked` is set if credentials in the value were masked, which `showSecrets` turns off. A
+    // `damaged` Kubernetes object cannot be searched for credentials, so it counts as secret, too
+    // (`../kubernetes/shown-value.ts`).
     const isSecret = decoded?.masked !== undefined || (decoded?.kind === "damaged" && !showSecrets);
 
     let changes: readonly string[] = [];

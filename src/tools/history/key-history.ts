@@ -95,7 +95,8 @@ export async function readKeyHistory(
   let matched = db.kind === "known" ? matchHistory(key, db, entries) : undefined;
   if (matched?.isComplete === true) return { versions: matched.versions, notes };
 
-  // 2. Replay. It looks the key up only after the entries in `log`, so it needs all of them.
+  // 2. Replay. A replay reads the key only after each entry that `log` lists, so that list must be
+  //    complete.
   if (scratch !== undefined && options.skipsReplay !== true && !log.hasOmittedEntries) {
     const versions = await maybeReplayKey(dependencies, source, key, log, {
       scratch,

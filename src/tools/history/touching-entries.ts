@@ -231,7 +231,7 @@ class TouchingCollector extends IgnoringReceiver {
       user,
       request,
       size: data.length,
-      // A request names a user only with authentication, and that user may lack the permission.
+      // The user that a request names may have lacked the permission.
       mayBeRejected: user !== "" || this.#hadAlarm,
     });
     this.#entryBytes += data.length;

@@ -85,8 +85,8 @@ export function maskedPaths(original: Json, masked: Json, path = ""): string[] {
 function credentialFieldsOf({ kind, metadata }: JsonObject): string[] {
   if (kind === "ConfigMap" && isHelmRelease(metadata)) return ["data", "binaryData"];
   if (typeof kind === "string" && CREDENTIAL_KINDS.test(kind)) {
-    // Walnut does not know the protobuf fields of OpenShift's kinds. So all of them but the
-    // metadata are decoded into `unknownFields` (`decode-object.ts`).
+    // Walnut does not know the protobuf fields of OpenShift's kinds. So every field except the
+    // metadata is decoded into `unknownFields` (`decode-object.ts`).
     return ["unknownFields", "secret", "additionalSecrets"];
   }
   return [];

@@ -4,9 +4,9 @@
  * checks judge what was read from the running members, and the result of a dry run on a copy of
  * that directory (`dry-run.ts`). They do no I/O.
  *
- * Each check returns an `Outcome`, as those of `walnut doctor` do (`doctor/cluster/finding.ts`). It
- * has a few words on what was `seen`, the problems or `findings`, the `gaps` that could not be
- * checked this time, and the `limits` that no run can check.
+ * Each check returns an `Outcome`, like a check of `walnut doctor` (`doctor/cluster/finding.ts`).
+ * In it, `seen` has a few words on what was observed, and `findings` has the problems. `gaps` lists
+ * what could not be checked this time, and `limits` lists what no run can check.
  *
  * The checks of the settings, the service and the memory need the server's flags and limits, so
  * they are in `cli/switch/`.

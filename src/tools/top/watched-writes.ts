@@ -29,7 +29,7 @@ export class WatchedWrites {
 
   /** Returns the rates of each prefix over the last `seconds`. Each changed key counts as a call. */
   prefixRows(seconds: number): RateRow[] {
-    // The empty list is that of the watch streams whose watchers a member would report.
+    // `report` also counts the watchers of the open watch streams. There are no such streams here.
     const { prefixes } = loadOfReport(runToCompletion(this.#usage.report(seconds, [])));
     return prefixes.map(({ name, callsPerSecond, receivedBytesPerSecond }) => ({
       name,

@@ -265,8 +265,8 @@ class PlanSearch {
     };
     try {
       await withDeducedTimeline(this.#dependencies, options, async (timeline) => {
-        // The stretch is the part of the log that was used. Its text is shown only if the search
-        // fails.
+        // The stretch is the part of the log that was used. It is noted among the failures in
+        // advance, because they are shown only if the whole search fails.
         const { stretch, backup } = timeline;
         if (walDir !== undefined) {
           this.#failures.add(

@@ -39,7 +39,7 @@ export interface LogVerdict {
    * How the log ends.
    *
    * - `whole`: The log is complete.
-   * - `torn`: A crash has interrupted a write, and the start cuts that end off.
+   * - `torn`: The end looks like a write that a crash has interrupted. The start cuts it off.
    * - `repaired`: A torn end has been cut off already.
    * - `fetch`: The log lacks entries that `db` has applied, and the leader sends them again.
    * - `refused`: The start fails.

@@ -86,7 +86,7 @@ export interface AutopilotRowView {
   /** When the action or the wait began; 0 if the member's report has no valid time. */
   readonly time: number;
   readonly member: string;
-  /** The code of the action or the wait, and the code of its reason. */
+  /** The code of the action or the wait, and its reason in words, if the user may read that. */
   readonly name: string;
   readonly reason: string | null;
   /** `lead` says what the member did or waits for. Followed by `rest`, it forms whole sentences. */

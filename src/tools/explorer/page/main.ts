@@ -70,7 +70,8 @@ async function start(): Promise<void> {
   byId("source").title = session.source.name;
   byId("source").textContent = session.source.name;
   if (isLive(session)) {
-    // The view `viewer` has the permissions of a user without the role root. Otherwise it is null.
+    // The view `viewer` has the user's permissions. It is null if the user may do everything, or if
+    // the cluster does not say.
     session.limitedUser = await fetchWithoutParameters<ViewerView | null>("viewer");
   }
 

@@ -111,7 +111,7 @@ export class RequestSummaries {
     time: TimeBounds,
   ): string {
     // A time in the object is new if it is after `seenSeconds`, and fits the time of the entry. A
-    // created object has no earlier write that could have been missed, so its limit is 0.
+    // created object has no earlier write that could have been missed, so `unseenSeconds` is 0.
     const lastWrite = this.#seesEachWrite ? this.#lastWritesByKey.get(key) : undefined;
     const unseenSeconds = verb === "create" ? 0 : this.#unseenUntilMs / 1000;
     const seenSeconds = lastWrite?.newestSeconds ?? unseenSeconds;

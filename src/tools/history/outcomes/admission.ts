@@ -125,9 +125,9 @@ export class Admission {
     const tables = this.#tables;
     this.marks.set(index, this.#markOf(entry, bytes, tables));
 
-    // 3. At the database's own last entry, the presumed tables become exact. The term is 0 if the
-    //    database does not store it. Another term shows that the database has applied another
-    //    entry.
+    // 3. At the database's own last entry, the presumed tables become exact. `stateTerm` is 0 if
+    //    the database does not store a term. If the terms differ, the database has applied a
+    //    different entry at this index.
     if (tables?.state.index === index) {
       const stateTerm = tables.state.term;
       if (stateTerm === 0 || stateTerm === term) tables.confirm(index);

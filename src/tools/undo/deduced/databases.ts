@@ -153,8 +153,8 @@ function mayBeFromLog(
 }
 
 /**
- * Makes a seed from a row. `KeyRecord` explains the fields. A seed counts as chained, because its
- * mod revision is known, so that a request that compares with an older one is recognized.
+ * Makes a seed from a row. `KeyRecord` explains the fields. The row's mod revision is known, so a
+ * request that compares with an older revision is recognized. The seed therefore counts as chained.
  */
 function recordOfRow(row: DatabaseRow, doubt: Doubt | undefined): KeyRecord {
   const { revision, isTombstone, keyValue } = row;

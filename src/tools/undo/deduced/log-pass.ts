@@ -10,8 +10,8 @@
  *
  * The doubt `request` means that the write is only presumed, since its request may have failed. The
  * doubt `backup` means that the record is from the backup, a database that ends before the log
- * begins, so that the key may have changed since. In a record, a version or a revision of 0 is not
- * known.
+ * begins, so that the key may have changed since. A record has 0 in place of a version or a
+ * revision that is not known.
  *
  * The records are numbered as steps (`known-keys.ts`). The first steps are the seeds, which are the
  * versions from before the log. Entries are numbered by their position: 1 is the first entry that
@@ -157,7 +157,7 @@ export class LogPass {
     for (const compare of request.txn?.compare ?? []) this.#contestPresumedWrite(compare);
 
     // 2. Guess the branch, whether the server accepted the request, and whether it changed a key.
-    //    `hasRaisedRevision` is undefined if the bounds do not show the latter.
+    //    `hasRaisedRevision` is undefined if the bounds do not show whether a key was changed.
     const hasRaisedRevision = this.#options.bounds.hasChanged(position);
     const path = this.#choosePath(request, hasRaisedRevision);
     const accepted = this.#guessAccepted(request, path);
@@ -208,8 +208,8 @@ export class LogPass {
     if (operand?.value !== 0) return;
     const record = this.keys.get(key);
     if (record?.doubt !== "request") return;
-    // A version is unknown if the key's history begins before the log, and `confirmed` says that
-    // the write has built on the backup's value.
+    // The version is 0, for unknown, if the key's history begins before the log. `confirmed` says
+    // that the write has built on the backup's value.
     const restsOnStateBeforeLog = record.version === 0 || record.previous === "confirmed";
     if (restsOnStateBeforeLog) this.#contestedSteps.add(record.step);
   }

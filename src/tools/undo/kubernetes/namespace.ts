@@ -75,7 +75,6 @@ export function unreadableVolumes(
 ): Uint8Array[] {
   const keys: Uint8Array[] = [];
   for (const { key, before, after } of changesIn(timeline, steps, isVolumeKey)) {
-    // Skip a volume that did not exist before the steps, and a volume whose old value is readable.
     if (before === "missing" || factsOf(before) !== undefined) continue;
     const laterFacts = factsOf(after);
     const mayHaveBeenBound = laterFacts === undefined || laterFacts.claim?.namespace === name;

@@ -72,14 +72,15 @@ export function checkBackup(cluster: ClusterView): Outcome {
     ...differentRecipientProblems(backups),
     ...automaticRestoreProblems(backups),
   ];
-  // These gaps are what the check could not read (`finding.ts`), and not gaps in the backup. A
-  // member without a backup has the page null, which is no gap.
+  // These gaps are what the check could not read (`finding.ts`), and not gaps in the backup.
+  // `backup` is null for a member without `--backup-url`, which does not count as a gap.
   const gaps = cluster.gaps(({ backup }) => backup ?? {});
 
   if (leader !== undefined) {
     const limits = followerLimits(backups);
-    // `stored` says whether the leader has just found its newest upload in the backup storage. A
-    // member of an earlier release never says so. That is a limit: no run of the check can see it.
+    // `stored` says whether the leader has just found its newest upload in the backup storage. It
+    // is null for a member of an earlier release. No run of the check can then find that out, so it
+    // is listed as a limit, and not as a gap.
     const { stored = null, problems } = leader.page;
     const unverified = `${nameOf(leader.member)}: whether the backup storage still has what it has uploaded`;
     if (stored === null) limits.push(unverified);

@@ -15,8 +15,8 @@ import type { PartialOutcome, Problem } from "../finding.ts";
 const FREE_BYTES_MIN = 1_000_000;
 
 export function checkDiskSpace(cluster: ClusterView): PartialOutcome {
-  // `host` is a member's report on its machine, which is null for etcd. Its list `space` is empty
-  // if the file system does not report its free space.
+  // `host` is a member's report about its machine. It is null for etcd, and for an earlier release.
+  // Its list `space` is empty if the file system does not report its free space.
   const notReporting = cluster.responding.filter(
     (member) => member.state.host === null || hostPageOf(member)?.space.length === 0,
   );

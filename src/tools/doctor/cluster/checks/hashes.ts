@@ -103,7 +103,8 @@ function maybeHashDifference(cluster: ClusterView): Difference | undefined {
  * member that has missed the last writes, although its hash up to its own revision is right.
  */
 function maybeRevisionDifference(cluster: ClusterView): Difference | undefined {
-  // A steady member has applied all committed entries, and has not moved between two requests.
+  // A steady member has applied all committed entries, and had the same index and revision both
+  // times that it was asked.
   const steady = cluster.responding.filter(({ state }) => state.isSteady);
   const [atSameIndex = []] = groupsOf(steady, ({ state }) => state.appliedIndex);
   const groups = groupsOf(atSameIndex, ({ state }) => state.revision);

@@ -9,9 +9,9 @@ import { isKnown, type Load, type MemberFacts } from "../facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 
 /**
- * These are the lowest values for which the alerts `WalnutWritesFail` and `WalnutTooLittleCpu`
- * fire. A start or a single election stays below them. They count the recent minutes in which a
- * proposal has failed, and those in which the event loop has lagged.
+ * A member counts the recent minutes in which a proposal has failed, and the minutes in which its
+ * event loop has lagged. These are the lowest counts for which the alerts `WalnutWritesFail` and
+ * `WalnutTooLittleCpu` fire. A start or a single election stays below them.
  */
 const FAILING_MINUTES_MIN = 3;
 const LAGGING_MINUTES_MIN = 10;

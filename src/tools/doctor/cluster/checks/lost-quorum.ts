@@ -225,8 +225,8 @@ function forceNewClusterSteps(cluster: ClusterView, survivor: RespondingMember):
 
 /** Returns the step that saves the survivor's data before the new cluster changes it. */
 function backupStep(cluster: ClusterView, survivor: RespondingMember): Step {
-  // A snapshot needs the same rights as a hash, so a known hash shows that the user may save one. A
-  // learner serves no hash, and so always gets the other step.
+  // A snapshot needs the same rights as a hash, so a known hash shows that the user may save a
+  // snapshot. A learner is never asked for a hash, so its data directory is copied instead.
   const canSaveSnapshot = isKnown(survivor.state.hash);
   if (!canSaveSnapshot) {
     return {

@@ -22,8 +22,8 @@ export function checkPeerUrls(cluster: ClusterView): PartialOutcome {
   if (!hasSingleStartedMember(cluster)) return { findings, gaps: [], limits: [] };
 
   const member = cluster.responding[0]!;
-  // `host` is the member's report on its machine and its settings. It is null for etcd. What no run
-  // of the check can find out is listed as a limit (`finding.ts`).
+  // `host` is the member's report about its machine and its settings. It is null for etcd, and for
+  // an earlier release. What no run of the check can find out is listed as a limit (`finding.ts`).
   const isAddressUnknown =
     member.state.host === null ||
     (differsFromList(member) && namesNoHost(configuredUrlsOf(member)));

@@ -50,7 +50,7 @@ function denialNote(cluster: ClusterView, calls: readonly DeniedCall[]): Problem
   };
 }
 
-/** `holder` names another user who may write the keys that the call was denied. */
+/** `holder` names another user who may write some of the keys of the denied call. */
 function describeAction({ action, holder }: DeniedCall): string {
   if (holder === undefined) return action;
   return `${action}, where the user ${JSON.stringify(holder)} may write`;
@@ -58,8 +58,8 @@ function describeAction({ action, holder }: DeniedCall): string {
 
 /** Returns the step that grants the missing permissions, if any of them is plausible. */
 function grantSteps(cluster: ClusterView, user: string, calls: readonly DeniedCall[]): Step[] {
-  // A write to the keys of another application is more likely a mistake or an attack than a missing
-  // permission.
+  // If a call has a `holder`, its keys probably belong to another application. A write to such keys
+  // is more likely a mistake or an attack than a missing permission.
   const plausibleCalls = calls.filter(
     ({ holder, grant }) => holder === undefined || grant?.type === "read",
   );

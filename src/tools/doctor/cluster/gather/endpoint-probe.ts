@@ -232,7 +232,7 @@ export class EndpointProbe implements Disposable {
     return { ...byClock(record, madeAt), aheadMs: record.now - madeAt };
   }
 
-  /** Reads the page on the member's machine. Returns null if the member has no such page. */
+  /** Reads the member's page about its machine. Returns null if the member has no such page. */
   async #host(): Promise<MemberState["host"]> {
     const page = await this.#fetchAsUser(HOST_PATH);
     if (!isKnown(page)) return page;
@@ -241,7 +241,10 @@ export class EndpointProbe implements Disposable {
     return page.status < 500 ? null : unexpectedStatus(HOST_PATH, page);
   }
 
-  /** Reads the page on ports and certificates, which only root gets. Returns null without it. */
+  /**
+   * Reads the page about ports and certificates, which only root gets. Returns null if the page
+   * cannot be read.
+   */
   async #security(): Promise<MemberState["security"]> {
     const page = await this.#fetchAsUser(SECURITY_PATH);
     return isKnown(page) && page.status === 200 ? parseSecurityPage(page.text) : null;

@@ -9,7 +9,7 @@
  *
  * `facts.salvage` describes what a salvage would keep. Its `report.loss` is null if it would lose
  * nothing. A verdict's `recovery` is the repair that `--fix` would make, and the `reach` of that
- * repair is the last entry that it keeps, or 0 if that is unknown.
+ * repair is the last entry that it keeps. A salvage has the reach 0 if that entry is unknown.
  */
 import { counted } from "../../../../base/display/counted.ts";
 import { shellPath } from "../../../../base/display/shell-word.ts";

@@ -19,8 +19,8 @@ const PERIOD_SECONDS = 5;
 const ROWS_MAX = 5;
 
 /**
- * A connection that only checks health mostly makes these calls, and at most at this rate. `Range
- * health` is a read of the key `health`.
+ * A connection that only checks health mostly makes these calls, and at most at this rate. The call
+ * `Range health` is a read of the key `health`.
  */
 const HEALTH_CALLS = new Set(["Status", "MemberList", "Alarm", "AuthStatus", "Range health"]);
 const HEALTH_CALLS_PER_SECOND_MAX = 3;
@@ -83,7 +83,7 @@ function clientsView(
     } else if (response.kind === "failed") {
       gaps.add(`A member is left out: ${escapeLine(response.problem)}`);
     } else {
-      // The server has no such report, which means that it is etcd.
+      // The server has no such report, so it is taken for etcd.
       gaps.add(
         "etcd keeps no figures by client. `walnut top` shows what its metrics and a watch tell.",
       );

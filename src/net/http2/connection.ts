@@ -269,7 +269,10 @@ export class Http2Connection<User> {
     return this.#sender.dataFramesSent;
   }
 
-  /** The number of sent HEADERS and DATA frames. grpc-go resets its ping count after either. */
+  /**
+   * The number of sent HEADERS and DATA frames. The gRPC layer limits a client's pings as grpc-go
+   * does: it forgives the pings that came too early once either kind of frame has been sent.
+   */
   get answerFramesSent(): number {
     return this.#sender.dataFramesSent + this.#sender.headersFramesSent;
   }
@@ -720,7 +723,9 @@ export class Http2Connection<User> {
       if (this.#fault !== undefined) return;
     }
 
-    // 2. Check that the headers are a valid request.
+    // 2. Check that the headers are a valid request. A malformation, such as an invalid character,
+    //    is always rejected. A breach is a flaw that a server may ignore, such as a missing
+    //    `:scheme`. The listener decides whether to tolerate that, and a wrong content-length.
     if (fields.malformation !== undefined) {
       return this.#rejectRequest(streamId, ended, ErrorCode.protocolError);
     }

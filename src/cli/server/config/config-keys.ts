@@ -118,6 +118,8 @@ export function meaningOfKey(writtenKey: string, section = TOP_LEVEL): KeyMeanin
   }
 
   if (section !== TOP_LEVEL || !isFlagName(key)) return { kind: "unknown" };
+  // A flag of the kind `ignored` is from etcd's releases before 2.0. Unlike an `IgnoredKey`, it is
+  // no key of the file.
   const isKeyOfFile = !SECTION_FLAGS.has(key) && flagDescription(key).kind !== "ignored";
   return isKeyOfFile ? { kind: "flag", name: key } : { kind: "unknown" };
 }

@@ -48,6 +48,7 @@ const V3_FLAGS: readonly FlagName[] = [
  */
 export function discoveryServiceOf(given: GivenFlags): DiscoveryService | undefined {
   const { text, isSet, toggle, duration } = valuesOf(given);
+  // No connection uses a password in a URL, so it is masked here, before the log can repeat it.
   const endpoints = [...new Set(given.get("discovery-endpoints")?.split(",").map(maskEndpoint))];
   const hasEndpoints = endpoints.length > 0;
 

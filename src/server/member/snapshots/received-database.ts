@@ -19,7 +19,11 @@ const PROBLEMS_LISTED_MAX = 3;
 const RETRY_ADVICE =
   "The leader sends another one. If this happens again, check the leader's disk and the network between the members";
 
-/** A wrong page checksum never heals, so every further snapshot of that leader has it, too. */
+/**
+ * The advice for `BOLT_PAGE_SUM`: the checksums of the pages do not add up to the sum in the meta
+ * page, which shows a lost write (`storage/bolt/format/tree-sum.ts`). Later commits do not correct
+ * that sum, so every further snapshot of that leader has the same error.
+ */
 const LOST_WRITE_ADVICE =
   "The leader's disk has lost a write, and accepting its snapshots would spread that loss. " +
   "Run `walnut move-leader` to another member, then stop the old leader, and run `walnut doctor` on its data directory";

@@ -29,6 +29,8 @@ export function saveShapes(count: number, sectors: number, seed: number): SaveSh
     const total = sectors * 512 - 512; // the save may begin in the middle of a sector
     const parts = 1 + random.below(1 + (i % 8));
     const save = Array.from({ length: parts }, (_, k) => {
+      // Leave space for the frame and the other fields of the entry's record. The random part
+      // varies the offset at which the record ends.
       const bytes = Math.max(0, Math.floor(total / parts) - 48 - random.below(40));
       return entry(first + k, valueFor(random, bytes, i), 1 + (i % 3 === 0 ? 1 : 0));
     });

@@ -109,6 +109,10 @@ const PREVIOUS_SHIFT = 4;
 const TWO_BITS = 3;
 
 const BATCH_KEYS = 1_024;
+/**
+ * The store may collect this many new keys, and then sort them into its index together. That is
+ * faster than sorting in each key at once, but blocks the event loop.
+ */
 const UNSORTED_KEYS_MAX = 500_000;
 const BACKEND_OPTIONS = {
   engine: scratchEngine(),

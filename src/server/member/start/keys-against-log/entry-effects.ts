@@ -95,6 +95,8 @@ export async function readEffects(
 
   for await (const record of scanWal(platform, walDir, { fromIndex })) {
     replaced.add(record);
+    // A later snapshot record may still replace entries that have been read. `settledIndex` is the
+    // index up to which that can no longer happen, so the scan goes on until it is high enough.
     const hasAllWanted = Math.min(lastReadIndex, replaced.settledIndex) >= lastWantedIndex;
     if (wanted === "applied" && hasAllWanted) break;
     if (record.kind !== "entry") continue;

@@ -152,6 +152,28 @@ test("members get the same cluster ID only for the same state, and a larger --bu
   assert.notEqual(id, first.split(" ")[1]);
 });
 
+test("the advised bump does not double a revision that already comes from the clock", async () => {
+  const revisionOf = ({ stderr }: CommandOutput): number =>
+    Number(/bumped to (\d+)/.exec(stderr)![1]);
+  const fromClock = revisionOf(await restore("backup", KEY, "--data-dir=bumped"));
+  assert.ok(fromClock > 1e12, `${fromClock}`);
+  mkdirSync(pathOf("bumped-backup"));
+  const server = await start("bumped", "bumped-backup");
+  await untilTimeline("bumped-backup", 1).finally(() => server.stop());
+
+  const member = [
+    KEY,
+    "--initial-cluster=a=http://a:2380,b=http://b:2380",
+    "--name=a",
+    "--initial-advertise-peer-urls=http://a:2380",
+  ];
+  const first = await restore("bumped-backup", ...member, "--data-dir=first-attempt");
+  const [advice] = /--bump-revision=\d+/.exec(first.stderr)!;
+  const second = await restore("bumped-backup", ...member, "--data-dir=second-attempt", advice);
+  assert.ok(revisionOf(second) > revisionOf(first) + 1e9, second.stderr);
+  assert.ok(revisionOf(second) < 1.1 * fromClock, second.stderr);
+});
+
 test("a mistake gives one error, and leaves no file", async () => {
   const before = readdirSync(folder);
   for (const [backup, flags, text] of [

@@ -159,7 +159,8 @@ export class Explorer {
   /**
    * Returns whether the caches are too old for a request. That is the case if a snapshot file has
    * been replaced, or if the copy of a running server is older than the parameter `since`. That
-   * parameter is in milliseconds since 1970. If it is missing, it counts as 0, so any copy will do.
+   * parameter is in milliseconds since 1970. If it is missing, it counts as 0, so any copy will
+   * do.
    */
   async #isOutdatedFor({ parameters }: ViewRequest): Promise<boolean> {
     if (!this.#source.hasServerSnapshot) return this.#source.isReplaced();

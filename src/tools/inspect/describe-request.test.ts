@@ -276,7 +276,8 @@ test("IDs are written as etcdctl writes them", () => {
 });
 
 test("a condition without an operand for its target is shown as a comparison with zero", () => {
-  const condition = (compare) => text({ txn: { compare: [{ key: bytes("a"), ...compare }] } });
+  const condition = (compare: object): string =>
+    text({ txn: { compare: [{ key: bytes("a"), ...compare }] } });
   assert.match(condition({ result: 0, target: 0 }), /version\("a"\) = 0 /);
   assert.match(condition({ result: 1, target: 1 }), /createRevision\("a"\) > 0 /);
   assert.match(condition({ result: 3, target: 3 }), /value\("a"\) != "" /);

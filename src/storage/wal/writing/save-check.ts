@@ -27,7 +27,7 @@ export class SaveCheck {
 
   /**
    * @param rules the rules that have checked the log while it was read. A new log gets new rules,
-   * which begin at index 0
+   *   which begin at index 0
    */
   constructor(
     lastIndex: number,

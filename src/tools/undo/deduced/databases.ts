@@ -154,7 +154,8 @@ function mayBeFromLog(
 
 /**
  * Makes a seed from a row. `KeyRecord` explains the fields. The row's mod revision is known, so a
- * request that compares with an older revision is recognized. The seed therefore counts as chained.
+ * request that compares with an older revision is recognized. The seed therefore counts as
+ * chained.
  */
 function recordOfRow(row: DatabaseRow, doubt: Doubt | undefined): KeyRecord {
   const { revision, isTombstone, keyValue } = row;

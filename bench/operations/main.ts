@@ -13,9 +13,9 @@
  * V8's compiler. The executable is built from the last `npm run build`, unless `--executable` names
  * one. Size 10 needs a limit of 6,000 open files.
  *
- * `--write` stores all rows, and puts their summary into the manual; it fails if other programs use
- * the machine before or after a scenario. `--check` measures with the stored sizes and batch, and
- * fails if a warm ratio is more than twice the stored one in three measurements.
+ * `--write` stores all rows; it fails if other programs use the machine before or after a scenario.
+ * `--check` measures with the stored sizes and batch, and fails if a warm ratio is more than twice
+ * the stored one in three measurements.
  */
 import { parseArgs } from "node:util";
 import { reference, type ServerBinary } from "../../test/support/binaries.ts";
@@ -23,7 +23,7 @@ import { TestServers } from "../../test/support/servers.ts";
 import { executableToMeasure } from "../executable.ts";
 import { describeMachine } from "../figures.ts";
 import { requireIdleMachine } from "../idle-machine.ts";
-import { publish, storedResults } from "./results.ts";
+import { storedResults, storeResults } from "./results.ts";
 import { counterpartOf, findRegressions, ratioOf, type Row, summaryOf, tableOf } from "./rows.ts";
 import { compareOn } from "./run.ts";
 import { SCENARIOS } from "./scenarios/all.ts";
@@ -123,5 +123,5 @@ const rows: Row[] = [];
 for (const name of names) rows.push(...(await measure(name)));
 if (rows.length === 0) throw new Error(`no title of a row matches --rows ${values.rows}`);
 console.log([machine, tableOf(rows, reference().name), summaryOf(rows)].join("\n\n"));
-if (values.write) publish({ machine, sizes, batchMs, rows }, reference().name);
+if (values.write) storeResults({ machine, sizes, batchMs, rows });
 if (stored !== undefined) await check(rows, stored.rows);

@@ -1,19 +1,13 @@
 /**
- * The results behind the manual's figures, with which the nightly run compares. The first line of
- * `results.jsonl` has the method, and each other a row.
+ * The stored results, with which the nightly run compares. The first line of `results.jsonl` has
+ * the method, and each other a row.
  */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PROJECT, VERSION } from "../../packaging/release.ts";
-import { writeReport } from "../report.ts";
-import { type Row, summaryOf, tableOf } from "./rows.ts";
+import type { Row } from "./rows.ts";
 
 const FILE = join(PROJECT, "bench/operations/results.jsonl");
-const MARKS = {
-  begin: "<!-- operations: what follows is written by `npm run bench -- operations --write` -->",
-  end: "<!-- operations: end -->",
-};
-const WORST_ROWS = 12;
 
 export interface Results {
   readonly machine: string;
@@ -34,19 +28,12 @@ export function storedResults(): Results {
   };
 }
 
-/** Stores all rows, and puts their summary into the manual. */
-export function publish({ rows, ...method }: Results, etcdName: string): void {
+/** Replaces the stored rows. */
+export function storeResults({ rows, ...method }: Results): void {
   const rounded = (key: string, value: unknown): unknown =>
     key === "etcdMs" || key === "walnutMs" ? Number((value as number).toPrecision(4)) : value;
   const lines = [{ version: VERSION, ...method }, ...rows].map(
     (line) => `${JSON.stringify(line, rounded)}\n`,
   );
   writeFileSync(FILE, lines.join(""));
-  const options = `--sizes ${method.sizes.join(",")} --batch-ms ${method.batchMs}`;
-  const report = [
-    `Walnut ${VERSION}, ${method.machine}. One run, with \`${options}\`.`,
-    `${summaryOf(rows)} These rows have the highest warm ratios:`,
-    tableOf(rows, etcdName, WORST_ROWS),
-  ];
-  writeReport("docs/reference/performance.md", report.join("\n\n"), MARKS);
 }

@@ -66,8 +66,10 @@ test("the text has both figures of the rows, and the worst warm ones first", () 
     summaryOf(rows),
     /In the first run, it takes 4\.00 times.* in 4 of them \(100 %\)\.$/,
   );
-  assert.deepEqual(tableOf(rows, "etcd", 2).split("\n").slice(2), [
+  assert.deepEqual(tableOf(rows, "etcd").split("\n").slice(2), [
     "| get | 1 | 2.00 | 8.00 | 4.00 | 1.00 | 3.00 | 3.00 |",
     "| get | 1 | 2.00 | 8.00 | 4.00 | 1.00 | 1.00 | 1.00 |",
+    "| get | 1 | 2.00 | 8.00 | 4.00 | 1.00 | 0.400 | 0.40 |",
+    "| get | 1 | 2.00 | 8.00 | 4.00 | 1.00 | 0.200 | 0.20 |",
   ]);
 });

@@ -96,8 +96,8 @@ function describeRatios(times: readonly CpuTimes[]): string {
 }
 
 /** A table in Markdown, from the highest warm ratio on. */
-export function tableOf(rows: readonly Row[], etcdName: string, rowsMax = Infinity): string {
-  const worst = rows.toSorted((a, b) => ratioOf(b) - ratioOf(a)).slice(0, rowsMax);
+export function tableOf(rows: readonly Row[], etcdName: string): string {
+  const worst = rows.toSorted((a, b) => ratioOf(b) - ratioOf(a));
   const lines = worst.map((row) => {
     const cells = [row.title, row.size, ...cellsOf(row.first), ...cellsOf(row)];
     return `| ${cells.join(" | ")} |`;

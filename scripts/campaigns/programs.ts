@@ -322,7 +322,7 @@ export const BENCHMARKS: Readonly<Record<string, Program>> = {
   headline: program(
     "bench/headline/main.ts",
     "the executable beside etcd: the ordinary load, failover, a control plane and more",
-    "95 min",
+    "50 min",
   ),
   operations: program(
     "bench/operations/main.ts",

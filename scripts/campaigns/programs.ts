@@ -317,7 +317,7 @@ export const CAMPAIGNS: Readonly<Record<string, Program>> = {
   ),
 };
 
-/** Each gives a figure to the manual, or guards a decision. */
+/** A benchmark gives figures to the manual, finds slow operations, or guards a decision. */
 export const BENCHMARKS: Readonly<Record<string, Program>> = {
   headline: program(
     "bench/headline/main.ts",

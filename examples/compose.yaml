@@ -5,7 +5,7 @@
 name: walnut
 
 x-member: &member
-  image: localhost/walnut:0.9.0
+  image: localhost/walnut:0.10.0
   command: [walnut]
   restart: unless-stopped
   read_only: true

@@ -24,15 +24,7 @@ interface BrokenExample {
   readonly step: string;
 }
 
-const BROKEN_EXAMPLES: readonly BrokenExample[] = [
-  {
-    page: "recover/quorum-is-lost",
-    text: "snapshot save survivor.db",
-    step: "add `--allow-stale`",
-  },
-  { page: "start/apisix", text: "--readwrite /apisix", step: "add `--allow-open-prefix`" },
-  { page: "start/applications", text: "--read traefik", step: "add `--allow-open-prefix`" },
-];
+const BROKEN_EXAMPLES: readonly BrokenExample[] = [];
 
 const released = lastManual();
 const present = manualRecordOf(PROJECT);

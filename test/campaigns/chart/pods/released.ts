@@ -7,12 +7,12 @@ import { join } from "node:path";
 import { Build, mustRun } from "../../../released/build.ts";
 import { PROJECT } from "../../../support/binaries.ts";
 
-const COMMIT = "a5023d00";
+const COMMIT = "8d4faf13";
 const FOLDER = join(PROJECT, ".cache", `release-${COMMIT}`);
 
 /** The files exist after `buildReleased`. */
 export const RELEASED = {
-  version: "0.8.0",
+  version: "0.9.0",
   chart: join(FOLDER, "chart"),
   image: join(FOLDER, "image.tar"),
 } as const;

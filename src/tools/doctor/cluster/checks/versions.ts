@@ -14,7 +14,7 @@ const UNSAFE_VERSIONS = /^3\.5\.[0-2](?!\d)/;
  * The oldest release of Walnut that this release works beside, and whose reports under `/walnut/`
  * `doctor` can read.
  */
-export const PREVIOUS_RELEASE = "0.8.0";
+export const PREVIOUS_RELEASE = "0.9.0";
 
 export function checkVersions(cluster: ClusterView): Outcome {
   const versions = [...new Set(cluster.responding.map(({ state }) => state.version))];

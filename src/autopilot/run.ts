@@ -29,10 +29,7 @@ export interface Ports {
   /** Calls `Member.start` with these ports. */
   startMember(
     options: MemberOptions,
-    hooks: Pick<
-      MemberHooks,
-      "identify" | "checkBootstrap" | "forcesWholeLog" | "onBooted" | "onFailure" | "signal"
-    >,
+    hooks: Pick<MemberHooks, "identify" | "checkBootstrap" | "onBooted" | "onFailure" | "signal">,
   ): Promise<Member>;
   /** Starts serving clients. */
   serve(member: Member): void;

@@ -2,7 +2,8 @@
  * Recoveries by a person, without autopilot and before the backup is handed over.
  *
  * Each gives up writes that clients have seen, and nothing but the recovery itself can keep their
- * revisions from being used again. So only the rule `one-meaning` (`revisions.ts`) is of interest.
+ * revisions from being used again. So the rule `one-meaning` (`revisions.ts`) applies. A forced
+ * survivor must also keep each acknowledged write that its log has (`no-write-lost`).
  */
 import type { Host } from "../autopilot/host.ts";
 import type { Operator } from "./operator.ts";
@@ -32,13 +33,18 @@ async function restoreTwice(operator: Operator): Promise<void> {
   }
 }
 
-/** The majority acknowledges a write while the survivor is down, and is then lost. */
+/**
+ * The survivor crashes right after a write, whose commit its log does not show yet. The majority
+ * acknowledges another write, and is then lost.
+ */
 async function forceSurvivor(operator: Operator): Promise<void> {
-  const { site, random } = operator;
+  const { site, random, oracle } = operator;
   const survivor = random.pick(site.hosts);
+  await writeThroughLeader(operator);
   site.stop([survivor]);
   await writeThroughLeader(operator);
   site.stop();
+  oracle.onForcedAlone(survivor);
   survivor.flags = { forceNewCluster: true };
   await serveAlone(operator, survivor);
 }

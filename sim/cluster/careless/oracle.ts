@@ -8,7 +8,7 @@ import { Excused } from "../backup/world.ts";
 import { Lineage } from "./lineage.ts";
 import { Revisions } from "./revisions.ts";
 import type { Site, Stage } from "./site.ts";
-import { foldersOf, writesInFiles, writesInBackup, writesOn } from "./traces.ts";
+import { foldersOf, writesInFiles, writesInBackup, writesInLog, writesOn } from "./traces.ts";
 
 /**
  * Harm that no server could have prevented. The run ends, but production must first ask for a
@@ -177,6 +177,12 @@ export class Oracle {
       ...hosts.map(writesOn),
       ...(skipsStore ? [] : [writesInBackup(this.#stage.store)]),
     ]);
+  }
+
+  /** A person forces a new cluster from this host, while all others stay down. */
+  onForcedAlone(host: Host): void {
+    this.isSplit = false;
+    this.#goOnFrom([writesInLog(host)]);
   }
 
   /** A person prefers this host's files to the history that has replaced them. */

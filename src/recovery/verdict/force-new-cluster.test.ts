@@ -206,8 +206,10 @@ const SPOILT = [...FOUNDED, learner(SELF), remove(A)];
 
 const MEMBERS: Readonly<Record<string, readonly [committed: Content[], uncommitted?: Content[]]>> =
   {
-    "a voter": [[...FOUNDED, voter(SELF), learner(B)], [put("lost")]],
-    "a learner": [[...FOUNDED, voter(B), learner(SELF)], [put("lost")]],
+    "a voter": [[...FOUNDED, voter(SELF), learner(B)]],
+    "a learner": [[...FOUNDED, voter(B), learner(SELF)]],
+    "a voter whose removal is uncommitted": [[...FOUNDED, voter(SELF)], [remove(SELF)]],
+    "a voter that has not seen the commit of a new member": [[...FOUNDED, voter(SELF)], [voter(B)]],
     "a learner whose promotion is uncommitted": [[...FOUNDED, learner(SELF)], [promote(SELF)]],
     "a member whose addition is uncommitted": [FOUNDED, [voter(SELF)]],
     "a learner after changes that were rejected": [
@@ -251,8 +253,11 @@ test("the only voter cannot be removed, even without --strict-reconfig-check", a
   await stopMember(running);
 });
 
-test("the only voter keeps the writes after the commit index of its log", async () => {
+test("a forced member keeps the writes after the commit index of its log", async () => {
   await assertRescued(await directoryOf([voter(SELF)], [put("kept"), voter(A)]));
+  for (const self of [voter(SELF), learner(SELF)]) {
+    await assertRescued(await directoryOf([...FOUNDED, self], [put("last")]), ["kept", "last"]);
+  }
 });
 
 test("a member in a joint configuration becomes the only voter", async () => {
@@ -321,7 +326,7 @@ test("a member that cannot be forced is rejected before anything is changed", as
 test("after a power loss at any moment of a forced start, the next forced start succeeds", async () => {
   const removed = await applied(await directoryOf([...FOUNDED, voter(SELF), remove(SELF)]), 1);
   for (const [original, keys] of [
-    [await directoryOf(SPOILT, [put("lost")]), ["kept"]],
+    [await directoryOf(SPOILT, [put("last")]), ["kept", "last"]],
     [removed, ["kept"]],
     [await withDbAhead(), ["kept", "only in db"]],
   ] as const) {
@@ -336,31 +341,25 @@ test("after a power loss at any moment of a forced start, the next forced start 
   }
 });
 
-test("a forced start logs how many entries beyond the commit index it has kept or dropped", async () => {
+test("a forced start logs how many entries beyond the commit index it has kept", async () => {
   const ofTwo = [...FOUNDED, voter(SELF)];
   const unsure = [put("a"), put("b")];
   const fields = { "commit-index-from-wal": ofTwo.length };
   const cases = [
     [
-      true,
       unsure,
       [["keeping WAL entries that may be uncommitted", { ...fields, "number-of-kept-entries": 2 }]],
     ],
-    [
-      false,
-      unsure,
-      [["discarding uncommitted WAL entries", { ...fields, "number-of-discarded-entries": 2 }]],
-    ],
-    [true, [], []],
+    [[], []],
   ] as const;
-  for (const [forcesWholeLog, uncommitted, expected] of cases) {
+  for (const [uncommitted, expected] of cases) {
     const machine = machineOf(await directoryOf(ofTwo, uncommitted));
     const log = recordingLog();
     const options = { ...tinyOptions, ...OPTIONS, forceNewCluster: true };
-    const hooks = { forcesWholeLog, onFailure: assert.ifError };
+    const hooks = { onFailure: assert.ifError };
     const starting = Server.start({ platform: { ...machine.platform, log } }, options, hooks);
     const member = await timePassesUntil(machine, starting);
-    assert.equal((await contentOf(member)).has("b"), forcesWholeLog && uncommitted.length > 0);
+    assert.equal((await contentOf(member)).has("b"), uncommitted.length > 0);
     await timePassesUntil(machine, member.stop());
     const lines = log.lines.filter(({ message }) => message.includes("uncommitted"));
     assert.deepEqual(
@@ -403,14 +402,14 @@ test("the operator can keep the revision after an interrupted bump, too", async 
 });
 
 test("a power loss at any moment of a forced start does not lose the bump", async () => {
-  const disk = (await applied(await directoryOf([...FOUNDED, voter(SELF)], [put("lost")]))).copy();
+  const disk = (await applied(await directoryOf([...FOUNDED, voter(SELF)], [put("last")]))).copy();
   await servedWhenForced(disk);
   for (let at = 0; at <= disk.journal.length; at++) {
     const mode = CRASH_MODES[at % CRASH_MODES.length]!;
     const crashed = disk.platterAt(at, mode, new SeededRandom(at));
     assert.deepEqual(
       await servedWhenForced(crashed),
-      { keys: ["kept"], isBumped: true },
+      { keys: ["kept", "last"], isBumped: true },
       `write ${at}, ${mode}`,
     );
   }

@@ -45,7 +45,7 @@ export interface StartControl {
 /** The hooks that are passed on to `boot`. `BootHooks` describes them. */
 export interface CallerBootHooks extends Pick<
   BootHooks,
-  "identify" | "checkBootstrap" | "forcesWholeLog" | "bumpRevision"
+  "identify" | "checkBootstrap" | "bumpRevision"
 > {
   readonly onBootProgress?: (progress: BootProgress) => void;
 }
@@ -94,7 +94,6 @@ export function prepareBoot(
     bumpRevision: hooks.bumpRevision,
     identify: hooks.identify,
     checkBootstrap: hooks.checkBootstrap,
-    forcesWholeLog: hooks.forcesWholeLog,
   };
 
   function openedTables(): Tables {

@@ -1,12 +1,14 @@
 /**
- * Computes the log for `--force-new-cluster`. That log has all committed entries of a former
- * cluster's member, and ends with a cluster whose only voter is this member.
+ * Computes the log for `--force-new-cluster`. That log has all entries of a former cluster's
+ * member, and ends with a cluster whose only voter is this member.
  *
- * Uncommitted entries are dropped, unless the caller wants the whole log, or the member was the
- * only voter already. Configuration changes are then appended, as by etcd's
- * `createConfigChangeEnts`. They count as committed at once, because the majority that would have
- * to agree no longer exists. If this member is no voter, the first change makes it a voter, so that
- * the cluster always has a voter. The remaining changes remove all other members.
+ * Unlike in etcd, the entries after the commit index are kept. A commit is logged only with the
+ * next entry, so after a crash those entries usually include an acknowledged write.
+ *
+ * Configuration changes are then appended, as by etcd's `createConfigChangeEnts`. They count as
+ * committed at once, because the majority that would have to agree no longer exists. If this member
+ * is no voter, the first change makes it a voter, so that the cluster always has a voter. The
+ * remaining changes remove all other members.
  *
  * This file only decides, and `cases/force.ts` writes the result. A crash during that write leaves
  * the new entries uncommitted, and the next forced start decides again.
@@ -42,8 +44,6 @@ import type { StartState } from "./state-from-database.ts";
 export interface ForcedLog extends StartState {
   /** The new entries at the end of `entries`. They must be written before the member runs. */
   readonly appended: readonly Entry[];
-  /** How many uncommitted entries were dropped. */
-  readonly discardedCount: number;
   /** How many entries were kept although nothing shows that they were committed. */
   readonly keptUncommittedCount: number;
   /** Whether other voters are removed. They may have acknowledged writes that this member lacks. */
@@ -60,7 +60,6 @@ const NO_REQUEST_ID = 0n;
  * @param peerUrls this member's peer URLs, for the case that the membership does not list it
  * @param appliedIndex the entries up to this index were committed, even if the hard state's commit
  *   index is lower
- * @param keepsWholeLog whether entries that may be uncommitted are kept, too
  * @throws MemberError `OPTIONS_INVALID` if the member has no data, and `ENTRY_UNKNOWN` if it could
  *   not apply its log
  */
@@ -69,55 +68,44 @@ export function forceNewCluster(
   peerUrls: readonly string[],
   { snapshot, entries, hardState }: StartState,
   appliedIndex: number,
-  keepsWholeLog = false,
 ): ForcedLog {
-  const lastIndex = entries.at(-1)?.index ?? 0;
   const confState = snapshot?.metadata.confState;
 
-  // 1. Decide which entries to keep, and work out the configuration after them.
+  // 1. Work out the configuration at the end of the log.
   const committedIndex = Math.max(hardState.commit, appliedIndex);
-  let keptUpTo = keepsWholeLog ? Math.max(committedIndex, lastIndex) : committedIndex;
-  if (keptUpTo === 0) {
+  if (committedIndex === 0) {
     throw new MemberError(
       "OPTIONS_INVALID",
       "--force-new-cluster: this member has never received data from its cluster. Use another member, or restore a snapshot",
     );
   }
   const replay = new ConfigurationReplay(membership, confState ?? EMPTY_CONF_STATE);
-  replay.apply(entries.filter(({ index }) => index <= keptUpTo));
-
-  // The only voter commits an entry by saving it. So it may have acknowledged all its entries,
-  // although the saved commit index does not show that yet.
-  if (replay.isOnlyVoter) {
-    replay.apply(entries.filter(({ index }) => index > keptUpTo));
-    keptUpTo = Math.max(keptUpTo, lastIndex);
-  }
-  const keptEntries = entries.filter(({ index }) => index <= keptUpTo);
+  replay.apply(entries);
 
   // 2. Remove every other member that raft's configuration or the membership may have.
   const knownIds = new Set([
-    ...memberIds(confState, keptEntries),
+    ...memberIds(confState, entries),
     ...membership.members().map(({ id }) => id),
   ]);
   knownIds.delete(membership.localId);
   const removals = [...knownIds].sort(compareIds).map(removalOf);
 
   // 3. Append the changes, and commit them.
+  const lastIndex = Math.max(committedIndex, entries.at(-1)?.index ?? 0);
   const changes = [...replay.changesToBecomeVoter(peerUrls), ...removals];
   const appended = changes.map((change, position): Entry => ({
     type: EntryType.confChange,
     term: hardState.term,
-    index: keptUpTo + 1 + position,
+    index: lastIndex + 1 + position,
     data: encodeConfChange(change),
   }));
 
   return {
     snapshot,
-    entries: [...keptEntries, ...appended],
+    entries: [...entries, ...appended],
     appended,
-    hardState: { ...hardState, commit: keptUpTo + appended.length },
-    discardedCount: entries.length - keptEntries.length,
-    keptUncommittedCount: keptUpTo - committedIndex,
+    hardState: { ...hardState, commit: lastIndex + appended.length },
+    keptUncommittedCount: lastIndex - committedIndex,
     removesVoters: replay.hasOtherVoter,
   };
 }
@@ -150,8 +138,8 @@ function removalOf(nodeId: bigint): ConfChange {
 }
 
 /**
- * Predicts the configuration that the member will have after it has applied the kept entries. A
- * change in the log may be invalid, so each change gets the checks that the applier will make.
+ * Predicts the configuration that the member will have after it has applied its log. A change in
+ * the log may be invalid, so each change gets the checks that the applier will make.
  */
 class ConfigurationReplay {
   readonly #membership: Membership;
@@ -169,18 +157,11 @@ class ConfigurationReplay {
     this.#needsForcedEntry = isJoint;
   }
 
-  /** Whether this member is certain to be the only voter. */
-  get isOnlyVoter(): boolean {
-    if (this.#needsForcedEntry) return false;
-    const { voters } = this.#confState;
-    return voters.length === 1 && voters[0] === this.#membership.localId;
-  }
-
   get hasOtherVoter(): boolean {
     return this.#confState.voters.some((id) => id !== this.#membership.localId);
   }
 
-  /** Replays the configuration changes among the next entries of the log. */
+  /** Replays the configuration changes among the entries of the log. */
   apply(entries: readonly Entry[]): void {
     for (const { type, index, data } of entries) {
       if (type === EntryType.confChange) {

@@ -230,7 +230,7 @@ const TIME_HELP = 'a time (14:02, 2026-12-21 14:02:11, 2026-12-21T13:02:11Z, "2h
 /** The forms of a point, for the help and the error message of a flag. */
 export const POINT_HELP = `an index (1419), a revision (rev:1200) or ${TIME_HELP}`;
 
-/** The forms that `recover --to` accepts, for its help and its error message. */
+/** The forms that `--to` accepts in a recovery, for its help and its error message. */
 export const RECOVERY_POINT_HELP = `the index of an entry (1234), a revision (rev:880), ${TIME_HELP}, or end for everything`;
 
 /** A time may be this far in the future, because the clocks of two machines can differ by as much. */
@@ -248,34 +248,21 @@ export function parsePointOrEnd(text: string): Point | "end" {
   return text === "end" ? text : parsePoint(text);
 }
 
-/** Like `parsePointOrEnd`, with the error message of `recover`. */
-export function parseRecoveryPoint(text: string): Point | "end" {
-  if (text === "end") return text;
-  const point = maybePoint(text);
-  if (point === undefined) throw new InvalidArgumentError(`It must be ${RECOVERY_POINT_HELP}.`);
-  return point;
-}
-
 /**
  * Like `parsePointOrEnd`, but rejects a time in the future, which was probably meant in another
  * time zone. A restore to such a time would silently include the mistake that it is meant to undo.
  */
 export function parseRestorePoint(text: string): Point | "end" {
-  const point = parsePointOrEnd(text);
-  const doubt = maybeFutureTimeWarning(point);
-  if (doubt === undefined) return point;
-  throw new InvalidArgumentError(`It ${doubt}, or give an index, or end for the newest state.`);
-}
+  if (text === "end") return text;
+  const point = maybePoint(text);
+  if (point === undefined) throw new InvalidArgumentError(`It must be ${RECOVERY_POINT_HELP}.`);
 
-/**
- * If the point is a time in the future, returns a warning that points to the time zone. The text
- * begins with "is in the future", and the caller supplies its subject. For any other point, it
- * returns undefined.
- */
-export function maybeFutureTimeWarning(point: Point | "end"): string | undefined {
-  if (point === "end" || point.kind !== "time") return undefined;
-  if (point.first <= Date.now() + CLOCK_TOLERANCE_MS) return undefined;
-  return `is in the future: this machine's time is ${new Date().toISOString()}. Check the time zone`;
+  const isInFuture = point.kind === "time" && point.first > Date.now() + CLOCK_TOLERANCE_MS;
+  if (!isInFuture) return point;
+  throw new InvalidArgumentError(
+    `It is in the future: this machine's time is ${new Date().toISOString()}. ` +
+      "Check the time zone, or give an index, or end for the newest state.",
+  );
 }
 
 /**

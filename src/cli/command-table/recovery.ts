@@ -9,7 +9,7 @@ import {
   parseIndex,
   parsePoint,
   parsePointOrEnd,
-  parseRecoveryPoint,
+  parseRestorePoint,
   parseSeconds,
   POINT_HELP,
   RECOVERY_POINT_HELP,
@@ -113,7 +113,7 @@ export const RECOVERY_COMMANDS = {
       ...REPLAY_SOURCE,
       "--to <point>": {
         help: `the point to recover: ${RECOVERY_POINT_HELP}`,
-        parse: parseRecoveryPoint,
+        parse: parseRestorePoint,
       },
       "--before <index>": {
         help: "recover the state just before the entry with this index",

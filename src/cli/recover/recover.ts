@@ -17,7 +17,7 @@ import type { ReplayTarget } from "../../recovery/replay/replay.ts";
 import type { Findings } from "../../recovery/restore/findings.ts";
 import type { Source } from "../../tools/inspect/source.ts";
 import type { NodePlatform, OwnContext } from "../command-line/command.ts";
-import { maybeFutureTimeWarning, type Point } from "../command-line/flag-values.ts";
+import type { Point } from "../command-line/flag-values.ts";
 import { describeLaterAccess } from "../print/later-access.ts";
 import { note, print } from "../print/print.ts";
 import { withBar } from "../print/progress.ts";
@@ -111,8 +111,6 @@ function printResult(
     const { lines, commands } = describeLaterAccess(access, "");
     if (lines.length > 0) note([...lines, ...commands.map((command) => `  ${command}`)].join("\n"));
   }
-  const doubt = maybeFutureTimeWarning(flags.to ?? "end");
-  if (doubt !== undefined) note(`the time in --to ${doubt} before you restore ${flags.output}`);
 }
 
 /** Writes the snapshot from a data directory, an archive or a database file. */

@@ -192,6 +192,21 @@ test("the index of a database that a leader has sent commits no entry", async ()
   assert.deepEqual([await reaches("db"), await reaches("00000000000003e8.snap.db")], [true, false]);
 });
 
+test("a recovery applies the entries after the commit index, unless they may be replaced", async () => {
+  const recovered = async (records: string): Promise<(number | undefined)[]> => {
+    const machine = machineOf(logOf(records).disk);
+    const options = { database: "/replayed.db", to: undefined, mayStartThere: true };
+    const sources = { walDir: WAL_DIRECTORY, snapDir: undefined };
+    const replaying = replayTo(machine.platform, sources, { found: [], unusable: [] }, options);
+    const { replayed: result } = await timePassesUntil(machine, replaying);
+    return [result?.index, result?.uncommittedCount];
+  };
+  assert.deepEqual(await recovered("1-5@2, commit 2"), [5, 3]);
+  assert.deepEqual(await recovered("1-5@2, commit 2, 3-4@3"), [4, 2]);
+  assert.deepEqual(await recovered("1-5@2, commit 2, snapshot 9@3"), [2, 0]);
+  assert.deepEqual(await recovered("1-5@2, commit 2, 10-11@3"), [2, 0]);
+});
+
 test("damage in the snapshot's record commits none of the entries that it replaced", async () => {
   const log = logOf(`1-1100@2, commit 2, ${ORDERS[0]}, 1003-1003@3`);
   const path = `${WAL_DIRECTORY}/${(await log.names())[0]}`;

@@ -100,15 +100,26 @@ test("a command that reads a log says that it reads more than the file", async (
   }
 });
 
-test("the keys of a crashed member come with the number of writes that they lack", async () => {
+test("a command applies the log of a crashed member, or says how many writes it lacks", async () => {
   const behind = /db is behind its log.* 3 later writes, .*walnut recover crashed --to end/;
   for (const command of OF_KEYS) {
-    assert.match((await walnut(`${command} crashed`)).stderr, behind, command);
+    const appliesLog = /^(?:export|diff)/.test(command);
+    const { stderr } = await walnut(`${command} crashed`);
+    assert.match(stderr, appliesLog ? /behind its log.* this output has the log/ : behind, command);
     assert.equal((await walnut(`${command} data`)).stderr, "", command);
   }
   assert.match(await pageWarnings("crashed"), behind);
   const refused = await walnut("import crashed --endpoints=http://127.0.0.1:1");
   assert.match(refused.stderr, /IMPORT_REFUSED: nothing was written: .*db is behind its log/);
+});
+
+test("export and diff have the writes that are only in the log of a crashed member", async () => {
+  assert.match((await walnut("export crashed")).stdout, /blue/);
+  assert.match((await walnut(`export crashed/${DB}`)).stdout, /green/);
+  for (const line of ["diff crashed good.db", "diff data crashed", "diff crashed data --values"]) {
+    const { code, stdout } = await walnut(line);
+    assert.equal(code, 0, `${line}: ${stdout}`);
+  }
 });
 
 for (const [file, finding] of [

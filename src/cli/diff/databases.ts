@@ -8,16 +8,14 @@ import {
 } from "../../recovery/verdict/members/compare-two-members.ts";
 import type { DatabaseFile } from "../../tools/database-view/database-file.ts";
 import { areUnrelated, diffDatabases } from "../../tools/database-view/diff.ts";
-import { openDatabase } from "../../tools/database-view/open.ts";
+import { type DatabaseLocation, openDatabase } from "../../tools/database-view/open.ts";
 import type { Source } from "../../tools/inspect/source.ts";
-import type { Clients } from "../connection/client-flags.ts";
 import { isOutputLost } from "../output.ts";
-import { note, print, writeSlowly } from "../print/print.ts";
+import { print, writeSlowly } from "../print/print.ts";
 import { openBar, withBar } from "../print/progress.ts";
 import { keysOf } from "../sources/any-source.ts";
 import type { ReadingPlatform } from "../sources/damage-notes.ts";
 import { withScratch } from "../sources/scratch.ts";
-import { databaseLocation } from "../sources/source.ts";
 import { differenceJson, differenceLine, summaryJson, summaryLines } from "./database-report.ts";
 import { EXIT_DIFFERENT, EXIT_FAILED, totalLines } from "./outcome.ts";
 import { diffValues, type ValueFlags } from "./values.ts";
@@ -34,16 +32,18 @@ const DIVERGED_BEFORE_COMPACTION =
 /**
  * Compares the databases of two sources, and returns the exit code. If they turn out to be of
  * unrelated clusters, it compares only their values.
+ *
+ * @param locations where the database of each source is read
  */
 export async function diffDatabaseSources(
   platform: ReadingPlatform,
   sources: readonly Source[],
-  clients: Clients | undefined,
+  locations: readonly DatabaseLocation[],
   flags: ValueFlags,
 ): Promise<number> {
   const opened: DatabaseFile[] = [];
   try {
-    for (const source of sources) opened.push(await openSource(platform, source, clients));
+    for (const location of locations) opened.push(await openLocation(platform, location));
     for (const { name, asDisk } of opened) await platform.checkFile({ path: name }, asDisk);
     const [a, b] = opened as [DatabaseFile, DatabaseFile];
 
@@ -65,12 +65,10 @@ export async function diffDatabaseSources(
   }
 }
 
-async function openSource(
+function openLocation(
   platform: ReadingPlatform,
-  source: Source,
-  clients: Clients | undefined,
+  location: DatabaseLocation,
 ): Promise<DatabaseFile> {
-  const location = await databaseLocation(platform.disk, source, note, clients);
   return withBar("Copying", (show) =>
     openDatabase({ ...platform, sorterLimits: SORTER_LIMITS }, location, show),
   );

@@ -18,7 +18,7 @@ import { note } from "../print/print.ts";
 import { type AnySource, hasDatabase, withKeys } from "../sources/any-source.ts";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.ts";
 import { checkDatabaseFlags, type DatabaseFlags } from "../sources/backup-flags.ts";
-import { withDatabase } from "../sources/local-source.ts";
+import { withKeyLocation } from "../sources/key-location.ts";
 import { diffDatabaseSources } from "./databases.ts";
 import { EXIT_FAILED } from "./outcome.ts";
 import { type Sides, sidesOf } from "./sides.ts";
@@ -66,9 +66,9 @@ async function diffSides(
     if (await areServersOfDifferentClusters(sources, clients)) {
       return await diffSourceValues(platform, sides, clients, flags);
     }
-    return await withDatabase(platform, left, flags, (first) =>
-      withDatabase(platform, right, flagsForSideB(left, flags), (second) =>
-        diffDatabaseSources(platform, [first, second], clients, flags),
+    return await withKeyLocation(platform, left, flags, clients, (first) =>
+      withKeyLocation(platform, right, flagsForSideB(left, flags), clients, (second) =>
+        diffDatabaseSources(platform, [left, right], [first, second], flags),
       ),
     );
   } catch (error) {

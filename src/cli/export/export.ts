@@ -4,9 +4,8 @@
  */
 import { DatabaseFile } from "../../tools/database-view/database-file.ts";
 import type { KeyValueSource } from "../../tools/database-view/key-value-source.ts";
-import { openKeyValues } from "../../tools/database-view/open.ts";
+import { type DatabaseLocation, openKeyValues } from "../../tools/database-view/open.ts";
 import { ServerKeyValues } from "../../tools/database-view/server-key-values.ts";
-import type { Source } from "../../tools/inspect/source.ts";
 import {
   type ExportedKeyValue,
   jsonLine,
@@ -19,9 +18,9 @@ import { isOutputFile, isOutputLost } from "../output.ts";
 import { note, writeSlowly, shownKey } from "../print/print.ts";
 import { openBar, withBar } from "../print/progress.ts";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.ts";
-import { databaseLocation, sourceOrEndpoint } from "../sources/source.ts";
+import { sourceOrEndpoint } from "../sources/source.ts";
 import { checkDatabaseFlags, type DatabaseFlags } from "../sources/backup-flags.ts";
-import { withDatabase } from "../sources/local-source.ts";
+import { withKeyLocation } from "../sources/key-location.ts";
 import { KeyMapWriter } from "./key-map.ts";
 
 const EXIT_FAILED = 1;
@@ -64,39 +63,39 @@ export function exportKeys(
   return withDamageNotes(platform, EXIT_FAILED, async (reading) => {
     const named = await sourceOrEndpoint(reading.disk, path, flags.endpoints);
     checkDatabaseFlags([named], flags);
-    return withDatabase(reading, named, flags, (source) => exportSource(reading, source, flags));
+    const clients =
+      named.kind === "server" ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;
+    try {
+      await withKeyLocation(reading, named, flags, clients, (location) =>
+        exportLocation(reading, location, flags),
+      );
+      return 0;
+    } finally {
+      clients?.close();
+    }
   });
 }
 
-async function exportSource(
+async function exportLocation(
   platform: ReadingPlatform,
-  named: Source,
+  location: DatabaseLocation,
   flags: ExportFlags,
-): Promise<number> {
-  const clients =
-    named.kind === "server" ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;
-  const location = await databaseLocation(platform.disk, named, note, clients);
-
+): Promise<void> {
   const options = {
     ...(flags.prefix === undefined ? {} : { prefix: Buffer.from(flags.prefix) }),
     ...(flags.revision === undefined ? {} : { revision: flags.revision }),
   };
+  const source = await withBar("Copying", (show) =>
+    openKeyValues(platform, location, options, show),
+  );
   try {
-    const source = await withBar("Copying", (show) =>
-      openKeyValues(platform, location, options, show),
-    );
-    try {
-      await printKeyValues(source, options, flags);
-      if (source instanceof DatabaseFile) {
-        await platform.checkFile({ path: source.name }, source.asDisk);
-      }
-    } finally {
-      await source.close();
+    await printKeyValues(source, options, flags);
+    if (source instanceof DatabaseFile) {
+      await platform.checkFile({ path: source.name }, source.asDisk);
     }
   } finally {
-    clients?.close();
+    await source.close();
   }
-  return 0;
 }
 
 /** Prints the key-values, and then notes on whatever the output lacks. */

@@ -1,9 +1,10 @@
 /** Describes the snapshot that `walnut recover` has written: what it was made from, and may lack. */
+import { counted } from "../../base/display/counted.ts";
 import type { Recovered } from "../../recovery/replay/recover.ts";
 
 /** @param output the path of the snapshot, as the user has typed it */
 export function recoveredLines(output: string, recovered: Recovered): string[] {
-  const { revision, base, keysWithoutLease, logFault, damagedEnd, warnings = [] } = recovered;
+  const { revision, base, keysWithoutLease, warnings = [] } = recovered;
   const lines = [
     `${output}: the database at revision ${revision}`,
     ...warnings,
@@ -15,9 +16,21 @@ export function recoveredLines(output: string, recovered: Recovered): string[] {
       "If that file is from before the restore, those writes are missing: use a snapshot that was taken after the restore.",
     );
   }
+  lines.push(...endOfLogLines(recovered));
+  if (keysWithoutLease > 0) lines.push(describeKeysWithoutLease(keysWithoutLease));
+  return lines;
+}
+
+/** Says what is uncertain about the last entries of the log. */
+export function endOfLogLines({ uncommittedEntries, logFault, damagedEnd }: Recovered): string[] {
+  const lines: string[] = [];
+  if (uncommittedEntries !== undefined) {
+    lines.push(
+      `That includes ${counted(uncommittedEntries, "entry", "entries")} whose commit this log does not show. Such a write may have been acknowledged, or may have failed.`,
+    );
+  }
   if (logFault !== undefined) lines.push(`Later entries are left out, because ${logFault}.`);
   if (damagedEnd !== undefined) lines.push(`The end of the log is not whole: ${damagedEnd}.`);
-  if (keysWithoutLease > 0) lines.push(describeKeysWithoutLease(keysWithoutLease));
   return lines;
 }
 

@@ -31,8 +31,8 @@ import { note, shownKey } from "../print/print.ts";
 import { openBar, withBar } from "../print/progress.ts";
 import type { DatabaseFlags } from "./backup-flags.ts";
 import type { ReadingPlatform } from "./damage-notes.ts";
-import { withDatabase } from "./local-source.ts";
-import { databaseLocation, sourceAt, sourceOrServerAt } from "./source.ts";
+import { withKeyLocation } from "./key-location.ts";
+import { sourceAt, sourceOrServerAt } from "./source.ts";
 
 const STANDARD_INPUT = "-";
 
@@ -189,8 +189,7 @@ function withDatabaseKeys<Value>(
     throw new SourceError("INSPECT_NOT_FOUND", detail, { cause });
   };
 
-  return withDatabase(platform, source, flags, async (local) => {
-    const location = await databaseLocation(platform.disk, local, note, clients);
+  return withKeyLocation(platform, source, flags, clients, async (location) => {
     const opened = await withBar("Copying", (show) =>
       openKeyValues(platform, location, { prefix }, show),
     ).catch(explainDenial);

@@ -20,6 +20,8 @@ import { withSha256 } from "./with-sha256.ts";
 export type ReadingPlatform = NodePlatform & {
   /** Called with the report of a salvage, when a reader has met damage. */
   readonly onDamage?: OnDamage;
+  /** Prints a note on any other reason why the output lacks writes, and makes the command fail. */
+  readonly onIncomplete: (text: string) => void;
   /**
    * Checks a database for a lost write, which reading alone does not notice, and reports it.
    *
@@ -59,6 +61,10 @@ export async function withDamageNotes(
     hasFoundDamage = true;
     note(describeDamage(name, report));
   };
+  const onIncomplete = (text: string): void => {
+    hasFoundDamage = true;
+    note(text);
+  };
   const checkFile = async (file: FileLocation, view: Disk): Promise<void> => {
     const { path } = file;
     if (salvagedFiles.has(path) || checkedFiles.has(path)) return;
@@ -74,7 +80,7 @@ export async function withDamageNotes(
     checkedFiles.clear();
   };
 
-  const exitCode = await work({ ...platform, onDamage, checkFile, forgetChecks });
+  const exitCode = await work({ ...platform, onDamage, onIncomplete, checkFile, forgetChecks });
   return hasFoundDamage ? exitDamaged : exitCode;
 }
 

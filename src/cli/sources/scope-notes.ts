@@ -3,6 +3,7 @@ import { counted } from "../../base/display/counted.ts";
 import { CodedError, describeError } from "../../base/errors.ts";
 import type { Disk } from "../../base/platform/disk.ts";
 import { NodeClock } from "../../base/platform/node/clock.ts";
+import type { UnappliedRequests } from "../../recovery/restore/unapplied.ts";
 import {
   maybeDatabaseFile,
   maybeLogOf,
@@ -33,38 +34,48 @@ export async function noteUnapplied(
   onNote: (text: string) => void,
   separateLog?: Source,
 ): Promise<void> {
-  if (source.kind !== "directory" || maybeDatabaseFile(source) !== undefined) return;
-  if ((await disk.stat(source.layout.dbPath)) === undefined) return;
-  const text = await maybeLagText(disk, source, separateLog);
-  if (text !== undefined) onNote(text);
-}
-
-/**
- * Says how far `db` is behind its log, or why that is unknown. Returns undefined if `db` is not
- * behind, or has no log.
- */
-async function maybeLagText(
-  disk: Disk,
-  source: Extract<Source, { layout: unknown }>,
-  separateLog: Source | undefined,
-): Promise<string | undefined> {
-  const { maybeUnapplied } = await import("../../recovery/restore/unapplied.ts");
+  if (source.kind !== "directory") return;
   const { dbPath } = source.layout;
-  try {
-    const log = await maybeLogOf(disk, source, separateLog);
-    if (log === undefined) return undefined;
-    const unapplied = await maybeUnapplied({ disk, clock: new NodeClock() }, log.layout);
-    if (unapplied === undefined) return undefined;
 
-    const { consistentIndex, count, lastIndex } = unapplied;
-    return (
-      `${dbPath} is behind its log, as after a crash: it ends with entry ${consistentIndex}, and the log has ` +
-      `${counted(count, "later write")}, up to entry ${lastIndex}. Its keys may be old or missing. ` +
-      "Only writes that are committed can be applied. " +
-      `To apply the log, start the member, or ${snapshotAdvice(source)}`
-    );
+  let unapplied: UnappliedRequests | undefined;
+  try {
+    unapplied = await maybeUnappliedIn(disk, source, separateLog);
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
-    return `it is unknown whether ${dbPath} has all writes of its log: ${describeError(error)}`;
+    onNote(`it is unknown whether ${dbPath} has all writes of its log: ${describeError(error)}`);
   }
+  if (unapplied === undefined) return;
+
+  const { consistentIndex, count, lastIndex } = unapplied;
+  onNote(
+    `${dbPath} is behind its log, as after a crash: it ends with entry ${consistentIndex}, and the log has ` +
+      `${counted(count, "later write")}, up to entry ${lastIndex}. Its keys may be old or missing. ` +
+      `To apply the log, start the member, or ${snapshotAdvice(source)}`,
+  );
+}
+
+/** Whether the user has named a data directory whose log is known to have writes that `db` lacks. */
+export async function isBehindLog(disk: Disk, source: Source): Promise<boolean> {
+  try {
+    return (await maybeUnappliedIn(disk, source)) !== undefined;
+  } catch (error) {
+    // `noteUnapplied` reports a log that cannot be read.
+    if (error instanceof CodedError) return false;
+    throw error;
+  }
+}
+
+/** Returns undefined if `db` is not behind, has no log, or is the file that the user has named. */
+async function maybeUnappliedIn(
+  disk: Disk,
+  source: Source,
+  separateLog?: Source,
+): Promise<UnappliedRequests | undefined> {
+  if (source.kind !== "directory" || maybeDatabaseFile(source) !== undefined) return undefined;
+  if ((await disk.stat(source.layout.dbPath)) === undefined) return undefined;
+  const log = await maybeLogOf(disk, source, separateLog);
+  if (log === undefined) return undefined;
+
+  const { maybeUnapplied } = await import("../../recovery/restore/unapplied.ts");
+  return maybeUnapplied({ disk, clock: new NodeClock() }, log.layout);
 }

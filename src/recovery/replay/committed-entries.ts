@@ -48,6 +48,8 @@ export interface LogRest {
    * committed nevertheless, because they are durable.
    */
   readonly uncommitted: readonly Entry[];
+  /** Whether the files suggest that a leader has replaced the entries in `uncommitted`. */
+  readonly mayBeReplaced: boolean;
   /** The IDs of the member and the cluster, encoded. Undefined if no segment's head has them. */
   readonly metadata: Uint8Array | undefined;
 }
@@ -97,6 +99,7 @@ export async function* readCommitted(
   return {
     end: pending.end ?? { kind: "end" },
     uncommitted: pending.remainingEntries,
+    mayBeReplaced: pending.mayBeReplaced,
     metadata: pending.metadata,
   };
 }
@@ -154,6 +157,20 @@ class PendingEntries {
 
   get remainingEntries(): readonly Entry[] {
     return this.#entries;
+  }
+
+  /**
+   * Whether the remaining entries may have been replaced: by records that could not be read, by a
+   * leader's snapshot, or by the history of the base.
+   */
+  get mayBeReplaced(): boolean {
+    const isReadToEnd = this.end === undefined || this.end.kind === "end";
+    return !isReadToEnd || this.#replaced.isPending || this.#hasOtherBaseTerm;
+  }
+
+  get #hasOtherBaseTerm(): boolean {
+    const { term } = this.#options.after;
+    return term !== 0 && this.#loggedBaseTerm !== undefined && this.#loggedBaseTerm !== term;
   }
 
   /** Takes the next record of the log. */
@@ -267,12 +284,11 @@ class PendingEntries {
   }
 
   #checkBaseTerm(): void {
+    if (!this.#hasOtherBaseTerm) return;
     const { index, term } = this.#options.after;
-    const loggedTerm = this.#loggedBaseTerm;
-    if (term === 0 || loggedTerm === undefined || loggedTerm === term) return;
     throw new ReplayError(
       "REPLAY_BASE_MISMATCH",
-      `the log has entry ${index} with term ${loggedTerm}, the base with term ${term}: they belong to different clusters, ` +
+      `the log has entry ${index} with term ${this.#loggedBaseTerm!}, the base with term ${term}: they belong to different clusters, ` +
         "or the cluster was restored from a backup between them. Use a snapshot that was taken after that",
     );
   }

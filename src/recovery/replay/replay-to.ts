@@ -6,6 +6,9 @@
  * apply. If it is damaged, or the log does not continue it, older databases are tried, and at last
  * the log alone. The reasons of all failures are collected for one error, which also tells the user
  * what can be reached instead.
+ *
+ * The whole log counts, as for `--force-new-cluster`. A commit is logged only with the next entry,
+ * so a crashed member's last acknowledged write usually lies after its commit index.
  */
 import { describeError } from "../../base/errors.ts";
 import { BoltError } from "../../storage/bolt/errors.ts";
@@ -63,12 +66,14 @@ export async function replayTo(
 
   const failures: string[] = [];
   const committedTo = lastAppliedIndex(found);
+  const uncommittedAfter = Math.max(0, ...found.map(({ consistentIndex }) => consistentIndex));
   for (const base of bases) {
     try {
       const replayed = await replay(dependencies, {
         ...replayOptions,
         walDir,
         committedTo,
+        uncommittedAfter,
         ...(to === undefined ? {} : { to }),
         ...(base === undefined ? {} : { base: base.path }),
         ...(onProgress === undefined ? {} : { onProgress }),

@@ -9,8 +9,8 @@
  * If the log begins at entry 1, the scratch database can start empty. Otherwise it starts as a copy
  * of a base, which is a database whose consistent index the log continues without a gap.
  *
- * A replay never changes the log or the base, so both may belong to a running member. It applies
- * only entries that are known to be committed (`committed-entries.ts`).
+ * A replay never changes the log or the base, so both may belong to a running member. By default,
+ * it applies only entries that are known to be committed (`committed-entries.ts`).
  */
 import type { CodedError } from "../../base/errors.ts";
 import type { Store } from "../../storage/mvcc/store.ts";
@@ -58,6 +58,12 @@ export interface ReplayOptions {
    * matters only for the last entries, which the log's own commit index does not cover.
    */
   readonly committedTo?: number;
+  /**
+   * If this is set, the entries that are not known to be committed are applied too, as by
+   * `--force-new-cluster`, provided that they all come after this index. Give the last entry that
+   * any database of the member has, because a leader may have replaced the entries up to there.
+   */
+  readonly uncommittedAfter?: number;
   /** Called before the first entry, with the state of the base. */
   readonly onStart?: (store: AppliedEntry["store"]) => Promise<void>;
   /**
@@ -104,7 +110,12 @@ export interface Replayed {
   readonly reached: boolean;
   /** Why there were no further entries. It is undefined if the replay has stopped at its target. */
   readonly end: LogEnd | undefined;
+  /** How many of the applied entries are not known to be committed. See `uncommittedAfter`. */
+  readonly uncommittedCount: number;
 }
+
+/** How the application of the log has ended. */
+type AppliedLog = Pick<Replayed, "end" | "uncommittedCount">;
 
 /**
  * Replays a log into `options.database`. That file may also exist after a failure.
@@ -141,7 +152,7 @@ async function replayHeldLog(
     const { store } = machine.tables;
     await options.onStart?.(store);
     const tracker = new TargetTracker(machine, options);
-    const end = await applyLog(dependencies, machine, options, tracker);
+    const applied = await applyLog(dependencies, machine, options, tracker);
 
     // 3. Let the caller read the final state, and store how far the database has come.
     const { index, term, revision } = machine;
@@ -150,20 +161,20 @@ async function replayHeldLog(
     machine.expectReads();
     if (reached) await options.onEnd?.(store);
     machine.saveProgress();
-    return { index, term, revision, compactRevision, reached, end };
+    return { index, term, revision, compactRevision, reached, ...applied };
   } finally {
     await machine.close();
   }
 }
 
-/** Applies entries, and returns why the log has ended. Returns undefined if it stops earlier. */
+/** Applies entries up to the target or the end of the log. */
 async function applyLog(
   dependencies: ReplayDependencies,
   machine: StateMachine,
-  { walDir, committedTo, onEntry, onProgress }: ReplayOptions,
+  { walDir, committedTo, uncommittedAfter = Infinity, onEntry, onProgress }: ReplayOptions,
   tracker: TargetTracker,
-): Promise<LogEnd | undefined> {
-  if (tracker.checkStop()) return undefined;
+): Promise<AppliedLog> {
+  if (tracker.checkStop()) return { end: undefined, uncommittedCount: 0 };
 
   const baseIndex = machine.index;
   const batches = readCommitted(dependencies, walDir, {
@@ -179,20 +190,31 @@ async function applyLog(
     const hasStopped = await applyEntries(machine, next.value, onEntry, tracker);
     if (hasStopped) {
       // This closes the log. The argument is not used.
-      await batches.return({ end: { kind: "end" }, uncommitted: [], metadata: undefined });
-      return undefined;
+      await batches.return({
+        end: { kind: "end" },
+        uncommitted: [],
+        mayBeReplaced: false,
+        metadata: undefined,
+      });
+      return { end: undefined, uncommittedCount: 0 };
     }
     next = await batches.next();
   }
-  const { end, uncommitted, metadata } = next.value;
+  const { end, uncommitted, mayBeReplaced, metadata } = next.value;
   checkLogContinuesBase(baseIndex, end);
 
-  // 2. For an only voter, every durable entry is committed, also beyond the logged commit index.
-  if (isOnlyVoter(machine, metadata)) {
-    const hasStopped = await applyEntries(machine, uncommitted, onEntry, tracker);
-    if (hasStopped) return undefined;
-  }
-  return end;
+  // 2. Apply the entries after the logged commit index. For an only voter, every durable entry is
+  //    committed. For any other member, these entries count only on request.
+  const commitIndex = machine.index;
+  const areCommitted = isOnlyVoter(machine, metadata);
+  const areWanted = commitIndex >= uncommittedAfter && !mayBeReplaced;
+  if (!areCommitted && !areWanted) return { end, uncommittedCount: 0 };
+
+  const hasStopped = await applyEntries(machine, uncommitted, onEntry, tracker);
+  return {
+    end: hasStopped ? undefined : end,
+    uncommittedCount: areCommitted ? 0 : machine.index - commitIndex,
+  };
 }
 
 /** Applies entries in order. Returns true if it has stopped at the target. */

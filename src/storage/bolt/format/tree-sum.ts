@@ -69,10 +69,10 @@ export function maybeWrongSum(
   found: number,
 ): BoltError | undefined {
   if (stored === undefined || stored.value === found) return undefined;
-  const sums = `their checksums add up to ${hex32(found >>> 0)}, expected ${hex32(stored.value >>> 0)}`;
+  const mismatch = `the page checksum is ${hex32(found >>> 0)}, expected ${hex32(stored.value >>> 0)}`;
   return new BoltError(
     "BOLT_PAGE_SUM",
     { path },
-    `one of its pages is not the one that was written: ${sums}`,
+    `one of its pages is not the one that was written: ${mismatch}`,
   );
 }

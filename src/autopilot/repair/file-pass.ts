@@ -5,10 +5,14 @@
  * A pass is normally slow, to leave the disk to clients. It runs fast if another member is damaged,
  * because that member is not repaired until this member has confirmed that its own files are
  * intact.
+ *
+ * It also runs fast if another part of this member, such as a client's read, has met damage. That
+ * read may have failed only once, so it is no finding by itself.
  */
 import { CodedError } from "../../base/errors.ts";
 import { mebibytes } from "../../base/units.ts";
 import type { Member } from "../../server/member/member.ts";
+import type { Damage } from "../../storage/bolt/known-damage.ts";
 import type { Run } from "../run.ts";
 
 /** The speed of an ordinary pass. Checking a mebibyte takes about 2 ms. */
@@ -29,16 +33,21 @@ export interface Findings {
 }
 
 export class FilePass {
-  /** The findings of the last complete pass. Each pass creates a new object. */
-  findings: Findings = {};
   readonly #run: Run;
   readonly #member: Member;
+  /** The findings of the last complete pass. */
+  #passFindings: Findings = {};
+  /** The damage that the member knew of in the last round. */
+  #lastDamage: Damage | undefined;
   /** For each request of a damaged member, the number of the pass that it waits for. */
   readonly #passByRequest = new Map<bigint, number>();
   /** Passes are numbered from 1. A pass is running while `#begunCount > #endedCount`. */
   #begunCount = 0;
   #endedCount = 0;
-  /** The passes up to this number run at once and fast, because a request waits for them. */
+  /**
+   * The passes up to this number run at once and fast, because a request or a suspicion waits for
+   * them.
+   */
   #lastUrgentPass = 0;
   /** When the next ordinary pass is due. */
   #dueAt = Number.NEGATIVE_INFINITY;
@@ -48,12 +57,27 @@ export class FilePass {
     this.#member = member;
   }
 
+  /**
+   * The findings of the last complete pass. A pass cannot see a wrong page checksum, so that is
+   * added once the member's own check has confirmed it.
+   */
+  get findings(): Findings {
+    const damage = this.#member.files.databaseDamage;
+    const hasLostWrite = damage?.isConfirmed === true && damage.code === "BOLT_PAGE_SUM";
+    return hasLostWrite ? { ...this.#passFindings, db: damage.detail } : this.#passFindings;
+  }
+
   get isDamaged(): boolean {
     return Object.values(this.findings).some((finding) => finding !== undefined);
   }
 
   /** Begins a pass if one is due. */
   onRound(): void {
+    const damage = this.#member.files.databaseDamage;
+    const isNewDamage = damage !== undefined && damage !== this.#lastDamage && !this.isDamaged;
+    this.#lastDamage = damage;
+    if (isNewDamage) this.#lastUrgentPass = this.#begunCount + 1;
+
     const isUrgent = this.#begunCount < this.#lastUrgentPass;
     const isDue = isUrgent || this.#run.context.platform.clock.now() >= this.#dueAt;
     const isRunning = this.#begunCount !== this.#endedCount;
@@ -90,10 +114,10 @@ export class FilePass {
     };
     this.#begunCount++;
     try {
-      this.findings = { db: await files.checkDatabase(pace), log: await files.checkLog(pace) };
+      this.#passFindings = { db: await files.checkDatabase(pace), log: await files.checkLog(pace) };
     } catch (error) {
       if (!(error instanceof CodedError) || this.#run.aborted) throw error;
-      this.findings = { unreadable: error.detail };
+      this.#passFindings = { unreadable: error.detail };
     }
     this.#endedCount++;
     this.#dueAt = platform.clock.now() + (this.isDamaged ? timing.checkMs : timing.calmCheckMs);

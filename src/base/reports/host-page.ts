@@ -48,10 +48,7 @@ export interface HostPage {
    * releases have no such checksum.
    */
   readonly hasWrongSum?: boolean | undefined;
-  /**
-   * Whether the member has found a malformed page in `db`, after another member had rejected its
-   * snapshot.
-   */
+  /** Whether a read or a check of the member has met a damaged page in `db`. */
   readonly hasDamagedPage?: boolean | undefined;
 }
 

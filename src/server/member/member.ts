@@ -448,6 +448,7 @@ export class Member implements MemberServices, FailureHandler {
     parts.proposals.onTick();
     parts.linearizableReads.onTick(parts.diskStall.isStalled);
     parts.access.onTick();
+    parts.snapshotExchange.ownDatabase.onTick();
     parts.readyLoop.schedule();
 
     if (parts.ticks.mustStop()) {

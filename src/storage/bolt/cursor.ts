@@ -284,6 +284,7 @@ export class Cursor {
    */
   #assertOrder(previousKey: Uint8Array, direction: 1 | -1): void {
     if (compareBytes(this.key, previousKey) * direction > 0) return;
-    throw new BoltError("BOLT_PAGE_ORDER", this.#bucket.pages, LEAVES_OUT_OF_ORDER);
+    const { pages } = this.#bucket;
+    pages.failRead(new BoltError("BOLT_PAGE_ORDER", pages, LEAVES_OUT_OF_ORDER));
   }
 }

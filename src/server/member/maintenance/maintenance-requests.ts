@@ -4,6 +4,7 @@
  * `db`.
  */
 import { describeError } from "../../../base/errors.ts";
+import { DAMAGED_DATABASE_ERROR } from "../../../base/reports/status-errors.ts";
 import type { Membership } from "../../../storage/membership/membership.ts";
 import { storageVersionIn } from "../../../storage/membership/storage-version.ts";
 import type { Clock } from "../../../base/platform/clock.ts";
@@ -123,6 +124,7 @@ export class MaintenanceRequests {
     const alarmSuffix = ownVersion.answers.alarmEndsWithSpace ? " " : "";
     for (const alarm of alarms.list()) errors.push(describeAlarm(alarm) + alarmSuffix);
     if (diskStall.isStalled) errors.push("walnut: the disk is stalled");
+    if (backend.damage.current !== undefined) errors.push(DAMAGED_DATABASE_ERROR);
 
     return {
       header: loggedRequests.header(),
@@ -146,17 +148,16 @@ export class MaintenanceRequests {
     };
   }
 
-  /**
-   * Whether a defragmentation or a check has found a wrong page checksum, which shows that the disk
-   * has lost a write to the `db` in use. This is only reported: nothing acts on it.
-   */
+  /** Whether a wrong page checksum shows that the disk has lost a write to the `db` in use. */
   get hasSeenWrongSum(): boolean {
-    return this.#dependencies.currentTables.tables.backend.hasSeenChecksumMismatch;
+    const { damage } = this.#dependencies.currentTables.tables.backend;
+    return damage.current?.code === "BOLT_PAGE_SUM";
   }
 
-  /** Whether a malformed page has been found in the `db` in use. This, too, is only reported. */
+  /** Whether a read or a check has met a damaged page in the `db` in use. */
   get hasSeenDamagedPage(): boolean {
-    return this.#dependencies.currentTables.tables.backend.foundDamage === "page";
+    const { damage } = this.#dependencies.currentTables.tables.backend;
+    return damage.current !== undefined && !this.hasSeenWrongSum;
   }
 
   /** Serves the call Hash. Unlike HashKV, it also covers the other buckets of `db`, such as leases. */

@@ -60,6 +60,9 @@ test("a flipped bit is found in the first, a middle and the last page of the key
     file.flipBit(bit);
   }
   assert.equal(await running.member.files.checkDatabase(atOnce), undefined);
+  // The member reports what the check has met, until its own check of the whole file clears it.
+  assert.equal(running.member.maintenance.hasSeenDamagedPage, true);
+  assert.deepEqual(running.member.maintenance.status().errors, ["walnut: db is damaged"]);
   await stopMember(running);
 });
 

@@ -10,6 +10,7 @@ import type { Clock } from "../../../base/platform/clock.ts";
 import { DiskError } from "../../../base/platform/disk-error.ts";
 import type { Platform } from "../../../base/platform/platform.ts";
 import { BoltError } from "../../../storage/bolt/errors.ts";
+import type { Damage } from "../../../storage/bolt/known-damage.ts";
 import type { ReadTransaction } from "../../../storage/bolt/transaction.ts";
 import { Scrub } from "../../../storage/bolt/check/scrub.ts";
 import { checkWrittenLog } from "../../../storage/wal/check-written.ts";
@@ -52,32 +53,50 @@ export class StoredFiles {
     this.#currentTables = currentTables;
   }
 
+  /** The damage that any part of the member has seen in `db`, or undefined if none is known. */
+  get databaseDamage(): Damage | undefined {
+    return this.#currentTables.tables.backend.damage.current;
+  }
+
   /**
    * Checks the pages of `db`. Returns a clause that describes the first damage, or undefined if
-   * there is no damage.
+   * there is no damage. It does not find a wrong page checksum, which needs all pages of one
+   * state.
    *
    * @throws DiskError
    */
   async checkDatabase(pace: Pace): Promise<string | undefined> {
-    const { clock } = this.#platform;
     try {
       const scrub = new Scrub();
       while (!scrub.isDone) {
-        const bytes = await this.#currentTables.tables.backend.withStoredFile(
-          (file, transaction) => {
-            const deadline = clock.now() + SLICE_MS;
-            const isOver = (bytesRead: number): boolean =>
-              bytesRead >= SLICE_BYTES || clock.now() >= deadline;
-            // A member always stores `db` with bolt, so this is a transaction of bolt.
-            return scrub.step({ file, meta: (transaction as ReadTransaction).state.meta, isOver });
-          },
-        );
+        const bytes = await this.#checkSlice(scrub);
         await pace(Math.max(bytes ?? 0, SLICE_BYTES));
       }
       return undefined;
     } catch (error) {
       if (isNotFound(error)) return `${error.path} is missing`;
       if (error instanceof BoltError) return error.detail;
+      throw error;
+    }
+  }
+
+  /** Checks the next pages, and returns their size. Returns undefined if `db` cannot be read now. */
+  async #checkSlice(scrub: Scrub): Promise<number | undefined> {
+    const { clock } = this.#platform;
+    const { backend } = this.#currentTables.tables;
+    const { damage } = backend;
+    try {
+      return await backend.withStoredFile((file, transaction) => {
+        const deadline = clock.now() + SLICE_MS;
+        const isOver = (bytesRead: number): boolean =>
+          bytesRead >= SLICE_BYTES || clock.now() >= deadline;
+        // A member always stores `db` with bolt, so this is a transaction of bolt.
+        return scrub.step({ file, meta: (transaction as ReadTransaction).state.meta, isOver });
+      });
+    } catch (error) {
+      // A damaged meta page affects neither reads nor snapshots, which have meta pages of their own.
+      const isDamagedPage = error instanceof BoltError && error.code !== "BOLT_INVALID_META";
+      if (isDamagedPage) damage.suspect(error);
       throw error;
     }
   }

@@ -27,6 +27,7 @@ import { BoltError } from "../errors.ts";
 import { FetchedPages } from "./fetched-pages.ts";
 import { DEPTH_MAX, FIRST_DATA_PAGE, KIND_AT, PageKind, readUint16LE } from "../format/format.ts";
 import type { KeyPositionCache } from "../key-position-cache.ts";
+import { KnownDamage } from "../known-damage.ts";
 import { compareKeysAt, type Page, type TreePage } from "../format/page.ts";
 import { PageCache } from "./page-cache.ts";
 import { originOf, pageError, parsePage, type PageOrigin } from "../format/parse-page.ts";
@@ -55,6 +56,8 @@ const SCRATCH_BYTES_MAX = 256 * 1024;
 export class PageStore {
   readonly path: string;
   readonly pageSize: number;
+  /** The damage that reads of this file have met. */
+  readonly damage = new KnownDamage();
 
   // The database sets the next four fields.
 
@@ -199,7 +202,16 @@ export class PageStore {
   checkDepth(depth: number, page: TreePage): void {
     if (depth < DEPTH_MAX) return;
     const detail = `the tree is deeper than ${DEPTH_MAX} levels (${page.count} keys)`;
-    throw new BoltError("BOLT_PAGE_ORDER", { path: this.path }, detail);
+    this.failRead(new BoltError("BOLT_PAGE_ORDER", { path: this.path }, detail));
+  }
+
+  /**
+   * Throws what has ended a read, and records it first if it is corruption. A `DiskError` says
+   * nothing about the bytes of the file, so it is not recorded.
+   */
+  failRead(error: unknown): never {
+    if (error instanceof BoltError) this.damage.suspect(error);
+    throw error;
   }
 
   // Reading in the background
@@ -215,8 +227,12 @@ export class PageStore {
    * @throws the error of that read
    */
   isFetchedLeaf(id: number): boolean {
-    const bytes = this.#fetched.get(id);
-    return bytes !== undefined && readUint16LE(bytes, KIND_AT) !== PageKind.branch;
+    try {
+      const bytes = this.#fetched.get(id);
+      return bytes !== undefined && readUint16LE(bytes, KIND_AT) !== PageKind.branch;
+    } catch (error) {
+      this.failRead(error);
+    }
   }
 
   /**
@@ -285,44 +301,56 @@ export class PageStore {
 
   /** Reads a single page, without read-ahead. A branch is always added to the cache. */
   #load(id: number, cachesLeaf: boolean): TreePage {
-    const origin = this.#checkedOrigin(id);
-    const bytes = this.#fetched.get(id) ?? this.#fetched.read(origin, this.highWater);
-    if (bytes === undefined) this.#throwMiss(id);
-    this.#missCount++;
-    const page = parsePage(origin, bytes, this.highWater);
-    if (cachesLeaf || !page.leaf) this.#cache.put(id, page);
-    return page;
+    try {
+      const origin = this.#checkedOrigin(id);
+      const bytes = this.#fetched.get(id) ?? this.#fetched.read(origin, this.highWater);
+      if (bytes === undefined) this.#throwMiss(id);
+      this.#missCount++;
+      const page = parsePage(origin, bytes, this.highWater);
+      if (cachesLeaf || !page.leaf) this.#cache.put(id, page);
+      return page;
+    } catch (error) {
+      this.failRead(error);
+    }
   }
 
   #readUncached(id: number, parent: TreePage, index: number): TreePage {
-    const origin = this.#checkedOrigin(id);
-    const bytes =
-      this.#fetched.get(id) ??
-      this.#uncachedReadAhead.pageAt(origin, this.highWater) ??
-      this.#fetched.read(origin, this.highWater);
-    if (bytes === undefined) this.#throwMiss(id, parent, index);
-    const page = parsePage(origin, bytes, this.highWater);
-    this.#missCount++;
-    this.#uncachedReadAhead.noteRead(page);
-    return page;
+    try {
+      const origin = this.#checkedOrigin(id);
+      const bytes =
+        this.#fetched.get(id) ??
+        this.#uncachedReadAhead.pageAt(origin, this.highWater) ??
+        this.#fetched.read(origin, this.highWater);
+      if (bytes === undefined) this.#throwMiss(id, parent, index);
+      const page = parsePage(origin, bytes, this.highWater);
+      this.#missCount++;
+      this.#uncachedReadAhead.noteRead(page);
+      return page;
+    } catch (error) {
+      this.failRead(error);
+    }
   }
 
   #readBorrowed(id: number, parent: TreePage, index: number): TreePage {
-    const origin = this.#checkedOrigin(id);
-    const bytes =
-      this.#fetched.get(id) ??
-      this.#borrowedReadAhead.pageAt(origin, this.highWater) ??
-      this.#readIntoScratch(origin);
-    if (bytes === undefined) this.#throwMiss(id, parent, index);
-    const page = parsePage(origin, bytes, this.highWater);
-    this.#missCount++;
-    this.#borrowedReadAhead.noteRead(page);
-    if (page.leaf) return page;
+    try {
+      const origin = this.#checkedOrigin(id);
+      const bytes =
+        this.#fetched.get(id) ??
+        this.#borrowedReadAhead.pageAt(origin, this.highWater) ??
+        this.#readIntoScratch(origin);
+      if (bytes === undefined) this.#throwMiss(id, parent, index);
+      const page = parsePage(origin, bytes, this.highWater);
+      this.#missCount++;
+      this.#borrowedReadAhead.noteRead(page);
+      if (page.leaf) return page;
 
-    // The reader still needs a branch while it reads the leaves below it.
-    const branch = page.copy();
-    this.#cache.put(id, branch);
-    return branch;
+      // The reader still needs a branch while it reads the leaves below it.
+      const branch = page.copy();
+      this.#cache.put(id, branch);
+      return branch;
+    } catch (error) {
+      this.failRead(error);
+    }
   }
 
   /**
@@ -360,19 +388,20 @@ export class PageStore {
 
   #checkKeyRange(parent: TreePage, index: number, child: TreePage, id: number): void {
     if (child.count === 0) {
-      throw this.#rangeError(id, "an empty page is not within the range of keys");
+      this.#failRange(id, "an empty page is not within the range of keys");
     }
     if (compareKeysAt(child, 0, parent, index) < 0) {
-      throw this.#rangeError(id, "its first key is below the range of keys");
+      this.#failRange(id, "its first key is below the range of keys");
     }
     const isLastChild = index + 1 >= parent.count;
     if (!isLastChild && compareKeysAt(child, child.count - 1, parent, index + 1) >= 0) {
-      throw this.#rangeError(id, "its last key is above the range of keys");
+      this.#failRange(id, "its last key is above the range of keys");
     }
   }
 
-  #rangeError(id: number, detail: string): BoltError {
-    return pageError(this.#origin(id), "BOLT_PAGE_ORDER", 0, `${detail} given by the branch above`);
+  #failRange(id: number, clause: string): never {
+    const detail = `${clause} given by the branch above`;
+    this.failRead(pageError(this.#origin(id), "BOLT_PAGE_ORDER", 0, detail));
   }
 
   /**

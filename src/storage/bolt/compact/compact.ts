@@ -97,6 +97,7 @@ export async function compactBolt(
       const wrongSum = maybeWrongSum(source.pages.path, storedSum, copier.sourceSum);
       if (wrongSum !== undefined) {
         dependencies.log.warn(LOST_WRITE, { error: wrongSum.message });
+        source.pages.damage.suspect(wrongSum);
         options.onWrongSum?.();
       }
       const sumError = storedSum === undefined ? 0 : storedSum.value - copier.sourceSum;

@@ -33,6 +33,7 @@ import type { Clock } from "../../../base/platform/clock.ts";
 import type { Disk, DiskFile } from "../../../base/platform/disk.ts";
 import type { Log } from "../../../base/platform/log.ts";
 import type { KeyPositionCache } from "../../bolt/key-position-cache.ts";
+import type { KnownDamage } from "../../bolt/known-damage.ts";
 import type {
   BoltBucket,
   BoltDatabase,
@@ -120,14 +121,6 @@ export class Backend implements BucketWriter {
   readonly path: string;
   /** Called once, when a commit fails. */
   onFailure: (error: BackendError) => void;
-  /**
-   * The corruption that a check of the stored file has found: a damaged page (`page`), or a wrong
-   * sum of the page checksums (`wrong-sum`). The code that runs the check sets this field.
-   *
-   * Walnut stores that sum in the meta page (`bolt/format/tree-sum.ts`). A wrong sum means that the
-   * disk has lost a write.
-   */
-  foundDamage: "wrong-sum" | "page" | undefined;
 
   readonly #dependencies: BackendDependencies;
   readonly #batch: OpenBatch;
@@ -213,9 +206,9 @@ export class Backend implements BucketWriter {
     return this.sizeInUseBytes - (this.#batch.database.pendingBytes ?? 0);
   }
 
-  /** Whether a defragmentation or a check has found that the page checksum is wrong. */
-  get hasSeenChecksumMismatch(): boolean {
-    return this.#defragmenter.hasSeenChecksumMismatch || this.foundDamage === "wrong-sum";
+  /** The damage that has been seen in `db`. After a defragmentation, this is another object. */
+  get damage(): KnownDamage {
+    return this.#batch.database.damage;
   }
 
   get isDefragmenting(): boolean {
@@ -699,6 +692,10 @@ export class Backend implements BucketWriter {
 
   /** Continues the open batch in a defragmented file, which lacks only the `missed` changes. */
   #moveBatchTo(database: BoltDatabase, missed: MissedChanges): void {
+    // The copy has no damaged page, but it inherits a wrong page checksum.
+    const damage = this.damage.current;
+    if (damage?.code === "BOLT_PAGE_SUM") database.damage.suspect(damage);
+
     const transaction = database.beginWrite();
     missed.applyTo(transaction, this, Infinity);
     this.#batch.moveTo(database, transaction);

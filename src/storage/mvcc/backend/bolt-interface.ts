@@ -12,6 +12,7 @@ import type { Clock } from "../../../base/platform/clock.ts";
 import type { Disk } from "../../../base/platform/disk.ts";
 import type { Log } from "../../../base/platform/log.ts";
 import type { KeyPositionCache } from "../../bolt/key-position-cache.ts";
+import type { KnownDamage } from "../../bolt/known-damage.ts";
 
 export interface BoltDependencies {
   readonly disk: Disk;
@@ -39,11 +40,6 @@ export interface BoltEngine {
 export interface LiveSource {
   /** Returns the number of writes to the source so far. The copy pauses to leave time for them. */
   readonly writes: () => number;
-  /**
-   * Called if the checksums of the source's pages do not add up to the sum in its meta page, which
-   * means that the disk has lost a write (`bolt/format/tree-sum.ts`).
-   */
-  readonly onWrongSum: () => void;
   /**
    * The rows that have been appended to one bucket since the read began. The copy may include them.
    * `next` passes some of these rows to `add`, and returns whether it should be called again.
@@ -73,6 +69,8 @@ export interface BoltDatabase {
   readonly pendingRead?: number | undefined;
   /** Whether a read of the file has had to wait for the disk lately. */
   readonly isCold?: boolean;
+  /** The damage that has been seen in the file since it was opened. */
+  readonly damage: KnownDamage;
 
   beginWrite(): BoltWrite;
   /**

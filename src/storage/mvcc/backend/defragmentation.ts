@@ -60,11 +60,6 @@ export interface CopySource {
   readonly current: CurrentBuckets;
   /** Returns the number of the backend's puts so far, so that the copy can leave time for them. */
   readonly countWrites: () => number;
-  /**
-   * Called if the checksums of the copied pages do not add up to the sum in the source's meta page
-   * (`bolt/format/tree-sum.ts`).
-   */
-  readonly onChecksumMismatch: () => void;
   /** Resolves when no commit of the backend is running, and none will start. */
   suspendCommits(): Promise<void>;
   /**
@@ -92,13 +87,12 @@ export async function writeDefragmentedCopy(
   limits: DefragmentationLimits,
 ): Promise<void> {
   const { clock } = dependencies;
-  const { missed, current, countWrites, onChecksumMismatch } = source;
+  const { missed, current, countWrites } = source;
 
   // 1. Copy what the read sees, and the revisions that are appended meanwhile.
   try {
     await engine.compact(read, dependencies, path, {
       writes: countWrites,
-      onWrongSum: onChecksumMismatch,
       appended: missed.appendedKeySource(current, countWrites),
     });
   } finally {

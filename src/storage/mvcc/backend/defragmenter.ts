@@ -71,12 +71,6 @@ interface DefragmenterOptions {
 
 /** Runs one defragmentation at a time. */
 export class Defragmenter {
-  /**
-   * Whether a copy has found that the checksums of the pages do not add up to the sum in the meta
-   * page, which means that the disk has lost a write (`bolt/format/tree-sum.ts`).
-   */
-  hasSeenChecksumMismatch = false;
-
   readonly #dependencies: BoltDependencies;
   readonly #options: DefragmenterOptions;
   #running: Promise<void> | undefined;
@@ -163,9 +157,6 @@ export class Defragmenter {
       missed,
       current: backend,
       countWrites: () => backend.puts,
-      onChecksumMismatch: () => {
-        this.hasSeenChecksumMismatch = true;
-      },
       suspendCommits: () => batches.suspendCommits(),
       longChange: () => batches.longChange(),
       // Nothing may be written between these two calls. A restart that finds the copy must also

@@ -2,6 +2,7 @@
  * A simple implementation of bolt in memory: sorted arrays, copied as a whole. `beforeDurable`
  * delays commits; a crash keeps only durable ones.
  */
+import { KnownDamage } from "../../bolt/known-damage.ts";
 import type {
   BoltBucket,
   BoltDatabase,
@@ -155,6 +156,7 @@ export class MemoryBolt implements BoltEngine {
 }
 
 class MemoryDatabase implements BoltDatabase {
+  readonly damage = new KnownDamage();
   readonly #engine: MemoryBolt;
   readonly #path: string;
   /** State after the last transaction passed to `commit`. */

@@ -1,7 +1,7 @@
 /**
  * The part of `walnut doctor`'s check `disks` that reports running members which have found their
- * own `db` damaged. A member finds that in a defragmentation, or after another member has rejected
- * its snapshot.
+ * own `db` damaged. A member finds that in a read, in a defragmentation, in autopilot's check of
+ * its files, or after another member has rejected its snapshot.
  *
  * Unlike etcd, Walnut has checksums for the pages of `db`. It also stores their sum, which is
  * called the page checksum. A wrong sum shows that the disk has lost a write
@@ -48,6 +48,6 @@ function damageProblem(cluster: ClusterView, member: RespondingMember): Problem 
       `Other members reject its snapshots, and ${name} does not start again without a repair.`;
     return { code: "lost-write", severity: "critical", members: [member.id], summary, steps };
   }
-  const summary = `The db of ${name} has a damaged page, so other members reject its snapshots. Its log names the page.`;
+  const summary = `The db of ${name} has a damaged page, so reads of its keys can fail, and other members and restores reject its snapshots. Its log names the page.`;
   return { code: "db-damaged", severity: "critical", members: [member.id], summary, steps };
 }

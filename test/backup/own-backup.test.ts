@@ -202,6 +202,8 @@ test("with a cluster directory alone, the commands and the Timeline read the bac
       await site.must("walnut history /shop/size --cluster-dir prod 2>&1"),
       /No member responds[^]*deleted/,
     );
-    assert.match(await site.must("walnut archive verify --cluster-dir prod"), /No member responds/);
+    const verified = await site.shell("walnut archive verify --cluster-dir prod");
+    assert.equal(verified.code, 4);
+    assert.match(verified.stdout, /Recovered as a test[^]*No member responds/);
   });
 });

@@ -106,7 +106,8 @@ test("a restore to an earlier moment repeats the later withdrawals of access, an
   await site.stop("m1");
   assert.match(await site.must("walnut log"), /mark/);
   assert.match(await site.must("walnut history backup: color"), /green/);
-  await site.must("walnut archive verify; mv m1/data/member m1/data/member.kept-20260101T000000Z");
+  assert.match((await site.shell("walnut archive verify")).stdout, /Recovered as a test/);
+  await site.must("mv m1/data/member m1/data/member.kept-20260101T000000Z");
   const said = await site.must(
     "walnut snapshot restore --to rev:3 --name m1 --data-dir m1/data 2>&1",
   );

@@ -3,8 +3,8 @@
  * either the URL of a continuous backup (`verify-backup.ts`), or the directory of an archive of
  * Walnut 0.7.0 or earlier (`verify-archive.ts`).
  *
- * Exit codes: 0 if everything can be recovered, 4 if something is lost or the backup is stale, and
- * 1 if the command has failed.
+ * Exit codes: 0 if everything can be recovered, 4 if something is lost or the backup may be stale,
+ * and 1 if the command has failed.
  */
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -456,6 +456,8 @@ export interface StrayEndpoint {
    * the peer URL of a listed member.
    */
   readonly leftOverName?: string | undefined;
+  /** The endpoint at which another server has responded with the same IDs as this server. */
+  readonly sameIdsAt?: string | undefined;
 }
 
 /** What a certificate is used for. */

@@ -246,7 +246,7 @@ function firstStartSteps(cluster: ClusterView, member: MemberFacts): Step[] {
  * left over from a former cluster, which the checked cluster has replaced.
  */
 function strayEndpointProblem(cluster: ClusterView, stray: StrayEndpoint): Problem {
-  const { endpoint, answer: responder, leftOverName } = stray;
+  const { endpoint, answer: responder, leftOverName, sameIdsAt } = stray;
   const autopilot = cluster.facts.autopilot.find((each) => each.endpoint === endpoint);
   if (autopilot?.isServing === false) return waitingProblem(autopilotName(autopilot), []);
 
@@ -254,6 +254,20 @@ function strayEndpointProblem(cluster: ClusterView, stray: StrayEndpoint): Probl
     const summary = `An endpoint does not respond: ${responder.unknown}.`;
     const steps = silentEndpointSteps(cluster);
     return { code: "endpoint-down", severity: "warning", members: [], summary, steps };
+  }
+
+  if (sameIdsAt !== undefined) {
+    return {
+      code: "endpoint-foreign",
+      severity: "critical",
+      members: [responder.id],
+      summary: `${endpoint} and ${sameIdsAt} are separate servers, although both respond as member ${responder.id} of one cluster. That happens if a disk is cloned, or if each machine restores a snapshot without --name and --initial-cluster. Clients with these endpoints may see different data.`,
+      steps: [
+        step(
+          "Compare their keys, and stop each server but the one with the right data. Keep their files: they may have other writes. Then add the stopped machines as new, empty members",
+        ),
+      ],
+    };
   }
 
   const isForeign = responder.clusterId !== null && responder.clusterId !== cluster.facts.clusterId;

@@ -15,7 +15,10 @@ import { type PartialOutcome, type Problem, step } from "../finding.ts";
 const DEFAULT_URL = "http://localhost:2380";
 
 export function checkPeerUrls(cluster: ClusterView): PartialOutcome {
-  if (cluster.facts.listProblem !== null) return { findings: [], gaps: [], limits: [] };
+  // Servers with the same IDs have separate lists, and an update could reach the wrong one.
+  const { listProblem, strayEndpoints } = cluster.facts;
+  const hasSeveralLists = strayEndpoints.some(({ sameIdsAt }) => sameIdsAt !== undefined);
+  if (listProblem !== null || hasSeveralLists) return { findings: [], gaps: [], limits: [] };
   const findings = cluster.responding.flatMap((member) => maybeMismatch(cluster, member) ?? []);
 
   // In a larger cluster, the members try each other's URLs all the time, so nothing is unchecked.

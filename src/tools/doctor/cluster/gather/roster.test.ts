@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import type { Visit } from "./endpoint-probe.ts";
+import { Metrics } from "./metrics.ts";
 import { memberAt, rosterOf, straysAmong } from "./roster.ts";
 
 test("a silent endpoint belongs to the one member whose host it abbreviates, or whose name its autopilot has", () => {
@@ -59,4 +60,30 @@ test("a member of another cluster is left over only if it has no leader, no high
   assert.equal(leftOverName(false, "http://m3", 6), undefined);
   assert.equal(leftOverName(true, "http://m3"), undefined);
   assert.equal(leftOverName(false, "http://elsewhere"), undefined);
+});
+
+test("a second server with a member's IDs is a stray, and a second address of the member is not", () => {
+  const visit = (endpoint: string, clientUrl: string, startSeconds: number, id = "1"): Visit => {
+    const self = { ID: 1n, name: "m", peerURLs: [], clientURLs: [clientUrl], isLearner: false };
+    return {
+      ...({ probe: { endpoint } } as Visit),
+      sample: { id: "1", clusterId: "c", appliedIndex: 1 } as Visit["sample"],
+      list: { clusterId: "c", members: [self] },
+      metrics: new Metrics(
+        `etcd_server_id{server_id="${id}"} 1\nprocess_start_time_seconds ${startSeconds}\n`,
+      ),
+    };
+  };
+  const sameIdsAt = (second: Visit): (string | undefined)[] => {
+    const visits = new Map([
+      ["a:1", visit("a:1", "http://a:1", 100)],
+      ["b:1", second],
+    ]);
+    return straysAmong(["a:1", "b:1"], rosterOf(visits), visits, []).map((each) => each.sameIdsAt);
+  };
+  assert.deepEqual(sameIdsAt(visit("b:1", "http://b:1", 100)), ["a:1"]);
+  assert.deepEqual(sameIdsAt(visit("b:1", "http://a:1", 101)), ["a:1"]);
+  assert.deepEqual(sameIdsAt(visit("b:1", "http://a:1", 100)), []);
+  // A balancer has taken the metrics from another member.
+  assert.deepEqual(sameIdsAt(visit("b:1", "http://a:1", 101, "2")), []);
 });

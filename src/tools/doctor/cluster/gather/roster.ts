@@ -16,6 +16,7 @@ import {
 } from "../facts.ts";
 import type { Visit } from "./endpoint-probe.ts";
 import { advertisersOf, type Contact, isSameAddress, locate, urlsOfMissing } from "./discovery.ts";
+import { areSeparateServers } from "./same-ids.ts";
 
 /**
  * What each URL has responded to the first requests (`EndpointProbe.visit`). A visit has the
@@ -150,12 +151,18 @@ export function straysAmong(
 ): StrayEndpoint[] {
   return endpoints.flatMap((endpoint): StrayEndpoint[] => {
     const autopilot = autopilots.find((each) => each.endpoint === endpoint);
-    if (memberAt(endpoint, roster, visits, autopilot?.name) !== undefined) return [];
-
+    const member = memberAt(endpoint, roster, visits, autopilot?.name);
     const visit = visits.get(endpoint)!;
-    if (!isKnown(visit)) return [{ endpoint, answer: visit }];
+    if (!isKnown(visit)) return member === undefined ? [{ endpoint, answer: visit }] : [];
 
     const answer = { id: visit.sample.id, clusterId: clusterIdOf(visit) };
+    if (member !== undefined) {
+      // The first server that has responded with the member's ID counts as the member.
+      const first = visitOf(member, roster, visits);
+      const isSecondServer = isKnown(first) && areSeparateServers(first, visit);
+      return isSecondServer ? [{ endpoint, answer, sameIdsAt: first.probe.endpoint }] : [];
+    }
+
     const leftOverName = maybeLeftOverName(visit, roster, visits);
     return [{ endpoint, answer, ...(leftOverName !== undefined && { leftOverName }) }];
   });

@@ -90,9 +90,9 @@ test(
     t.after(() => etcd.close());
     const [node, ...args] = walnut().command;
     const ended = new AbortController();
-    const running = run(node!, [...args, "top", `--endpoints=${server.address}`, "--json"]).finally(
-      () => ended.abort(),
-    );
+    // Both endpoints lead to one member, whose single watcher must be counted once.
+    const endpoints = `--endpoints=${server.address},http://${server.address}`;
+    const running = run(node!, [...args, "top", endpoints, "--json"]).finally(() => ended.abort());
     while (!ended.signal.aborted) await etcd.put("/registry/pods/shop/web", "value");
     const { code, stdout, stderr } = await running;
     assert.equal(code, 0, stderr);

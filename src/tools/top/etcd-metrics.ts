@@ -10,6 +10,8 @@ import { EMPTY_LOAD, type Load, NO_RATES, type RateRow, type Rates } from "./rat
 export interface Scrape {
   /** When the page arrived, on the monotonic clock. */
   readonly atMs: number;
+  /** The ID of the member that has sent the page, in hexadecimal. */
+  readonly memberId: string | undefined;
   /**
    * Each metric, added up over its labels, under its name. A metric with the label `grpc_method` is
    * also stored for each method, under `NAME METHOD`.
@@ -33,7 +35,8 @@ export function maybeParseScrape(page: string, atMs: number): Scrape | undefined
     values.set(key, (values.get(key) ?? 0) + value);
   };
 
-  for (const { name, labels, value } of new Metrics(page).samples) {
+  const metrics = new Metrics(page);
+  for (const { name, labels, value } of metrics.samples) {
     const { grpc_code: code, grpc_type: type, grpc_method: method } = labels;
     const isCallWithoutError = name === HANDLED_CALLS && (code === "OK" || code === "Canceled");
     const isTimeOfStream = name === HANDLING_SECONDS && type !== "unary";
@@ -42,7 +45,8 @@ export function maybeParseScrape(page: string, atMs: number): Scrape | undefined
     add(name, value);
     if (method !== undefined) add(`${name} ${method}`, value);
   }
-  return values.has(SENT_BYTES) ? { atMs, values } : undefined;
+  const [memberId] = metrics.activeLabelValues("etcd_server_id", "server_id");
+  return values.has(SENT_BYTES) ? { atMs, memberId, values } : undefined;
 }
 
 /** Returns the rates between two scrapes, in total and for each method that was called. */

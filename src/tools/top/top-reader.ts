@@ -50,6 +50,8 @@ export interface Top extends Load {
 interface Reading extends EndpointState {
   /** Missing if the poll has failed. */
   readonly load?: Load;
+  /** The member whose load it is. */
+  readonly memberId?: string | undefined;
   /** The report from which `load` was computed. Only Walnut has one. */
   readonly page?: UsagePage;
 }
@@ -150,7 +152,8 @@ export class TopReader {
     switch (response.kind) {
       case "report": {
         const { page } = response;
-        return { endpoint, source: "walnut", problem: null, page, load: loadOfReport(page) };
+        const load = loadOfReport(page);
+        return { endpoint, source: "walnut", problem: null, memberId: page.member.id, page, load };
       }
       case "failed":
         if (response.mayNeedLogin) this.#optionsWithToken = undefined;
@@ -169,7 +172,7 @@ export class TopReader {
         return failedReading(endpoint, "it serves no metrics of etcd at /metrics");
       }
       const load = this.#addScrape(endpoint, scrape);
-      return { endpoint, source: "metrics", problem: null, load };
+      return { endpoint, source: "metrics", problem: null, memberId: scrape.memberId, load };
     } catch (error) {
       return failedReading(endpoint, reasonOf(error));
     }
@@ -194,10 +197,10 @@ function failedReading(endpoint: string, problem: string): Reading {
   return { endpoint, source: null, problem };
 }
 
-/** Keeps only the first report of each member, since two endpoints may lead to the same member. */
+/** Keeps only the first reading of each member, since two endpoints may lead to the same member. */
 function withoutRepeatedMembers(readings: readonly Reading[]): Reading[] {
-  return readings.filter(({ page }, index) => {
-    if (page === undefined) return true;
-    return readings.findIndex((reading) => reading.page?.member.id === page.member.id) === index;
+  return readings.filter(({ memberId }, index) => {
+    if (memberId === undefined) return true;
+    return readings.findIndex((reading) => reading.memberId === memberId) === index;
   });
 }

@@ -160,7 +160,14 @@ test("what a user may not read comes from the metrics, or is not checked; a wron
   });
   t.after(() => admin.close());
   await raiseNoSpace(admin);
-  // ann's check has tried calls for root.
+  // ann's check was denied the status, which is not reported. A denied read is.
+  assert.deepEqual(codesOf(await as("root")), ["alarm-nospace"]);
+  const user = { name: "ann", password: "secret" };
+  const annsClient = new Client({ endpoints: [etcd.url], ...PATIENT, user });
+  t.after(() => annsClient.close());
+  await assert.rejects(annsClient.status(etcd.url), /permission denied/);
+  assert.deepEqual(codesOf(await as("root")), ["alarm-nospace"]);
+  await assert.rejects(annsClient.hash(etcd.url), /permission denied/);
   assert.deepEqual(codesOf(await as("root")), ["alarm-nospace", "permission-denied"]);
   assert.deepEqual(codesOf(await as("ann")), ["alarm-nospace"]);
 });

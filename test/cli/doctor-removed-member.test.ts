@@ -37,6 +37,7 @@ test("the old files of a removed member lead to an empty directory before any --
     const { stdout } = await inShell(`walnut doctor ${dataDir}`);
     assert.match(stdout.split("--force-new-cluster")[0]!, /empty data directory/, stdout);
     assert.doesNotMatch(stdout, /It is one of 2 voters/);
+    if (lost === "nothing") assert.doesNotMatch(stdout, /force-new-cluster|autopilot continue/);
     if (lost !== "wal") continue;
     const founding = { memberConfigs, state: "existing" } as const;
     const { log } = await runToEnd(walnut(), { ...m3.memberConfig, dataDir }, { founding });

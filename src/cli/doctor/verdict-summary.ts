@@ -269,7 +269,8 @@ function quorumLines(facts: DirectoryFacts, verdict: Verdict): string[] {
 
 /**
  * Returns the advice for a member that needs others and was examined alone. One directory does not
- * show whether the other members still exist.
+ * show whether the other members still exist, so the advice has no command that would split them
+ * from this member.
  */
 export function quorumAdvice(facts: DirectoryFacts, verdict: Verdict): string[] {
   if (quorumLines(facts, verdict).length === 0 || isUnlisted(facts)) return [];
@@ -277,9 +278,7 @@ export function quorumAdvice(facts: DirectoryFacts, verdict: Verdict): string[] 
     "",
     "This directory does not show whether the others still exist. Give walnut doctor the directories of all members, or",
     "--endpoints while they run. If they have removed this member, it needs an empty data directory, also if it was added again.",
-    "Only if a majority is lost for good, start the best survivor once with --force-new-cluster.",
-    "If its last start had that flag too, first delete member/autopilot.json.",
-    "If it has --autopilot, run walnut autopilot continue on its directory instead.",
+    "If a majority of the members cannot be started again, follow docs/recover/quorum-is-lost.md.",
   ];
 }
 

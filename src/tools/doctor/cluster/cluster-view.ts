@@ -62,6 +62,11 @@ export class ClusterView {
     return this.responding.filter(({ state }) => state.walnutVersion === null);
   }
 
+  /** Whether a member is known to run etcd, which does not start with a flag of Walnut's own. */
+  runsEtcd({ state }: RespondingMember): boolean {
+    return state.walnutVersion === null && state.host === null && state.pagesProblem === null;
+  }
+
   get hasLearner(): boolean {
     return this.voters.length < this.facts.members.length;
   }

@@ -122,6 +122,20 @@ test("each fault of a backup is one finding, with a way out", () => {
   }
 });
 
+test("a member of etcd is not offered the flags of the backup", () => {
+  const etcd = { host: null, backup: null };
+  const walnut = { walnutVersion: "9.0.0", backup: PAGE };
+  for (const members of [
+    [walnut, walnut, etcd],
+    [etcd, walnut, walnut],
+  ]) {
+    const { findings } = judgeCluster(sampleFacts(members), { flags: {}, variables: [] });
+    const { steps } = findings.find(({ code }) => code.startsWith("backup-not-on-"))!;
+    assert.match(steps.at(-1)!.title, /^etcd has no continuous backup/);
+    assert.doesNotMatch(JSON.stringify(steps), /Restart/);
+  }
+});
+
 test("the restore of an old state is a warning with its date and its age", () => {
   const restore = { at: Date.UTC(2026, 3, 1), stateAt: Date.UTC(2026, 0, 1), index: 7 };
   const [finding] = judge({ restore }, {}, {}).findings;

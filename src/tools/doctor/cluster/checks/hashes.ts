@@ -200,7 +200,9 @@ function replaceSteps(
       template: moveDataAsideLines(member.id),
     },
     cluster.managesMembers
-      ? step(`Start ${name} with --autopilot: it joins by itself`)
+      ? step(
+          `Start ${name}${cluster.runsEtcd(member) ? " with Walnut and" : " with"} --autopilot: it joins by itself`,
+        )
       : cluster.addAgainStep(member, contacts),
     step(
       "This then prints the remaining steps, such as its promotion",

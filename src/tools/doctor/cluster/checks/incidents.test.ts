@@ -64,6 +64,16 @@ test("stalls are a warning by their total", () => {
   assert.deepEqual(codes(recording([stall(20), stall(1)])), []);
 });
 
+test("a member whose disk still hangs is not said to respond", () => {
+  const stalled = recording([
+    { kind: "stall", at: NOW - MINUTE, term: 1, ms: 20_000, cause: "disk" },
+  ]);
+  assert.match(JSON.stringify(judged(stalled, {}, {}).findings), /responds now/);
+  const report = JSON.stringify(judged({ ...stalled, isStalled: true }, {}, {}).findings);
+  assert.match(report, /disk-stalled/);
+  assert.doesNotMatch(report, /responds now/);
+});
+
 test("etcd's leader changes are a warning only if they are certainly recent", () => {
   assert.deepEqual(codes({ run: { startedAt: NOW - 10 * MINUTE, leaders: 5 } }), [
     "frequent-elections",

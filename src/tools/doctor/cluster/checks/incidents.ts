@@ -119,11 +119,12 @@ function maybeStallsProblem(
   if (totalMs(stalls) <= STALLED_MS_MAX) return undefined;
 
   const longest = stalls.toSorted((a, b) => b.ms - a.ms)[0]!;
+  const present = member.state.isStalled ? "Its disk still hangs." : "It responds now.";
   return {
     code: "stalls",
     severity: "warning",
     members: [member.id],
-    summary: `${name} was stalled for ${secondsText(totalMs(stalls))} in the last 15 minutes. It responds now.`,
+    summary: `${name} was stalled for ${secondsText(totalMs(stalls))} in the last 15 minutes. ${present}`,
     steps: [step(`The longest stall: ${withoutFullStop(longest.text)}`)],
   };
 }

@@ -4,8 +4,14 @@
  * same URL and the same encryption keys.
  */
 import { isCopyId } from "../../../../../base/reports/copy-id.ts";
-import { type ClusterView, idsOf, nameOf, namesOf } from "../../cluster-view.ts";
-import { type Problem, step } from "../../finding.ts";
+import {
+  type ClusterView,
+  idsOf,
+  nameOf,
+  namesOf,
+  type RespondingMember,
+} from "../../cluster-view.ts";
+import { type Problem, type Step, step } from "../../finding.ts";
 import { type MemberBackup, membersOf, moveLeaderSteps } from "./member-backup.ts";
 
 /** Reports the members that have no `--backup-url`. */
@@ -31,25 +37,45 @@ export function missingUrlProblems(
     ];
   }
 
-  const restart = step(
-    `Restart ${namesOf(lacking)} with the --backup-* flags of the others, one at a time`,
-  );
+  const steps = backupSteps(cluster, lacking);
   const leader = lacking.find((member) => member === cluster.leader);
   if (leader === undefined) {
-    const summary = `There is no --backup-url on ${namesOf(lacking)}: nothing is backed up while such a member leads.`;
-    return [
-      { code: "backup-not-on-member", severity: "warning", members, summary, steps: [restart] },
-    ];
+    const summary = `There is no backup on ${namesOf(lacking)}: nothing is backed up while such a member leads.`;
+    return [{ code: "backup-not-on-member", severity: "warning", members, summary, steps }];
   }
+
+  const cause = cluster.runsEtcd(leader) ? "runs etcd" : "has no --backup-url";
   return [
     {
       code: "backup-not-on-leader",
       severity: "critical",
       members,
-      summary: `Nothing is backed up: the leader, ${nameOf(leader)}, has no --backup-url.`,
-      steps: [...moveLeaderSteps(cluster, backups, "which has a --backup-url"), restart],
+      summary: `Nothing is backed up: the leader, ${nameOf(leader)}, ${cause}.`,
+      steps: [...moveLeaderSteps(cluster, backups, "which has a --backup-url"), ...steps],
     },
   ];
+}
+
+/** Says how members without a backup get one. etcd does not start with Walnut's flags for it. */
+function backupSteps(cluster: ClusterView, lacking: readonly RespondingMember[]): Step[] {
+  const etcdMembers = lacking.filter((member) => cluster.runsEtcd(member));
+  const walnutMembers = lacking.filter((member) => !cluster.runsEtcd(member));
+  const steps: Step[] = [];
+  if (walnutMembers.length > 0) {
+    steps.push(
+      step(
+        `Restart ${namesOf(walnutMembers)} with the --backup-* flags of the others, one at a time`,
+      ),
+    );
+  }
+  if (etcdMembers.length > 0) {
+    steps.push(
+      step(
+        `etcd has no continuous backup. For as long as it runs on ${namesOf(etcdMembers)}, back the cluster up with \`walnut archive\` or regular snapshots (docs/operate/backup.md#back-up-an-etcd)`,
+      ),
+    );
+  }
+  return steps;
 }
 
 export function differentUrlProblems(backups: readonly MemberBackup[]): Problem[] {

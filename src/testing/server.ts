@@ -11,7 +11,7 @@
  */
 import { Etcd } from "../client/etcd.ts";
 import { MemberResources } from "../host/member-resources.ts";
-import { platformWithLog } from "../host/platform-with-log.ts";
+import { type OwnPlatform, platformWithLog } from "../host/platform-with-log.ts";
 import type { SharedPort } from "../net/grpc/port.ts";
 import { type DiskImage, MemoryDisk } from "../base/platform/memory/disk.ts";
 import type { Platform } from "../base/platform/platform.ts";
@@ -45,7 +45,7 @@ interface MemberInMemory {
 /** What `TestEtcd.start` has created for the constructor. */
 interface TestEtcdParts {
   readonly options: StartEtcdOptions;
-  readonly platform: Platform;
+  readonly platform: OwnPlatform;
   readonly resources: MemberResources;
   readonly running: MemberInMemory;
   readonly initialImage: DiskImage;
@@ -59,7 +59,7 @@ export class TestEtcd extends FaultyCalls {
   /** A client of this server, which connects with its first call. It is closed by `stop`. */
   readonly client: Etcd;
   readonly #options: StartEtcdOptions;
-  readonly #platform: Platform;
+  readonly #platform: OwnPlatform;
   readonly #resources: MemberResources;
   readonly #ports: readonly SharedPort[];
   readonly #currentMember: CurrentMember;
@@ -113,6 +113,7 @@ export class TestEtcd extends FaultyCalls {
       await running?.member.stop();
       running?.clock.close();
       await resources?.close();
+      platform.closeLog?.();
       releaseNextTick();
       throw error;
     }
@@ -171,6 +172,7 @@ export class TestEtcd extends FaultyCalls {
       await Promise.all(this.#ports.map((port) => port.stop(0)));
       await member.stop();
       clock.close();
+      this.#platform.closeLog?.();
       this.#releaseNextTick();
     });
   }

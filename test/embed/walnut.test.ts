@@ -1,7 +1,16 @@
 /** `Walnut` as a program sees it, with the member in the program's thread and in a worker thread. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -90,6 +99,35 @@ for (const worker of [false, true]) {
     await using({ dataDir }, async ({ client }) => {
       assert.deepEqual(await client.keys({ prefix: "" }).toArray(), ["kept"]);
     });
+  });
+
+  test(`${where}: the log's file is closed after a stop, and after a failed start`, async (t) => {
+    const folder = folderFor(t);
+    const [dataDir, path] = [join(folder, "data"), join(folder, "member.log")];
+    const isOpen = (): boolean =>
+      readdirSync("/proc/self/fd")
+        .map((fd) => `/proc/self/fd/${fd}`)
+        .some((link) => existsSync(link) && readlinkSync(link) === path);
+    const notADirectory = join(folder, "file");
+    writeFileSync(notADirectory, "");
+
+    const rotation = {
+      bytesMax: 1e6,
+      backupsMax: 1,
+      ageMsMax: 0,
+      localTime: false,
+      compress: false,
+    };
+    for (const log of [{ outputs: [path] }, { outputs: [path], rotation }]) {
+      await using({ dataDir, worker, log }, async () => assert.equal(isOpen(), true));
+      assert.equal(isOpen(), false);
+      await assert.rejects(Walnut.start({ dataDir: notADirectory, worker, log }));
+      assert.equal(isOpen(), false);
+    }
+    const outputs = [path, join(notADirectory, "second.log")];
+    await assert.rejects(Walnut.start({ dataDir, worker, log: { outputs } }));
+    assert.equal(isOpen(), false);
+    assert.match(readFileSync(path, "utf8"), /starting etcd server/);
   });
 
   test(`${where}: a backup that fails is a warning, even in a short run; a stop is no failure`, async (t) => {

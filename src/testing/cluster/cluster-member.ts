@@ -6,7 +6,6 @@
  */
 import { invariant } from "../../base/errors.ts";
 import { MemberResources } from "../../host/member-resources.ts";
-import { platformWithLog } from "../../host/platform-with-log.ts";
 import type { HandlerTable } from "../../net/grpc/handler.ts";
 import type { SharedPort } from "../../net/grpc/port.ts";
 import { MemoryDisk } from "../../base/platform/memory/disk.ts";
@@ -39,6 +38,8 @@ interface PendingStart {
 /** What a member needs of its cluster. */
 export interface ClusterContext {
   readonly options: StartEtcdOptions;
+  /** The platform whose log all members share. Each member replaces its disk and its clock. */
+  readonly platform: Platform;
   readonly partitions: Partitions;
   /** Returns the clock of all members. A reset replaces that clock. */
   clock(): MovableClock;
@@ -64,7 +65,7 @@ export class TestMember {
   constructor(name: string, context: ClusterContext) {
     this.name = name;
     this.#context = context;
-    this.#platform = platformWithLog(context.options.log, false);
+    this.#platform = context.platform;
   }
 
   /** The URL for any etcd client. It stays the same when the member is started again. */

@@ -10,6 +10,7 @@ import { maybeMajority } from "../../base/majority.ts";
 import { invariant } from "../../base/errors.ts";
 import { Etcd } from "../../client/etcd.ts";
 import { keepingProcessAlive } from "../../host/keep-process-alive.ts";
+import { type OwnPlatform, platformWithLog } from "../../host/platform-with-log.ts";
 import type { Member } from "../../server/member/member.ts";
 import { OperationQueue } from "../operation-queue.ts";
 import { expireLease, type LeaseTarget } from "../leases/end-leases.ts";
@@ -33,6 +34,7 @@ const MESSAGE_EXCHANGE_MS = 2;
 export class TestCluster extends FaultyCalls {
   readonly members: readonly TestMember[];
   readonly #releaseNextTick = pinNextTick();
+  readonly #platform: OwnPlatform;
   readonly #operations = new OperationQueue(
     "the cluster was stopped: start another with startCluster()",
   );
@@ -45,7 +47,9 @@ export class TestCluster extends FaultyCalls {
   private constructor(size: number, options: StartEtcdOptions, seed: Seed) {
     super();
     this.#seed = seed;
+    this.#platform = platformWithLog(options.log, false);
     const context: ClusterContext = {
+      platform: this.#platform,
       options,
       wrapHandlers: (handlers, member) =>
         this.#leaseHolders.wrap(this.faults.wrap(handlers), member),
@@ -215,6 +219,7 @@ export class TestCluster extends FaultyCalls {
       this.faults.endAll();
       await Promise.all(this.members.map((member) => member.halt()));
       this.#clock.close();
+      this.#platform.closeLog?.();
       this.#releaseNextTick();
     });
   }

@@ -98,6 +98,10 @@ export class LineWriter {
     }
   }
 
+  close(): void {
+    for (const sink of this.#sinks) sink.close?.();
+  }
+
   #textOf(
     level: LogLevel,
     caller: unknown,
@@ -135,6 +139,11 @@ export class NodeLog implements Log {
   /** Sets a function that runs before each line of this log, and of all logs that share its writer. */
   beforeEachLine(run: () => void): void {
     this.#writer.beforeLine = run;
+  }
+
+  /** Closes the files of this log, and of all logs that share its writer. They get no later line. */
+  close(): void {
+    this.#writer.close();
   }
 
   isEnabled(level: LogLevel): boolean {

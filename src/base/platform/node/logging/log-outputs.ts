@@ -1,5 +1,5 @@
 /** Opens the outputs that `--log-outputs` names: standard streams, systemd's journal, and files. */
-import { existsSync, openSync } from "node:fs";
+import { closeSync, existsSync, openSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { BufferedSink } from "./buffered-sink.ts";
 import { isStderrJournal, JOURNAL_OUTPUT, PRIORITY_PREFIXES } from "./journal.ts";
@@ -34,13 +34,22 @@ export function openSinks(
   rotation: LogRotation | undefined,
 ): LineSink[] {
   const destinations = new Set(outputs.map(destinationOf));
-  return [...destinations].map((destination) => {
+  const openSink = (destination: Destination): LineSink => {
     if (typeof destination === "string") return openFileSink(destination, rotation);
     const sink = openStreamSink(destination);
     const isJournal =
       destination === STDERR && outputs.includes(JOURNAL_OUTPUT) && isStderrJournal();
     return isJournal ? withPriorities(sink) : sink;
-  });
+  };
+
+  const sinks: LineSink[] = [];
+  try {
+    for (const destination of destinations) sinks.push(openSink(destination));
+  } catch (error) {
+    for (const sink of sinks) sink.close?.();
+    throw error;
+  }
+  return sinks;
 }
 
 /**
@@ -82,7 +91,16 @@ function openStreamSink(fd: number): LineSink {
 function openFileSink(path: string, rotation: LogRotation | undefined): LineSink {
   if (rotation !== undefined) return new RotatingFile(path, rotation);
   const fd = openSync(path, "a");
-  return new BufferedSink((bytes) => writeUnlessFull(fd, bytes));
+  let isOpen = true;
+  // The system reuses the number of a closed descriptor, so a late line could land in any file.
+  const sink = new BufferedSink((bytes) => (isOpen ? writeUnlessFull(fd, bytes) : bytes.length));
+  return {
+    write: (line) => sink.write(line),
+    close: () => {
+      if (isOpen) closeSync(fd);
+      isOpen = false;
+    },
+  };
 }
 
 function withPriorities(sink: LineSink): LineSink {

@@ -59,6 +59,7 @@ export class RotatingFile implements LineSink {
   readonly #rotation: LogRotation;
   readonly #now: () => number;
   #fd: number;
+  #isOpen = true;
   #size: number;
   /** The background cleanup of old files, while it runs. */
   #cleanup: Promise<void> | undefined;
@@ -76,6 +77,7 @@ export class RotatingFile implements LineSink {
   }
 
   write(line: string): void {
+    if (!this.#isOpen) return;
     const bytes = Buffer.from(line);
     try {
       const isFull = this.#size > 0 && this.#size + bytes.length > this.#rotation.bytesMax;
@@ -86,6 +88,11 @@ export class RotatingFile implements LineSink {
     } catch {
       // The line is lost; the member continues.
     }
+  }
+
+  close(): void {
+    if (this.#isOpen) closeSync(this.#fd);
+    this.#isOpen = false;
   }
 
   /** Resolves when the compression and removal of old files has finished. */

@@ -508,7 +508,10 @@ test("a range is streamed in parts; sort orders and revision filters are rejecte
   const refused = async (fields: Partial<RangeRequest>): Promise<string> =>
     stream(path, {}, ask(fields));
   assert.equal(await refused({ sortOrder: 1 }), "served");
-  assert.equal(await refused({ sortTarget: 4 }), "served");
+  assert.equal(
+    await refused({ sortTarget: 4 }),
+    "12 RangeStream does not support custom sort orders",
+  );
   assert.equal(
     await refused({ sortOrder: 2 }),
     "12 RangeStream does not support custom sort orders",

@@ -54,10 +54,11 @@ export function checkRange(request: RangeRequest, rules: CheckRules): void {
 export function checkRangeStream(request: RangeRequest, rules: CheckRules): void {
   checkRange(request, rules);
 
+  // A target without an order sorts ascending, as in Range. etcd would ignore that target.
   const { sortOrder, sortTarget } = request;
-  const isKeyOrder =
-    sortTarget === RangeRequest_SortTarget.KEY && sortOrder === RangeRequest_SortOrder.ASCEND;
-  if (sortOrder !== RangeRequest_SortOrder.NONE && !isKeyOrder) {
+  const isAscending =
+    sortOrder === RangeRequest_SortOrder.NONE || sortOrder === RangeRequest_SortOrder.ASCEND;
+  if (sortTarget !== RangeRequest_SortTarget.KEY || !isAscending) {
     throw new ApiError("API_STREAM_SORTED", `sort order ${sortOrder} by target ${sortTarget}`);
   }
 

@@ -90,3 +90,23 @@ test("a setting that asks for nothing, is also set in the right way, or belongs 
   ];
   for (const start of starts) await assert.doesNotReject(gather(start), JSON.stringify(start));
 });
+
+test("a misplaced client-cert-auth is accepted where a trusted CA closes the port by itself", async () => {
+  for (const port of ["peer", "client"]) {
+    const file = (urls: string, authority: string): string =>
+      `listen-${port}-urls: ${urls}
+${port}-transport-security: { ${authority} ${port}-client-cert-auth: true, client_cert_auth: true }`;
+    const authority = "trusted-ca-file: ca.pem,";
+    await gather({ file: file("https://10.0.0.1:1", authority) });
+    await gather({ file: file("https://10.0.0.1:1,http://127.0.0.1:2", authority) });
+
+    const openPorts = [
+      file("https://10.0.0.1:1", ""),
+      file("http://127.0.0.1:1", authority),
+      file("https://10.0.0.1:1, http://10.0.0.1:2", authority),
+    ];
+    for (const text of openPorts) {
+      await assert.rejects(gather({ file: text }), { code: "FLAG_INVALID" }, text);
+    }
+  }
+});

@@ -13,12 +13,19 @@
  * (`meant-flag.ts`).
  */
 import leven from "leven";
+import { isOnNetwork } from "../../../base/addresses/addresses.ts";
 import { isObject } from "../../../base/input/json.ts";
 import { parseOnOff } from "../../../base/input/typed-values.ts";
 import { rejectFlag } from "../argument-error.ts";
 import { keyOfFlag, withoutKeyPrefix } from "../config/config-keys.ts";
 import { flagDescription, type FlagName, isDefault, isFlagName, variableOf } from "../flags.ts";
-import type { GivenFlags, IgnoredProtection, SettingsOrigin, Warning } from "../given-flags.ts";
+import {
+  type GivenFlags,
+  type IgnoredProtection,
+  type SettingsOrigin,
+  valuesOf,
+  type Warning,
+} from "../given-flags.ts";
 
 /** The protective flags, each with other names that people write for it, without separators. */
 const ALIASES: Partial<Record<FlagName, readonly string[]>> = {
@@ -108,7 +115,7 @@ export function rejectIgnoredProtections(
 ): void {
   const missingProtection = warnings
     .flatMap(({ protections = [] }) => protections)
-    .find(({ flag }) => !isInEffect(flag, given));
+    .find(({ flag }) => !isProtected(flag, given));
   if (missingProtection === undefined) return;
 
   const { setting, flag } = missingProtection;
@@ -130,6 +137,29 @@ export function correctSettingOf(name: FlagName, origin: SettingsOrigin): string
   return needsKey
     ? `${keyOfFlag(name)} in the configuration file`
     : `${variableOf(name)} or --${name}`;
+}
+
+/** Whether the member has the protection of a flag, through that flag or through another. */
+function isProtected(flag: FlagName, given: GivenFlags): boolean {
+  if (isInEffect(flag, given)) return true;
+
+  // A trusted CA makes a port with TLS ask for a certificate by itself.
+  if (flag === "peer-client-cert-auth") {
+    return isInEffect("peer-trusted-ca-file", given) && usesTls(given, ["listen-peer-urls"]);
+  }
+  if (flag === "client-cert-auth") {
+    const urlFlags = ["listen-client-urls", "listen-client-http-urls"] as const;
+    return isInEffect("trusted-ca-file", given) && usesTls(given, urlFlags);
+  }
+  return false;
+}
+
+/** Whether these flags list a URL with TLS, and none without it that other machines can reach. */
+function usesTls(given: GivenFlags, urlFlags: readonly FlagName[]): boolean {
+  const { text } = valuesOf(given);
+  const urls = urlFlags.flatMap((flag) => text(flag).toLowerCase().split(","));
+  const hasTls = (url: string): boolean => /^\s*(https|unixs):/.test(url);
+  return urls.some(hasTls) && urls.every((url) => hasTls(url) || !isOnNetwork(url.trim()));
 }
 
 function isInEffect(flag: FlagName, given: GivenFlags): boolean {

@@ -74,13 +74,11 @@ test(
       0,
       `${differences.length} differences\n${differences.join("\n")}`,
     );
-    // Only these rows have an unknown field or enum value in a write.
+    // Only these rows have unknown input that may stand for a guarded field.
     assert.deepEqual(rejectedWrites, {
       "/v3/auth/role/grant": 13,
       "/v3/kv/txn": 51,
       "/v3/lease/grant": 1,
-      "/v3/maintenance/alarm": 1,
-      "/v3/maintenance/transfer-leadership": 1,
     });
   },
 );

@@ -46,9 +46,9 @@ export async function askToCompare(
   return [await askGateway(reference, request), testedAnswer];
 }
 
-/** Whether Walnut has rejected a write for an unknown field or enum value, which etcd ignores. */
+/** Whether Walnut has rejected a write for input that etcd ignores. */
 function isStrictRejection({ status, body }: GatewayAnswer): boolean {
-  return status === 400 && /unknown (field|value) .* in a write: /s.test(body);
+  return status === 400 && /(unknown|ignored) (field|value) .* in a write: /s.test(body);
 }
 
 /**

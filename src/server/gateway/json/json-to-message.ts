@@ -13,11 +13,12 @@
  * - The first error in the text is reported, with its line and column and the type and name of the
  *   field.
  *
- * Unlike etcd's gateway, it rejects unknown fields and enum values in a write (`unknown-input.ts`).
+ * Unlike etcd's gateway, it rejects input that is dangerous to ignore (`unknown-input.ts`).
  *
  * The handler's codec can always decode the result. Any other input causes a `JsonError`.
  */
 import { WireType } from "../../../base/binary/wire.ts";
+import { invariant } from "../../../base/errors.ts";
 import { BinaryWriter, DEPTH_MAX } from "../../../base/proto/binary.ts";
 import type { EnumType, Field, MessageType, ScalarKind } from "../../../base/proto/descriptors.ts";
 import {
@@ -34,7 +35,7 @@ import {
   integerFromNumber,
   integerFromString,
 } from "./json-values.ts";
-import { rejectsUnknownInput } from "./unknown-input.ts";
+import { COMPARE_MESSAGE, guardedFieldsOf, TARGET_OF_OPERAND } from "./unknown-input.ts";
 
 /** The smallest and the largest value of each integer type. */
 const INTEGER_LIMITS: Readonly<Partial<Record<ScalarKind, readonly [min: bigint, max: bigint]>>> = {
@@ -51,6 +52,15 @@ const LINE_FEED = 0x0a;
  * that its enum does not have.
  */
 type WireValue = bigint | Uint8Array | "unknown name";
+
+type JsonObject = Extract<JsonValue, { kind: "object" }>;
+
+/** A member of a JSON object, with the field that it names. */
+interface GivenField {
+  readonly field: Field;
+  readonly name: TextRange;
+  readonly value: JsonValue;
+}
 
 /**
  * Returns the encoded message of this type that a document describes.
@@ -85,10 +95,12 @@ class Transcoder {
 
     // The fields that have occurred, and the names of the oneofs that are set.
     const seen: (Field | string)[] = [];
+    let unknownName: TextRange | undefined;
     for (const { name, value } of object.members) {
       const field = this.#findField(type, name);
       if (field === undefined) {
-        this.#skipUnknownField(type, name, value);
+        this.#checkStrings(value);
+        if (!this.#isDefault(value)) unknownName ??= name;
         continue;
       }
 
@@ -113,6 +125,51 @@ class Transcoder {
       }
       this.#writeField(type, field, value, depth);
     }
+
+    if (unknownName !== undefined && this.#omitsGuardedField(type, object)) {
+      throw this.#unknownField(type, unknownName);
+    }
+    if (type.name === COMPARE_MESSAGE) this.#checkOperand(type, object);
+  }
+
+  /** Whether a value means the same as an omitted field, so that nothing is lost by ignoring it. */
+  #isDefault(value: JsonValue): boolean {
+    if (value.kind === "number") return this.#rawText(value) === "0";
+    return value.kind === "null" || value.kind === "false";
+  }
+
+  /** Returns the known fields to which an object gives a value. */
+  #givenFields(type: MessageType, object: JsonObject): GivenField[] {
+    return object.members.flatMap(({ name, value }) => {
+      const field = this.#findField(type, name);
+      return field === undefined || value.kind === "null" ? [] : [{ field, name, value }];
+    });
+  }
+
+  #omitsGuardedField(type: MessageType, object: JsonObject): boolean {
+    const givenNames = this.#givenFields(type, object).map(
+      ({ field }) => field.oneof ?? field.name,
+    );
+    return guardedFieldsOf(type).some((name) => !givenNames.includes(name));
+  }
+
+  /** Rejects a comparison whose operand would be ignored, such as a `value` without a `target`. */
+  #checkOperand(type: MessageType, object: JsonObject): void {
+    const givenFields = this.#givenFields(type, object);
+    const operand = givenFields.find(({ field }) => TARGET_OF_OPERAND.has(field.name));
+    if (operand === undefined || operand.field.kind === "message") return;
+
+    const targetField = type.byName.get("target");
+    invariant(targetField?.kind === "enum", "a comparison has a target");
+    const target = givenFields.find(({ field }) => field === targetField);
+    const targetNumber = target === undefined ? 0n : this.#parseScalar(targetField, target.value);
+    const neededTarget = TARGET_OF_OPERAND.get(operand.field.name)!;
+    if (Number(targetNumber) === targetField.values.byName.get(neededTarget)) return;
+
+    // Zero takes the place of an ignored operand, so a zero is not changed by that.
+    if (isZero(this.#parseScalar(operand.field, operand.value)!)) return;
+    const problem = `ignored field ${this.#textOf(asString(operand.name))} in a write`;
+    throw this.#errorAt(operand.name, `${problem}: set "target" to "${neededTarget}"`);
   }
 
   /** Finds a field by its name. Names rarely have escapes, so the undecoded name is tried first. */
@@ -133,15 +190,14 @@ class Transcoder {
 
     const wireValue = this.#parseScalar(field, value);
     if (wireValue === undefined) throw this.#invalidValue(field, value);
-    if (field.kind === "enum" && rejectsUnknownInput(type)) {
+    if (field.kind === "enum" && guardedFieldsOf(type).includes(field.name)) {
       const isKnown = typeof wireValue === "bigint" && field.values.byNumber.has(Number(wireValue));
       if (!isKnown) throw this.#unknownEnumValue(field.name, field.values, value);
     }
     if (wireValue === "unknown name") return;
 
     // Protobuf omits a zero, except as an item of a list, or to show which field of a oneof is set.
-    const isZero = typeof wireValue === "bigint" ? wireValue === 0n : wireValue.length === 0;
-    if (isZero && !field.isRepeated && field.oneof === undefined) return;
+    if (isZero(wireValue) && !field.isRepeated && field.oneof === undefined) return;
 
     if (typeof wireValue === "bigint") {
       writer.uint32(8 * field.number + WireType.varint).int64(wireValue);
@@ -188,13 +244,12 @@ class Transcoder {
     return integer >= min && integer <= max ? integer : undefined;
   }
 
-  /** Rejects an unknown field in a write, and ignores it elsewhere. */
-  #skipUnknownField(type: MessageType, name: TextRange, value: JsonValue): void {
-    // `null` omits a field, so nothing is lost by ignoring it.
-    if (rejectsUnknownInput(type) && value.kind !== "null") throw this.#unknownField(type, name);
-
-    // The strings in an ignored value must still be valid. They are checked in the order of the
-    // text, and without recursion, because the value may be nested very deeply.
+  /**
+   * Checks the strings in the value of an unknown field, which must still be valid. They are
+   * checked in the order of the text, and without recursion, because the value may be nested very
+   * deeply.
+   */
+  #checkStrings(value: JsonValue): void {
     const stack: JsonValue[] = [value];
     while (stack.length > 0) {
       const next = stack.pop()!;
@@ -241,7 +296,7 @@ class Transcoder {
   #unknownField(type: MessageType, name: TextRange): JsonError {
     const fieldNames = type.fields.map((field) => field.name).join(", ");
     const problem = `unknown field ${this.#textOf(asString(name))} in a write`;
-    return this.#errorAt(name, `${problem}: ${type.name} has ${fieldNames || "no fields"}`);
+    return this.#errorAt(name, `${problem}: ${type.name} has ${fieldNames}`);
   }
 
   #unknownEnumValue(fieldName: string, values: EnumType, value: JsonValue): JsonError {
@@ -287,6 +342,10 @@ class Transcoder {
     }
     return `(line ${line}:${column})`;
   }
+}
+
+function isZero(value: WireValue): boolean {
+  return typeof value === "bigint" ? value === 0n : value.length === 0;
 }
 
 /** Returns the name of a member as a string value. */

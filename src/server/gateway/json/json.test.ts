@@ -16,6 +16,7 @@ import { AlarmResponse } from "../../../base/proto/generated/etcdserverpb/mainte
 import { JsonError, JsonReader, type JsonDocument } from "./json-reader.ts";
 import { messageFromJson } from "./json-to-message.ts";
 import { jsonInPieces, jsonInSlices, jsonOf } from "./message-to-json.ts";
+import { guardedFieldsOf } from "./unknown-input.ts";
 import { gatewayRoutes } from "../routes.ts";
 
 const parse = (text: string | Uint8Array): JsonDocument | undefined =>
@@ -78,7 +79,7 @@ function requestAt(path: string, text: string): Uint8Array {
   return messageFromJson(gatewayRoutes().get(`/v3/${path}`)!.request, parse(text)!);
 }
 
-test("a write with an unknown field or enum value is rejected with its place and the valid names", () => {
+test("unknown input that may stand for a guarded field is rejected with its place and the valid names", () => {
   assert.equal(
     errorOf(() => requestAt("kv/txn", '{"compares":[]}')),
     'proto: (line 1:2): unknown field "compares" in a write: etcdserverpb.TxnRequest has compare, success, failure',
@@ -96,9 +97,11 @@ test("a write with an unknown field or enum value is rejected with its place and
     ["lease/grant", '{"ttl":60}'],
     ["lock/lock", '{"leaseId":7}'],
     ["cluster/member/add", '{"is_learner":true}'],
-    ["maintenance/alarm", '{"action":"disarm"}'],
+    ["auth/user/add", '{"name":"ada","passwd":"secret"}'],
+    ["auth/user/add", '{"name":"ada","options":{"nopassword":true}}'],
+    ["election/proclaim", '{"Value":"YQ=="}'],
     ["auth/role/grant", '{"perm":{"permType":"write"}}'],
-    ["auth/disable", '{"dry_run":true}'],
+    ["kv/put", '{"lease":null,"value":"YQ==","lease_id":7}'],
   ] as const;
   for (const [path, text] of writes) {
     const error = errorOf(() => requestAt(path, text));
@@ -106,7 +109,48 @@ test("a write with an unknown field or enum value is rejected with its place and
   }
 });
 
-test("a read may have unknown fields, and a write may have those that are null", () => {
+test("each guarded field is in the definitions", () => {
+  const types = new Set([...gatewayRoutes().values()].map(({ request }) => request));
+  for (const type of types) {
+    for (const field of type.fields) if (field.kind === "message") types.add(field.message);
+  }
+  const guarded = [...types].filter((type) => guardedFieldsOf(type).length > 0);
+  assert.equal(guarded.length, 14);
+  for (const type of guarded) {
+    const names = type.fields.map((field) => field.oneof ?? field.name);
+    for (const name of guardedFieldsOf(type)) {
+      assert.ok(names.includes(name), `${type.name}.${name}`);
+    }
+  }
+});
+
+test("a comparison is rejected if its target would make the server ignore its operand", () => {
+  const txnWith = (compare: string): Uint8Array => requestAt("kv/txn", `{"compare":[${compare}]}`);
+  assert.equal(
+    errorOf(() => txnWith('{"value":"YQ=="}')),
+    'proto: (line 1:14): ignored field "value" in a write: set "target" to "VALUE"',
+  );
+  assert.match(
+    errorOf(() => txnWith('{"target":"CREATE","modRevision":"5"}')),
+    /to "MOD"/,
+  );
+  const harmless = [
+    '{"create_revision":"0"}',
+    '{"version":3}',
+    '{"value":"YQ==","target":3}',
+    '{"target":"MOD","version":0}',
+    '{"target":"LEASE","lease":7,"value":null}',
+  ];
+  for (const compare of harmless) assert.doesNotThrow(() => txnWith(compare), compare);
+});
+
+test("an unknown field is ignored if it has a default value, or no guarded field is omitted", () => {
+  assert.equal(hex(requestAt("auth/enable", '{"client":1}')), "");
+  assert.equal(hex(requestAt("lease/grant", '{"TTL":5,"keys":true}')), "0805");
+  assert.equal(
+    hex(requestAt("auth/role/grant", '{"perm":{"key":"YQ==","tries":0}}')),
+    "1203120161",
+  );
   assert.equal(
     hex(requestAt("kv/range", '{"key":"YQ==","timeout":5,"sort_order":"up"}')),
     "0a0161",

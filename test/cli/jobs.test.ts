@@ -62,7 +62,20 @@ END
 "$@" lock l ${flags} -- sh -c 'sh child.sh; echo finished' & locker=$!; read -r _ <started`;
 }
 
-test("SIGTERM reaches the job and its child, and the lock is held until both have ended", async (t) => {
+test("SIGTERM reaches only the job, which can let its worker finish", async (t) => {
+  const { bash } = await setUp(t);
+  const { stdout } = await bash(`mkfifo started asked proceed; cat >job.sh <<'END'
+trap 'echo >asked' TERM
+sh -c 'echo >started; read -r _ <proceed; echo finished' & worker=$!
+wait $worker; wait $worker; echo "worker $?"
+END
+    "$@" lock l -- sh job.sh & locker=$!; read -r _ <started
+    kill $locker; read -r _ <asked; "$@" get a; exec 3<>proceed; echo >&3
+    wait $locker; echo "exit $?"`);
+  assert.equal(stdout, "finished\nworker 0\nexit 0\n");
+});
+
+test("after SIGTERM, a child that outlives the job gets it too, and the lock is held until both have ended", async (t) => {
   const { bash } = await setUp(t);
   // The job ends at once, and its child only when the script lets it.
   const { stdout } = await bash(`mkfifo asked proceed

@@ -2,10 +2,11 @@
  * Runs the job of `walnut lock`, which must never run at the same time as the next holder of the
  * lock.
  *
- * - If `lock` gets SIGTERM, it passes the signal to the job and its descendants, unless they have
- *   received it already. They may take as long as they need, because `lock` holds the lock until
- *   all of them have ended.
- * - If the lock may be lost, they get SIGTERM, and SIGKILL after a grace period.
+ * - If `lock` gets SIGTERM, it passes the signal to the job alone, which knows best how to stop its
+ *   workers. Those that outlive the job have nobody else to stop them, so they get the signal then.
+ *   All may take as long as they need, because `lock` holds the lock until they have ended.
+ * - If the lock may be lost, the job and its descendants get SIGTERM, and SIGKILL after a grace
+ *   period.
  * - If `lock` is killed, its guard sends those two signals (`job-guard.ts`).
  */
 import { setTimeout as pause } from "node:timers/promises";
@@ -13,6 +14,7 @@ import { type ChildFailure, startChild } from "../command-line/child-process.ts"
 import { IS_FIRST_PROCESS, STOP_SIGNALS } from "../process/first-process.ts";
 import { closeStandardInput } from "../hidden-input.ts";
 import { JobGuard } from "./job-guard.ts";
+import type { RunningProcess } from "./process-list.ts";
 import { ProcessTree } from "./process-tree.ts";
 import { SignalWitness } from "./signal-witness.ts";
 
@@ -70,7 +72,7 @@ export async function runLockedJob(
     const { pid, outcome } = startChild(words, options.variables, "inherit");
     if (pid === undefined) return await outcome;
     const tree = ProcessTree.ofChildren([pid], options.marker);
-    return await new LockedJob(tree, guard, witness, options).supervise(outcome);
+    return await new LockedJob(pid, tree, guard, witness, options).supervise(outcome);
   } finally {
     guard?.dismiss();
     witness.dismiss();
@@ -79,6 +81,7 @@ export async function runLockedJob(
 
 /** A job that has started. It reacts to signals and to a loss of the lock. */
 class LockedJob {
+  readonly #pid: number;
   readonly #tree: ProcessTree;
   readonly #guard: JobGuard | undefined;
   readonly #witness: SignalWitness;
@@ -88,13 +91,17 @@ class LockedJob {
    * job is left.
    */
   readonly #endings: Promise<void>[] = [];
+  /** Whether the job's own process has ended. Its descendants may still run. */
+  #hasExited = false;
 
   constructor(
+    pid: number,
     tree: ProcessTree,
     guard: JobGuard | undefined,
     witness: SignalWitness,
     options: LockedJobOptions,
   ) {
+    this.#pid = pid;
     this.#tree = tree;
     this.#guard = guard;
     this.#witness = witness;
@@ -117,6 +124,7 @@ class LockedJob {
     lockLost.addEventListener("abort", onLoss);
     try {
       const failure = await outcome;
+      this.#hasExited = true;
       for (const ending of this.#endings) await ending;
       return failure;
     } finally {
@@ -132,14 +140,23 @@ class LockedJob {
     const isShared = await this.#witness.wasSignalShared();
 
     // A shared signal may have missed a process that has made a process group of its own.
-    let runningCount = this.#tree.signal("SIGTERM", isShared ? "other groups" : "all");
-    while (runningCount > 0) {
-      // Keep the guard up to date. By itself, it could not find a descendant whose parent has ended
-      // meanwhile.
-      this.#instructGuard();
-      await pause(STOP_POLL_MS);
-      runningCount = this.#tree.signal(0);
-    }
+    const lacksSignal = (running: RunningProcess): boolean =>
+      !isShared || !this.#tree.isInOriginalGroup(running);
+
+    this.#tree.signal("SIGTERM", (running) => running.pid === this.#pid && lacksSignal(running));
+    while (!this.#hasExited) await this.#poll();
+
+    let runningCount = this.#tree.signal("SIGTERM", lacksSignal);
+    while (runningCount > 0) runningCount = await this.#poll();
+  }
+
+  /** Pauses, and then resolves to the number of the job's processes that still run. */
+  async #poll(): Promise<number> {
+    // Keep the guard up to date. By itself, it could not find a descendant whose parent has ended
+    // meanwhile.
+    this.#instructGuard();
+    await pause(STOP_POLL_MS);
+    return this.#tree.signal(0);
   }
 
   /**

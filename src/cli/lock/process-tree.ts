@@ -55,6 +55,11 @@ export class ProcessTree {
     return { pids: [...this.#knownPids], group: this.#group, marker: this.#marker };
   }
 
+  /** Whether a process is in the process group in which the tree's root has started. */
+  isInOriginalGroup({ group }: RunningProcess): boolean {
+    return group === this.#group;
+  }
+
   /** Sends SIGTERM, and SIGKILL after the grace period. Resolves when no process is left. */
   async end(graceMs: number): Promise<void> {
     const killAt = performance.now() + graceMs;
@@ -70,19 +75,20 @@ export class ProcessTree {
    * Searches for the processes of the tree, and sends a signal to each. As with `kill`, the signal
    * 0 only checks that a process exists. Returns the number of processes that were reached.
    *
-   * @param receivers with `other groups`, the processes in the root's original process group are
-   *   counted, but get no signal
+   * @param isReceiver selects the processes that get the signal. The others are only counted.
    */
-  signal(signal: "SIGTERM" | "SIGKILL" | 0, receivers: "all" | "other groups" = "all"): number {
+  signal(
+    signal: "SIGTERM" | "SIGKILL" | 0,
+    isReceiver: (running: RunningProcess) => boolean = () => true,
+  ): number {
     if (process.platform === "win32") return this.#endOnWindows();
     const processes = isProcessListUsable() ? runningProcesses() : this.#knownProcesses();
     this.#knownPids = this.#findPids(processes);
 
     let reachedCount = 0;
-    for (const { pid, group } of processes) {
-      if (!this.#knownPids.has(pid)) continue;
-      const isSpared = receivers === "other groups" && group === this.#group;
-      const wasReached = sendSignal(pid, isSpared ? 0 : signal);
+    for (const running of processes) {
+      if (!this.#knownPids.has(running.pid)) continue;
+      const wasReached = sendSignal(running.pid, isReceiver(running) ? signal : 0);
       if (wasReached) reachedCount++;
     }
     return reachedCount;

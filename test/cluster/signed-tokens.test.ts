@@ -66,3 +66,26 @@ test("root's JWT outlasts a change of roles, but not a new password, also after 
   await admin.loginAsRoot("new");
   assert.equal(await admin.ask("RoleAdd", { name: "c" }), "ok");
 });
+
+test("a JWT from a history that was given up is rejected, whatever its auth revision", async (t) => {
+  const servers = TestServers.for(t);
+  const keyPath = join(servers.folder, "secret");
+  writeFileSync(keyPath, SECRET);
+  const flags = [...CHEAP_PASSWORDS, `--auth-token=jwt,sign-method=HS256,priv-key=${keyPath}`];
+  const startAdmin = async (password: string): Promise<AuthAdmin> => {
+    const { client } = await servers.start(walnut(), await servers.memberConfig(), { flags });
+    const admin = new AuthAdmin(client);
+    await admin.enable(password);
+    return admin;
+  };
+
+  // The second member has the same key and an earlier auth revision, as after a restore.
+  const lost = await startAdmin("leaked");
+  const tokenOfEqualRevision = lost.token!;
+  await lost.call("RoleAdd", { name: "a" });
+  const tokenOfLaterRevision = await lost.login("root", "leaked");
+  const restored = await startAdmin("new");
+  assert.equal(await restored.ask("UserList", {}, tokenOfEqualRevision), OLD_REVISION);
+  assert.equal(await restored.ask("UserList", {}, tokenOfLaterRevision), OLD_REVISION);
+  assert.equal(await restored.ask("RoleAdd", { name: "a" }), "ok");
+});

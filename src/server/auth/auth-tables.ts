@@ -144,6 +144,11 @@ export class AuthTables {
     return bytes === undefined ? undefined : User.decode(bytes);
   }
 
+  /** Returns the hash of a user's password. It is the same object until the user's access changes. */
+  passwordHashOf(name: string): Uint8Array | undefined {
+    return this.#permissions.get(name)?.user.password;
+  }
+
   /** @throws AuthError `AUTH_USER_NOT_FOUND` */
   mustUser(name: string): User {
     const user = this.user(name);

@@ -27,10 +27,10 @@ export interface Bearer {
    */
   readonly revision: number | undefined;
   /**
-   * Whether the token is known to have been issued while the user had this password. It is defined
-   * whenever `revision` is.
+   * Whether the token was issued while the user had this password. Undefined for a token that does
+   * not identify its password, such as one that etcd has signed.
    */
-  readonly isForPassword?: (passwordHash: Uint8Array) => boolean;
+  readonly isForPassword?: ((passwordHash: Uint8Array) => boolean) | undefined;
 }
 
 /** A token as one member describes it to another. */

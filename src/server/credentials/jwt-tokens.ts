@@ -111,7 +111,7 @@ export class JwtTokens implements Tokens {
         username,
         revision: Math.trunc(revision),
         expiresAt: (timeOf(claims, "exp") ?? Infinity) * 1000,
-        isForPassword: (passwordHash) => login === digestOf(passwordHash),
+        isForPassword: typeof login === "string" ? passwordCheckOf(login) : undefined,
       };
       this.#addToCache(token, verified);
       return verified;
@@ -145,6 +145,19 @@ export class JwtTokens implements Tokens {
 
   /** Does nothing, because `find` checks the expiry, and the cache is bounded. */
   onTick(): void {}
+}
+
+/**
+ * Returns a check whether a password's hash belongs to the claim `login`. It runs for each call, so
+ * it remembers the hash that has matched.
+ */
+function passwordCheckOf(login: string): (passwordHash: Uint8Array) => boolean {
+  let matchedHash: Uint8Array | undefined;
+  return (passwordHash) => {
+    if (passwordHash !== matchedHash && login !== digestOf(passwordHash)) return false;
+    matchedHash = passwordHash;
+    return true;
+  };
 }
 
 function digestOf(passwordHash: Uint8Array): string {

@@ -10,7 +10,7 @@ import { isIP } from "node:net";
 import { utf8FromText } from "../../base/binary/text.ts";
 import { bitString, integer, oid, pem, sequence, set, Tag, time, tlv } from "./der.ts";
 import { invalidTls } from "./errors.ts";
-import { Oid } from "./x509/oids.ts";
+import { Oid, SELF_HASHING_ALGORITHMS } from "./x509/oids.ts";
 
 /** The encoded boolean `true`. */
 const TRUE = Uint8Array.of(Tag.boolean, 1, 0xff);
@@ -55,9 +55,9 @@ export interface CertificateOptions {
 
 /**
  * Returns the hash with which a key signs, and the encoded identifier of that signature algorithm.
- * The hash is null for Ed25519, which has its own.
+ * The hash is null for Ed25519 and ML-DSA, which have their own.
  *
- * @throws TlsError `TLS_INVALID` for a key that is not ECDSA, RSA or Ed25519
+ * @throws TlsError `TLS_INVALID` for a key that is not ECDSA, RSA, Ed25519 or ML-DSA
  */
 export function signatureOf(key: KeyObject): {
   readonly hash: string | null;
@@ -68,7 +68,8 @@ export function signatureOf(key: KeyObject): {
     return { hash: "sha512", algorithm: sequence(oid(Oid.ecdsaWithSha512)) };
   }
   if (type === "ec") return { hash: "sha256", algorithm: sequence(oid(Oid.ecdsaWithSha256)) };
-  if (type === "ed25519") return { hash: null, algorithm: sequence(oid(Oid.ed25519)) };
+  const selfHashingOid = SELF_HASHING_ALGORITHMS.get(type);
+  if (selfHashingOid !== undefined) return { hash: null, algorithm: sequence(oid(selfHashingOid)) };
   if (type === "rsa") {
     return {
       hash: "sha256",
@@ -76,7 +77,7 @@ export function signatureOf(key: KeyObject): {
     };
   }
   throw invalidTls(
-    `an authority with a key of type ${type} cannot sign: use ECDSA, RSA or Ed25519`,
+    `an authority with a key of type ${type} cannot sign: use ECDSA, RSA, Ed25519 or ML-DSA`,
   );
 }
 

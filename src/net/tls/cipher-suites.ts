@@ -71,6 +71,8 @@ export const SIGNATURE_ALGORITHMS = [
   "rsa_pkcs1_sha512",
   "ecdsa_secp384r1_sha384",
   "ecdsa_secp521r1_sha512",
+  // Bun's BoringSSL rejects a list with these names.
+  ...(IS_BUN ? [] : ["mldsa44", "mldsa65", "mldsa87"]),
 ].join(":");
 
 const REQUIRED_BY_HTTP2 = [

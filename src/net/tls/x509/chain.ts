@@ -14,7 +14,7 @@
  */
 import type { ParsedCertificate } from "./parsed-certificate.ts";
 import { nameConstraintProblem } from "./name-constraints.ts";
-import { Oid } from "./oids.ts";
+import { Oid, SELF_HASHING_ALGORITHMS } from "./oids.ts";
 import type { TrustedCertificates } from "./trusted.ts";
 
 /** The role of a certificate's owner in a connection. */
@@ -43,7 +43,7 @@ const SIGNATURES: ReadonlySet<string> = new Set([
   Oid.ecdsaWithSha256,
   Oid.ecdsaWithSha384,
   Oid.ecdsaWithSha512,
-  Oid.ed25519,
+  ...SELF_HASHING_ALGORITHMS.values(),
 ]);
 
 /**
@@ -102,7 +102,8 @@ function keyProblem({ x509: { publicKey } }: ParsedCertificate): string | undefi
     const isSound = publicExponent > 1n && publicExponent < 2n ** 31n && publicExponent % 2n === 1n;
     return isSound ? undefined : "an RSA key with an insecure exponent";
   }
-  const isSupported = type === "ed25519" || (type === "ec" && CURVES.includes(namedCurve));
+  const isSupported =
+    SELF_HASHING_ALGORITHMS.has(type) || (type === "ec" && CURVES.includes(namedCurve));
   return isSupported ? undefined : "an unsupported type of public key";
 }
 

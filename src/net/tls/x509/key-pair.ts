@@ -2,9 +2,11 @@
  * Loads a certificate and its private key as Go's `tls.X509KeyPair` does: it takes all certificates
  * of the first file, and the first key of the second file.
  */
+import { createPrivateKey } from "node:crypto";
 import { createSecureContext } from "node:tls";
 import { describeError } from "../../../base/errors.ts";
 import { cipherList } from "../cipher-suites.ts";
+import { SELF_HASHING_ALGORITHMS } from "./oids.ts";
 import { cleanPem, type PemBlock, pemBlocks } from "./pem.ts";
 
 /** A certificate with its intermediates, and its key, as PEM for OpenSSL. */
@@ -13,6 +15,9 @@ export interface KeyPair {
   readonly key: string;
 }
 
+/** RSA, and OpenSSL's names of the curves that TLS signs with. */
+const CLASSIC_KEY_KINDS = ["rsa", "prime256v1", "secp384r1", "secp521r1"];
+
 function isKey({ label }: PemBlock): boolean {
   return label === "PRIVATE KEY" || label.endsWith(" PRIVATE KEY");
 }
@@ -20,7 +25,8 @@ function isKey({ label }: PemBlock): boolean {
 /**
  * Parses the two files, and checks that the key belongs to the certificate.
  *
- * @throws Error with Go's text if a file is invalid, or if the key does not match
+ * @throws Error with Go's text if a file is invalid, or if the key does not match; also for a kind
+ *   of key with which every handshake would fail
  */
 export function readKeyPair(certificateFile: Uint8Array, keyFile: Uint8Array): KeyPair {
   const certificates = pemBlocks(certificateFile);
@@ -44,7 +50,18 @@ export function readKeyPair(certificateFile: Uint8Array, keyFile: Uint8Array): K
       : `tls: ${describeError(cause)}`;
     throw new Error(message, { cause });
   }
+  checkKeyKind(pair.key);
   return pair;
+}
+
+/** Rejects a key that OpenSSL loads, but that none of `SIGNATURE_ALGORITHMS` can sign with. */
+function checkKeyKind(keyPem: string): void {
+  const { asymmetricKeyType: type, asymmetricKeyDetails: details } = createPrivateKey(keyPem);
+  const kind = details?.namedCurve ?? type ?? "unknown";
+  if (CLASSIC_KEY_KINDS.includes(kind) || SELF_HASHING_ALGORITHMS.has(kind)) return;
+  throw new Error(
+    `tls: no handshake works with a key of the kind ${kind}: use RSA, ECDSA on P-256, P-384 or P-521, Ed25519 or ML-DSA`,
+  );
 }
 
 /** Returns Go's text for a certificate file that has these blocks, but no certificate. */

@@ -41,5 +41,15 @@ export const Oid = {
   ecdsaWithSha256: "1.2.840.10045.4.3.2",
   ecdsaWithSha384: "1.2.840.10045.4.3.3",
   ecdsaWithSha512: "1.2.840.10045.4.3.4",
-  ed25519: "1.3.101.112",
 } as const;
+
+/**
+ * The signature algorithms that take no separate hash, by Node's name for their type of key. Key
+ * and signature have the same identifier.
+ */
+export const SELF_HASHING_ALGORITHMS: ReadonlyMap<string | undefined, string> = new Map([
+  ["ed25519", "1.3.101.112"],
+  ["ml-dsa-44", "2.16.840.1.101.3.4.3.17"],
+  ["ml-dsa-65", "2.16.840.1.101.3.4.3.18"],
+  ["ml-dsa-87", "2.16.840.1.101.3.4.3.19"],
+]);

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MessageType } from "../../src/base/proto/raft.ts";
 import type { MemberOptions } from "../../src/server/member/options.ts";
+import { READ_TIMEOUT_MS } from "../../src/server/member/peers/append-loader.ts";
 import { contentOf, putRequest } from "../../src/server/member/test-support/fixture.ts";
 import { LOG_READ_COUNT, type Machine } from "./machine.ts";
 import { runSeed } from "./run-seed.ts";
@@ -63,6 +64,27 @@ test("while the reads for a follower hang, the leader sends heartbeats and commi
   assert.equal(logged(SNAPSHOT_SENT), 0);
 });
 
+test("a read that never ends is given up, so that the quorum can do without a dead follower", async () => {
+  const { leader, followers, network, now, pass, logged, put, hasCaughtUp } =
+    await clusterWithLaggard();
+  const dead = followers[1]!;
+  network.mendAll();
+  for (const { name } of [leader, followers[0]!]) {
+    network.cut(name, dead.name);
+    network.cut(dead.name, name);
+  }
+  // Only the reads that begin within the next two seconds hang.
+  leader.readsHangUntil = now() + 3_600_000;
+  await pass(2_000);
+  leader.readsHangUntil = 0;
+  assert.ok(!hasCaughtUp(), "the follower needs a read");
+
+  await pass(READ_TIMEOUT_MS + 2_000);
+  await put("after-the-hang");
+  assert.equal(logged(READ_FAILED, leader), 1);
+  assert.equal(logged(SNAPSHOT_SENT, leader), 1);
+});
+
 test("a purge spares the segments that a follower needs, until their entries are dropped", async () => {
   const options = { segmentsKept: 1, snapshotBytes: 20_000, catchUpEntries: 60 };
   const { leader, put, logged, segments, catchUp } = await clusterWithLaggard(options);
@@ -91,7 +113,27 @@ test("a leader keeps segments for a follower only while its disk has space to sp
   assert.equal(logged(SNAPSHOT_SENT), 1);
 });
 
-test("the entries for the receiver of a snapshot stay until the leader's disk is nearly full", async () => {
+for (const [limit, workBytes] of [
+  ["without", undefined],
+  ["with", 50_000],
+] as const) {
+  test(`${limit} a memory limit, a receiver that is few but large entries behind needs no second snapshot`, async () => {
+    const options = { snapshotBytes: 20_000, keptEntryBytes: 20_000, workBytes };
+    const { leader, followers, network, pass, put, logged, catchUp } =
+      await clusterWithLaggard(options);
+    await catchUp();
+    assert.equal(logged(SNAPSHOT_SENT), 1);
+
+    // After 30 seconds, the entries are no longer kept just because of the transfer.
+    await pass(31_000);
+    network.cut(leader.name, followers[0]!.name);
+    for (let number = 0; number < 60; number++) await put("backlog");
+    await catchUp();
+    assert.equal(logged(SNAPSHOT_SENT), 1);
+  });
+}
+
+test("the entries for the receiver of a snapshot stay only while the leader's disk has space to spare", async () => {
   const options = {
     segmentBytes: 32_768,
     segmentsKept: 2,
@@ -100,7 +142,7 @@ test("the entries for the receiver of a snapshot stay until the leader's disk is
   };
   const { leader, followers, network, put, until, logged, segments, catchUp } =
     await clusterWithLaggard(options);
-  let freeBytes = 5 * options.segmentBytes;
+  let freeBytes = 50 * options.segmentBytes;
   Object.assign(leader.disk, { space: () => Promise.resolve({ freeBytes, canCreateFiles: true }) });
   network.mendAll();
   await until(() => logged(SNAPSHOT_SENT) > 0);
@@ -110,7 +152,8 @@ test("the entries for the receiver of a snapshot stay until the leader's disk is
   assert.ok(segments().includes(newest));
   assert.equal(logged("may need another snapshot"), 0);
 
-  freeBytes = options.segmentBytes;
+  // This is enough for the next segments, but not for a copy of `db` as well.
+  freeBytes = 5 * options.segmentBytes;
   for (let number = 0; number < 20; number++) await put("without-space");
   assert.ok(segments().length <= options.segmentsKept + 1, segments().join("\n"));
   assert.ok(logged("may need another snapshot", leader) > 0);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
+import type { Timer } from "../../../base/platform/clock.ts";
 import type { DiskFile } from "../../../base/platform/disk.ts";
 import {
   EntryType,
@@ -39,7 +40,13 @@ function loaderFixture() {
     return into.length;
   };
   const segment = { name: "0.wal", file: { read } as DiskFile };
+  const timers = new Set<() => void>();
+  const after = (_delayMs: number, run: () => void): Timer => {
+    timers.add(run);
+    return { cancel: () => timers.delete(run) };
+  };
   const loader = new AppendLoader({
+    clock: { after },
     send: (messages) => sent.push(...messages),
     failureHandler: { fail: assert.ifError },
     onUnreadableEntries: (low, high) => unreadable.push([low, high]),
@@ -51,6 +58,11 @@ function loaderFixture() {
     reads,
     filedAppend: (index: number): Message =>
       appendOf(2n, index - 1, [new FiledEntry(entryOf(index), segment, index)]),
+    timeOut: (): Promise<void> => {
+      for (const run of timers) run();
+      timers.clear();
+      return settle();
+    },
     endRead: (): Promise<void> => {
       reads.shift()!.resolve();
       return settle();
@@ -94,6 +106,31 @@ test("a failed read is reported, and its append and the later ones are dropped",
   loader.send([filedAppend(5)]);
   await endRead();
   assert.deepEqual(sent, [appendOf(2n, 4, [entryOf(5)])]);
+});
+
+test("a read that hangs is reported, holds up no later append, and sends nothing at its end", async () => {
+  const { loader, sent, unreadable, filedAppend, timeOut, endRead } = loaderFixture();
+  loader.send([filedAppend(1), filedAppend(2)]);
+  await timeOut();
+  assert.deepEqual(unreadable, [[1, 2]]);
+
+  loader.send([appendOf(2n, 4, [entryOf(5)])]);
+  await endRead();
+  assert.deepEqual(sent, [appendOf(2n, 4, [entryOf(5)])]);
+});
+
+test("reads that hang take only two threads, and reading resumes when one of them ends", async () => {
+  const { loader, sent, unreadable, reads, filedAppend, timeOut, endRead } = loaderFixture();
+  for (let index = 1; index <= 5; index++) {
+    loader.send([filedAppend(index)]);
+    await timeOut();
+  }
+  assert.deepEqual([reads.length, unreadable.length], [2, 5]);
+
+  await endRead();
+  loader.send([filedAppend(6)]);
+  while (reads.length > 0) await endRead();
+  assert.deepEqual(sent, [appendOf(2n, 5, [entryOf(6)])]);
 });
 
 test("nothing is sent or read after a stop", async () => {

@@ -85,6 +85,7 @@ export class PeerLinks {
       send: (messages) => this.loader.send(messages),
     });
     this.loader = new AppendLoader({
+      clock,
       send: (messages) => this.#sendToTransport(messages),
       onUnreadableEntries,
       failureHandler,

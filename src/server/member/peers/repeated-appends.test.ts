@@ -36,7 +36,7 @@ test("the entries of a large append are repeated only after a response; all othe
     currentTables: { appliedIndex: 0 },
     othersRemovedIndex: 0,
     diskStall: { recentWaitMs: 0 },
-    onUnreadableEntries: (_low, _high, error) => assert.fail(error),
+    onUnreadableEntries: () => assert.fail("no entry is read"),
     failureHandler: { fail: assert.ifError },
   });
   links.connect({} as PeerReceiver, []);

@@ -4,7 +4,9 @@
  * After a snapshot, its receiver needs the entries that were written during the transfer. If the
  * leader has dropped them, it must send another snapshot, and with a large database the receiver
  * would never catch up. etcd keeps the entries for a fixed time. Walnut keeps them beyond that
- * time, as long as the receiver responds and makes progress.
+ * time, as long as the receiver responds and makes progress. It does not matter how close the
+ * receiver has come: one that has caught up holds nothing back, and one that has nearly caught up
+ * may fall behind again.
  *
  * All times are in milliseconds, on the monotonic clock.
  */
@@ -29,7 +31,7 @@ export interface Follower {
   readonly silentMs: number;
 }
 
-/** A member that is being sent a snapshot, or is catching up after a snapshot. */
+/** A member that is being sent a snapshot, or has been sent one. */
 interface SnapshotReceiver {
   /** The receiver needs the entries after this index. */
   index: number;
@@ -67,22 +69,13 @@ export class CatchingUp {
   }
 
   /**
-   * The receivers need the entries after this index, as of the last call of `limit`. It is
-   * `Infinity` if there is no receiver.
-   */
-  get heldAfterIndex(): number {
-    return Math.min(...this.#receivers.values().map(({ index }) => index));
-  }
-
-  /**
-   * Returns the index of the last entry that may be dropped, which is at most `wantedIndex`. It
-   * also records the receivers' progress, and forgets the receivers that are no longer waited for.
+   * Returns the index after which the receivers need the entries, or `Infinity` if there is no
+   * receiver. It also records their progress, and forgets those that are no longer waited for.
    *
-   * @param wantedIndex the last entry that the caller would like to drop
    * @param followers the followers by member ID; empty unless this member is the leader
    */
-  limit(wantedIndex: number, followers: ReadonlyMap<bigint, Follower>, now: number): number {
-    let droppableUpTo = wantedIndex;
+  neededAfterIndex(followers: ReadonlyMap<bigint, Follower>, now: number): number {
+    let neededAfterIndex = Infinity;
     for (const [id, receiver] of this.#receivers) {
       const follower = followers.get(id);
       if (follower !== undefined && follower.matchIndex > receiver.index) {
@@ -90,28 +83,26 @@ export class CatchingUp {
         receiver.lastProgressAt = now;
       }
 
-      if (isWaitedFor(receiver, follower, wantedIndex, now)) {
-        droppableUpTo = Math.min(droppableUpTo, receiver.index);
+      if (isWaitedFor(receiver, follower, now)) {
+        neededAfterIndex = Math.min(neededAfterIndex, receiver.index);
       } else {
         this.#receivers.delete(id);
       }
     }
-    return droppableUpTo;
+    return neededAfterIndex;
   }
 }
 
 /** Whether the leader still keeps entries for a receiver. */
 function isWaitedFor(
-  { index, transferBeganAt, transferEndedAt, lastProgressAt }: SnapshotReceiver,
+  { transferBeganAt, transferEndedAt, lastProgressAt }: SnapshotReceiver,
   follower: Follower | undefined,
-  wantedIndex: number,
   now: number,
 ): boolean {
   if (transferEndedAt === undefined || now - transferEndedAt < HOLD_MS) return true;
 
   const isGone = follower === undefined || follower.silentMs >= HOLD_MS;
-  const hasCaughtUp = index >= wantedIndex;
-  if (isGone || hasCaughtUp) return false;
+  if (isGone) return false;
 
   const transferMs = transferEndedAt - transferBeganAt;
   return now - lastProgressAt < HOLD_MS + TRANSFER_TIME_FACTOR * transferMs;

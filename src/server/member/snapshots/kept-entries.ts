@@ -23,7 +23,7 @@ const DATABASE_SHARE = 1 / 16;
 const GROUP_BYTES = kibibytes(256);
 
 /** What an entry counts in addition to its data, for the objects that describe it. */
-const ENTRY_OVERHEAD_BYTES = 150;
+export const ENTRY_OVERHEAD_BYTES = 150;
 
 /** Consecutive applied entries that are dropped together. */
 interface EntryGroup {

@@ -20,15 +20,14 @@
  *
  * ## When an entry is dropped from raft's storage
  *
- * Applied entries are kept for slow followers, which would otherwise need a whole snapshot. They
- * are dropped:
+ * Applied entries are kept for slow followers, which would otherwise need a whole snapshot. A
+ * member keeps what its followers may need, as far as it can afford to.
  *
- * - after a snapshot, except for the last `--snapshot-catchup-entries`, as in etcd;
- * - when they exceed a limit in bytes (`kept-entries.ts`);
- * - when the disk cannot afford their segments (`segment-reserve.ts`).
- *
- * The entries that the receiver of a snapshot needs next are spared (`catching-up.ts`), unless the
- * disk is nearly full, or they exceed the member's memory limit.
+ * - Any follower may need the newest entries: the `--snapshot-catchup-entries` before the last
+ *   snapshot and all later ones, as in etcd, but within a limit in bytes (`kept-entries.ts`). The
+ *   receiver of a snapshot needs all entries that it lacks (`catching-up.ts`).
+ * - The member cannot afford entries whose segments take too much of the disk
+ *   (`segment-reserve.ts`), or whose number exceeds what its memory limit allows.
  */
 import type { Clock } from "../../../base/platform/clock.ts";
 import type { Disk } from "../../../base/platform/disk.ts";
@@ -43,9 +42,8 @@ import type { OwnVersion } from "../cluster/own-version.ts";
 import type { MemberOptions } from "../options.ts";
 import type { CurrentTables } from "../tables/current-tables.ts";
 import { FreeSpaceProbe } from "./free-space-probe.ts";
-import { KeptEntries } from "./kept-entries.ts";
+import { ENTRY_OVERHEAD_BYTES, KeptEntries } from "./kept-entries.ts";
 import {
-  isDiskNearlyFull,
   maybeFirstAffordableIndex,
   type ReserveFacts,
   segmentsKeptForBackup,
@@ -71,10 +69,10 @@ export class LogRetention {
   /** The limit in bytes on the entries that are kept for slow followers. */
   readonly #keptForFollowers: KeptEntries;
   /**
-   * The limit in bytes on the entries that are kept for the receiver of a snapshot. Undefined if
-   * the member has no memory limit, so that only the disk limits these entries.
+   * The number of entries that the memory limit allows for the receiver of a snapshot. Their size
+   * does not count, because their data is only in the WAL.
    */
-  readonly #keptForReceivers: KeptEntries | undefined;
+  readonly #receiverEntriesMax: number;
   /** Index of the newest local snapshot that this process has recorded in the WAL, or 0. */
   #recordedSnapshotIndex = 0;
 
@@ -84,11 +82,8 @@ export class LogRetention {
     this.#freeSpace = new FreeSpaceProbe(dependencies);
     this.#keptForFollowers = new KeptEntries(options);
 
-    const { workBytes, keptEntryBytes = 0 } = options;
-    if (workBytes !== undefined) {
-      const bytesMax = keptEntryBytes + 2 * workBytes;
-      this.#keptForReceivers = new KeptEntries({ ...options, keptEntryBytes: bytesMax });
-    }
+    const { workBytes = Infinity, keptEntryBytes = 0 } = options;
+    this.#receiverEntriesMax = Math.floor((keptEntryBytes + 2 * workBytes) / ENTRY_OVERHEAD_BYTES);
   }
 
   /** The size of all entries that were applied since the member's start. */
@@ -98,7 +93,6 @@ export class LogRetention {
 
   /** Counts applied entries. Returns whether it is time to call `dropExcessBytes`. */
   onApplied(entries: readonly Entry[]): boolean {
-    this.#keptForReceivers?.onApplied(entries);
     return this.#keptForFollowers.onApplied(entries);
   }
 
@@ -109,10 +103,10 @@ export class LogRetention {
    * @param unsendableUpTo entries up to this index are dropped even if a follower needs them
    */
   onSnapshotRecorded(index: number, unsendableUpTo: number): void {
-    const { storage, snapshotExchange, log } = this.#dependencies;
+    const { storage, log } = this.#dependencies;
     this.#recordedSnapshotIndex = index;
 
-    const unneededUpTo = snapshotExchange.droppableUpTo(index - this.#options.catchUpEntries);
+    const unneededUpTo = this.#sparingReceivers(index - this.#options.catchUpEntries);
     const compactIndex = Math.max(1, unneededUpTo, Math.min(index, unsendableUpTo));
     if (compactIndex >= storage.firstIndex()) {
       storage.compact(compactIndex);
@@ -123,16 +117,13 @@ export class LogRetention {
 
   /** Drops the oldest entries if the kept entries exceed their limit in bytes. */
   dropExcessBytes(): void {
-    const { membership, currentTables, snapshotExchange, storage } = this.#dependencies;
+    const { membership, currentTables, storage } = this.#dependencies;
     const hasOtherMembers = membership.members().length > 1;
     const databaseBytes = currentTables.tables.backend.sizeInUseBytes;
     const excessUpTo = this.#keptForFollowers.droppableUpTo(hasOtherMembers, databaseBytes);
-    const receiversExcessUpTo = this.#keptForReceivers?.droppableUpTo(true, 0) ?? 0;
     if (excessUpTo < storage.firstIndex()) return;
 
-    // The entries for the receiver of a snapshot stay, unless they exceed their own limit as well.
-    const overBothLimitsUpTo = Math.min(excessUpTo, receiversExcessUpTo);
-    const index = Math.max(overBothLimitsUpTo, snapshotExchange.droppableUpTo(excessUpTo));
+    const index = this.#sparingReceivers(excessUpTo);
     if (index < storage.firstIndex()) return;
 
     // Raft's storage needs a snapshot that covers the dropped entries. This snapshot is in no file,
@@ -178,6 +169,14 @@ export class LogRetention {
     return segmentsKeptForBackup(facts, firstIndexForBackup);
   }
 
+  /** Lowers the index of the last entry to drop, so that receivers of snapshots keep theirs. */
+  #sparingReceivers(index: number): number {
+    const { snapshotExchange, currentTables } = this.#dependencies;
+    const unaffordableUpTo = currentTables.appliedIndex - this.#receiverEntriesMax;
+    const keptAfterIndex = Math.max(snapshotExchange.neededAfterIndex(), unaffordableUpTo);
+    return Math.min(index, keptAfterIndex);
+  }
+
   /** Releases the segments that meet both conditions in this file's header. */
   #releaseSegments(): void {
     const { wal, storage } = this.#dependencies;
@@ -186,30 +185,24 @@ export class LogRetention {
     wal.releaseTo(Math.min(neededByRestartFrom, neededByFollowersFrom));
   }
 
-  /**
-   * Drops the entries for slow followers whose segments the disk cannot afford.
-   *
-   * Without its entries, the receiver of a snapshot would need another snapshot, and might never
-   * catch up. So its entries stay until the disk is nearly full.
-   */
+  /** Drops the entries whose segments the disk cannot afford, whoever needs them. */
   #dropUnaffordableEntries(facts: ReserveFacts): void {
-    const { storage, snapshotExchange, log } = this.#dependencies;
-    const firstAffordableIndex = maybeFirstAffordableIndex(facts);
+    const { storage, snapshotExchange, currentTables, log } = this.#dependencies;
+    // A WAL with its own directory usually has its own disk, which gets no copy of `db`.
+    const hasOwnDirectory = this.#options.walDir !== undefined;
+    const copyBytes = hasOwnDirectory ? 0 : currentTables.tables.backend.sizeInUseBytes;
+    const firstAffordableIndex = maybeFirstAffordableIndex(facts, copyBytes);
     if (firstAffordableIndex === undefined) return;
 
     // The segments after the last recorded snapshot stay in any case.
-    const unaffordableIndex = Math.min(firstAffordableIndex, this.#recordedSnapshotIndex);
-    const { heldAfterIndex } = snapshotExchange;
-    const index = isDiskNearlyFull(facts)
-      ? unaffordableIndex
-      : Math.min(unaffordableIndex, heldAfterIndex);
+    const index = Math.min(firstAffordableIndex, this.#recordedSnapshotIndex);
     if (index < storage.firstIndex()) return;
 
-    if (index > heldAfterIndex) {
+    if (index > snapshotExchange.neededAfterIndex()) {
       log.warn(
         "dropped WAL entries that a member needs to catch up, so it may need another snapshot",
         {
-          reason: "the WAL's disk is nearly full, or has failed to report its free space",
+          reason: "the WAL's disk has no space to spare, or has failed to report its free space",
           advice: "free some space on that disk",
           "free-bytes": facts.freeBytes,
         },

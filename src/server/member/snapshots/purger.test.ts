@@ -14,7 +14,7 @@ import {
   timePassesUntil,
 } from "../test-support/fixture.ts";
 import { Purger } from "./purger.ts";
-import { segmentsKeptForBackup } from "./segment-reserve.ts";
+import { maybeFirstAffordableIndex, segmentsKeptForBackup } from "./segment-reserve.ts";
 
 test("by default, 128 MB of large values cause a snapshot", async () => {
   const running = await startMember(machineOf(new SimDisk()), {
@@ -161,4 +161,18 @@ test("a backup does not keep the segments before the last snapshot interval", ()
   };
   assert.equal(segmentsKeptForBackup(facts, 1_050), 10);
   assert.equal(segmentsKeptForBackup(facts, 1_850), SEGMENTS_KEPT);
+});
+
+test("the segments for other members take half of the space that is free beside a copy of db", () => {
+  /** Of 25 segments, 20 are beyond `--max-wals`. Sizes are given in segments. */
+  const deletedCount = (freeSize: number, copySize: number): number | undefined => {
+    const segments = Array.from({ length: 25 }, (_, index) => ({ index }));
+    const facts = { segments, freeBytes: freeSize, segmentBytes: 1, segmentsKept: 5 };
+    return maybeFirstAffordableIndex(facts, copySize);
+  };
+  assert.equal(deletedCount(Infinity, 30), undefined);
+  assert.equal(deletedCount(54, 30), undefined);
+  assert.equal(deletedCount(44, 30), 5);
+  assert.equal(deletedCount(4, 0), 10);
+  assert.equal(deletedCount(4, 30), 20);
 });

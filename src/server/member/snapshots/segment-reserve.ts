@@ -11,14 +11,17 @@
  */
 import type { SegmentName } from "../../../storage/wal/segment-names.ts";
 
-/** The segments beyond `--max-wals` take at most this share of the space that is still free. */
-const FREE_SPACE_SHARE = 0.25;
+/**
+ * The segments for the backup take at most this share of the space that is still free. The share is
+ * small, because a member keeps them even while the backup is up to date.
+ */
+const BACKUP_SHARE = 0.25;
 
 /**
- * A disk is nearly full if it has space for fewer segments than this. The margin is enough because
- * a purge follows each segment that is written.
+ * The space of this many segments is reserved for new entries. That is enough, because a purge
+ * follows each segment that is written.
  */
-const FREE_SEGMENTS_MIN = 4;
+const RESERVED_SEGMENTS = 4;
 
 /** The state of the WAL and its disk before a purge. */
 export interface ReserveFacts {
@@ -38,24 +41,31 @@ export interface ReserveFacts {
  * @param firstIndex the oldest entry that is worth keeping
  */
 export function segmentsKeptForBackup(facts: ReserveFacts, firstIndex: number): number {
+  const { segments, freeBytes, segmentBytes, segmentsKept } = facts;
   // Count the segments that begin after `firstIndex`, and add the segment that contains it.
-  const wantedCount = facts.segments.filter(({ index }) => index > firstIndex).length + 1;
-  return Math.max(facts.segmentsKept, Math.min(wantedCount, countAffordableSegments(facts)));
+  const wantedCount = segments.filter(({ index }) => index > firstIndex).length + 1;
+  const affordableCount = segmentsKept + Math.floor((BACKUP_SHARE * freeBytes) / segmentBytes);
+  return Math.max(segmentsKept, Math.min(wantedCount, affordableCount));
 }
 
 /**
- * Returns the first index of the oldest segment that the disk can afford, or undefined if the disk
- * can afford all segments.
+ * Returns the first index of the oldest segment that the disk can afford for other members, or
+ * undefined if the disk can afford all segments.
+ *
+ * The _spare_ space is what is free beyond a copy of `db` and the next segments. The segments
+ * beyond `--max-wals` may take as much space as is still spare. So they never take more than half
+ * of it, and a defragmentation remains possible.
+ *
+ * @param copyBytes the space that a copy of `db` would take on the WAL's disk
  */
-export function maybeFirstAffordableIndex(facts: ReserveFacts): number | undefined {
-  const excessCount = facts.segments.length - countAffordableSegments(facts);
-  return excessCount > 0 ? facts.segments[excessCount]?.index : undefined;
-}
+export function maybeFirstAffordableIndex(
+  { segments, freeBytes, segmentBytes, segmentsKept }: ReserveFacts,
+  copyBytes: number,
+): number | undefined {
+  const spareSegments = Math.floor((freeBytes - copyBytes) / segmentBytes) - RESERVED_SEGMENTS;
+  const furtherCount = segments.length - segmentsKept;
 
-export function isDiskNearlyFull({ freeBytes, segmentBytes }: ReserveFacts): boolean {
-  return freeBytes < FREE_SEGMENTS_MIN * segmentBytes;
-}
-
-function countAffordableSegments({ freeBytes, segmentBytes, segmentsKept }: ReserveFacts): number {
-  return segmentsKept + Math.floor((FREE_SPACE_SHARE * freeBytes) / segmentBytes);
+  // Each deleted segment adds to the spare space, so half of the difference has to go.
+  const excessCount = Math.min(furtherCount, Math.ceil((furtherCount - spareSegments) / 2));
+  return excessCount > 0 ? segments[excessCount]?.index : undefined;
 }

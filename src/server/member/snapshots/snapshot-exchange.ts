@@ -51,18 +51,10 @@ export class SnapshotExchange {
     this.ownDatabase = new OwnDatabaseCheck(dependencies.platform, dependencies.currentTables);
   }
 
-  /** Returns the last index, up to `wantedIndex`, that no receiver of a snapshot needs any more. */
-  droppableUpTo(wantedIndex: number): number {
+  /** Returns the index after which the receivers of snapshots need the entries, or `Infinity`. */
+  neededAfterIndex(): number {
     const { steering, platform } = this.#dependencies;
-    return this.#catchingUp.limit(wantedIndex, steering.followers(), platform.clock.now());
-  }
-
-  /**
-   * The receivers of snapshots need the entries after this index. Reading it changes nothing, while
-   * `droppableUpTo` also forgets the receivers that are no longer waited for.
-   */
-  get heldAfterIndex(): number {
-    return this.#catchingUp.heldAfterIndex;
+    return this.#catchingUp.neededAfterIndex(steering.followers(), platform.clock.now());
   }
 
   /**

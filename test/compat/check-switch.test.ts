@@ -222,6 +222,7 @@ test(
       "etcd-applies-differently",
       "alarm-skips-permissions",
       "member-list-needs-login",
+      "tokens-end",
     ];
     assertProblems(await checkSwitch(check), codes);
     const anonymous = await checkSwitch(`--pid=${before.pid}`);
@@ -270,7 +271,7 @@ test(
 );
 
 test(
-  "a single etcd 3.4 with passwords gets only the warning about its clients",
+  "a single etcd 3.4 with passwords gets only the warnings about its clients",
   options,
   async (t) => {
     const [{ pid, client, memberConfig }] = await startOne(t, older(), { flags: CHEAP_PASSWORDS });
@@ -278,9 +279,22 @@ test(
     await until(() =>
       readFileSync(join(memberConfig.dataDir, "member/snap/db")).includes("authEnabled"),
     );
-    assertProblems(await checkSwitch(`--pid=${pid} --user=root:r`), ["member-list-needs-login"]);
+    assertProblems(await checkSwitch(`--pid=${pid} --user=root:r`), [
+      "member-list-needs-login",
+      "tokens-end",
+    ]);
   },
 );
+
+test("the end of the tokens is not reported if they are signed", options, async (t) => {
+  const servers = TestServers.for(t);
+  const keyFile = join(servers.folder, "jwt.key");
+  writeFileSync(keyFile, "a secret of more than thirty-two bytes");
+  const flags = [...CHEAP_PASSWORDS, `--auth-token=jwt,priv-key=${keyFile},sign-method=HS256`];
+  const { pid, client } = await servers.start(reference(), await servers.memberConfig(), { flags });
+  await new AuthAdmin(client).enable("r");
+  assertProblems(await checkSwitch(`--pid=${pid} --user=root:r`), []);
+});
 
 test("a flag that Walnut rejects is named, and no commands are printed", options, async (t) => {
   const [{ pid }] = await startOne(t, older(), { flags: ["--log-package-levels=etcdmain=INFO"] });

@@ -3,6 +3,7 @@
  * checks, and has the checks of the settings and of the memory. Nothing here does I/O.
  */
 import { mebibytes } from "../../base/units.ts";
+import { parseAuthToken } from "../../server/credentials/auth-token.ts";
 import { isKnown } from "../../tools/doctor/cluster/facts.ts";
 import type { Outcome, Problem } from "../../tools/doctor/cluster/finding.ts";
 import { type ClusterReport, reportOf } from "../../tools/doctor/cluster/judge-cluster.ts";
@@ -40,7 +41,7 @@ export function judgeSwitch(facts: SwitchFacts): ClusterReport<string> {
     ["memory", ifAccepted(checkMemory)],
     ["cluster", ifAccepted(checkCluster)],
     ["versions", ifAccepted(checkVersions)],
-    ["clients", ifAccepted(checkClients)],
+    ["clients", ifAccepted((reading) => checkClients(reading, hasSimpleTokens(reading)))],
     ["data", ifAccepted(checkData)],
     ["replay", ifAccepted(checkReplay)],
   ]);
@@ -79,6 +80,11 @@ function settingProblem({ kind, message, fields }: Warning): Problem {
   const isHarmless = /^(enable-v2|discovery|proxy)/.test(name) || isIgnoredByEtcd;
   const summary = `Walnut ignores the setting ${name}: ${reason}.`;
   return problem(isHarmless ? "note" : "warning", "setting-ignored", summary);
+}
+
+function hasSimpleTokens({ settings }: MemberReading): boolean {
+  const authToken = settings.server.auth?.authToken ?? flagDescription("auth-token").default;
+  return parseAuthToken(authToken).kind === "simple";
 }
 
 /** Checks that the available memory is enough for Walnut with the member's number of keys. */

@@ -115,16 +115,40 @@ export function checkVersions(member: SwitchedMember): Outcome {
   return { ...outcome, findings: applyProblems(remainingEtcd, cluster, hasAuth(member)) };
 }
 
-/** Checks whether clients use etcd in a way that Walnut does not support. */
-export function checkClients(member: SwitchedMember): Outcome {
+/**
+ * Checks whether clients use etcd in a way that Walnut does not support, or lose their login.
+ *
+ * @param hasSimpleTokens whether `--auth-token` selects simple tokens
+ */
+export function checkClients(member: SwitchedMember, hasSimpleTokens: boolean): Outcome {
   const { cluster } = member;
+  const findings = clientProblems(cluster.etcdMembers, hasAuth(member));
+  if (hasAuth(member) && hasSimpleTokens) findings.push(tokensEndProblem());
+
   const authState = hasAuth(member) ? "enabled" : "disabled";
   return {
     seen: maybeStarted(member) === undefined ? "" : `authentication is ${authState}`,
-    findings: clientProblems(cluster.etcdMembers, hasAuth(member)),
+    findings,
     // The metrics count the v2 requests, and `disk` is known exactly if the metrics were read.
     gaps: cluster.gaps(({ disk }) => disk),
   };
+}
+
+/**
+ * etcd keeps simple tokens only in memory, and does not share them with a member that has
+ * restarted. So they end with a switch in either direction.
+ *
+ * Patroni needs the restart as well as the pause. It may hold a token that only one member still
+ * knows, and would then fail at that member's next stop.
+ */
+function tokensEndProblem(): Problem {
+  return problem(
+    "warning",
+    "tokens-end",
+    "The tokens of clients that have logged in with a password end with the switch, and with the way back. Most clients log in again, but Patroni before 4.1 can stop PostgreSQL's primary.",
+    "If Patroni logs in with a password, run `patronictl pause --wait` before you switch the first member",
+    "After the last member, restart Patroni on each node, unless it is the main process of a container. During the pause, that leaves PostgreSQL running. Then run `patronictl resume --wait`",
+  );
 }
 
 /**

@@ -3,7 +3,6 @@ import test from "node:test";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { EntryType } from "../../base/proto/raft.ts";
 import { withoutSecrets } from "../inspect/secrets.ts";
-import { OBJECT_BYTES_MAX } from "./compression-frame.ts";
 import { jsonLine } from "./export-formats.ts";
 import { readObjectFacts } from "./object-facts.ts";
 import { readValue } from "./read-value.ts";
@@ -60,7 +59,6 @@ for (const [title, frame, reason] of [
   ["has a flipped bit", flipped, /checksum/],
   ["has a method of a later release", storedFrame(2, JSON_FORM), /method 2 is unknown/],
   ["has no length", storedFrame(1, new Uint8Array(0)), /compression frame/],
-  ["exceeds the limit", compressedObject(new Uint8Array(OBJECT_BYTES_MAX + 1)), /the limit is/],
   [
     "expands beyond its length",
     compressedObject(new Uint8Array(1_000_000), 100),

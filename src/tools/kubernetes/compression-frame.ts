@@ -15,6 +15,7 @@ import { WireReader } from "../../base/binary/wire.ts";
 import { crc32c } from "../../base/binary/crc32c.ts";
 import { describeError } from "../../base/errors.ts";
 import { damagedObjectError } from "./errors.ts";
+import { UNPACKED_BYTES_MAX } from "./size-limits.ts";
 
 const MAGIC = [0x00, 0x6b, 0x38, 0x73];
 const METHOD_OFFSET = 4;
@@ -23,12 +24,6 @@ const BODY_OFFSET = 9;
 
 const METHOD_STORED = 0;
 const METHOD_DEFLATE = 1;
-
-/**
- * The size up to which an object is unpacked. The API server compresses no object above 1.5 MiB,
- * but any client can write a frame, and DEFLATE can expand its input a thousandfold.
- */
-export const OBJECT_BYTES_MAX: number = 8 * 1024 * 1024;
 
 /** The name of the frame in errors, where other errors have the path of a field. */
 const FRAME_PATH = "its compression frame";
@@ -64,10 +59,10 @@ export function unpackFrame(frame: Uint8Array): Uint8Array {
 function inflateBody(body: Uint8Array): Uint8Array {
   const reader = new WireReader(body);
   const declaredLength = withFrameErrors(() => reader.varint());
-  if (declaredLength > OBJECT_BYTES_MAX) {
+  if (declaredLength > UNPACKED_BYTES_MAX) {
     throw damagedObjectError(
       FRAME_PATH,
-      `it declares ${declaredLength} bytes, and the limit is ${OBJECT_BYTES_MAX}`,
+      `it declares ${declaredLength} bytes, and the limit is ${UNPACKED_BYTES_MAX}`,
     );
   }
 

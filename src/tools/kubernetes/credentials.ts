@@ -16,6 +16,7 @@
  */
 import { MASK } from "../../base/display/mask.ts";
 import {
+  assignFields,
   fieldPath,
   isJsonObject,
   parseJson,
@@ -50,6 +51,10 @@ const CREDENTIAL_KINDS = /^(OAuth(Access|Authorize)Token|OAuthClient)$/;
 /** The top-level fields of a Secret that are not masked as a whole. */
 const PUBLIC_FIELDS = ["apiVersion", "kind", "metadata", "type", "immutable"];
 
+/** The limits of `maskedPaths`. */
+const LISTED_PATHS_MAX = 1_000;
+const PARENT_PATH_LENGTH_MAX = 500;
+
 /**
  * Returns a copy of the object with its credentials masked, or the object itself if it has none.
  *
@@ -68,17 +73,27 @@ export function withoutCredentials(object: JsonObject, isStoredAsSecret = false)
 
 /**
  * Returns the paths of the fields that `withoutCredentials` has replaced, such as
- * `spec.containers[0].env[1].value`.
+ * `spec.containers[0].env[1].value`. Each path repeats the names above it, so a complete list could
+ * be far larger than the object. Only the first paths are returned, and a long path ends early.
  */
-export function maskedPaths(original: Json, masked: Json, path = ""): string[] {
-  if (original === masked) return [];
-  if (Array.isArray(original) && Array.isArray(masked)) {
-    return original.flatMap((item, i) => maskedPaths(item, masked[i]!, `${path}[${i}]`));
+export function maskedPaths(original: Json, masked: Json): string[] {
+  return replacedPaths(original, masked, "").take(LISTED_PATHS_MAX).toArray();
+}
+
+function* replacedPaths(original: Json, masked: Json, path: string): Generator<string> {
+  if (original === masked) return;
+  const mayDescend = path.length <= PARENT_PATH_LENGTH_MAX;
+  if (mayDescend && Array.isArray(original) && Array.isArray(masked)) {
+    for (const [i, item] of original.entries()) {
+      yield* replacedPaths(item, masked[i]!, `${path}[${i}]`);
+    }
+  } else if (mayDescend && isJsonObject(original) && isJsonObject(masked)) {
+    for (const name of Object.keys(original)) {
+      yield* replacedPaths(original[name]!, masked[name]!, fieldPath(path, name));
+    }
+  } else {
+    yield path;
   }
-  if (!isJsonObject(original) || !isJsonObject(masked)) return [path];
-  return Object.keys(original).flatMap((name) => {
-    return maskedPaths(original[name]!, masked[name]!, fieldPath(path, name));
-  });
 }
 
 /** Returns the top-level fields that are credentials as a whole, for kinds other than Secret. */
@@ -188,7 +203,7 @@ function mapFields(object: JsonObject, change: (value: Json, name: string) => Js
   for (const name of Object.keys(object)) {
     const value = change(object[name]!, name);
     if (value === object[name]) continue;
-    changed ??= { ...object };
+    changed ??= assignFields({}, object);
     setField(changed, name, value);
   }
   return changed ?? object;

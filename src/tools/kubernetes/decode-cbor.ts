@@ -5,11 +5,12 @@
  * The value begins with the tag 55799. Kubernetes stores strings as byte strings. Real bytes, which
  * JSON has in base64, are marked with the tag 22.
  */
-import { decode, Tagged, type TagDecodeControl } from "cborg";
+import { decode, Tagged, Tokenizer, type Token, type TagDecodeControl } from "cborg";
 import { describeError } from "../../base/errors.ts";
 import { base64FromBytes } from "../../base/proto/base64.ts";
-import { damagedObjectError } from "./errors.ts";
+import { damagedObjectError, KubernetesError } from "./errors.ts";
 import { DEPTH_MAX, setField, type Json, type JsonObject } from "./json.ts";
+import { ItemCounter } from "./size-limits.ts";
 import { decodeText } from "./text.ts";
 
 const TAG_BASE64 = 22;
@@ -18,6 +19,7 @@ const DECODE_OPTIONS = {
   // The names of fields are byte strings, too, which only a `Map` can have as keys.
   useMaps: true,
   rejectDuplicateMapKeys: true,
+  allowBigInt: true,
   allowUndefined: false,
   allowNaN: false,
   allowInfinity: false,
@@ -29,16 +31,28 @@ const DECODE_OPTIONS = {
   ),
 };
 
+/** Splits CBOR into its items, and stops the decoder when there are too many. */
+class CountingTokenizer extends Tokenizer {
+  readonly #items = new ItemCounter();
+
+  override next(): Token {
+    this.#items.add();
+    return super.next();
+  }
+}
+
 /** Whether the bytes from `start` on begin with the tag that announces CBOR. */
 export function isCbor(value: Uint8Array, start = 0): boolean {
   return value[start] === 0xd9 && value[start + 1] === 0xd9 && value[start + 2] === 0xf7;
 }
 
-/** @throws KubernetesError for a damaged value, or one that JSON cannot express */
+/** @throws KubernetesError for a value that is damaged or too large, or that JSON cannot express */
 export function decodeCbor(value: Uint8Array): Json {
   try {
-    return jsonOf(decode(value, DECODE_OPTIONS), 0, false);
+    const tokenizer = new CountingTokenizer(value, DECODE_OPTIONS);
+    return jsonOf(decode(value, { ...DECODE_OPTIONS, tokenizer }), 0, false);
   } catch (error) {
+    if (error instanceof KubernetesError) throw error;
     throw damagedObjectError("its CBOR", describeError(error));
   }
 }

@@ -20,7 +20,7 @@
  */
 import { WireError, WireReader, WireType } from "../../base/binary/wire.ts";
 import { damagedObjectError } from "./errors.ts";
-import { DEPTH_MAX, setField, type Json, type JsonObject } from "./json.ts";
+import { assignFields, DEPTH_MAX, fieldsOf, setField, type Json, type JsonObject } from "./json.ts";
 import {
   isSimpleType,
   messageNamed,
@@ -30,6 +30,7 @@ import {
   type Message,
 } from "./schema.ts";
 import { EMPTY_VALUES, expectWireType, readSimpleValue } from "./simple-values.ts";
+import { ItemCounter } from "./size-limits.ts";
 import { decodeText } from "./text.ts";
 import { readUnknownField } from "./unknown-fields.ts";
 
@@ -51,6 +52,12 @@ export interface Envelope {
   readonly kind: string;
   /** The protobuf message of the object. */
   readonly raw: Uint8Array;
+}
+
+/** The level of a message within an object, and the count of the whole object's items. */
+interface Level {
+  readonly depth: number;
+  readonly items: ItemCounter;
 }
 
 /** The JSON of a field. It is wrapped, so that `??` does not take a stored null for no value. */
@@ -80,11 +87,12 @@ export function isProtobufObject(value: Uint8Array, start = 0): boolean {
 export function decodeProtobufObject(value: Uint8Array): JsonObject {
   const { apiVersion, kind, raw } = readEnvelope(value);
   const object: JsonObject = { apiVersion, kind };
+  const topLevel = { depth: 0, items: new ItemCounter() };
   const messageName = messageOfKind(apiVersion, kind);
   if (messageName === undefined) {
-    decodeUnknownKind(raw, object, kind);
+    decodeUnknownKind(raw, object, kind, topLevel);
   } else {
-    decodeFields(raw, messageNamed(messageName), object, kind, 0);
+    decodeFields(raw, messageNamed(messageName), object, kind, topLevel);
   }
   return object;
 }
@@ -135,16 +143,21 @@ function readEnvelopeFields(bytes: Uint8Array, path: string): Uint8Array[] {
 }
 
 /** Decodes a kind that the table lacks. Every stored kind has its metadata in field 1. */
-function decodeUnknownKind(bytes: Uint8Array, object: JsonObject, path: string): void {
+function decodeUnknownKind(
+  bytes: Uint8Array,
+  object: JsonObject,
+  path: string,
+  level: Level,
+): void {
   withErrorPath(path, () => {
     const unknown: JsonObject = {};
     const reader = new WireReader(bytes);
     while (!reader.done) {
       const tag = reader.tag();
       if (tag === FIRST_FIELD_TAG && object["metadata"] === undefined) {
-        object["metadata"] = decodeMessage(reader.bytes(), OBJECT_META, `${path}.metadata`, 1);
+        object["metadata"] = decodeMessage(reader.bytes(), OBJECT_META, `${path}.metadata`, level);
       } else {
-        readUnknownField(bytes, reader, tag, unknown);
+        readUnknownField(bytes, reader, tag, unknown, level.items);
       }
     }
     if (Object.keys(unknown).length > 0) object[UNKNOWN_FIELDS] = unknown;
@@ -152,9 +165,11 @@ function decodeUnknownKind(bytes: Uint8Array, object: JsonObject, path: string):
 }
 
 /** Decodes a message, whose full name in the table is `name`, into a new object. */
-function decodeMessage(bytes: Uint8Array, name: string, path: string, depth: number): JsonObject {
+function decodeMessage(bytes: Uint8Array, name: string, path: string, parent: Level): JsonObject {
+  const { items } = parent;
+  items.add();
   const object: JsonObject = {};
-  decodeFields(bytes, messageNamed(name), object, path, depth);
+  decodeFields(bytes, messageNamed(name), object, path, { depth: parent.depth + 1, items });
   return object;
 }
 
@@ -164,13 +179,13 @@ function decodeFields(
   message: Message,
   object: JsonObject,
   path: string,
-  depth: number,
+  level: Level,
 ): void {
-  if (depth > DEPTH_MAX) throw damagedObjectError(path, "too many levels");
-  const { values, unknown } = withErrorPath(path, () => readFields(bytes, message, path, depth));
+  if (level.depth > DEPTH_MAX) throw damagedObjectError(path, "too many levels");
+  const { values, unknown } = withErrorPath(path, () => readFields(bytes, message, path, level));
 
   for (const field of message.fields) {
-    const value = values.get(field.number) ?? missingValue(field, path, depth);
+    const value = values.get(field.number) ?? missingValue(field, path, level);
     if (value === undefined) continue;
     if (field.shown === "if not empty" && isEmpty(value.json)) continue;
 
@@ -184,17 +199,12 @@ function decodeFields(
 
   // An inlined message may already have added unknown fields to this object.
   if (unknown !== undefined) {
-    object[UNKNOWN_FIELDS] = { ...(object[UNKNOWN_FIELDS] as JsonObject | undefined), ...unknown };
+    object[UNKNOWN_FIELDS] = assignFields(fieldsOf(object[UNKNOWN_FIELDS]), unknown);
   }
 }
 
 /** Reads the fields of a message in the order in which they are stored. */
-function readFields(
-  bytes: Uint8Array,
-  message: Message,
-  path: string,
-  depth: number,
-): StoredFields {
+function readFields(bytes: Uint8Array, message: Message, path: string, level: Level): StoredFields {
   const values = new Map<number, FieldValue>();
   let unknown: JsonObject | undefined;
   const reader = new WireReader(bytes);
@@ -203,7 +213,7 @@ function readFields(
     const field = message.byNumber.get(Math.floor(tag / 8));
     if (field === undefined) {
       unknown ??= {};
-      readUnknownField(bytes, reader, tag, unknown);
+      readUnknownField(bytes, reader, tag, unknown, level.items);
       continue;
     }
 
@@ -212,12 +222,12 @@ function readFields(
     if (field.shape === "map") {
       expectWireType(tag % 8, WireType.bytes, fieldPath);
       const json = (earlier?.json ?? {}) as JsonObject;
-      addEntry(reader.bytes(), field, json, fieldPath, depth);
+      addEntry(reader.bytes(), field, json, fieldPath, level);
       if (earlier === undefined) values.set(field.number, { json });
       continue;
     }
 
-    const value = readFieldValue(reader, tag % 8, field.type, fieldPath, depth);
+    const value = readFieldValue(reader, tag % 8, field.type, fieldPath, level);
     if (earlier === undefined) {
       values.set(field.number, { json: field.shape === "list" ? [value] : value });
     } else if (field.shape === "list") {
@@ -238,11 +248,11 @@ function readFieldValue(
   wireType: number,
   type: string,
   path: string,
-  depth: number,
+  level: Level,
 ): Json {
   if (isSimpleType(type)) return readSimpleValue(reader, wireType, type, path);
   expectWireType(wireType, WireType.bytes, path);
-  return decodeMessage(reader.bytes(), type, path, depth + 1);
+  return decodeMessage(reader.bytes(), type, path, level);
 }
 
 /** Decodes one entry of a protobuf map into `map`. Field 1 is the name, and field 2 the value. */
@@ -251,7 +261,7 @@ function addEntry(
   { type }: Field,
   map: JsonObject,
   path: string,
-  depth: number,
+  level: Level,
 ): void {
   const reader = new WireReader(bytes);
   let name: string | undefined;
@@ -262,19 +272,19 @@ function addEntry(
     if (tag === FIRST_FIELD_TAG && name === undefined) {
       name = decodeText(reader.bytes());
     } else if (number === 2 && value === undefined) {
-      value = { json: readFieldValue(reader, tag % 8, type, path, depth) };
+      value = { json: readFieldValue(reader, tag % 8, type, path, level) };
     } else {
       throw damagedObjectError(path, `an unexpected field ${number}`);
     }
   }
 
   // In a map, Go decodes missing bytes as empty bytes, which JSON shows as "" and not as null.
-  const missing = type === "bytes" ? "" : emptyValue(type, path, depth);
+  const missing = type === "bytes" ? "" : emptyValue(type, path, level);
   setField(map, name ?? "", value === undefined ? missing : value.json);
 }
 
 /** Returns what the JSON has for a field that is not stored, or undefined if it omits the field. */
-function missingValue(field: Field, path: string, depth: number): FieldValue | undefined {
+function missingValue(field: Field, path: string, level: Level): FieldValue | undefined {
   const isOptional = field.shown === "if not empty" || field.shown === "if stored";
   // An inlined message is never omitted, because it may have fields that are always shown.
   if (isOptional && field.name !== "") return undefined;
@@ -282,12 +292,12 @@ function missingValue(field: Field, path: string, depth: number): FieldValue | u
   if (field.shape !== "single" || field.shown === "always, null if not stored") {
     return { json: null };
   }
-  return { json: emptyValue(field.type, `${path}.${field.name}`, depth) };
+  return { json: emptyValue(field.type, `${path}.${field.name}`, level) };
 }
 
 /** Returns the JSON of Go's zero value of a type. */
-function emptyValue(type: string, path: string, depth: number): Json {
-  return isSimpleType(type) ? EMPTY_VALUES[type] : decodeMessage(NO_BYTES, type, path, depth + 1);
+function emptyValue(type: string, path: string, level: Level): Json {
+  return isSimpleType(type) ? EMPTY_VALUES[type] : decodeMessage(NO_BYTES, type, path, level);
 }
 
 /** Whether Go's `omitempty` would omit this scalar. */

@@ -33,6 +33,10 @@ export interface JsonObject {
  */
 export const DEPTH_MAX = 200;
 
+/** An object with a field whose name is a larger integer needs `makeSparse`. */
+const DENSE_INDEX_MAX = 16;
+const SPARSE_INDEX = 2 ** 30;
+
 /**
  * Finds each number in a JSON text that is not a small integer. A colon counts only after a quote,
  * which keeps out strings such as `"nginx:1.25"`. A false match in a string only costs time.
@@ -46,9 +50,7 @@ export function parseJson(text: string): Json | undefined {
 
   // A reviver makes the parser several times slower, so it runs only if a number needs it. Most
   // fractions, such as 0.5, are printed as they were written.
-  const needsReviver = [...text.matchAll(UNUSUAL_NUMBER)].some(([, digits]) =>
-    losesDigits(digits!),
-  );
+  const needsReviver = text.matchAll(UNUSUAL_NUMBER).some(([, digits]) => losesDigits(digits!));
   if (!needsReviver) return value;
 
   const reviver = (_: string, item: unknown, { source }: { source?: string }): unknown =>
@@ -111,6 +113,7 @@ export function fieldPath(parentPath: string, name: string): string {
 
 /** Sets a field whose name comes from data. The name `__proto__` becomes an ordinary field, too. */
 export function setField(object: JsonObject, name: string, value: Json): void {
+  if (Number(name) > DENSE_INDEX_MAX) makeSparse(object);
   if (name === "__proto__") {
     Object.defineProperty(object, name, {
       value,
@@ -121,4 +124,20 @@ export function setField(object: JsonObject, name: string, value: Json): void {
   } else {
     object[name] = value;
   }
+}
+
+/** Works like `Object.assign`, for fields whose names come from data. */
+export function assignFields(target: JsonObject, source: JsonObject): JsonObject {
+  for (const name of Object.keys(source)) setField(target, name, source[name]!);
+  return target;
+}
+
+/**
+ * V8 keeps the fields whose names are integers in an array, so the single field `1000` takes 12 KB.
+ * An object that has once had a very large index keeps them in a hash table instead.
+ */
+function makeSparse(object: JsonObject): void {
+  if (Object.hasOwn(object, SPARSE_INDEX)) return;
+  object[SPARSE_INDEX] = null;
+  delete object[SPARSE_INDEX];
 }

@@ -9,8 +9,8 @@
  * compressed (`compression-frame.ts`). An encrypted object is recognized, but never decrypted.
  *
  * Any client can write any bytes, so a value that cannot be decoded gets the kind `damaged`, and
- * throws no error. The result still has its credentials. To show a value to people, use
- * `shown-value.ts`.
+ * throws no error. So does an object that would take too much memory (`size-limits.ts`). The result
+ * still has its credentials. To show a value to people, use `shown-value.ts`.
  */
 import { latin1FromBytes } from "../../base/binary/text.ts";
 import { isCompressionFrame, unpackFrame } from "./compression-frame.ts";
@@ -18,6 +18,7 @@ import { decodeCbor, isCbor } from "./decode-cbor.ts";
 import { decodeProtobufObject, isProtobufObject } from "./decode-object.ts";
 import { KubernetesError } from "./errors.ts";
 import { isJsonObject, parseJson, type Json, type JsonObject } from "./json.ts";
+import { isTooLargeToFormat } from "./size-limits.ts";
 import { decodeText, isPrintable } from "./text.ts";
 
 export type StoredValue =
@@ -64,6 +65,17 @@ function readCompressedObject(frame: Uint8Array): StoredValue {
 }
 
 function readUncompressedValue(value: Uint8Array): StoredValue {
+  const stored = decodeValue(value);
+  if (stored.kind === "object" && isTooLargeToFormat(stored.object, value.length)) {
+    return { kind: "damaged", why: "the stored object has too many lines at too deep a level" };
+  }
+  if (stored.kind === "json" && isTooLargeToFormat(stored.json, value.length)) {
+    return { kind: "text", text: decodeText(value) };
+  }
+  return stored;
+}
+
+function decodeValue(value: Uint8Array): StoredValue {
   if (isProtobufObject(value)) return readProtobufObject(value);
   if (isCbor(value)) return readCborValue(value);
   return maybeEncryptedValue(value) ?? readTextOrBytes(value);

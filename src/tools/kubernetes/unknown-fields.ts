@@ -10,8 +10,9 @@
  */
 import { WireError, WireReader, WireType } from "../../base/binary/wire.ts";
 import { base64FromBytes } from "../../base/proto/base64.ts";
-import { type Json, type JsonObject } from "./json.ts";
+import { setField, type Json, type JsonObject } from "./json.ts";
 import { signedInteger } from "./simple-values.ts";
+import type { ItemCounter } from "./size-limits.ts";
 import { decodeText, isPrintable } from "./text.ts";
 
 /** The most levels of nested messages. A deeper message is shown as text or bytes. */
@@ -25,19 +26,22 @@ const LINE_FEED = 0x0a;
  * @param message the bytes that `reader` reads
  * @param levels how many more levels of nested messages may be decoded
  * @throws WireError if the bytes are no protobuf
+ * @throws KubernetesError if the object has too many items
  */
 export function readUnknownField(
   message: Uint8Array,
   reader: WireReader,
   tag: number,
   fields: JsonObject,
+  items: ItemCounter,
   levels: number = LEVELS_MAX,
 ): void {
-  const value = unknownValue(message, reader, tag, levels);
+  items.add();
+  const value = unknownValue(message, reader, tag, items, levels);
   const name = String(Math.floor(tag / 8));
   const earlier = fields[name];
   if (earlier === undefined) {
-    fields[name] = value;
+    setField(fields, name, value);
   } else if (Array.isArray(earlier)) {
     earlier.push(value);
   } else {
@@ -45,9 +49,15 @@ export function readUnknownField(
   }
 }
 
-function unknownValue(message: Uint8Array, reader: WireReader, tag: number, levels: number): Json {
+function unknownValue(
+  message: Uint8Array,
+  reader: WireReader,
+  tag: number,
+  items: ItemCounter,
+  levels: number,
+): Json {
   if (tag % 8 === WireType.varint) return signedInteger(reader.varint64());
-  if (tag % 8 === WireType.bytes) return likelyForm(reader.bytes(), levels);
+  if (tag % 8 === WireType.bytes) return likelyForm(reader.bytes(), items, levels);
 
   // A field of a fixed size could be an integer or a float, so its bytes are shown.
   const start = reader.offset;
@@ -56,24 +66,28 @@ function unknownValue(message: Uint8Array, reader: WireReader, tag: number, leve
 }
 
 /** Returns the bytes as text, as an object with numbers as names, or as `{ bytes }` in base64. */
-function likelyForm(bytes: Uint8Array, levels: number): Json {
+function likelyForm(bytes: Uint8Array, items: ItemCounter, levels: number): Json {
   const isText = isPrintable(bytes);
   // The byte of a line feed is also the tag of a message's first field, and few texts begin with
   // it.
   if (isText && bytes[0] !== LINE_FEED) return decodeText(bytes);
 
-  const message = maybeMessage(bytes, levels);
+  const message = maybeMessage(bytes, items, levels);
   if (message !== undefined) return message;
   return isText ? decodeText(bytes) : { bytes: base64FromBytes(bytes) };
 }
 
 /** Decodes the bytes as a message. Returns undefined if they are none, or no level is left. */
-function maybeMessage(bytes: Uint8Array, levels: number): JsonObject | undefined {
+function maybeMessage(
+  bytes: Uint8Array,
+  items: ItemCounter,
+  levels: number,
+): JsonObject | undefined {
   if (levels === 0) return undefined;
   const fields: JsonObject = {};
   const reader = new WireReader(bytes);
   try {
-    while (!reader.done) readUnknownField(bytes, reader, reader.tag(), fields, levels - 1);
+    while (!reader.done) readUnknownField(bytes, reader, reader.tag(), fields, items, levels - 1);
     return fields;
   } catch (error) {
     if (error instanceof WireError) return undefined;

@@ -44,7 +44,8 @@ test(
 
 test("a response is held under a small limit too, but not if printing it could exceed the limit", () => {
   const fits = (response: number, limit: number): boolean =>
-    fitsIntoMemory(mebibytes(response), mebibytes(limit));
+    fitsIntoMemory(mebibytes(response), () => mebibytes(limit));
   assert.deepEqual([fits(31, 128), fits(54, 180), fits(220, 512)], [true, true, true]);
   assert.deepEqual([fits(120, 256), fits(800, 512)], [false, false]);
+  assert.deepEqual([fits(4, 0), fits(5, 0)], [true, false]);
 });

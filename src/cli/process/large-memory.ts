@@ -2,16 +2,16 @@
  * Keeps a command within its memory limit when it needs something large as a whole, such as a
  * response or the index of all keys.
  *
- * A command may run in the container of a member, and so share that member's limit. It therefore
- * takes only a part of the limit as ordinary memory. The rest of an index goes into a `FileMemory`,
- * which is backed by a file.
+ * A command may run in the container of a member, so its own limit is only what the other processes
+ * leave (`available-memory.ts`). It takes a part of that limit as ordinary memory. The rest of an
+ * index goes into a `FileMemory`, which is backed by a file.
  */
 import { tmpdir, totalmem } from "node:os";
 import type { FileMemory } from "../../base/platform/file-memory.ts";
 import { openFileMemory } from "../../base/platform/node/file-memory.ts";
 import { mebibytes } from "../../base/units.ts";
 import { temporaryPath } from "../../tools/database-view/temporary-file.ts";
-import { groupLimit } from "../../base/platform/node/process/cgroup.ts";
+import { availableBytes } from "../../base/platform/node/process/available-memory.ts";
 import { maybeRead } from "../../base/platform/node/maybe-read.ts";
 
 /** The share of the limit that `openLargeMemory` allocates as ordinary memory. */
@@ -27,13 +27,19 @@ const SCATTERED_SHARE_MAX = 1 / 3;
 /** The memory that Node uses before a command has done anything. */
 const NODE_BYTES = mebibytes(64);
 
+/** A response up to this size is always held, since printing it as it arrives would save nothing. */
+const SMALL_RESPONSE_BYTES = mebibytes(4);
+
 /**
  * Whether a command can hold a response of this size. The response counts twice, because V8 lets
  * the garbage of printing grow with the memory in use. A response is never moved to a file, because
  * its values may be secret.
  */
-export function fitsIntoMemory(responseBytes: number, limitBytes = ownLimitBytes()): boolean {
-  return NODE_BYTES + 2 * responseBytes <= limitBytes;
+export function fitsIntoMemory(
+  responseBytes: number,
+  limitBytes: () => number = ownLimitBytes,
+): boolean {
+  return responseBytes <= SMALL_RESPONSE_BYTES || NODE_BYTES + 2 * responseBytes <= limitBytes();
 }
 
 /**
@@ -63,7 +69,7 @@ export function openReplayMemory(path: string, limitBytes = ownLimitBytes()): Fi
   return openFileMemory(path, { scatteredBytes: limitBytes * SCATTERED_SHARE_MAX });
 }
 
-/** Returns the memory limit of this process's control group, or else the memory of the machine. */
+/** Returns this command's share of the memory of its control group, or else of the machine. */
 export function ownLimitBytes(): number {
-  return groupLimit(maybeRead, totalmem())?.bytes ?? totalmem();
+  return availableBytes(maybeRead, totalmem());
 }

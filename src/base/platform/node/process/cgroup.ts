@@ -32,15 +32,20 @@ const LIMIT_LINE = /^(?:hierarchical_memory_limit )?(\d+)$/m;
  * misses the limit of a parent, such as a slice of systemd.
  */
 export function groupLimit(read: ReadText, machineBytes: number): GroupLimit | undefined {
-  let lowest: GroupLimit | undefined;
+  return groupLimits(read, machineBytes).sort((a, b) => a.bytes - b.bytes)[0];
+}
+
+/** Returns all limits of the process's group and its parents that are below the machine's memory. */
+export function groupLimits(read: ReadText, machineBytes: number): GroupLimit[] {
+  const limits: GroupLimit[] = [];
   for (const file of limitFilePaths(read)) {
     const digits = LIMIT_LINE.exec(read(file) ?? "")?.[1];
     if (digits === undefined) continue;
 
     const bytes = Number(digits);
-    if (bytes < (lowest?.bytes ?? machineBytes)) lowest = { bytes, file };
+    if (bytes < machineBytes) limits.push({ bytes, file });
   }
-  return lowest;
+  return limits;
 }
 
 /** Returns the paths of all files that may state a limit for this process. */

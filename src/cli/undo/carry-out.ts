@@ -5,7 +5,11 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { latin1FromBytes } from "../../base/binary/text.ts";
+import { wallNow } from "../../base/platform/node/real-time.ts";
+import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 import type { Client } from "../../client/client.ts";
+import { ServerKeyValues } from "../../tools/database-view/server-key-values.ts";
+import { ServiceAddresses } from "../../tools/undo/kubernetes/service-addresses.ts";
 import { isMeantToExpire, type UndoPlan } from "../../tools/undo/plan.ts";
 import { PutBack, type PutBackServer } from "../../tools/undo/put-back.ts";
 import { deletedSince, type LaterDeletions } from "../../tools/undo/server/later-deletions.ts";
@@ -16,6 +20,7 @@ import { leaseText } from "./key-lines.ts";
 import { UndoReport } from "./report.ts";
 import type { UndoRequest } from "./request.ts";
 import { checkHistory } from "./same-cluster.ts";
+import { serviceNotes } from "./service-notes.ts";
 
 /**
  * The pause between two stages of a plan. It lets Kubernetes' controllers see the objects of one
@@ -55,9 +60,26 @@ export async function carryOut(
   const isFromBackup = request.timeline !== undefined;
   const deletedKeys =
     isFromBackup && !request.force ? await maybeDeletedSinceBackup(writer, plan) : undefined;
-  const transactions = await writePlan(server, plan, report, request, deletedKeys);
-  await report.end(transactions);
+  const addresses = new ServiceAddresses(plan, {
+    force: request.force,
+    deleteCreated: request.deleteCreated,
+    readPrefix: (prefix) => readPrefix(writer, prefix),
+  });
+  try {
+    await report.end(await writePlan(server, plan, report, request, deletedKeys, addresses));
+  } finally {
+    // The notes also apply to the Services that were restored before an error.
+    for (const text of serviceNotes(addresses, request.force, wallNow())) note(text);
+  }
   return report.isComplete;
+}
+
+async function* readPrefix(
+  client: Client,
+  prefix: Uint8Array,
+): AsyncGenerator<readonly KeyValue[]> {
+  const source = await ServerKeyValues.open(client, "the cluster", { prefix });
+  yield* source.keyValues({ prefix });
 }
 
 function serverOf(client: Client): PutBackServer {
@@ -96,6 +118,7 @@ async function writePlan(
   report: UndoReport,
   { force, deleteCreated, includeUncertain, notSkipExpired, isSingle }: UndoRequest,
   deletedKeys: ReadonlySet<string> | undefined,
+  addresses: ServiceAddresses,
 ): Promise<number> {
   // The bar needs the number of keys, which is known only if the plan was listed.
   using bar = report.plannedCount === 0 ? undefined : openBar("Writing");
@@ -103,6 +126,7 @@ async function writePlan(
     force,
     isCreation: deleteCreated ? (current) => plan.isCreation(current) : undefined,
     includeUncertain,
+    addresses,
     isDeletedSince: (key) => deletedKeys?.has(latin1FromBytes(key)) === true,
     outlivesLease: (key) => notSkipExpired && (isSingle || !isMeantToExpire(key)),
     onKey: (change, outcome) => report.onKey(change, outcome),

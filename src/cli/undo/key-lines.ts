@@ -23,6 +23,7 @@ const SKIP_REASONS: Partial<Record<PutBackOutcome, string>> = {
   newer: "changed again later, so it needs --force",
   expired: "its lease is gone",
   lock: "it is the key of a lock or an election, which its holder may have released",
+  taken: "another Service has its cluster IP or its node port, so it needs --force",
   "too-large":
     "its old value is too large for a transaction, so the member needs a higher --max-request-bytes",
   unknown: "old value unknown",

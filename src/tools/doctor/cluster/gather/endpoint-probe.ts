@@ -131,12 +131,15 @@ export class EndpointProbe implements Disposable {
   /**
    * Reads the member's status. If that fails, it takes the same values from the metrics, which need
    * no user. So it takes at most two timeouts.
+   *
+   * @param onRejected is called if the member has responded, but does not tell this user its status
    */
-  async sample(): Promise<Sample | Unknown> {
+  async sample(onRejected?: () => void): Promise<Sample | Unknown> {
     try {
       return sampleOfStatus(await this.#client.status(this.endpoint));
     } catch (error) {
       if (isTokenProblem(error)) this.#needsLogin = true;
+      if (isTokenProblem(error) || reasonOf(error).includes("permission denied")) onRejected?.();
 
       const metrics = await this.metrics();
       const sample = isKnown(metrics) ? sampleOfMetrics(metrics) : undefined;

@@ -8,7 +8,7 @@ import type { ClientOptions } from "../../../../client/client.ts";
 import { type Histogram, isKnown } from "../../../doctor/cluster/facts.ts";
 import { EndpointProbe } from "../../../doctor/cluster/gather/endpoint-probe.ts";
 import type { ClusterAccess } from "../access.ts";
-import type { EndpointState } from "./endpoint-state.ts";
+import { type EndpointState, isResponding } from "./endpoint-state.ts";
 
 /** The metrics and the member list are read at this interval, and so less often than the status. */
 const DETAILS_INTERVAL_MS = 4_000;
@@ -24,8 +24,10 @@ export class EndpointPoller {
 
   /** The connection to the URL, and the options with which it was made. */
   #connection: { readonly probe: EndpointProbe; readonly options: ClientOptions } | undefined;
-  /** The monotonic time at which the poll in flight began; undefined between polls. */
-  #pollStartedAt: number | undefined;
+  #isPolling = false;
+  #isReadingDetails = false;
+  /** The monotonic time of a request for the status that has no response yet; otherwise undefined. */
+  #silentSince: number | undefined;
   /** The monotonic time at which the metrics and the member list were last read. */
   #detailsReadAt = Number.NEGATIVE_INFINITY;
 
@@ -48,27 +50,50 @@ export class EndpointPoller {
   get state(): EndpointState {
     const state = this.#state;
     const isOverdue =
-      this.#pollStartedAt !== undefined && monotonicNow() - this.#pollStartedAt > RESPONSE_MS_MAX;
+      this.#silentSince !== undefined && monotonicNow() - this.#silentSince > RESPONSE_MS_MAX;
     if (!isOverdue || state.lastPoll.kind === "failed") return state;
     return { ...state, lastPoll: { kind: "failed", problem: `${state.url}: no response` } };
   }
 
   /**
-   * Reads the status, and the details if they are due. It does nothing while a poll is in flight.
+   * Reads the status, and then the details if they are due. Neither is read twice at a time. The
+   * metrics of a busy member can take seconds, so no poll of the status waits for the details.
    *
    * @param clusterCommitIndex the highest commit index that any member has reported so far
    */
   async poll(clusterCommitIndex: number): Promise<void> {
-    if (this.#pollStartedAt !== undefined) return;
-    this.#pollStartedAt = monotonicNow();
+    if (this.#isPolling) return;
     const probe = this.#currentProbe();
+    await this.#readStatus(probe, clusterCommitIndex);
 
+    const areDetailsDue =
+      isResponding(this.#state) &&
+      !this.#isReadingDetails &&
+      monotonicNow() - this.#detailsReadAt > DETAILS_INTERVAL_MS;
+    if (areDetailsDue) await this.#readDetails(probe);
+
+    // The member has rejected the token, or has asked for a token. A new token would not help at a
+    // URL that is polled without credentials.
+    if (probe.needsLogin && !this.#state.isAnonymous) void this.#access.renewToken();
+  }
+
+  close(): void {
+    this.#connection?.probe.close();
+  }
+
+  async #readStatus(probe: EndpointProbe, clusterCommitIndex: number): Promise<void> {
+    this.#isPolling = true;
+    this.#silentSince = monotonicNow();
     try {
       // A sample is the member's status. If a call of the probe fails, it returns the reason in the
       // field `unknown` instead of throwing, and `isKnown` is false (`doctor/cluster/facts.ts`).
-      const sample = await probe.sample();
+      // A rejection is a response, too. The probe then takes the sample from the metrics.
+      const sample = await probe.sample(() => {
+        this.#silentSince = undefined;
+      });
       if (!isKnown(sample)) {
-        this.#state = { ...this.#state, lastPoll: { kind: "failed", problem: sample.unknown } };
+        const kind = this.#silentSince === undefined ? "rejected" : "failed";
+        this.#state = { ...this.#state, lastPoll: { kind, problem: sample.unknown } };
         return;
       }
       this.#state = {
@@ -78,30 +103,34 @@ export class EndpointPoller {
         clusterCommitIndex,
         respondedAt: wallNow(),
       };
-
-      const areDetailsDue = monotonicNow() - this.#detailsReadAt > DETAILS_INTERVAL_MS;
-      if (areDetailsDue) await this.#readDetails(probe);
-      // The member has rejected the token, or has asked for a token. A new token would not help at
-      // a URL that is polled without credentials.
-      if (probe.needsLogin && !this.#state.isAnonymous) void this.#access.renewToken();
     } finally {
-      this.#pollStartedAt = undefined;
+      this.#isPolling = false;
+      this.#silentSince = undefined;
     }
   }
 
-  close(): void {
-    this.#connection?.probe.close();
+  async #readDetails(probe: EndpointProbe): Promise<void> {
+    this.#isReadingDetails = true;
+    try {
+      await Promise.all([this.#readMemberList(probe), this.#readMetrics(probe)]);
+      // If the probe was replaced meanwhile, the details are due again with the new token.
+      if (probe === this.#connection?.probe) this.#detailsReadAt = monotonicNow();
+    } finally {
+      this.#isReadingDetails = false;
+    }
   }
 
-  async #readDetails(probe: EndpointProbe): Promise<void> {
-    const [{ list }, metricsOrProblem] = await Promise.all([probe.list(), probe.metrics()]);
-    this.#detailsReadAt = monotonicNow();
+  async #readMemberList(probe: EndpointProbe): Promise<void> {
+    const { list } = await probe.list();
+    this.#state = { ...this.#state, memberList: isKnown(list) ? list : undefined };
+  }
 
+  async #readMetrics(probe: EndpointProbe): Promise<void> {
+    const metricsOrProblem = await probe.metrics();
     const metrics = isKnown(metricsOrProblem) ? metricsOrProblem : undefined;
     const syncHistogram = metrics?.histogram("etcd_disk_wal_fsync_duration_seconds");
     this.#state = {
       ...this.#state,
-      memberList: isKnown(list) ? list : undefined,
       walnutVersion: metrics?.walnutVersion,
       quotaBytes: metrics?.value("etcd_server_quota_backend_bytes"),
       syncHistograms: appendHistogram(this.#state.syncHistograms, syncHistogram),

@@ -26,10 +26,13 @@ export interface EndpointState {
   readonly url: string;
   /** Whether the URL is polled without credentials, because it is not trusted. */
   readonly isAnonymous: boolean;
-  /** The outcome of the last poll that has ended. It is `none` before the first. */
+  /**
+   * The outcome of the last poll that has ended. It is `none` before the first. It is `rejected` if
+   * the member is up, but has denied its status, and its metrics could not be read.
+   */
   readonly lastPoll:
     | { readonly kind: "none" | "responded" }
-    | { readonly kind: "failed"; readonly problem: string };
+    | { readonly kind: "failed" | "rejected"; readonly problem: string };
 
   /** The last status that was received, however old it is. */
   readonly sample: Sample | undefined;

@@ -110,10 +110,11 @@ function rowOfEndpoint(id: string, name: string, endpoint: EndpointState | undef
     return { ...row, role: roleOf(endpoint.sample), state: memberStateView(endpoint) };
   }
   const { lastPoll } = endpoint;
+  if (lastPoll.kind === "rejected") return withProblem(row, "unknown", lastPoll.problem);
   return lastPoll.kind === "failed" ? withProblem(row, "down", lastPoll.problem) : row;
 }
 
-function withProblem(row: MemberView, role: "down" | "not asked", problem: string): MemberView {
+function withProblem(row: MemberView, role: MemberView["role"], problem: string): MemberView {
   return { ...row, role, problem: escapeLine(problem), state: null };
 }
 

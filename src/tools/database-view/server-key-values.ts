@@ -3,6 +3,7 @@
  * import`. Each range request fetches one page of keys. All pages are read at the same revision, so
  * the result is consistent while clients keep writing.
  */
+import { EMPTY_BYTES } from "../../base/binary/bytes.ts";
 import { mebibytes } from "../../base/units.ts";
 import { prefixRange } from "../../base/key-ranges.ts";
 import { RangeRequest } from "../../base/proto/generated/etcdserverpb/kv.ts";
@@ -21,6 +22,11 @@ const PAGE_KEYS_MAX = 1_000;
 /** The limit grows at most by this factor from one page to the next. */
 const GROWTH_FACTOR_MAX = 4;
 
+export interface ServerReadOptions extends ReadOptions {
+  /** Whether `prefix` is a whole key, so that no longer key is read. */
+  readonly isWholeKey?: boolean;
+}
+
 export class ServerKeyValues implements KeyValueSource {
   readonly name: string;
   readonly revision: number;
@@ -35,25 +41,25 @@ export class ServerKeyValues implements KeyValueSource {
   /**
    * Asks the server for its current revision, at which the source will read.
    *
-   * @param prefix The prefix of the keys that will be read. The request names only these keys,
-   *   because the user may have no permission for others.
+   * @param options The keys that will be read. The request names only these keys, because the user
+   *   may have no permission for others.
    * @throws RpcError
    */
   static async open(
     client: Client,
     name: string,
-    { prefix }: ReadOptions = {},
+    options: ServerReadOptions = {},
   ): Promise<ServerKeyValues> {
-    const range = prefixRange(prefix ?? new Uint8Array(0));
+    const range = rangeOf(options);
     const { header } = await client.range(RangeRequest.create({ ...range, countOnly: true }));
     return new ServerKeyValues(client, name, header?.revision ?? 0);
   }
 
   async *keyValues(
-    { prefix, revision = this.revision }: ReadOptions = {},
+    { revision = this.revision, ...keys }: ServerReadOptions = {},
     onProgress?: OnProgress,
   ): AsyncGenerator<readonly KeyValue[]> {
-    const { key: firstKey, rangeEnd } = prefixRange(prefix ?? new Uint8Array(0));
+    const { key: firstKey, rangeEnd } = rangeOf(keys);
     let key = firstKey;
     let limit = FIRST_PAGE_KEYS;
     let keysRead = 0;
@@ -76,6 +82,13 @@ export class ServerKeyValues implements KeyValueSource {
   close(): Promise<void> {
     return Promise.resolve();
   }
+}
+
+function rangeOf({
+  prefix = EMPTY_BYTES,
+  isWholeKey,
+}: ServerReadOptions): Pick<RangeRequest, "key" | "rangeEnd"> {
+  return isWholeKey === true ? { key: prefix, rangeEnd: EMPTY_BYTES } : prefixRange(prefix);
 }
 
 /** Returns the key with a zero byte appended. */

@@ -126,7 +126,7 @@ export function versionView(
     ...(value === undefined ? NO_VALUE : valueText(keyText, value)),
     valueBytes: value?.length ?? 0,
     managers: value === undefined ? [] : managerLines(keyText, value),
-    undo: undoVersionCommands(undoSource, key, version, isNewest),
+    undo: undoVersionCommands(undoSource, key, version, previous, isNewest),
   };
 }
 

@@ -276,6 +276,40 @@ test("a member that hangs delays no other row, and the undo command of a deletio
   await checkHarmless(page, open.url);
 });
 
+test("the undo command of an open key follows the members, and ends with the lease and the history", async (t) => {
+  const cluster = await Cluster.start(TestServers.for(t), [walnut(), walnut(), walnut()]);
+  const leader = await cluster.leader();
+  const [named] = cluster.others(leader);
+  const { client } = leader;
+  await client.call("LeaseGrant", { ID: 7n, TTL: 3000 });
+  await client.put("app/mode", "first");
+  await client.call("Put", {
+    key: Buffer.from("app/mode"),
+    value: Buffer.from("second"),
+    lease: 7n,
+  });
+  const open = await startOpen(`--endpoints=http://${named!.address}`);
+  t.after(() => open.stop());
+  const page = await browser.open(`${open.url}#/versions?key=${idOf("app/mode")}`);
+  await page.until(contains(".undo pre", named!.address));
+  await page.evaluate("for (const each of document.querySelectorAll('.undo')) each.open = true");
+
+  await named!.kill();
+  await page.until(`${shows(".undo pre", "undo")} && !${contains(".undo pre", named!.address)}`);
+
+  await client.call("LeaseRevoke", { ID: 7n });
+  await page.until(
+    `${shows(".deleted .undo h3", "lease of the old value has ended")} && !document.querySelector(".deleted .undo pre")`,
+  );
+  await checkWidths(page, "a key whose lease has ended");
+
+  await client.call("Compact", { revision: 3 });
+  await page.until(
+    `${shows(".undo h3", "were compacted")} && !document.querySelector(".undo pre")`,
+  );
+  await checkHarmless(page, open.url);
+});
+
 test("Kubernetes' objects have previews and whole labels, a value opens beside its list, and autopilot has sentences", async (t) => {
   const cluster = await Cluster.start(TestServers.for(t), [walnut(), walnut(), walnut()], {
     flags: ["--autopilot"],

@@ -7,6 +7,10 @@ export function isPermissionDenied(error: unknown): boolean {
   return error instanceof RpcError && error.text.endsWith("permission denied");
 }
 
+export function isCompacted(error: unknown): boolean {
+  return error instanceof RpcError && error.text.endsWith("has been compacted");
+}
+
 /**
  * Returns the text that the page shows for a failed call.
  *

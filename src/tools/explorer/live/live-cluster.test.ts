@@ -104,8 +104,8 @@ test("a key has its versions, their undo commands and its lease; credentials are
     [25, 7, true],
   );
   assert.equal(
-    first.key!.versions[0]!.undo!.commands[1],
-    `walnut undo undo-31.db --endpoints=${etcd.url} --revision=31 --only-key='/registry/secrets/it'\\''s $(here)'`,
+    first.key!.versions[0]!.undo!.commands.join(),
+    `walnut undo --endpoints=${etcd.url} --revision=31 --only-key='/registry/secrets/it'\\''s $(here)'`,
   );
   assert.equal((await fixture.get<LiveKeyView>(`${path}&stamp=${first.stamp}`)).key, null);
   const older = await when<LiveKeyView>(`${path}&before=7`, (view) => view.key !== null);
@@ -153,6 +153,35 @@ test("a key has its versions, their undo commands and its lease; credentials are
   }
 });
 
+/** Returns the title and the commands with which the newest version is undone. */
+function undoTextOf({ key }: LiveKeyView): string {
+  const undo = key?.versions[0]?.undo;
+  return undo ? [undo.title, ...undo.commands].join("\n") : "";
+}
+
+test("an open key loses its undo command when the old value's lease ends, or the value is compacted", async (t) => {
+  const etcd = await startEtcd();
+  const { when } = await open(t, etcd.url);
+  t.after(() => etcd.stop());
+  const lease = await etcd.client.lease({ ttlSeconds: 500 });
+  await etcd.client.put("a", "1", { lease });
+  const { revision } = await etcd.client.put("a", "2");
+  const path = `key?key=${idOf("a")}`;
+  const offered = await when<LiveKeyView>(path, (view) => undoTextOf(view).includes("walnut undo"));
+
+  await lease.release();
+  const ended = await when<LiveKeyView>(
+    `${path}&stamp=${offered.stamp}`,
+    ({ key }) => key !== null,
+  );
+  assert.match(undoTextOf(ended), /^The lease of the old value has ended.*$/);
+
+  await etcd.client.client.compact({ revision, physical: true });
+  await when<LiveKeyView>(`${path}&stamp=${ended.stamp}`, (view) =>
+    /^The versions before this one were compacted.*$/.test(undoTextOf(view)),
+  );
+});
+
 test("a page whose keys were deleted shows the next ones", async (t) => {
   const etcd = await startEtcd();
   const { when } = await open(t, etcd.url);
@@ -167,10 +196,10 @@ test("a page whose keys were deleted shows the next ones", async (t) => {
   await when<BrowseView>("browse", (view) => namesOf(view) === "b" && view.total === 1);
 });
 
-test("an application searches all that it may read: prefixes, ranges and single keys, each key once", async (t) => {
+test("an application searches all that it may read: prefixes, ranges and single keys, each key once; it is offered to undo only what it may write", async (t) => {
   const etcd = await startEtcd();
   const keys = ["a/x", "a/xx", "b/x", "c1x", "c2x", "c3x", "dx", "dxx", "zx"];
-  for (const key of keys) await etcd.client.put(key, "");
+  for (const key of [...keys, ...keys]) await etcd.client.put(key, "");
   const setUp = new Client({ endpoints: [etcd.url], ...PATIENT });
   const { userAdd, userGrantRole, roleAdd, roleGrantPermission, authEnable } =
     AuthDefinition.methods;
@@ -186,7 +215,7 @@ test("an application searches all that it may read: prefixes, ranges and single 
   }
   await setUp.auth(authEnable, {});
   setUp.close();
-  const { fixture } = await open(t, etcd.url, { user: { ...ROOT, name: "app" } });
+  const { fixture, when } = await open(t, etcd.url, { user: { ...ROOT, name: "app" } });
   t.after(() => etcd.stop());
   await fixture.get("viewer");
   const found = await fixture.get<SearchView>("search?text=x");
@@ -194,6 +223,11 @@ test("an application searches all that it may read: prefixes, ranges and single 
     [found.keys.map(({ key }) => key.text), found.searched, found.next],
     [["a/x", "a/xx", "c1x", "c2x", "dx", "zx"], 6, null],
   );
+
+  const undoTextOfKey = async (key: string): Promise<string> =>
+    undoTextOf(await when<LiveKeyView>(`key?key=${idOf(key)}`, (view) => view.key !== null));
+  assert.match(await undoTextOfKey("a/x"), /^This user may not write.*$/);
+  assert.match(await undoTextOfKey("c1x"), /^walnut undo --endpoints/m);
 });
 
 test("a token that is no longer valid is replaced, and plain URLs that the user has not named get none", async (t) => {

@@ -38,7 +38,7 @@ import { Previews } from "./keys/previews.ts";
 import { searchServer } from "./keys/search.ts";
 import type { OnBug } from "./on-demand-task.ts";
 import { type IssuedCertificate, readUsersView } from "./users/users.ts";
-import { mayRead, maybeUserName, readableRanges, readViewer } from "./users/viewer.ts";
+import { mayRead, mayWrite, maybeUserName, readableRanges, readViewer } from "./users/viewer.ts";
 import type {
   BrowseView,
   ClusterView,
@@ -276,7 +276,10 @@ export class LiveCluster {
       `${idOfBytes(key)} ${start.before} ${start.deleted}`,
       () => new KeyVersions(key, start),
     );
-    const undoSource = undoSourceOfServer(connection, this.#bestEndpoint());
+    const undoSource = {
+      ...undoSourceOfServer(connection, this.#bestEndpoint()),
+      isDenied: this.#viewer !== null && !mayWrite(this.#viewer, key),
+    };
     return liveKeyView({ wording, leases: this.#leases, undoSource }, follower, knownStamp);
   }
 

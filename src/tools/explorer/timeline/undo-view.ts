@@ -4,7 +4,7 @@
  */
 import { commandLine } from "../../doctor/cluster/command-lines.ts";
 import { type ExplorerLocation, type FilesLocation, isServerLocation } from "../dependencies.ts";
-import { NO_CONNECTION, undoSourceOfFiles, undoSourceOfServer } from "../undo-commands.ts";
+import { NO_CONNECTION, undoSourceOfFiles } from "../undo-commands.ts";
 import type { Range, UndoView } from "./views.ts";
 
 /** Where `walnut undo` finds the old values. */
@@ -29,9 +29,7 @@ export interface UndoTarget {
 export function undoView({ location, backupFlags }: UndoOrigin, target: UndoTarget): UndoView {
   const { points } = target;
   const flags = flagsOf(target);
-  const snapshotName = `undo-${points.to}`;
-  const listingOf = (files: FilesLocation): string =>
-    undoSourceOfFiles(files).commands(flags, snapshotName)[0]!;
+  const listingOf = (files: FilesLocation): string => undoSourceOfFiles(files).command(flags);
 
   // For files, the page does not know the cluster. The user appends its endpoints to the command.
   if (!isServerLocation(location)) return { points, listing: listingOf(location), writing: null };
@@ -47,11 +45,14 @@ export function undoView({ location, backupFlags }: UndoOrigin, target: UndoTarg
     };
   }
 
-  // A server without a backup first has to send a snapshot.
-  const [save, write] = undoSourceOfServer(connection, endpoint).commands(flags, snapshotName);
+  // A server without a backup first has to send a snapshot, because `--except` and `--namespace` need
+  // a file.
+  const snapshotFile = `undo-${points.to}.db`;
+  const save = commandLine(connection, ["snapshot", "save", snapshotFile], [endpoint]);
+  const write = commandLine(connection, ["undo", snapshotFile], [endpoint], { flags });
   return {
     points,
-    listing: `${save} && ${listingOf({ path: `${snapshotName}.db` })}`,
+    listing: `${save} && ${listingOf({ path: snapshotFile })}`,
     writing: `${save} && ${write}`,
   };
 }

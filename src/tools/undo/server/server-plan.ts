@@ -20,7 +20,7 @@ import { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
 import type { Client } from "../../../client/client.ts";
 import { RpcError } from "../../../client/errors.ts";
 import { ReplayError } from "../../../recovery/replay/errors.ts";
-import { ServerKeyValues } from "../../database-view/server-key-values.ts";
+import { ServerKeyValues, type ServerReadOptions } from "../../database-view/server-key-values.ts";
 import { type Match, matchSorted } from "../../import/matches.ts";
 import { Spool, type TemporaryDirectory } from "../../import/spool.ts";
 import type { KeyAndValue } from "../../key-files/key-value.ts";
@@ -64,12 +64,12 @@ export async function visitServerPlan(
   { url, points, prefix, isWholeKey }: ServerPlanRequest,
   visit: (plan: UndoPlan) => Promise<void>,
 ): Promise<void> {
-  const server = await ServerKeyValues.open(client, url, { prefix });
+  const keys = { prefix, isWholeKey };
+  const server = await ServerKeyValues.open(client, url, keys);
   const revisions = revisionsOf(points, server);
   const spool = new Spool(temporary);
   try {
-    await writeChanges(spool, server, prefix, revisions);
-    const isSelected = ({ key }: KeyChange): boolean => !isWholeKey || key.length === prefix.length;
+    await writeChanges(spool, server, keys, revisions);
     await visit({
       from: { index: undefined, revision: revisions.first },
       to: { index: undefined, revision: revisions.last },
@@ -82,10 +82,8 @@ export async function visitServerPlan(
       isCreation: ({ createRevision }) => createRevision >= revisions.first,
       // The spool does not have the current values, so the check of the history gets none.
       newestStateOf: () => "unknown",
-      stages: () => [readChanges(spool, revisions).filter(isSelected)],
-      *outlines() {
-        yield* readChanges(spool, revisions).filter(isSelected);
-      },
+      stages: () => [readChanges(spool, revisions)],
+      outlines: () => readChanges(spool, revisions),
     });
   } finally {
     await spool.close();
@@ -114,12 +112,12 @@ function revisionsOf(
 async function writeChanges(
   spool: Spool,
   server: ServerKeyValues,
-  prefix: Uint8Array,
+  keys: ServerReadOptions,
   revisions: Steps,
 ): Promise<void> {
   try {
-    const changed = changedKeys(server, prefix, revisions);
-    for await (const matches of matchSorted(changed, server.keyValues({ prefix }))) {
+    const changed = changedKeys(server, keys, revisions);
+    for await (const matches of matchSorted(changed, server.keyValues(keys))) {
       for (const { a: change, b: current } of matches) {
         if (change !== undefined) appendRecord(spool, change, current);
       }
@@ -137,11 +135,11 @@ async function writeChanges(
 /** Yields, in batches, the keys that differ before and after the revisions. */
 async function* changedKeys(
   server: ServerKeyValues,
-  prefix: Uint8Array,
+  keys: ServerReadOptions,
   { first, last }: Steps,
 ): AsyncGenerator<readonly ChangedKey[]> {
-  const before = server.keyValues({ prefix, revision: first - 1 });
-  const after = server.keyValues({ prefix, revision: last });
+  const before = server.keyValues({ ...keys, revision: first - 1 });
+  const after = server.keyValues({ ...keys, revision: last });
   for await (const matches of matchSorted(before, after)) {
     const changed = matches.filter(({ a, b }) => a?.modRevision !== b?.modRevision);
     if (changed.length === 0) continue;

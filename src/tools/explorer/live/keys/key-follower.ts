@@ -23,7 +23,7 @@ import type { WatchStreams } from "../../../../client/watches/watch-stream.ts";
 import { Watch } from "../../../../client/watches/watch.ts";
 import { countedStreams, TooManyChangesError } from "../../counted-streams.ts";
 import type { ClusterAccess } from "../access.ts";
-import { problemText } from "../call-errors.ts";
+import { isCompacted, problemText } from "../call-errors.ts";
 import { type OnBug, OnDemandTask } from "../on-demand-task.ts";
 import type { FollowingView } from "../views.ts";
 
@@ -60,6 +60,8 @@ export interface FollowedKeys {
   apply(events: readonly Event[], time: number): void;
   /** Whether the events have left too little to show, so that the keys must be read again. */
   readonly needsRead?: boolean;
+  /** If the model shows history, it is read again once this revision has been compacted. */
+  readonly oldestRevision?: number | undefined;
 }
 
 /**
@@ -180,9 +182,8 @@ export class KeyFollower<Model extends FollowedKeys> {
     return checks;
   }
 
-  /** Checks that the cluster serves, until the signal is aborted or there is a newer client. */
+  /** Checks that the cluster serves, until the signal is aborted or the watch must end. */
   async #checkPeriodically(client: Client, signal: AbortSignal): Promise<WatchEnd> {
-    const request = RangeRequest.create({ key: this.model.range.key, countOnly: true });
     let successfulChecks = 0;
     for (;;) {
       await pause(CHECK_INTERVAL_MS, signal);
@@ -191,6 +192,8 @@ export class KeyFollower<Model extends FollowedKeys> {
       // client. So the watch must move to the new client.
       if (this.#access.client !== client) return "client replaced";
 
+      const { range, oldestRevision: revision = 0 } = this.model;
+      const request = RangeRequest.create({ key: range.key, revision, countOnly: true });
       try {
         await client.range(request, { timeoutMs: CHECK_TIMEOUT_MS, signal });
         this.#checkProblem = null;
@@ -198,6 +201,7 @@ export class KeyFollower<Model extends FollowedKeys> {
         if (successfulChecks >= CHECKS_UNTIL_LIVE) this.#state = "live";
         if (this.view.state === "live") this.#currentAt = wallNow();
       } catch (error) {
+        if (isCompacted(error)) return "ended";
         if (!signal.aborted) this.#checkProblem = problemText(error);
       }
     }

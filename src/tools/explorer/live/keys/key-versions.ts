@@ -15,8 +15,8 @@ import {
 } from "../../../../base/proto/generated/mvccpb/kv.ts";
 import { mebibytes } from "../../../../base/units.ts";
 import type { Client } from "../../../../client/client.ts";
-import { RpcError } from "../../../../client/errors.ts";
 import type { KeyVersion } from "../../../history/key-version.ts";
+import { isCompacted } from "../call-errors.ts";
 import type { FollowedKeys } from "./key-follower.ts";
 
 /** A list is full at either of these limits. The page shows all but the oldest of its versions. */
@@ -73,6 +73,12 @@ export class KeyVersions implements FollowedKeys {
     return this.#start.before === undefined;
   }
 
+  /** The oldest version is there for as long as the revision before the next one can be read. */
+  get oldestRevision(): number | undefined {
+    const nextRevision = this.#list?.versions.at(-2)?.revision;
+    return nextRevision === undefined ? undefined : nextRevision - 1;
+  }
+
   async read(client: Pick<Client, "range">, signal: AbortSignal): Promise<number> {
     const rangeAt = (revision: number): ReturnType<Client["range"]> => {
       const request = RangeRequest.create({ key: this.range.key, revision, serializable: true });
@@ -102,8 +108,7 @@ export class KeyVersions implements FollowedKeys {
         await appendDeletedVersions(list, deletionRevision, readKeyAt);
       }
     } catch (error) {
-      const isCompacted = error instanceof RpcError && error.text.endsWith("has been compacted");
-      if (!isCompacted) throw error;
+      if (!isCompacted(error)) throw error;
       list.end = "compaction";
     }
 

@@ -3,6 +3,7 @@
  * requests them as the view `key`. They come from memory, where a `KeyFollower` keeps them current
  * through a watch.
  */
+import { crc32 } from "node:zlib";
 import type { KeyWording } from "../../dependencies.ts";
 import { nameOf, namesAbove } from "../../name.ts";
 import type { UndoSource } from "../../undo-commands.ts";
@@ -48,9 +49,15 @@ export function liveKeyView(
 
   const currentVersion = model.includesCurrentVersion ? versions[0] : undefined;
   const leaseId = currentVersion?.lease ?? 0n;
+  const oldLeases = new Set(versions.slice(1).map(({ lease }) => lease ?? 0n));
+  oldLeases.delete(0n);
+  const endedLeases = new Set([...oldLeases].filter((id) => leases.lease(id).endsAt === 0));
+
+  // The stamp covers what the undo commands depend on, too, such as the member that they name.
+  const undoState = [undoSource.command({}), undoSource.isDenied, ...endedLeases].join();
   const status = {
     following,
-    stamp: [versions[0]?.revision, versions.length, end].join("-"),
+    stamp: [versions[0]?.revision, versions.length, end, crc32(undoState)].join("-"),
     olderThan: hasOlderVersions ? shownVersions.at(-1)!.revision! : null,
     lease: leaseId === 0n ? null : leases.lease(leaseId),
   };
@@ -67,7 +74,13 @@ export function liveKeyView(
       notes: end === "compaction" ? ["Older versions were compacted."] : [],
       canReplay: false,
       versions: shownVersions.map((version, i) =>
-        versionView(key, undoSource, version, versions[i + 1], version === currentVersion),
+        versionView(
+          key,
+          { ...undoSource, endedLeases },
+          version,
+          versions[i + 1],
+          version === currentVersion,
+        ),
       ),
     },
   };

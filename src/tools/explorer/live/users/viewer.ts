@@ -74,6 +74,13 @@ export function mayRead(viewer: ViewerView, key: Uint8Array): boolean {
   return readableRanges(viewer).some((range) => overlaps(range, intervalOfKey(key)));
 }
 
+/** Returns whether a permission allows the user to write the key. */
+export function mayWrite({ permissions }: ViewerView, key: Uint8Array): boolean {
+  return permissions
+    .filter(({ access }) => access !== "read")
+    .some((permission) => overlaps(rangeOfPermission(permission), intervalOfKey(key)));
+}
+
 /** Returns the ranges of keys that the user may read, sorted by their first keys. They may overlap. */
 export function readableRanges({ permissions }: ViewerView): KeyInterval[] {
   return permissions

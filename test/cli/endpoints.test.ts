@@ -34,6 +34,32 @@ test("commands reach a port without a host, and drop no repeated endpoint", asyn
   );
 });
 
+test("variables that name different clusters are an error, and a flag decides", async (t) => {
+  const site = new SecureSite(t);
+  await site.init("", ["m1"]);
+  await site.start("m1");
+  await site.must("walnut certificate shop --cluster-dir prod --readwrite /shop/");
+  await site.must("walnut init other m1=127.0.0.1:1:2; echo '/shop/a: 1' > flags.yaml");
+  const address = site.addresses[0]!;
+  site.env = { ETCDCTL_CLUSTER_DIR: "shop" };
+
+  const leftOver = "ETCDCTL_ENDPOINTS=http://127.0.0.1:1 walnut";
+  for (const command of ["import flags.yaml", "del /shop/a", "diff flags.yaml", "auth export"]) {
+    await site.fails(
+      `${leftOver} ${command}`,
+      /ETCDCTL_ENDPOINTS names .*, but ETCDCTL_CLUSTER_DIR/,
+    );
+  }
+  await site.fails("WALNUT_CLUSTER_DIR=other walnut del /shop/a", /belongs to another cluster/);
+
+  await site.must(`WALNUT_CLUSTER_DIR=prod ETCDCTL_ENDPOINTS=${address} walnut import flags.yaml`);
+  await site.must(`${leftOver} diff flags.yaml --prefix=/shop/ --endpoints=https://${address}`);
+  // A drill has an address that the directory does not list.
+  await site.must(
+    `echo https://127.0.0.1:1 > shop/endpoints; walnut get /shop/a --endpoints=${address}`,
+  );
+});
+
 test("member promote reaches the leader from each member, with a certificate or a password", async (t) => {
   const site = new SecureSite(t);
   await site.init();

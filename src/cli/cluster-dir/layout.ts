@@ -4,7 +4,7 @@
  *
  * Every command loads this file, so it must not import the code that reads the directory.
  */
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { CodedError } from "../../base/errors.ts";
 import { REVOKED_CLIENTS_FILE } from "../../base/reports/security-page.ts";
@@ -107,10 +107,44 @@ export function isClientDir(path: string): boolean {
 /**
  * Returns the cluster directory or client directory of a command: the value of its flag, or else of
  * a variable. A server does not use this function, and ignores `ETCDCTL_CLUSTER_DIR`.
+ *
+ * @throws ClusterDirError if the two variables name different clusters, because either may be left
+ *   over
  */
 export function maybeClusterDir(flag: unknown, environment: Environment): string | undefined {
   if (typeof flag === "string") return flag;
-  return environment["ETCDCTL_CLUSTER_DIR"] || environment["WALNUT_CLUSTER_DIR"] || undefined;
+  const { ETCDCTL_CLUSTER_DIR: commandDir, WALNUT_CLUSTER_DIR: serverDir } = environment;
+  if (commandDir && serverDir && areOfDifferentClusters(commandDir, serverDir)) {
+    rejectCommand(
+      `ETCDCTL_CLUSTER_DIR names ${commandDir}, but WALNUT_CLUSTER_DIR names ${serverDir}, which belongs to another cluster: ` +
+        "unset one of them, or give --cluster-dir",
+    );
+  }
+  return environment[clusterDirVariable(environment)] || undefined;
+}
+
+/** Returns the name of the variable from which a command takes its directory. */
+export function clusterDirVariable(environment: Environment): string {
+  return environment["ETCDCTL_CLUSTER_DIR"] ? "ETCDCTL_CLUSTER_DIR" : "WALNUT_CLUSTER_DIR";
+}
+
+/** Whether two directories both trust some client authorities, but have none in common. */
+function areOfDifferentClusters(pathA: string, pathB: string): boolean {
+  const a = authorityTextsIn(pathA);
+  const b = authorityTextsIn(pathB);
+  return a.size > 0 && b.size > 0 && a.isDisjointFrom(b);
+}
+
+/** Returns the certificate of each client authority in a directory, as base64. */
+function authorityTextsIn(path: string): Set<string> {
+  const file = join(path, isClientDir(path) ? CLIENT_FILES.ca : FILES.client.certificates);
+  try {
+    const text = readFileSync(file, "latin1").replaceAll(/\s/g, "");
+    return new Set(text.match(/(?<=BEGINCERTIFICATE-----)[^-]+/g));
+  } catch {
+    // The directory of a server may be closed to this user. It then shows no other cluster.
+    return new Set();
+  }
 }
 
 /**

@@ -9,16 +9,18 @@
  * 3. The `ETCDCTL_DEFAULT_*` variables, which the Helm chart sets.
  * 4. The default in `global-flag-table.ts`.
  *
- * There is one exception. If the flag `--cluster-dir` supplies the endpoints, the variables for
- * endpoints and credentials are ignored, because they may be left over from another cluster.
+ * Variables may be left over from another cluster, so there are two exceptions. If the flag
+ * `--cluster-dir` supplies the endpoints, the variables for endpoints and credentials are ignored.
+ * If a variable names that directory, it is an error if another variable names other endpoints.
  */
 import { existsSync } from "node:fs";
 import { maskEndpoint } from "../../base/display/mask.ts";
 import { type CommandBehaviour, COMMANDS } from "../../base/versions/commands.ts";
 import type { EtcdVersion } from "../../base/versions/server.ts";
 import { Client, type ClientOptions } from "../../client/client.ts";
+import { parseEndpoint } from "../../client/endpoint.ts";
 import type { ClusterDir } from "../cluster-dir/cluster-dir.ts";
-import { maybeClusterDir } from "../cluster-dir/layout.ts";
+import { clusterDirVariable, maybeClusterDir, rejectCommand } from "../cluster-dir/layout.ts";
 import { type CommandIo, rawLines } from "../command-line/command-io.ts";
 import { CommandFailure, ExitCode } from "../command-line/failure.ts";
 import { commandVersion } from "../emulated-version.ts";
@@ -94,6 +96,9 @@ export async function resolveGlobals(options: ParsedFlags, io: CommandIo): Promi
 
   // 2. Find the endpoints and the credentials. A token takes the place of a user.
   const endpoints = await resolveEndpoints(flags, io);
+  if (listedEndpoints !== undefined) {
+    rejectOtherCluster(endpoints, listedEndpoints, options, io.env);
+  }
   const tls = await resolveTls(flags, emulation.behaviour, clusterDir, io);
   const token = flags.text("auth-jwt-token");
   const user = token === "" ? parseUser(flags.text("user"), flags.text("password")) : undefined;
@@ -277,6 +282,32 @@ function readFlagValues(
     ? allFlags.filter((name) => !CLUSTER_SPECIFIC_FLAGS.includes(name))
     : allFlags;
   return new GlobalFlagValues(options, flagsWithVariables, { endpoints: listedEndpoints }, io);
+}
+
+/**
+ * Rejects endpoints from a variable that the cluster directory does not list. Either variable may
+ * be left over from another cluster, and nothing shows which cluster is meant.
+ */
+function rejectOtherCluster(
+  endpoints: readonly string[],
+  listedEndpoints: string,
+  options: ParsedFlags,
+  env: Environment,
+): void {
+  // A command that has chosen its endpoints itself passes `endpoints: undefined`.
+  if ("endpoints" in options || options["discoverySrv"] !== undefined) return;
+
+  const targetOf = (endpoint: string): string => parseEndpoint(endpoint).target.toLowerCase();
+  const listedTargets = new Set(listedEndpoints.split(",").map(targetOf));
+  const other = endpoints.find((each) => each !== "" && !listedTargets.has(targetOf(each)));
+  if (other === undefined) return;
+
+  const variable = env["ETCDCTL_DISCOVERY_SRV"] ? "ETCDCTL_DISCOVERY_SRV" : "ETCDCTL_ENDPOINTS";
+  const directoryVariable = clusterDirVariable(env);
+  rejectCommand(
+    `${variable} names ${other}, but ${directoryVariable} names the cluster at ${listedEndpoints}: unset one of them. ` +
+      `To use the directory's certificates at another address, unset ${variable} and give --endpoints`,
+  );
 }
 
 /**

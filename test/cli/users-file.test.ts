@@ -38,4 +38,13 @@ test("a certificate names the caller, and an open prefix is granted only on requ
   assert.doesNotMatch(await site.must(importTeam), /role alice/);
   await site.must("walnut user delete alice");
   await site.fails(importTeam, /would make its old certificates work again/);
+
+  // The name of a pruned user is free only once its certificates are revoked.
+  site.env = {};
+  const addProxy = "walnut certificate proxy --cluster-dir prod --read /pay/ -o second";
+  const { code, stderr } = await site.shell(addProxy);
+  assert.equal(code, 1);
+  assert.doesNotMatch(await site.must("walnut user list --cluster-dir prod"), /proxy/);
+  await site.must(/old certificates work again.*`(walnut authority revoke .*)`/.exec(stderr)![1]!);
+  assert.match(await site.must(`${addProxy} 2>&1`), /lacks the revocation list/);
 });

@@ -115,6 +115,9 @@ function maybeNoteOnEarlierCertificates(outcome: CertificateOutcome): string | u
   if (earlierCertificates.some(({ state }) => state === "valid")) {
     return `earlier certificates of ${name} still work. \`walnut authority list${dirFlag}\` shows them, and \`walnut authority revoke\` revokes one`;
   }
+  if (user.isNew && earlierCertificates.some(({ state }) => state === "revoked")) {
+    return `the revoked certificates of ${name} work again on a member that lacks the revocation list. \`walnut doctor${dirFlag}\` names such members`;
+  }
   // The user existed before, so it may have certificates that were never recorded.
   if (!user.isNew && earlierCertificates.length === 0) {
     return `if ${name} has earlier certificates, they still work. \`walnut authority revoke\` revokes one by its file`;
@@ -123,6 +126,6 @@ function maybeNoteOnEarlierCertificates(outcome: CertificateOutcome): string | u
 }
 
 /** Repeats the command's `--cluster-dir` for an example, after a space. Empty without that flag. */
-function clusterDirFlagOf({ clusterDir }: CertificateFlags): string {
+export function clusterDirFlagOf({ clusterDir }: CertificateFlags): string {
   return clusterDir === undefined ? "" : ` --cluster-dir ${shellPath(clusterDir)}`;
 }

@@ -22,6 +22,7 @@ import { note, print } from "../../print/print.ts";
 import { ClusterDir } from "../cluster-dir.ts";
 import {
   issuedBy,
+  type IssuedCertificate,
   maybeIssuedBy,
   recordIssued,
   revocationListWith,
@@ -29,7 +30,12 @@ import {
   userOf,
 } from "../issued.ts";
 import { CLIENT_FILES, FILES, mustClusterDir, rejectCommand } from "../layout.ts";
-import { type CertificateFlags, describeUsage, notesOnCertificate } from "./certificate-report.ts";
+import {
+  type CertificateFlags,
+  clusterDirFlagOf,
+  describeUsage,
+  notesOnCertificate,
+} from "./certificate-report.ts";
 import { ClientUser, type Rights } from "./client-user.ts";
 import { describeEtcdFiles, etcdFiles } from "./etcd-files.ts";
 import { lockDirectory } from "./lock-directory.ts";
@@ -193,6 +199,7 @@ async function issueForClient(job: CertificateJob): Promise<void> {
     const earlierCertificates = issuedBy(directory).filter(
       (issued) => userOf(issued.subject) === name,
     );
+    if (user.isNew) rejectRevival(job, earlierCertificates, replacedCertificate);
     const overlaps = await user.describeOverlaps();
 
     // 3. Save the user in the cluster, and hand out the credentials.
@@ -223,6 +230,34 @@ async function issueForClient(job: CertificateJob): Promise<void> {
   } finally {
     client.close();
   }
+}
+
+/**
+ * Rejects adding a user while a certificate with its name is valid. That certificate belongs to an
+ * earlier user who was deleted, and would get the rights of the new user.
+ */
+function rejectRevival(
+  { name, flags }: CertificateJob,
+  recorded: readonly IssuedCertificate[],
+  replaced: X509Certificate | undefined,
+): void {
+  const valid: { serial: string; subject: string }[] = recorded.filter(
+    ({ state }) => state === "valid",
+  );
+  if (replaced !== undefined) valid.push({ serial: serialOf(replaced), subject: replaced.subject });
+
+  // A certificate for the gateway has no common name, and so logs nobody in.
+  const reviving = valid.filter(({ subject }) => subject.includes("CN="));
+  if (reviving.length === 0) return;
+
+  const serials = [...new Set(reviving.map(({ serial }) => serial))];
+  // `walnut authority revoke` needs `--force` for a serial number that is not on record.
+  const isOnRecord = serials.every((serial) => recorded.some((each) => each.serial === serial));
+  const revokeFlags = `${isOnRecord ? "" : " --force"}${clusterDirFlagOf(flags)}`;
+  rejectCommand(
+    `the cluster has no user ${name}, and adding it would make its old certificates work again. Choose another name, ` +
+      `or first run \`walnut authority revoke ${serials.join(" ")}${revokeFlags}\` and copy the directory to each machine`,
+  );
 }
 
 /**

@@ -7,6 +7,7 @@ import * as fc from "fast-check";
 import { AuthDefinition } from "../../src/base/proto/generated/etcdserverpb/auth.ts";
 import { HANG_MS } from "../../src/base/test-support/until.ts";
 import { Client, PutRequest, RangeRequest, RpcError } from "../../src/client/exports.ts";
+import { ImportError } from "../../src/tools/import/errors.ts";
 import {
   type Access,
   ACCESS_TYPES,
@@ -14,6 +15,7 @@ import {
   permissionsOf,
 } from "../../src/tools/import/users/access.ts";
 import { applySteps } from "../../src/tools/import/users/apply-steps.ts";
+import { orderSteps } from "../../src/tools/import/users/order-steps.ts";
 import { planSteps } from "../../src/tools/import/users/plan-steps.ts";
 import { readCluster } from "../../src/tools/import/users/read-cluster.ts";
 import { AuthAdmin, CHEAP_PASSWORDS } from "../support/auth.ts";
@@ -47,11 +49,13 @@ const anyPermissions = fc
   .array(fc.tuple(fc.constantFrom(...ACCESS_TYPES), fc.constantFrom(...RANGES)), { maxLength: 4 })
   .map((pairs) => permissionsOf(pairs.map(([type, range]): Permission => ({ type, ...range }))));
 
+const anyRoleNames = fc.subarray(["r1", "r2"]);
+
 const anyAccess = fc
-  .dictionary(fc.constantFrom("r1", "r2"), anyPermissions, { minKeys: 1 })
-  .map((roles): Access => ({
+  .tuple(fc.dictionary(fc.constantFrom("r1", "r2"), anyPermissions, { minKeys: 1 }), anyRoleNames)
+  .map(([roles, names]): Access => ({
     roles: new Map(Object.entries(roles)),
-    users: new Map([["app", new Set(Object.keys(roles))]]),
+    users: new Map([["app", new Set(names.filter((name) => name in roles))]]),
   }));
 
 /** Which of a few requests the server allows this client. */
@@ -108,9 +112,8 @@ export function describeUsersFile(
 
     async function makeEqual(wanted: Access, client = root): Promise<void> {
       const { access, authRevision } = await readCluster(root);
-      await applySteps(client, authRevision, planSteps(access, wanted, "prune"), {
-        onApplied: () => undefined,
-      });
+      const steps = orderSteps(planSteps(access, wanted, "prune"), access);
+      await applySteps(client, authRevision, steps, { onApplied: () => undefined });
     }
 
     function auth(line: string, login = "--user=root:secret"): Promise<CommandOutput> {
@@ -230,6 +233,20 @@ export function describeUsersFile(
       );
     });
 
+    void it("deletes a leaver before her role grows", async () => {
+      await admin.addRole("shop", "read", "k");
+      await admin.addUser("ann", "hers", ["shop"]);
+      await admin.addUser("shop", "his");
+      save(SHOP);
+      const plan = await mustAuth("import users.yaml --prune");
+      assert.deepEqual(plan.split("\n").slice(2, 6), [
+        "delete  user ann",
+        "grant   role shop  { access: readwrite, prefix: /shop/ }",
+        "revoke  role shop  { access: read, key: k }",
+        "grant   user shop  role shop",
+      ]);
+    });
+
     void it("takes no access away from its caller, even if a token hides who that is", async () => {
       await admin.addUser("deployer", "pw", ["root"]);
       const token = `--auth-jwt-token=${await admin.login("deployer", "pw")}`;
@@ -269,7 +286,7 @@ export function describeUsersFile(
       }
     });
 
-    void it("denies nothing that is allowed before and after, even if it is killed and run again", async (t) => {
+    void it("allows what is allowed before and after, and no more than either, even if it is killed and run again", async (t) => {
       await admin.addUser("app", "pw");
       const app = connect("app", "pw");
       t.after(() => app.close());
@@ -290,6 +307,8 @@ export function describeUsersFile(
         anyAccess,
         fc.integer({ min: 1, max: 12 }),
         async (from, to, killAfter) => {
+          // `makeEqual` would not find an order from each earlier state.
+          await makeEqual({ roles: new Map(), users: new Map([["app", new Set()]]) });
           await makeEqual(from);
           const states = [await allowedRequests(app)];
           const killed = new Error("killed");
@@ -298,12 +317,16 @@ export function describeUsersFile(
             if (states.length === killAfter + 1) throw killed;
           });
           await makeEqual(to, observed).catch((error: unknown) => {
+            fc.pre(!(error instanceof ImportError && states.length === 1));
             assert.equal(error, killed);
             return makeEqual(to, observed);
           });
           assert.deepEqual(planSteps((await readCluster(root)).access, to, "prune"), []);
           const kept = states[0]!.intersection(states.at(-1)!);
-          for (const state of states) assert.deepEqual([...kept.difference(state)], []);
+          for (const state of states) {
+            assert.deepEqual([...kept.difference(state)], []);
+            assert.deepEqual([...state.difference(states[0]!).difference(states.at(-1)!)], []);
+          }
         },
       );
       await fc.assert(property, { numRuns: RUNS + reductions.length, examples: reductions });

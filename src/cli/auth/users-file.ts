@@ -14,6 +14,7 @@ import {
 import { applySteps } from "../../tools/import/users/apply-steps.ts";
 import { maybeCallerOf } from "../../tools/import/users/caller.ts";
 import { checkSteps } from "../../tools/import/users/check-steps.ts";
+import { orderSteps } from "../../tools/import/users/order-steps.ts";
 import { planFingerprint } from "../../tools/import/users/plan-fingerprint.ts";
 import { planSteps, type Step, type UnlistedPolicy } from "../../tools/import/users/plan-steps.ts";
 import { type ClusterAccess, readCluster } from "../../tools/import/users/read-cluster.ts";
@@ -91,7 +92,7 @@ export async function authImport(
     const { cluster, options } = target;
 
     // 1. Print the plan, and reject it if it is dangerous.
-    const steps = planSteps(cluster.access, file.access, unlisted);
+    const steps = orderSteps(planSteps(cluster.access, file.access, unlisted), cluster.access);
     await printPlan(target, steps);
     checkSteps(steps, cluster, file, maybeCallerOf(options));
     print(steps.length === 0 ? "Nothing to write." : `Plan: ${counted(steps.length, "change")}.`);
@@ -120,9 +121,10 @@ function readFileArgument(
   unlisted: UnlistedPolicy,
 ): Promise<UsersFile> {
   rejectUrl("<file>", path);
-  if (path !== STANDARD_INPUT) return readUsersFile(readKeyFile(path), path, unlisted);
+  const options = { content: "users" } as const;
+  if (path !== STANDARD_INPUT) return readUsersFile(readKeyFile(path, options), path, unlisted);
   const name = "standard input";
-  return readUsersFile(readKeyStream(processIo().stdin(), name), name, unlisted);
+  return readUsersFile(readKeyStream(processIo().stdin(), name, options), name, unlisted);
 }
 
 /** Connects to the cluster, reads its users and roles, and runs `work` with them. */

@@ -8,7 +8,7 @@
  * copied from the text, token by token.
  */
 import { maybeJson } from "../../base/input/json.ts";
-import { Budget } from "./budget.ts";
+import { Budget, type MapContent } from "./budget.ts";
 import { invalidFileError, MalformedFileError, repeatedKeyError } from "./errors.ts";
 import { isClosing, isOpening, isPunctuation, JsonTokens, stringOf } from "./json-tokens.ts";
 import { bytesOfText, type MapEntry } from "./key-value.ts";
@@ -25,8 +25,12 @@ export type LocationOfLine = (line: number) => string;
  *
  * @throws KeyFileError if it is too large
  */
-export function maybeBoundedJson(text: string, location: string): unknown {
-  const budget = new Budget(location);
+export function maybeBoundedJson(
+  text: string,
+  location: string,
+  content: MapContent = "keys",
+): unknown {
+  const budget = new Budget(text, location, content);
   const tokens = new JsonTokens(text);
   for (let token = tokens.next(); token !== ""; token = tokens.next()) {
     if (!isPunctuation(token)) budget.spendNode();

@@ -5,6 +5,7 @@
  */
 import { latin1FromBytes } from "../../base/binary/text.ts";
 import { isObject, maybeJson } from "../../base/input/json.ts";
+import type { MapContent } from "./budget.ts";
 import {
   incompleteValueError,
   invalidFileError,
@@ -39,6 +40,8 @@ export interface MapOptions {
   /** The name of the file, for errors. */
   readonly name: string;
   readonly syntax: "yaml" | "json";
+  /** The default is `keys`. With `users`, a key may come several times with parts of its value. */
+  readonly content?: MapContent | undefined;
   /** Only the keys that begin with this prefix are returned. */
   readonly prefix?: Uint8Array | undefined;
   /** Called for each key that does not begin with the prefix. */
@@ -61,11 +64,11 @@ export function readKeyMap(text: string, options: MapOptions): FileKeyValue[] {
  */
 export function* keysOfMap(
   text: string,
-  { name, syntax, prefix, onOutside }: MapOptions,
+  { name, syntax, content = "keys", prefix, onOutside }: MapOptions,
 ): Generator<FileKeyValue> {
   const lineFeedText = withLineFeeds(text, name);
-  const entries =
-    syntax === "json" ? entriesOfJson(lineFeedText, name) : entriesOfYaml(lineFeedText, name);
+  const entriesOf = syntax === "json" ? entriesOfJson : entriesOfYaml;
+  const entries = entriesOf(lineFeedText, name, content);
   const seenKeys = new Set<string>();
   // These are the top-level fields by which the format of another program can be recognized.
   const foreignFields: Record<string, unknown> = {};
@@ -76,7 +79,9 @@ export function* keysOfMap(
     if (keyText === "") {
       throw invalidFileError(locationOf(name, line), "the key is empty, which etcd does not allow");
     }
-    if (seenKeys.has(keyText)) throw repeatedKeyError(locationOf(name, line), key);
+    if (seenKeys.has(keyText) && entry.isContinued !== true) {
+      throw repeatedKeyError(locationOf(name, line), key);
+    }
     seenKeys.add(keyText);
 
     if (FOREIGN_FIELD_NAMES.has(keyText)) foreignFields[keyText] = parsedValueOf(entry);
@@ -92,17 +97,17 @@ export function* keysOfMap(
   if (foreignFormat !== undefined) throw invalidFileError(name, foreignFormat);
 }
 
-function entriesOfYaml(text: string, name: string): Iterable<MapEntry> {
-  if (!EXPORTED_DOCUMENT.test(text)) return new YamlMap(text, name).entries();
+function entriesOfYaml(text: string, name: string, content: MapContent): Iterable<MapEntry> {
+  if (!EXPORTED_DOCUMENT.test(text)) return new YamlMap(text, name, content).entries();
   const problem =
     "this is the output of --format=yaml, which is no map; export the keys with --format=yaml-map";
   throw invalidFileError(locationOf(name, 1), problem);
 }
 
-function entriesOfJson(text: string, name: string): Iterable<MapEntry> {
+function entriesOfJson(text: string, name: string, content: MapContent): Iterable<MapEntry> {
   if (!/\S/.test(text)) return [];
   const locationOfLine = (line: number): string => locationOf(name, line);
-  const document = maybeBoundedJson(text, name);
+  const document = maybeBoundedJson(text, name, content);
   if (document === undefined) throw jsonSyntaxError(text, locationOfLine);
   if (isObject(document)) return jsonEntries(text, locationOfLine);
 

@@ -27,6 +27,8 @@ export interface MapEntry extends KeyAndValue {
   readonly line: number;
   /** Whether the value is a map or a list, which `value` then holds as JSON. */
   readonly isNested: boolean;
+  /** Whether the entry has the next part of the value of the entry before it. */
+  readonly isContinued?: boolean;
 }
 
 /** Whether the key begins with the prefix. Without a prefix, every key does. */

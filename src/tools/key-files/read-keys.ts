@@ -16,7 +16,7 @@ import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { describeError } from "../../base/errors.ts";
 import { mebibytes } from "../../base/units.ts";
-import { MAP_CHARACTERS_MAX } from "./budget.ts";
+import { MAP_CHARACTERS_MAX, type MapContent, USERS_CHARACTERS_MAX } from "./budget.ts";
 import { type DirectoryOptions, readKeyDirectory } from "./directory.ts";
 import { invalidFileError, locationOf, MalformedFileError, repeatedKeyError } from "./errors.ts";
 import { isJsonLines, maybeKeyValueOfLine } from "./json-lines.ts";
@@ -39,6 +39,8 @@ const BATCH_KEYS_MAX = 1_000;
 const BATCH_BYTES_MAX = mebibytes(1);
 
 export interface ReadOptions extends DirectoryOptions {
+  /** What a map holds. The default is `keys`. */
+  readonly content?: MapContent;
   /** Called for each key of a map that does not begin with the prefix. */
   readonly onOutside?: (key: Uint8Array, line: number) => void;
   /** Called with the number of bytes that have been read of a file, and with the file's size. */
@@ -117,9 +119,8 @@ export async function* readKeyStream(
   try {
     yield* readText(textPieces(chunks, name), name, options);
   } catch (error) {
-    if (error instanceof MalformedFileError && !hasKeyFileName(name)) {
-      error.addAdvice(FORMATS_ADVICE);
-    }
+    const mayHaveOtherFormat = options.content !== "users" && !hasKeyFileName(name);
+    if (error instanceof MalformedFileError && mayHaveOtherFormat) error.addAdvice(FORMATS_ADVICE);
     throw error;
   }
 }
@@ -131,7 +132,7 @@ export async function* readKeyStream(
 async function* readText(
   pieces: AsyncIterable<TextPiece>,
   name: string,
-  { prefix, onOutside }: ReadOptions,
+  { content, prefix, onOutside }: ReadOptions,
 ): AsyncGenerator<readonly FileKeyValue[]> {
   let format: "lines" | "map" | "undecided" = LINES_NAME.test(name) ? "lines" : "undecided";
   let mapText = "";
@@ -144,12 +145,19 @@ async function* readText(
       continue;
     }
     mapText += piece.text;
-    if (mapText.length > MAP_CHARACTERS_MAX) throw tooLongError(name);
+    checkMapLength(mapText, name, content);
   }
 
   if (format === "map") {
     const syntax = mapSyntaxOf(mapText, name);
-    yield* inBatches(keysOfMap(mapText, { name, syntax, prefix, onOutside }));
+    yield* inBatches(keysOfMap(mapText, { name, syntax, content, prefix, onOutside }));
+  }
+}
+
+function checkMapLength(text: string, name: string, content: MapContent | undefined): void {
+  if (content !== "users" && text.length > MAP_CHARACTERS_MAX) throw tooLongError(name);
+  if (text.length > USERS_CHARACTERS_MAX) {
+    throw invalidFileError(name, "it has more than 250 million characters; check what wrote it");
   }
 }
 

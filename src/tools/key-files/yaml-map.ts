@@ -17,7 +17,7 @@ import {
   type Scalar,
   type YAMLMap,
 } from "yaml";
-import { Budget } from "./budget.ts";
+import { Budget, type MapContent } from "./budget.ts";
 import { invalidFileError, MalformedFileError, repeatedKeyError } from "./errors.ts";
 import { bytesOfBase64, bytesOfText, type MapEntry } from "./key-value.ts";
 import { DEPTH_MAX, isEmptyScalar, YamlParts } from "./yaml-parts.ts";
@@ -49,31 +49,38 @@ export class YamlMap {
    * @param text the whole file, with line feeds as line ends
    * @param name the name of the file in errors
    */
-  constructor(text: string, name: string) {
+  constructor(text: string, name: string, content: MapContent) {
     this.#text = text;
-    this.#budget = new Budget(name);
-    this.#parts = new YamlParts(text, name, this.#budget);
+    this.#budget = new Budget(text, name, content);
+    this.#parts = new YamlParts(text, name, this.#budget, content);
   }
 
   /**
    * Yields the entries in the order of the file, and then the entries that `<<` merges in. A scalar
-   * value is as it was typed, and any other value is JSON.
+   * value is as it was typed, and any other value is JSON. A long section of a file of users comes
+   * as several entries with the same key.
    *
    * @throws KeyFileError
    */
   *entries(): Generator<MapEntry> {
     const takenNames = new Set<string>();
     const mergedNodes: ResolvedNode[] = [];
+    let previousOffset = -1;
     for (const part of this.#parts.read()) {
       if (!isMap(part)) throw new MalformedFileError(this.#locationOf(part), EXPECTED_MAP);
       this.#bindAliasesAndCheck(part, []);
+      // A part continues a section if it begins with the very key with which the last part began.
+      const offset = part.items[0]?.key.range[0] ?? -1;
+      let isContinued = offset === previousOffset;
+      previousOffset = offset;
       for (const field of this.#writtenFields(part)) {
         if (isMerge(field)) {
           mergedNodes.push(field.value);
           continue;
         }
         takenNames.add(field.name.source);
-        yield this.#entryOf(field);
+        yield { ...this.#entryOf(field), isContinued };
+        isContinued = false;
       }
     }
 

@@ -7,6 +7,9 @@
  *
  * What cannot be split that way, such as one large value, has a limit. Memory is estimated as
  * "weight", whose unit is the memory of one short token.
+ *
+ * A file of users has only two entries, its sections. So these are split too, and a long section is
+ * in several parts. That file has no limit on its weight (`budget.ts`).
  */
 import {
   Composer,
@@ -19,7 +22,7 @@ import {
   Parser,
   type YAMLError,
 } from "yaml";
-import { type Budget, TOO_LARGE_ADVICE } from "./budget.ts";
+import { type Budget, type MapContent, TOO_LARGE_ADVICE } from "./budget.ts";
 import { invalidFileError, locationOf, MalformedFileError } from "./errors.ts";
 import { countOf } from "./text-pieces.ts";
 
@@ -54,6 +57,7 @@ const COMPOSER_OPTIONS = {
 export class YamlParts {
   readonly #text: string;
   readonly #name: string;
+  readonly #content: MapContent;
   readonly #lines = new LineCounter();
   readonly #parser: Parser;
 
@@ -68,8 +72,9 @@ export class YamlParts {
    * @param name the name of the file in errors
    * @param budget is charged one node for each line
    */
-  constructor(text: string, name: string, budget: Budget) {
+  constructor(text: string, name: string, budget: Budget, content: MapContent) {
     this.#text = text;
+    this.#content = content;
     this.#name = name;
     this.#lines.addNewLine(0);
     this.#parser = new Parser((offset) => {
@@ -119,6 +124,7 @@ export class YamlParts {
   #weigh(lexeme: string): void {
     this.#partWeight += weightOf(lexeme);
     if (lexeme.startsWith("&")) this.#partHasAnchor = true;
+    if (this.#content === "users") return;
     if (this.#anchoredWeight + this.#partWeight <= HELD_WEIGHT_MAX) return;
     throw invalidFileError(
       this.locationAt(this.#parser.offset),
@@ -128,20 +134,11 @@ export class YamlParts {
 
   /** Ends the current part, and returns it as one map. Returns nothing if it cannot end yet. */
   #takeFinishedEntries(): ParsedNode[] {
-    // The parser's stack has the document, and then the document's top-level node.
-    const map = this.#parser.stack[1];
-    // Only a map in the indented style is split. Its last entry may be unfinished, and so stays in
-    // the parser.
-    if (map?.type !== "block-map" || map.items.length < 2) return [];
-    // Until the last entry has a key, which its separator `sep` shows, the parser may still add a
-    // comment to the entry before it.
-    if (map.items.at(-1)!.sep === undefined) return [];
-    const finishedMap = { ...map, items: map.items.splice(0, map.items.length - 1) };
-
-    // The library measures the length of a map's first key from the offset of the map, so that
-    // offset must move to the entry that is left.
-    const { start, key, sep } = map.items[0]!;
-    map.offset = (start[0] ?? key ?? sep![0]!).offset;
+    // The parser's stack has the document, its top-level node, and then the value being read.
+    const [, map, value] = this.#parser.stack;
+    let finishedMap = maybeSplitOff(map);
+    if (this.#content === "users") finishedMap ??= maybeSplitOffSection(map, value);
+    if (finishedMap === undefined) return [];
 
     if (this.#partHasAnchor) this.#anchoredWeight += this.#partWeight;
     this.#partWeight = 0;
@@ -193,6 +190,39 @@ export class YamlParts {
 /** Whether nothing was typed for this node, as for the value in `key:`. */
 export function isEmptyScalar(node: ParsedNode): boolean {
   return isScalar(node) && node.type === "PLAIN" && node.source === "";
+}
+
+/** Removes the finished entries from a map that is being parsed, and returns them as a map. */
+function maybeSplitOff(map: CST.Token | undefined): CST.BlockMap | undefined {
+  // Only a map in the indented style is split. Its last entry may be unfinished, and so stays in
+  // the parser.
+  if (map?.type !== "block-map" || map.items.length < 2) return undefined;
+  // Until the last entry has a key, which its separator `sep` shows, the parser may still add a
+  // comment to the entry before it.
+  if (map.items.at(-1)!.sep === undefined) return undefined;
+  const finishedMap = { ...map, items: map.items.splice(0, map.items.length - 1) };
+
+  // The library measures the length of a map's first key from the offset of the map, so that
+  // offset must move to the entry that is left.
+  const { start, key, sep } = map.items[0]!;
+  map.offset = (start[0] ?? key ?? sep![0]!).offset;
+  return finishedMap;
+}
+
+/**
+ * Removes the finished entries from `section`, which is the value of the only entry of `map`.
+ * Returns a map in which they are the value of that entry.
+ */
+function maybeSplitOffSection(
+  map: CST.Token | undefined,
+  section: CST.Token | undefined,
+): CST.BlockMap | undefined {
+  if (map?.type !== "block-map" || map.items.length !== 1) return undefined;
+  const entry = map.items[0]!;
+  // An alias of a split section would stand for only its last part.
+  if (entry.sep === undefined || entry.sep.some(({ type }) => type === "anchor")) return undefined;
+  const value = maybeSplitOff(section);
+  return value === undefined ? undefined : { ...map, items: [{ ...entry, value }] };
 }
 
 /** Estimates a lexeme's memory. The library splits a scalar into its lines, so each line counts. */

@@ -1,16 +1,8 @@
 /**
  * Plans the steps that make the users and roles of a cluster equal to those of a file
  * (docs/operate/import.md#users-and-roles). `walnut auth import` calls `readUsersFile` and
- * `readCluster` first, and then `planSteps`, `checkSteps` and `applySteps`. Planning does no I/O.
- *
- * The Auth service changes one thing at a time, so clients see each state in between. The order of
- * the steps therefore keeps these invariants:
- *
- * - All grants come before all revocations. What a user may do both before and after the plan, it
- *   may do at all times.
- * - A user is created before the role of the same name, and deleted before that role. If only the
- *   role exists, `check-steps.ts` assumes that the user was deleted on purpose, and does not create
- *   it again. So an interrupted import must not leave only the role.
+ * `readCluster` first, and then `planSteps`, `orderSteps`, `checkSteps` and `applySteps`. Planning
+ * does no I/O.
  */
 import { type Access, type Permission, type Permissions, sortedByName, unionOf } from "./access.ts";
 
@@ -32,20 +24,30 @@ export type Step =
 /** What happens to the cluster's users and roles that the file does not list. */
 export type UnlistedPolicy = "keep" | "prune";
 
-/** The order in which the kinds of steps are applied. */
+/**
+ * The order of the kinds of steps, as far as `order-steps.ts` lets no step wait. Users lose their
+ * roles first, so that even an interrupted import has locked the leavers out.
+ *
+ * A user is created before the role of the same name, and deleted before that role. If only the
+ * role exists, `check-steps.ts` assumes that the user was deleted on purpose, and does not create
+ * it again. So an interrupted import must not leave only the role of a listed user.
+ */
 const STEP_ORDER: readonly Step["kind"][] = [
+  "delete user",
+  "revoke role",
+  "delete role",
   "create user",
   "create role",
   "grant permission",
   "grant role",
-  "revoke role",
-  "delete user",
   "revoke permission",
   "reduce permission",
-  "delete role",
 ];
 
-/** Returns the steps from the cluster's access (`present`) to the file's (`listed`), in order. */
+/**
+ * Returns the steps from the cluster's access (`present`) to the file's (`listed`). Only
+ * `orderSteps` makes them safe to apply.
+ */
 export function planSteps(present: Access, listed: Access, unlisted: UnlistedPolicy): Step[] {
   const wanted = unlisted === "prune" ? withRolesNamedAfterUsers(listed, present) : listed;
   const steps = [

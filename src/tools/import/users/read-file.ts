@@ -13,8 +13,8 @@
  * ```
  *
  * The file is parsed by the reader of key files (`tools/key-files/`), which are the input of
- * `walnut import`. So the same encodings and limits apply. That reader sees a map with the keys
- * `roles` and `users`, and returns the value of each section as JSON.
+ * `walnut import`. So the same encodings apply. That reader sees a map with the keys `roles` and
+ * `users`, and returns the value of each section as JSON, a long section in several parts.
  */
 import { isOpenPrefix } from "../../../base/input/open-prefix.ts";
 import { EVERYTHING_FROM, type KeyRange, prefixEnd } from "../../../base/key-ranges.ts";
@@ -47,7 +47,7 @@ export interface UsersFile {
 /**
  * Reads and checks a users file.
  *
- * @param entries the file as `readKeyFile` or `readKeyStream` yields it
+ * @param entries the file as `readKeyFile` or `readKeyStream` yields it for the content `users`
  * @param name the name of the file in errors
  * @param unlisted with `prune`, the file must have both sections
  * @throws KeyFileError
@@ -72,19 +72,20 @@ export async function readUsersFile(
     );
   }
 
-  const roles = readRoles(namedEntries(sections.get("roles")));
-  const userEntries = namedEntries(sections.get("users"));
+  const roles = readRoles(sections.get("roles") ?? new Map());
+  const userEntries = sections.get("users") ?? new Map<string, FileValue>();
   return {
     access: { roles, users: readUsers(userEntries, roles) },
     listsRootUser: userEntries.has(ROOT),
   };
 }
 
+/** Returns the users and the roles by their section and their name. */
 async function readSections(
   entries: AsyncIterable<readonly FileKeyValue[]>,
   name: string,
-): Promise<Map<string, FileValue>> {
-  const sections = new Map<string, FileValue>();
+): Promise<Map<string, Map<string, FileValue>>> {
+  const sections = new Map<string, Map<string, FileValue>>();
   for await (const batch of entries) {
     for (const { key, value, line } of batch) {
       const section = Buffer.from(key).toString();
@@ -92,7 +93,10 @@ async function readSections(
         new FileValue(null, locationOf(name, line)).reject(unknownFieldText(section, SECTIONS));
       }
       const content = parseSection(Buffer.from(value).toString());
-      sections.set(section, new FileValue(content, `${name}, in ${section}`));
+      addEntries(
+        new FileValue(content, `${name}, in ${section}`),
+        sections.getOrInsert(section, new Map()),
+      );
     }
   }
   return sections;
@@ -119,13 +123,13 @@ function parseSection(text: string): unknown {
   }
 }
 
-/** Returns the users or the roles of a section by name. A missing section has none. */
-function namedEntries(section: FileValue | undefined): Map<string, FileValue> {
-  const entries = section?.entries() ?? new Map<string, FileValue>();
-  for (const [name, entry] of entries) {
+/** Adds the users or the roles in one part of a section to those of its earlier parts. */
+function addEntries(part: FileValue, entries: Map<string, FileValue>): void {
+  for (const [name, entry] of part.entries()) {
     if (name === "" || !name.isWellFormed()) entry.reject("this cannot be a name");
+    if (entries.has(name)) entry.reject("the name is also in an earlier line; remove one of them");
+    entries.set(name, entry);
   }
-  return entries;
 }
 
 function readRoles(entries: ReadonlyMap<string, FileValue>): Map<string, Permissions> {

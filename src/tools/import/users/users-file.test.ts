@@ -6,7 +6,7 @@ import * as fc from "fast-check";
 import { escapeLines } from "../../../base/display/control-characters.ts";
 import { prefixEnd } from "../../../base/key-ranges.ts";
 import { readKeyStream } from "../../key-files/read-keys.ts";
-import { type Access, ACCESS_TYPES, hasAnyKey, permissionsOf } from "./access.ts";
+import { type Access, ACCESS_TYPES, hasAnyKey, type Permissions, permissionsOf } from "./access.ts";
 import { checkSteps } from "./check-steps.ts";
 import { planSteps, type UnlistedPolicy } from "./plan-steps.ts";
 import { readUsersFile, type UsersFile } from "./read-file.ts";
@@ -24,7 +24,7 @@ users:
 
 function read(content: string | Buffer, unlisted: UnlistedPolicy = "prune"): Promise<UsersFile> {
   return readUsersFile(
-    readKeyStream(Readable.from([Buffer.from(content)]), "users"),
+    readKeyStream(Readable.from([Buffer.from(content)]), "users", { content: "users" }),
     "users",
     unlisted,
   );
@@ -121,6 +121,32 @@ test("the file of any users and roles is read as the same again", async () => {
     },
   );
   await fc.assert(property);
+});
+
+test("an exported file is read back even if it has many roles, a large role and long names", async () => {
+  const permissionsFor = (role: string, length: number): Permissions =>
+    permissionsOf(
+      Array.from({ length }, (_, index) => {
+        const key = Buffer.from(`/${role}/app${index}/`);
+        return { type: "readwrite", key, rangeEnd: prefixEnd(key) };
+      }),
+    );
+  const names = [...Array.from({ length: 500 }, (_, index) => `team${index}`), "n".repeat(2_000)];
+  const roles = new Map(names.map((name) => [name, permissionsFor(name, 2)]));
+  roles.set("large", permissionsFor("large", 20_000));
+  const access = { roles, users: new Map(names.map((name) => [name, new Set([name])])) };
+  const file = await read(usersFileText(access));
+  assert.deepEqual(planSteps(access, file.access, "prune"), []);
+});
+
+test("a long section, which is parsed in parts, has the same aliases and errors", async () => {
+  const users = Array.from({ length: 1_000 }, (_, index) => `  u${index}: *member # note\n`);
+  const text = `${SHOP.replace('"007":', '"007": &member')}${users.join("")}`;
+  const { access } = await read(text);
+  assert.deepEqual([access.users.size, access.users.get("u999")], [1_001, new Set(["shop"])]);
+  await assert.rejects(read(`${text}  u0: {}\n`), /in users, u0: the name is also in an earlier/);
+  await assert.rejects(read(`${text}users:\n  last: {}\n`), /line 1009.*also in an earlier line/);
+  await assert.rejects(read(text.replace("u700: *member", "u700: a: b")), /line 709: invalid YAML/);
 });
 
 test("root is not created, because it could never get a password", async () => {

@@ -16,12 +16,15 @@ const PLAIN_TEXT = /^[a-z/][\w/.@-]*$/i;
 /** Some version of YAML reads each of these words as a boolean or as null. */
 const RESERVED_WORD = /^(?:true|false|null|yes|no|on|off|y|n)$/i;
 
+/** YAML allows about this many characters in a key that is not marked with `?`. */
+const UNMARKED_KEY_CHARACTERS_MAX = 1_000;
+
 /** Returns the whole users file, sorted by name. */
 export function usersFileText({ users, roles }: Access): string {
   const lines = [HEADER, roles.size === 0 ? "roles: {}" : "roles:"];
   for (const [name, permissions] of sortedByName(roles)) {
     lines.push(
-      `  ${scalarText(name)}:`,
+      ...nameLines(name),
       permissions.size === 0 ? "    permissions: []" : "    permissions:",
     );
     for (const [, permission] of sortedByName(permissions)) {
@@ -32,9 +35,15 @@ export function usersFileText({ users, roles }: Access): string {
   lines.push(users.size === 0 ? "users: {}" : "users:");
   for (const [name, roleNames] of sortedByName(users)) {
     const roleList = [...roleNames].sort().map(scalarText).join(", ");
-    lines.push(`  ${scalarText(name)}:`, `    roles: [${roleList}]`);
+    lines.push(...nameLines(name), `    roles: [${roleList}]`);
   }
   return `${lines.join("\n")}\n`;
+}
+
+/** Returns the lines that begin the entry of a user or a role. */
+function nameLines(name: string): string[] {
+  const text = scalarText(name);
+  return text.length > UNMARKED_KEY_CHARACTERS_MAX ? [`  ? ${text}`, "  :"] : [`  ${text}:`];
 }
 
 /** Returns a permission as a map on one line, such as `{ access: read, prefix: /shop/ }`. */

@@ -208,7 +208,7 @@ export function describeDeployments(
         [twice, /"\/shop\/z" is in two sources: a=b\.yaml, line 2 and twice\.yaml, line 2/],
         [
           `${file("failed.yaml", "")}=/shop/secrets/`,
-          /failed\.yaml has no keys, so --prune would delete/,
+          /failed\.yaml has no keys, so --prune would delete the keys that this source is meant to supply/,
         ],
         ["site", /site has no keys for "\/shop\/"/],
         ["site=/files/", /the destination is not below \/shop\//],

@@ -217,9 +217,18 @@ export function describeImport(
       assert.deepEqual([code, /name it with --endpoints/.test(stderr)], [1, true]);
     });
 
+    void it("makes one plan of thousands of files", async () => {
+      const files = Array.from({ length: 3_000 }, (_, n) => file(`t${n}.yaml`, `/t/${n}: basic`));
+      const { stdout, stderr } = await importInto(usual, ...files, "--dry-run");
+      assert.match(stdout, /^Plan: 3,?000 keys to create/m, stderr);
+    });
+
     void it("names a source that does not exist", async () => {
       for (const word of ["absent", "absent=/app/secrets/"]) {
-        assert.match((await importInto(usual, word)).stderr, /: absent: no such file or directory/);
+        assert.match(
+          (await importInto(usual, word)).stderr,
+          /KEY_FILE_INVALID: absent: no such file or directory/,
+        );
       }
     });
 

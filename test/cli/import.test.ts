@@ -9,7 +9,7 @@ import * as fc from "fast-check";
 import { escapeLines } from "../../src/base/display/control-characters.ts";
 import { nodePlatform } from "../../src/base/platform/node/exports.ts";
 import { KeyMapWriter } from "../../src/cli/export/key-map.ts";
-import { sortKeyValues } from "../../src/tools/import/sort-key-values.ts";
+import { sortedSource } from "../../src/tools/import/sort-key-values.ts";
 import type { FileKeyValue, KeyAndValue } from "../../src/tools/key-files/key-value.ts";
 import { readKeyStream } from "../../src/tools/key-files/read-keys.ts";
 import { Omissions } from "../../src/tools/kubernetes/omissions.ts";
@@ -22,6 +22,8 @@ import { describeImport } from "./import-scenarios.ts";
 describeImport("Walnut", walnut);
 describeDeployments("Walnut", walnut);
 describeRaces("Walnut", walnut);
+
+const TEMPORARY = { disk: nodePlatform().disk, directory: tmpdir() };
 
 const hex = ({ key, value }: KeyAndValue): string[] =>
   [key, value].map((bytes) => Buffer.from(bytes).toString("hex"));
@@ -91,12 +93,41 @@ test("unsorted keys that do not fit into memory come back in order, each with it
     }
   }
   let next = 0;
-  for await (const pairs of sortKeyValues(
-    { disk: nodePlatform().disk, directory: tmpdir() },
-    "keys",
-    shuffled(),
-  )) {
+  for await (const pairs of sortedSource(TEMPORARY, [{ name: "keys", batches: shuffled() }])
+    .batches) {
     for (const pair of pairs) assert.deepEqual(hex(pair), hex(pairOf(next++, 0)));
   }
   assert.equal(next, count);
+});
+
+test("the keys of several files come back in order, and only a key with a lease may be in two", async () => {
+  const anyKey = fc.array(fc.constantFrom(0, 1, 255), { minLength: 1, maxLength: 7 });
+  const anyFile = fc.uniqueArray(fc.tuple(anyKey, fc.constantFrom(0n, 1n, 1n)), {
+    minLength: 1,
+    selector: ([key]) => key.join(),
+  });
+  const property = fc.property(fc.array(anyFile, { minLength: 1, maxLength: 4 }), async (lists) => {
+    const files = lists.map((list, file) =>
+      list.map(([key, lease]) => ({ key: Buffer.from(key), value: Buffer.of(file), lease })),
+    );
+    const sources = files.map((pairs, file) => ({ name: `file${file}`, batches: once(pairs) }));
+    const reading = Array.fromAsync(sortedSource(TEMPORARY, sources).batches);
+
+    const expected = files.flat().filter(({ lease }) => lease === 0n);
+    if (new Set(expected.map((pair) => hex(pair)[0])).size < expected.length) {
+      await assert.rejects(reading, /is in two sources: file\d and file\d/);
+      return;
+    }
+    const found = (await reading).flat();
+    const allKeys = new Set(files.flat().map((pair) => hex(pair)[0]!));
+    assert.deepEqual(
+      found.map((pair) => hex(pair)[0]),
+      [...allKeys].sort(),
+    );
+    assert.deepEqual(
+      found.filter(({ lease }) => lease === 0n).map(hex),
+      expected.sort((a, b) => a.key.compare(b.key)).map(hex),
+    );
+  });
+  await fc.assert(property);
 });

@@ -4,13 +4,16 @@
  * gives a file or a directory a destination of its own.
  */
 import { existsSync } from "node:fs";
+import { tmpdir } from "node:os";
 import type { Disk } from "../../base/platform/disk.ts";
 import { mergedSource, movedSource } from "../../tools/import/combine-sources.ts";
 import { type EmptySource, reportIfEmpty } from "../../tools/import/empty-source.ts";
 import { ImportError } from "../../tools/import/errors.ts";
 import type { KeySource } from "../../tools/import/key-source.ts";
+import { sortedSource } from "../../tools/import/sort-key-values.ts";
+import { invalidFileError } from "../../tools/key-files/errors.ts";
 import type { Clients } from "../connection/client-flags.ts";
-import { type AnySource, anySourceAt, withKeys } from "../sources/any-source.ts";
+import { type AnySource, anySourceAt, unsortedKeysOf, withKeys } from "../sources/any-source.ts";
 import type { ReadingPlatform } from "../sources/damage-notes.ts";
 import type { DatabaseFlags } from "../sources/backup-flags.ts";
 
@@ -71,7 +74,7 @@ export async function listSources(
 function rejectMissingPath(word: string): void {
   const [path = ""] = word.split("=", 1);
   if (word === "-" || path.includes(":") || existsSync(word)) return;
-  throw new ImportError("IMPORT_REFUSED", `${path}: no such file or directory`);
+  throw invalidFileError(path, "no such file or directory");
 }
 
 /**
@@ -117,20 +120,40 @@ export function withSourceList<Value>(
   { flags, clientsFor, onEmpty }: SourceListOptions,
   work: (keys: KeySource) => Promise<Value>,
 ): Promise<Value> {
+  const prefixOf = ({ destination }: ListedSource): string =>
+    destination === undefined ? (flags.prefix ?? "") : "";
+
+  /** Watches the keys of a source for being empty, and gives them their names in the cluster. */
+  function prepare(listed: ListedSource, keys: KeySource): KeySource {
+    const prefix = prefixOf(listed);
+    const to = Buffer.from(listed.destination ?? clusterPrefixOf(flags));
+    const batches = reportIfEmpty(keys, prefix, onEmpty);
+    return movedSource({ ...keys, batches }, Buffer.from(prefix), to);
+  }
+
+  // There may be thousands of files. They are sorted together, and only one is open at a time.
+  const files: KeySource[] = [];
+  const others: ListedSource[] = [];
+  for (const listed of list) {
+    if (listed.source.kind === "keys") {
+      files.push(prepare(listed, unsortedKeysOf(listed.source, Buffer.from(prefixOf(listed)))));
+    } else {
+      others.push(listed);
+    }
+  }
+
   // `withKeys` keeps a source open only during its callback, so that callback opens the next
   // source.
-  async function openNext(opened: readonly KeySource[]): Promise<Value> {
-    if (opened.length === list.length) return work(mergedSource(opened));
+  async function openFrom(index: number, opened: readonly KeySource[]): Promise<Value> {
+    const listed = others[index];
+    if (listed === undefined) return work(mergedSource(opened));
 
-    const { source, destination } = list[opened.length]!;
-    const prefix = destination === undefined ? (flags.prefix ?? "") : "";
-    const from = Buffer.from(prefix);
-    const to = Buffer.from(destination ?? clusterPrefixOf(flags));
-    const keysOptions = { flags, prefix: from, clients: clientsFor(source) };
-    return withKeys(platform, source, keysOptions, (keys) => {
-      const batches = reportIfEmpty(keys, prefix, onEmpty);
-      return openNext([...opened, movedSource({ ...keys, batches }, from, to)]);
-    });
+    const prefix = Buffer.from(prefixOf(listed));
+    const keysOptions = { flags, prefix, clients: clientsFor(listed.source) };
+    return withKeys(platform, listed.source, keysOptions, (keys) =>
+      openFrom(index + 1, [...opened, prepare(listed, keys)]),
+    );
   }
-  return openNext([]);
+  const temporary = { disk: platform.disk, directory: tmpdir() };
+  return openFrom(0, files.length === 0 ? [] : [sortedSource(temporary, files)]);
 }

@@ -18,7 +18,7 @@ import { DatabaseFile } from "../../tools/database-view/database-file.ts";
 import { openKeyValues } from "../../tools/database-view/open.ts";
 import type { KeyValueSource } from "../../tools/database-view/key-value-source.ts";
 import type { KeySource, SourceKeyValue } from "../../tools/import/key-source.ts";
-import { sortKeyValues } from "../../tools/import/sort-key-values.ts";
+import { sortedSource } from "../../tools/import/sort-key-values.ts";
 import { SourceError } from "../../tools/inspect/source-parts.ts";
 import { findSource, type Source } from "../../tools/inspect/source.ts";
 import { HiddenPaths } from "../../tools/key-files/hidden-paths.ts";
@@ -47,10 +47,16 @@ const PRIVATE_KEY_MARKERS = [
   ["ca.pem", "cert.pem", "key.pem"],
 ];
 
+/** A YAML or JSON map, JSON lines, a directory with a file for each key, or standard input. */
+interface KeyFileSource {
+  readonly kind: "keys";
+  readonly given: string;
+  readonly isDirectory?: boolean;
+}
+
 export type AnySource =
   | Source
-  /** A YAML or JSON map, JSON lines, a directory with a file for each key, or standard input. */
-  | { readonly kind: "keys"; readonly given: string }
+  | KeyFileSource
   /** A cluster directory, which stands for its running cluster. */
   | { readonly kind: "cluster"; readonly given: string };
 
@@ -130,7 +136,7 @@ async function directorySourceAt(
 
   // An empty directory is more likely a disk that is not mounted than an empty set of keys.
   const isEmpty = readdirSync(given).length === 0;
-  return isEmpty ? source : { kind: "keys", given };
+  return isEmpty ? source : { kind: "keys", given, isDirectory: true };
 }
 
 /** @param has whether the directory has a file with this name */
@@ -153,7 +159,10 @@ export async function withKeys<Value>(
   work: (keys: KeySource) => Promise<Value>,
 ): Promise<Value> {
   const { prefix } = options;
-  if (source.kind === "keys") return work(keysOfFile(platform.disk, source.given, prefix));
+  if (source.kind === "keys") {
+    const temporary = { disk: platform.disk, directory: tmpdir() };
+    return work(sortedSource(temporary, [unsortedKeysOf(source, prefix)]));
+  }
   if (source.kind === "cluster") return withClusterKeys(platform, source.given, prefix, work);
   return withDatabaseKeys(platform, source, options, work);
 }
@@ -223,8 +232,14 @@ export async function* keysOf(
   }
 }
 
-/** Reads a source of the kind `keys`, and sorts it with the help of temporary files. */
-function keysOfFile(disk: Disk, given: string, prefix: Uint8Array): KeySource {
+/**
+ * Returns the keys of a file in the file's order, for `sortedSource`. The file is opened only when
+ * its first batch is read.
+ */
+export function unsortedKeysOf(
+  { given, isDirectory }: KeyFileSource,
+  prefix: Uint8Array,
+): KeySource {
   const isStandardInput = given === STANDARD_INPUT;
   const name = isStandardInput ? "standard input" : given;
   const hiddenPaths = new HiddenPaths();
@@ -259,6 +274,7 @@ function keysOfFile(disk: Disk, given: string, prefix: Uint8Array): KeySource {
     }
   }
 
-  const batches = sortKeyValues({ disk, directory: tmpdir() }, name, readUnsorted());
+  const batches = readUnsorted();
+  if (isDirectory !== true) return { name, batches };
   return { name, batches, isLeftOut: (key) => hiddenPaths.covers(key) };
 }

@@ -17,21 +17,23 @@ type Batches = AsyncGenerator<readonly SourceKeyValue[]>;
 
 /**
  * Returns the source with the prefix `from` of each key replaced by `to`. All keys must begin with
- * `from`, so the move keeps their order.
+ * `from`, so the move keeps their order. The source need not be sorted yet.
  *
  * A prefix that does not end with a separator can split a name or join two: `mode` below `/shop`
  * would become `/shopmode`. Reading such a key throws an `ImportError`.
  */
 export function movedSource(source: KeySource, from: Uint8Array, to: Uint8Array): KeySource {
   if (equalBytes(from, to)) return source;
+  const { name, isLeftOut } = source;
+  const batches = movedBatches(source, from, to);
+  if (isLeftOut === undefined) return { name, batches };
 
   // `isLeftOut` tells whether a key belongs to a hidden file that the source has skipped. Callers
   // ask about a moved key, while the source knows only the original key.
-  const isLeftOut = (key: Uint8Array): boolean => {
-    if (source.isLeftOut === undefined || !equalBytes(key.subarray(0, to.length), to)) return false;
-    return source.isLeftOut(Buffer.concat([from, key.subarray(to.length)]));
-  };
-  return { name: source.name, batches: movedBatches(source, from, to), isLeftOut };
+  const isMovedKeyLeftOut = (key: Uint8Array): boolean =>
+    equalBytes(key.subarray(0, to.length), to) &&
+    isLeftOut(Buffer.concat([from, key.subarray(to.length)]));
+  return { name, batches, isLeftOut: isMovedKeyLeftOut };
 }
 
 async function* movedBatches(source: KeySource, from: Uint8Array, to: Uint8Array): Batches {
@@ -61,19 +63,25 @@ async function* movedBatches(source: KeySource, from: Uint8Array, to: Uint8Array
  */
 export function mergedSource(sources: readonly KeySource[]): KeySource {
   if (sources.length === 1) return sources[0]!;
+  return combinedSource(sources, mergedBatches(sources));
+}
+
+/** Returns the source that stands for several sources, given the batches of all their keys. */
+export function combinedSource(sources: readonly KeySource[], batches: Batches): KeySource {
+  const withHiddenFiles = sources.filter(({ isLeftOut }) => isLeftOut !== undefined);
   return {
     name: sources.map(({ name }) => name).join(", "),
-    batches: mergedBatches(sources),
-    isLeftOut: (key) => sources.some((source) => source.isLeftOut?.(key)),
+    batches,
+    isLeftOut: (key) => withHiddenFiles.some(({ isLeftOut }) => isLeftOut!(key)),
   };
 }
 
-/** Merges in halves, so that a key is compared only a few times even with hundreds of files. */
+/** Merges in halves, so that a key is compared only a few times. */
 async function* mergedBatches(sources: readonly KeySource[]): Batches {
   if (sources.length === 1) {
     const { name, batches } = sources[0]!;
     for await (const batch of batches) {
-      yield batch.map((keyValue) => ({ ...keyValue, sourceName: name }));
+      yield batch.map((keyValue) => ({ sourceName: name, ...keyValue }));
     }
     return;
   }
@@ -90,7 +98,7 @@ async function* mergedBatches(sources: readonly KeySource[]): Batches {
  *
  * @throws ImportError if both sides have the key without a lease
  */
-function chooseKeyValue({ key, a, b }: Match): SourceKeyValue {
+export function chooseKeyValue({ key, a, b }: Match): SourceKeyValue {
   if (a?.lease !== 0n) return (b ?? a)!;
   if (b?.lease !== 0n) return a;
   const finding = `the key ${quoteBytes(key)} is in two sources: ${locationOfKey("", a)} and ${locationOfKey("", b)}`;

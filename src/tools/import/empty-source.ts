@@ -3,8 +3,8 @@
  * keys. Keys with a lease do not count, because they are never imported.
  *
  * An empty source usually comes from a wrong prefix, or from a command that failed to write the
- * file. After a merge with other sources nobody would notice it, and all keys that it should have
- * had would count as deleted. So each source is watched separately.
+ * file. After a merge with other sources nobody would notice it, and the keys that it is meant to
+ * supply would count as deleted. So each source is watched separately.
  */
 import { ImportError } from "./errors.ts";
 import type { KeySource, SourceKeyValue } from "./key-source.ts";
@@ -41,7 +41,10 @@ export async function* reportIfEmpty(
  */
 export function checkEmptyImportSource(empty: EmptySource, isPruning: boolean): string | undefined {
   if (isPruning) {
-    throw emptySourceError(empty, ", so --prune would delete all keys that it should have");
+    throw emptySourceError(
+      empty,
+      ", so --prune would delete the keys that this source is meant to supply",
+    );
   }
   if (empty.hasLeasedKeys) return undefined;
   if (empty.prefix !== "") throw emptySourceError(empty);

@@ -13,14 +13,17 @@ export interface SourceKeyValue extends KeyAndValue {
   readonly lease: bigint;
   /** The line of the key, if the source is a file. */
   readonly line?: number;
-  /** The name of the source that has the key, if several sources were merged. */
+  /** The name of the source that has the key, if it is a file or was merged with others. */
   readonly sourceName?: string | undefined;
 }
 
 export interface KeySource {
   /** The name of the source in messages, such as its path or URL. */
   readonly name: string;
-  /** The key-values in ascending order of the keys. No batch is empty. They can be read once. */
+  /**
+   * The key-values in ascending order of the keys, except in a file that `sortedSource` has not
+   * sorted yet. No batch is empty. They can be read once.
+   */
   readonly batches: AsyncGenerator<readonly SourceKeyValue[]>;
   /**
    * Whether the key belongs to a hidden file, such as `.env`, that was skipped while a directory

@@ -111,6 +111,7 @@ export class ImportPlan {
   #undoRequestBytes = 0;
   /** The names that the records refer to by index. */
   readonly #sourceNames: (string | undefined)[] = [];
+  readonly #indexBySourceName = new Map<string | undefined, number>();
   readonly #spool: Spool;
   /** Runs the garbage collector now and then, so that the buffers of old records are freed. */
   readonly #collector = new BufferCollector();
@@ -217,14 +218,15 @@ export class ImportPlan {
   /** Writes the record of a key into `records`. */
   #encode(planned: PlannedKey, records: Buffer, offset: number): void {
     const { kind, key, before, after, modRevision, sourceName, line } = planned;
-    if (!this.#sourceNames.includes(sourceName)) this.#sourceNames.push(sourceName);
+    const sourceIndex = this.#indexBySourceName.getOrInsert(sourceName, this.#sourceNames.length);
+    this.#sourceNames[sourceIndex] = sourceName;
 
     records.writeDoubleLE(modRevision, offset);
     records.writeDoubleLE(line, offset + 8);
     records.writeInt32LE(key.length, offset + 16);
     records.writeInt32LE(before?.length ?? NO_VALUE, offset + 20);
     records.writeInt32LE(after?.length ?? NO_VALUE, offset + 24);
-    records.writeInt32LE(this.#sourceNames.indexOf(sourceName), offset + 28);
+    records.writeInt32LE(sourceIndex, offset + 28);
     records[offset + 32] = KINDS.indexOf(kind);
 
     const keyEnd = offset + HEADER_BYTES + key.length;

@@ -34,7 +34,7 @@ import {
 } from "./segment-files.ts";
 import { readContents, type ContentsOptions, type WalContents } from "./read.ts";
 import type { LogEnd } from "./reading/reader.ts";
-import { copyBytes, truncateDamagedTail } from "./repair.ts";
+import { copyBytes, truncateDamagedTail, wasRepaired } from "./repair.ts";
 import { segmentsFrom } from "./segment-names.ts";
 import { removeStalePipelineFiles } from "./writing/segment-pipeline.ts";
 import { WalWriter } from "./writer.ts";
@@ -102,7 +102,12 @@ export async function openWalWithin(
 
     // 3. Truncate a torn end, so that new records follow the last valid record.
     const lastSegment = segments.at(-1)!;
-    if (end.damagedTail !== undefined) {
+    if (await wasRepaired(disk, directory, end.damagedTail)) {
+      log.warn("a repair has cut a torn end off the WAL: continuing after the last whole entry", {
+        segment: lastSegment.name,
+        "last-index": end.damagedTail!.lastIndex,
+      });
+    } else if (end.damagedTail !== undefined) {
       log.warn("the WAL has a damaged end", { ...end.damagedTail });
     }
     const repair = await truncateDamagedTail(disk, directory, lastSegment, end);

@@ -107,6 +107,22 @@ export async function truncateDamagedTail(
   return { ...report, changed: true, brokenCopy };
 }
 
+/**
+ * Whether the log's torn end has been cut off already. Such a log still reads as torn: a repair
+ * leaves no zeros after the last record, so that the next start learns of the loss. The repair
+ * shows only in its `.broken` copy of the segment, which still has the bytes that were cut off.
+ */
+export async function wasRepaired(
+  disk: Disk,
+  directory: string,
+  tail: DamagedTail | undefined,
+): Promise<boolean> {
+  // A `short-file` is a segment that ends with its last record, without the usual zeros.
+  if (tail?.kind !== "short-file") return false;
+  const copy = await disk.stat(joinPath(directory, brokenName(tail.segment)));
+  return copy !== undefined && copy.size > tail.offset;
+}
+
 /** Copies the first `size` bytes of a file to the same offsets of another file, or of itself. */
 export async function copyBytes(from: DiskFile, to: DiskFile, size: number): Promise<void> {
   const buffer = new Uint8Array(Math.min(size, START_CHUNK_BYTES));

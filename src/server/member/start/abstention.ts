@@ -76,15 +76,13 @@ export class Abstention {
   /** Whether the leader has sent a message since the last tick. */
   #hasHeardLeader = false;
 
+  /** Whether the log says that this member abstains. The only voter never gets that far. */
+  #isAnnounced = false;
+
   /** @param damage undefined for a member whose log is intact, and that therefore never abstains */
   constructor(dependencies: AbstentionDependencies, damage: DamagedEnd | undefined) {
     this.#dependencies = dependencies;
     this.#damage = damage;
-    if (damage === undefined) return;
-    dependencies.log.warn(
-      "the log had a damaged end: this member neither votes nor campaigns until a leader has replaced the lost entries",
-      { ...damage },
-    );
   }
 
   /** Whether this member abstains: it does not campaign, and votes at most for some candidates. */
@@ -126,6 +124,19 @@ export class Abstention {
     if (damage === undefined) return;
     const { log, term, electionTicks } = this.#dependencies;
 
+    // Opening the WAL has logged what is known about the damage, and the only voter can add nothing.
+    if (status.isOnlyVoter) {
+      this.#end();
+      return;
+    }
+    if (!this.#isAnnounced) {
+      this.#isAnnounced = true;
+      log.warn(
+        "the log had a damaged end: this member neither votes nor campaigns until a leader has replaced the lost entries",
+        { ...damage },
+      );
+    }
+
     const couldVoteForSome = this.#mayVoteForSome;
     this.#leaderlessTicks = this.#hasHeardLeader ? 0 : this.#leaderlessTicks + 1;
     this.#hasHeardLeader = false;
@@ -136,25 +147,22 @@ export class Abstention {
     const fields = { "durable-index": status.durableIndex, "applied-term": status.appliedTerm };
 
     if (status.hasLeader && hasLostEntriesBack) {
-      this.#end(
+      log.warn(
         "a leader has replaced the lost entries of the log: this member votes again",
         fields,
       );
-    } else if (status.isOnlyVoter) {
-      this.#end(
-        "the only voter continues after the damaged end of its log: acknowledged entries may be lost",
-        { ...fields, summary: damage.summary },
-      );
+      this.#end();
     } else if (beginsToVoteForSome) {
       log.warn(
         "no leader found: this member votes for candidates that may have the lost entries of its log",
         { ...fields, ...damage },
       );
     } else if (mayVoteForAny) {
-      this.#end(
+      log.warn(
         "no leader found: this member votes again, and the lost entries of its log count as never acknowledged",
         { ...fields, summary: damage.summary },
       );
+      this.#end();
     }
   }
 
@@ -164,11 +172,10 @@ export class Abstention {
     return preVote && this.#leaderlessTicks >= DAMAGED_END_VOTE_SOME_TIMEOUTS * electionTicks;
   }
 
-  /** Ends the abstention, logs the reason, and removes the marker file in the background. */
-  #end(message: string, fields: Readonly<Record<string, unknown>>): void {
+  /** Ends the abstention, and removes the marker file in the background. */
+  #end(): void {
     const { disk, layout, log } = this.#dependencies;
     this.#damage = undefined;
-    log.warn(message, fields);
 
     removeDamagedEnd(disk, layout).catch((error: unknown) => {
       const isAlreadyRemoved = error instanceof DiskError && error.code === "DISK_NOT_FOUND";

@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../../sim/disk.ts";
 import type { Log, LogFields } from "../../../base/platform/log.ts";
+import { repairWal } from "../../../storage/wal/repair.ts";
+import { scanWal } from "../../../storage/wal/scan.ts";
 import {
   machineOf,
   putRequest,
@@ -41,6 +43,27 @@ test("a restart names its snapshot, its segments and the entries that it replays
     { "first-index": 22, "last-index": 34, "already-in-db": 13, "to-apply": 0, uncommitted: 0 },
   ]);
 });
+
+for (const [isRepaired, warning] of [
+  [false, "the WAL has a damaged end"],
+  [true, "a repair has cut a torn end off the WAL: continuing after the last whole entry"],
+] as const) {
+  test(`the only voter warns once: ${warning}`, async () => {
+    const disk = await directoryOf("3.5", 3);
+    const machine = machineOf(disk);
+    const records = await Array.fromAsync(scanWal(machine.platform, WAL));
+    const { segment, offset } = records.at(-1)!;
+    disk.writeAll(`${WAL}/${segment}`, disk.readAll(`${WAL}/${segment}`).subarray(0, offset + 12));
+    if (isRepaired) await timePassesUntil(machine, repairWal(machine.platform, WAL));
+
+    await stopMember(await startMember(machine));
+    const warnings = machine.log.lines.filter(({ level }) => level === "warn");
+    assert.deepEqual(
+      warnings.map(({ message }) => message),
+      [warning],
+    );
+  });
+}
 
 async function readysOfPut(isDebugging: boolean): Promise<LogFields[]> {
   const machine = machineOf(new SimDisk());

@@ -12,12 +12,9 @@ import {
   readDatabaseFacts,
 } from "../../../storage/data-directory/database-facts.ts";
 import type { Layout } from "../../../storage/data-directory/layout.ts";
-import type { Disk } from "../../../base/platform/disk.ts";
 import { silentLog } from "../../../base/platform/log.ts";
-import { joinPath } from "../../../base/platform/paths.ts";
 import type { Platform } from "../../../base/platform/platform.ts";
 import type { LogHistory } from "../../../storage/wal/history/log-history.ts";
-import { brokenName } from "../../../storage/wal/segment-names.ts";
 import { doctorCommand } from "../../../server/member/start/doctor-advice.ts";
 import {
   gatherStartFacts,
@@ -26,6 +23,7 @@ import {
 import { planStart, type StartPlan } from "../../../server/member/start/plan/start-plan.ts";
 import { unlessRejected } from "../../../server/member/start/unless-rejected.ts";
 import type { Refusal } from "../../../recovery/verdict/refusal.ts";
+import { wasRepaired } from "../../../storage/wal/repair.ts";
 
 /** The plan of a start, and the facts that were read to make it. */
 export interface PlannedStart {
@@ -123,7 +121,7 @@ export async function judgeLog(
     notCompared: undefined,
     doctor: doctorCommand({ dataDir: layout.dataDir }),
   };
-  const tornEnd = (await wasRepaired(disk, layout, log)) ? "repaired" : "torn";
+  const tornEnd = (await wasRepaired(disk, layout.walDir, log.damagedTail)) ? "repaired" : "torn";
   const gather = (): Promise<GatheredFacts> =>
     gatherStartFacts({ disk, clock, log: silentLog }, layout, log, databaseFacts);
 
@@ -164,20 +162,4 @@ function maybeFactsOf(database: DatabaseBeside): DatabaseFacts | undefined {
 
 function plannedStartOf(gathered: GatheredFacts): PlannedStart {
   return { gathered, plan: planStart(gathered.facts) };
-}
-
-/**
- * Whether the log's torn end has been cut off already. Such a log still reads as torn: a repair
- * leaves no zeros after the last record, so that the next start learns of the loss. The repair
- * shows only in its `.broken` copy of the segment, which still has the bytes that were cut off.
- */
-async function wasRepaired(
-  disk: Disk,
-  { walDir }: Layout,
-  { damagedTail: tail }: LogHistory,
-): Promise<boolean> {
-  // A `short-file` is a segment that ends with its last record, without the usual zeros.
-  if (tail?.kind !== "short-file") return false;
-  const copy = await disk.stat(joinPath(walDir, brokenName(tail.segment)));
-  return copy !== undefined && copy.size > tail.offset;
 }

@@ -97,10 +97,9 @@ test("files that lie elsewhere are found, and no loss is offered", async (t) => 
       testServers.start(walnut(), { ...memberConfig, dataDir: join(folder, "d") }),
       /there is no log in .*check --wal-dir/,
     );
-    const empty = await testServers.start(walnut(), {
-      ...memberConfig,
-      dataDir: join(folder, "d/data"),
-    });
-    assert.ok(empty.log.some((line) => line.includes(`"found":"${folder}/d/member"`)));
+    await assert.rejects(
+      testServers.start(walnut(), { ...memberConfig, dataDir: join(folder, "d/data") }),
+      /DATA_DIR_EMPTY.*\/d\/member has the files of a member/,
+    );
   });
 });

@@ -45,6 +45,22 @@ for (const [title, more] of [
     assert.equal(await isForced(true), true, "after the step that the warning names");
   });
 
+  test(`${title}, a member does not start empty beside its files or a killed restore`, async (t) => {
+    const { folder } = TestServers.for(t);
+    const startAndStop = async (path: string): Promise<void> => {
+      const options = { ...more, dataDir: join(folder, path), unsafeNoFsync: true };
+      await (await Walnut.start(options)).stop();
+    };
+    await startAndStop("lib/m1");
+    await startAndStop("lib/m2");
+    mkdirSync(join(folder, "m3.restoring"));
+    for (const path of ["lib", "lib/m1/member", "lib/m1/data", "m3"]) {
+      await assert.rejects(startAndStop(path), { code: "DATA_DIR_EMPTY" }, path);
+    }
+    rmSync(join(folder, "m3.restoring"), { recursive: true });
+    await startAndStop("m3");
+  });
+
   test(`${title}, a wiped member does not start empty beside its backup`, async (t) => {
     const { folder } = TestServers.for(t);
     const [dataDir, store] = [join(folder, "data"), join(folder, "store")];

@@ -6,11 +6,10 @@
  * A _run_ is one start of the member within the process (`../run.ts`). A _round_ asks each listed
  * member once.
  */
-import { baseName } from "../../base/platform/paths.ts";
 import { isOlderVersion } from "../../base/versions/compare.ts";
 import { NEWEST_VERSION, serverVersionOf } from "../../base/versions/server.ts";
-import { layoutOf, PART_NAMES } from "../../storage/data-directory/layout.ts";
-import { memberDirsNear } from "../../storage/data-directory/nearby.ts";
+import { layoutOf } from "../../storage/data-directory/layout.ts";
+import { maybeSignOfData, type SignOfData } from "../../storage/data-directory/signs-of-data.ts";
 import type { RemoteCluster } from "../../storage/membership/peer-transport.ts";
 import { MemberError } from "../../server/member/errors.ts";
 import type { Identity } from "../../server/member/start/booted.ts";
@@ -82,7 +81,7 @@ async function askUntilIdentified(run: Run, receiver: RestoreReceiver): Promise<
       listenedMs: transport === undefined ? Infinity : platform.clock.now() - startedAt,
       timing,
       mayBootstrap: options.initialClusterState === "new",
-      nearbyDirectory: areAllEmpty(run, responses) ? await maybeNearbyDirectory(run) : undefined,
+      signOfData: areAllEmpty(run, responses) ? await maybeSignOfOwnData(run) : undefined,
       keptDirectory: await maybeKeptDirectory(run),
       backup,
     });
@@ -142,20 +141,11 @@ async function maybeKeptDirectory({
   return newest?.cause === "kept" ? layout.memberDir + newest.suffix : undefined;
 }
 
-/**
- * Returns a directory with a member's files just above or below the expected path, which suggests a
- * wrong `--data-dir`. Directories with a suffix do not count, because autopilot or a person has
- * moved them aside on purpose.
- */
-async function maybeNearbyDirectory({
-  context: { platform, options },
-}: Run): Promise<string | undefined> {
-  const layout = layoutOf(options.dataDir);
-  return (await memberDirsNear(platform.disk, layout)).find(
-    (directory) =>
-      (directory === layout.dataDir || baseName(directory) === PART_NAMES.member) &&
-      !directory.startsWith(`${layout.memberDir}.`),
-  );
+function maybeSignOfOwnData({
+  context: { platform, options, backup },
+}: Run): Promise<SignOfData | undefined> {
+  const doesAutopilotRestore = backup !== undefined || options.initialClusterState === "existing";
+  return maybeSignOfData(platform.disk, options.dataDir, doesAutopilotRestore);
 }
 
 /**

@@ -29,7 +29,7 @@ const factsOf = (responses: SurveyResponse[], more: Partial<ArrivalFacts> = {}):
   timing: timingOf({ electionMs: 1_000 }),
   mayBootstrap: true,
   keptDirectory: undefined,
-  nearbyDirectory: undefined,
+  signOfData: undefined,
   backup: { kind: "no-backup" },
   ...more,
 });
@@ -64,7 +64,7 @@ const CASES: [
     "its files are one level down",
     EMPTY,
     "wait files-nearby!",
-    { nearbyDirectory: "/data/etcd/member", ...RESTORE },
+    { signOfData: { finding: "/data/etcd/member has files", advice: "Use them" }, ...RESTORE },
   ],
   ["the cluster should exist", EMPTY, "wait state-existing!", { mayBootstrap: false }],
   [

@@ -55,6 +55,7 @@ import {
   twoClustersWait,
   type Self,
 } from "./waits.ts";
+import type { SignOfData } from "../../storage/data-directory/signs-of-data.ts";
 
 /** What a member without data knows in one round. */
 export interface ArrivalFacts {
@@ -74,8 +75,8 @@ export interface ArrivalFacts {
   readonly mayBootstrap: boolean;
   /** The directory with the member's last files, if a person has set them aside. */
   readonly keptDirectory: string | undefined;
-  /** A directory with a member's files just above or below the path where `--data-dir` expects them. */
-  readonly nearbyDirectory: string | undefined;
+  /** What suggests that this member has data after all, such as its files one level off. */
+  readonly signOfData: SignOfData | undefined;
   /** What to do about the backup if all members are empty; undefined until the backup was checked. */
   readonly backup: RestoreDecision | undefined;
 }
@@ -219,12 +220,9 @@ function decideBootstrap(facts: ArrivalFacts, others: readonly SurveyResponse[])
       "all listed members are empty, but a running cluster is trying to reach this member. To join that cluster, put all its members on the list",
     );
   }
-  if (facts.nearbyDirectory !== undefined) {
-    return waitForPerson(
-      "files-nearby",
-      `the data directory is empty, but ${facts.nearbyDirectory} has the files of a member. To use them, give --data-dir the directory that ` +
-        'contains the directory "member". To go on without them, move them away',
-    );
+  if (facts.signOfData !== undefined) {
+    const { finding, advice } = facts.signOfData;
+    return waitForPerson("files-nearby", `${finding}. ${advice}`);
   }
 
   // 3. A backup is restored instead, if all members see the same backup.

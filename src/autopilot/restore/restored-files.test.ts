@@ -73,6 +73,14 @@ for (const [where, walDir] of [
   });
 }
 
+test("a start leaves the files of a person's killed restore", async () => {
+  const [disk, layout] = [new SimDisk(), layoutOf("/data/m1")];
+  const killed = layoutOf(`${layout.memberDir}.restoring`);
+  writeFiles(disk, killed, "half");
+  await installRestored(disk, layout);
+  assert.equal(disk.exists(killed.dbPath), true);
+});
+
 test("a start makes the name of the folder durable that a killed process has installed", async () => {
   const [disk, layout] = [new SimDisk(), layoutOf("/data/m1")];
   await stage(disk, layout);

@@ -17,12 +17,14 @@
 import type { Disk } from "../../base/platform/disk.ts";
 import { joinPath, parentPath } from "../../base/platform/paths.ts";
 import { type Layout, layoutOf } from "../../storage/data-directory/layout.ts";
+import {
+  hasUnfinishedFileRestore,
+  RESTORED,
+  RESTORING,
+} from "../../storage/data-directory/signs-of-data.ts";
 import type { RestoreOrder } from "../../backup/service/contract.ts";
 import { makeDirectoryWithParents } from "../../server/member/start/steps/directories.ts";
 import { listDirectoriesAside, nextSuffix, setAside } from "../set-aside.ts";
-
-const RESTORING = ".restoring";
-const RESTORED = ".restored";
 
 /** Whether the member has a `--wal-dir`. */
 export function hasSeparateLog({ dataDir, walDir }: Layout): boolean {
@@ -60,6 +62,10 @@ export async function discardRestored(disk: Disk, layout: Layout): Promise<void>
 
   for (const path of [layout.memberDir + RESTORING, ...stagedWalDirs]) {
     if ((await disk.stat(path)) === undefined) continue;
+    // A person's restore may still run. If it was killed, it must keep the member from starting empty.
+    const isOfPerson =
+      path === layout.memberDir + RESTORING && (await hasUnfinishedFileRestore(disk, layout));
+    if (isOfPerson) continue;
     // The process that installed the files may have been killed before its sync.
     await disk.syncFolder(parentPath(path));
     await disk.removeTree(path);

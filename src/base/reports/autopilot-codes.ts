@@ -58,7 +58,7 @@ export const AUTOPILOT_WAITS = {
   expected: "is empty, but a running cluster is trying to reach it",
   fetching: "is fetching the database of another member",
   "files-kept": "is empty, but has files that were moved aside",
-  "files-nearby": "is empty, but has found the files of a member nearby",
+  "files-nearby": "is empty, but has found the files of a member or of a restore nearby",
   "force-flag": "still has --force-new-cluster in its settings",
   "foreign-alarm": "cannot clear the NOSPACE alarm of another member",
   forked: "has a history that conflicts with another member or the backup",

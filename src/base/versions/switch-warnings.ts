@@ -27,6 +27,11 @@ export const SWITCH_WARNINGS = {
     message: "a setting has no effect",
     advice: "The beginning of the member's log names the setting, and what to use instead",
   },
+  "force-flag-ignored": {
+    message: "--force-new-cluster was ignored, because the previous start had it too",
+    advice:
+      "Remove it from the member's settings. To force a new cluster, first delete member/autopilot.json in its data directory",
+  },
   "memory-too-small": {
     message: "the memory limit is too small, so the member may be killed under load",
     advice: "Raise it to the limit that the member's log suggests, and restart the member",

@@ -4,6 +4,7 @@
  * order would lose, ask for confirmation, and then carry it out
  * (`autopilot/orders/plan-order.ts`).
  */
+import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { urlAsPathFault } from "../../base/addresses/url-as-path.ts";
@@ -11,12 +12,14 @@ import type { Disk } from "../../base/platform/disk.ts";
 import { AutopilotError } from "../../autopilot/errors.ts";
 import type { OrderKind } from "../../autopilot/orders/order.ts";
 import { type PlannedOrder, planOrder } from "../../autopilot/orders/plan-order.ts";
+import { layoutOf } from "../../storage/data-directory/layout.ts";
 import { locateLayout, maybeDataDirAround } from "../../storage/data-directory/locate.ts";
 import { maybeDataDirNear } from "../sources/source.ts";
 import { note, print } from "../print/print.ts";
 import type { OwnContext } from "../command-line/command.ts";
 import { paragraph } from "../wrapped-text.ts";
 import { choiceLines, factParts, WAIT_WIDTH } from "./wait-text.ts";
+import { withOwnerKept } from "../process/file-owner.ts";
 
 const EXIT_NOT_CONFIRMED = 2;
 
@@ -59,7 +62,10 @@ async function runOrder(
     note("Nothing was changed. To go ahead, run the command again with --yes.");
     return EXIT_NOT_CONFIRMED;
   }
-  const result = await order.carryOut();
+  // The data directory may be a mount point that belongs to root.
+  const { memberDir } = layoutOf(dataDir);
+  const ownedPath = existsSync(memberDir) ? memberDir : dataDir;
+  const result = await withOwnerKept(dataDir, () => order.carryOut(), ownedPath);
   print(...splitSentences(`${result}.`));
 }
 

@@ -25,6 +25,7 @@ import { clientName } from "../program-name.ts";
 import { selectEndpoints } from "../cluster/endpoint.ts";
 import { describeFindings, readFindings } from "../../recovery/restore/findings.ts";
 import { withSha256 } from "../sources/with-sha256.ts";
+import { withOwnerKept } from "../process/file-owner.ts";
 
 /** About how many times an offline defragmentation reads the file, for the progress bar. */
 const READING_PASSES = 3;
@@ -118,7 +119,7 @@ async function defragmentDirectory(
 
   const { path } = await databaseOf(platform.disk, source);
   await withReadingBar("Defragmenting", READING_PASSES, (disk) =>
-    defragmentFile({ ...platform, disk }, path, timeoutMs, io),
+    withOwnerKept(path, () => defragmentFile({ ...platform, disk }, path, timeoutMs, io)),
   );
 }
 

@@ -39,7 +39,8 @@ import { withBars } from "../print/progress.ts";
 import { withReadingBar } from "../print/reading-bar.ts";
 import { withScratch } from "../sources/scratch.ts";
 import { sourceAt } from "../sources/source.ts";
-import { keepOwner } from "./file-owner.ts";
+import { noteIgnoredForceFlag } from "./force-flag.ts";
+import { keepOwner } from "../process/file-owner.ts";
 import type { DoctorFlags } from "./flags.ts";
 import { type FixResults, printDirectories } from "./print-directories.ts";
 
@@ -118,6 +119,7 @@ class Examination {
       // also printed after a bug, because `--fix` may have moved files.
       await printDirectories(this.#platform, this.#judged, this.#fixes, this.#flags);
     }
+    for (const member of this.#judged.examined) await noteIgnoredForceFlag(this.#platform, member);
     if (this.#unreadable.length > 0 || this.#fixes.hasFailed) return EXIT_FAILED;
 
     const { examined } = this.#judged;

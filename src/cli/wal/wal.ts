@@ -35,6 +35,7 @@ import { openBar, withBar } from "../print/progress.ts";
 import { maybeSourceAt, sourceAt } from "../sources/source.ts";
 import { reportJson, reportLines, verdictLines } from "./verify-report.ts";
 import { noteWholeLog } from "../sources/scope-notes.ts";
+import { withOwnerKept } from "../process/file-owner.ts";
 
 const EXIT_DAMAGE = 1;
 const EXIT_TORN = 2;
@@ -210,7 +211,7 @@ export async function walRepair({ platform }: OwnContext, [given]: [string]): Pr
     return EXIT_DAMAGE;
   }
 
-  const report = await repairWal(platform, layout.walDir);
+  const report = await withOwnerKept(layout.walDir, () => repairWal(platform, layout.walDir));
   if (!report.changed) {
     print(`${report.segment} ends correctly at byte ${report.offset}: nothing was changed`);
     return 0;

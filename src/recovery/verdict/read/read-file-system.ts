@@ -98,8 +98,12 @@ async function findServerUser(
 
   // But a person has probably created that directory for a server that does run as root, for
   // example in a container.
-  const isPerson = uid >= FIRST_PERSON_UID && uid !== NOBODY_UID;
-  return hasMemberDir && isPerson ? undefined : { uid, gid };
+  return hasMemberDir && isPerson(uid) ? undefined : { uid, gid };
+}
+
+/** Whether a user ID is that of a person, and not that of a system user. */
+export function isPerson(uid: number): boolean {
+  return uid >= FIRST_PERSON_UID && uid !== NOBODY_UID;
 }
 
 /** Returns the paths that a start writes, that belong to another user, and that deny `owner`. */

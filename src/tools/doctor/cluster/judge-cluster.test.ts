@@ -323,6 +323,13 @@ test("a lost quorum: first the way without a loss, then a backup, a new cluster,
   );
 });
 
+test("a lost quorum names a --force-new-cluster that the survivor has ignored", () => {
+  const summaryWith = (switchWarnings: string[]): string =>
+    findingOf(facts([{ ...LEADERLESS, switchWarnings }, "down", "down"]), "quorum-lost").summary;
+  assert.match(summaryWith(["force-flag-ignored"]), /It has ignored --force-new-cluster/);
+  assert.doesNotMatch(summaryWith([]), /ignored/);
+});
+
 test("without a quorum nobody can log in: the backup is made without the user, or from the directory", () => {
   const root = { flags: { user: "root" }, variables: [] };
   const lost = (change: object): ClusterFacts =>

@@ -106,7 +106,7 @@ export function lostQuorumProblem(cluster: ClusterView, responses: string): Prob
  *
  * 1. Its data is not suspected to be corrupt.
  * 2. Its autopilot offers to continue.
- * 3. It has the highest commit index, because `--force-new-cluster` keeps the committed entries.
+ * 3. It has the highest commit index. A member does not report where its log ends.
  * 4. It is a voter.
  * 5. It has applied the most entries.
  */
@@ -134,6 +134,9 @@ function describeSurvivor(cluster: ClusterView, survivor: RespondingMember): str
 
   if (suspectedMembers(cluster).includes(survivor)) {
     text += " Its data may be corrupt: prefer a recent backup.";
+  }
+  if (survivor.state.switchWarnings.includes("force-flag-ignored")) {
+    text += " It has ignored --force-new-cluster, because its previous start had that flag too.";
   }
   const runningSilently = cluster.silent.filter((member) => cluster.isConnected(member));
   if (runningSilently.length > 0) {

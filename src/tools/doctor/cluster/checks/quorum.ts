@@ -98,7 +98,7 @@ function connectionSteps(cluster: ClusterView, failures: readonly Unknown[]): St
   }
 
   const readLogs = step(
-    "The cause is unknown. Read the members' logs: one that has started without a quorum does not respond",
+    "The cause is unknown. Read the members' logs: one that has started without a quorum does not respond, as when it has ignored a left-over --force-new-cluster",
   );
   return [
     faults.includes("refused") ? cluster.startStep([]) : readLogs,

@@ -18,7 +18,7 @@ import test, { type TestContext } from "node:test";
 import type { Worker } from "node:worker_threads";
 import { type Log, silentLog } from "../../src/base/platform/log.ts";
 import { nodePlatform } from "../../src/base/platform/node/exports.ts";
-import { until } from "../../src/base/test-support/until.ts";
+import { HANG_MS, until } from "../../src/base/test-support/until.ts";
 import * as source from "../../src/embedding/exports.ts";
 import { TestAuthority } from "../../src/net/tls/test-support/authority.ts";
 import { freePort } from "../support/ports.ts";
@@ -235,6 +235,31 @@ test("both members of a cluster report that the leadership has moved", async (t)
       await walnut.stop();
     }
   }
+});
+
+test("a member without the certificate that its peers expect says why it waits", async (t) => {
+  const [own, other] = [await freePort(), await freePort()];
+  warningsFor(t);
+  const cancellation = new AbortController();
+  const custom: Log = {
+    ...silentLog,
+    warn: (message) => {
+      if (message.includes("start it with its --cluster-dir"))
+        cancellation.abort(new Error("told"));
+    },
+    with: () => custom,
+  };
+  const starting = Walnut.start({
+    ...QUICK,
+    dataDir: folderFor(t),
+    name: "a",
+    initialCluster: { a: `https://127.0.0.1:${own}`, b: `https://127.0.0.1:${other}` },
+    listenPeerUrls: [`http://127.0.0.1:${own}`],
+    member: { heartbeatMs: 5, electionMs: 25 },
+    log: { custom },
+    signal: AbortSignal.any([cancellation.signal, AbortSignal.timeout(HANG_MS)]),
+  });
+  await assert.rejects(starting, /told/);
 });
 
 test("the client reaches a port that requires certificates, and logs in with its options", async (t) => {

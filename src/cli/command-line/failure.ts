@@ -124,7 +124,12 @@ const NEXT_STEPS: readonly (readonly [message: RegExp, advice: string])[] = [
     /root user does not exist$/,
     "run `walnut user add root` first: only root can disable authentication again",
   ],
-  [/requested lease not found$/, "the lease has expired, was revoked or never existed"],
+  [/requested lease not found\)?$/, "the lease has expired, was revoked or never existed"],
+  [/^KeyFile and CertFile must both be present/, "give both --cert and --key, or neither"],
+  [/PEM inputs may have been switched$/, "--cert takes the certificate, and --key its private key"],
+  [/^couldn't find local name/, "set --name to one of the names in --initial-cluster"],
+  [/^member peer urls not provided$/, "add --peer-urls, as in --peer-urls=https://10.0.0.4:2380"],
+  [/^URL scheme must be http/, "write the whole URL, as in https://10.0.0.4:2380"],
   [/key not found$/, "--ignore-value and --ignore-lease need an existing key"],
   [/unknown method RangeStream/, "--stream needs a member of version 3.7"],
   [

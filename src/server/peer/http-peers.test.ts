@@ -748,6 +748,7 @@ test("a unix socket replaces one that a killed member left behind, but no other 
   writeFileSync(join(folder, "text"), "not a socket");
   await assert.rejects(fixture.openPort({ listenUrls: [`unix://${folder}/text`] }), {
     code: "PEER_LISTEN_FAILED",
+    message: /or choose another --listen-peer-urls$/,
   });
   assert.equal(readFileSync(join(folder, "text"), "utf8"), "not a socket");
   assert.deepEqual(peerAddress("unixs://m1:2380/x"), {

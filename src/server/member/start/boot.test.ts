@@ -215,7 +215,7 @@ test("invalid options are rejected before anything is created", async () => {
     [{ electionMs: 200 }, /--election-timeout\[200ms\] should be at least as 5 times/],
     [{ electionMs: 60_000 }, /too long/],
     [{ heartbeatMs: 0 }, /--heartbeat-interval/],
-    [{ name: "other" }, /couldn't find local name "other"/],
+    [{ name: "other" }, /couldn't find local name "other".*: set --name to \w+, or add/],
     [
       { initialAdvertisePeerUrls: ["http://a:1"] },
       /--initial-cluster has default=.* but missing from/,

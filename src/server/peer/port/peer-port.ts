@@ -331,7 +331,9 @@ function bind(
   return new Promise((resolve, reject) => {
     server.once("error", (cause: NodeJS.ErrnoException) => {
       const reason =
-        cause.code === "EADDRINUSE" ? "the port is in use by another process" : cause.message;
+        cause.code === "EADDRINUSE"
+          ? "the port is in use by another process: stop what listens there, or choose another --listen-peer-urls"
+          : `${cause.message}: set --listen-peer-urls to an address of this machine that this user may listen on`;
       reject(new PeerError("PEER_LISTEN_FAILED", `cannot listen on ${url}: ${reason}`, { cause }));
     });
 

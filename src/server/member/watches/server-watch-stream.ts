@@ -31,6 +31,7 @@ import {
 } from "../../../storage/mvcc/watch/watcher.ts";
 import type { Watchers } from "../../../storage/mvcc/watch/watchers.ts";
 import type { CallContext } from "../contract.ts";
+import type { FutureWatchers } from "./future-watchers.ts";
 import type { PermissionReview, ReviewedStream } from "./permission-review.ts";
 import {
   ProgressReporter,
@@ -47,20 +48,6 @@ import {
   type WatchStreamReceiver,
 } from "./watch-contract.ts";
 
-/**
- * A watcher that starts further ahead of the store than this ends as compacted. The distance is
- * half of the smallest revision bump (docs/internals/recovery.md). Such a client has its revision
- * from a bumped history that the cluster has since abandoned. The store may never get that far, so
- * the client would otherwise wait for ever.
- */
-const REVISIONS_AHEAD_MAX = 500_000_000;
-
-/**
- * No revision bump gets this far, so a watcher that starts here is meant to wait for ever. `etcd
- * grpc-proxy` uses such a watcher to notice the loss of the leader.
- */
-const UNREACHABLE_REVISION = Number.MAX_SAFE_INTEGER;
-
 /** The reasons to reject a watcher that other modules have no error for. */
 class WatchError extends CodedError<"WATCH_RANGE_EMPTY" | "WATCH_ID_TAKEN"> {
   override readonly name = "WatchError";
@@ -71,6 +58,7 @@ export interface SharedByStreams {
   readonly dependencies: ProgressReporterDependencies & { readonly log?: Log };
   /** The store's watchers, of all streams. */
   readonly watchers: Watchers;
+  readonly futureWatchers: FutureWatchers;
   readonly review: Pick<PermissionReview, "isRunning">;
   /** The open streams. A stream removes itself when it closes. */
   readonly streams: Set<ServerWatchStream>;
@@ -165,7 +153,7 @@ export class ServerWatchStream
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#progress.stop();
-    for (const watcher of this.watchersById.values()) this.#watchers.cancel(watcher);
+    for (const watcher of this.watchersById.values()) this.#removeFromStore(watcher);
     this.watchersById.clear();
     this.#shared.streams.delete(this);
     this.onClose?.();
@@ -296,13 +284,8 @@ export class ServerWatchStream
     watcher.resumesAt = startRevision === 0 ? this.#watchers.revision : startRevision;
     this.watchersById.set(watcher.id, watcher);
     if (request.reportsProgress) this.#progress.startInterval();
+    this.#shared.futureWatchers.onCreated(watcher);
     this.#sendNotice({ watchId: watcher.id, created: true });
-
-    const isFarAhead = startRevision > this.#watchers.revision + REVISIONS_AHEAD_MAX;
-    if (isFarAhead && startRevision < UNREACHABLE_REVISION) {
-      this.#watchers.cancel(watcher);
-      this.onCompacted(watcher, this.#watchers.revision);
-    }
   }
 
   /** @throws WatchError if the range is empty, or the requested ID is in use */
@@ -350,8 +333,13 @@ export class ServerWatchStream
     if (watcher === undefined) return;
     this.watchersById.delete(watchId);
     this.#progress.onCanceled(watcher);
-    this.#watchers.cancel(watcher);
+    this.#removeFromStore(watcher);
     this.#sendNotice({ watchId, canceled: true, rejection: denial });
+  }
+
+  #removeFromStore(watcher: Watcher): void {
+    this.#watchers.cancel(watcher);
+    this.#shared.futureWatchers.onCanceled(watcher);
   }
 
   /** Cancels a watcher if its caller may no longer read its keys. Returns whether it has done so. */

@@ -116,6 +116,7 @@ async function fixture(
     leaderLoss: new LeaderLoss({ clock, electionMs: 1000, hasLeader: () => state.hasLeader }),
     diskStall: { onFallenBehind: () => () => undefined },
     access: accessWith({}),
+    linearizableReads: { wait: () => Promise.resolve() },
     failureHandler: { fail: (error) => failures.push(error) },
     ...options,
   });
@@ -249,19 +250,19 @@ test("past events are sent after the creation response, in a later iteration, wi
   assert.deepEqual(received.lines, ["0 created @4", "0 +a@2 +a@3 @4", "0 +a@5 @5"]);
 });
 
-test("a watch of a raised history that was given up ends as compacted, and one that is only ahead waits", async (t) => {
+test("a watch far in the future ends as compacted; a nearer one waits, and so does that of grpc-proxy", async (t) => {
   const { stream, received, s } = await fixture(t);
   s.put("a");
-  stream.create(creation({ startRevision: 1_000_000_002, watchId: 7 }));
-  stream.create(creation({ startRevision: 100_000_000, watchId: 8 }));
+  stream.create(creation({ startRevision: 1_000_003, watchId: 7 }));
+  stream.create(creation({ startRevision: 1_000_002, watchId: 8 }));
   stream.create(creation({ startRevision: 2 ** 63, watchId: 9 }));
-  stream.cancel(7);
   await settle();
+  stream.cancel(7);
   assert.deepEqual(received.lines, [
     "7 created @2",
-    "7 canceled @0 compacted 2",
     "8 created @2",
     "9 created @2",
+    "7 canceled @0 compacted 2",
     "7 canceled @2",
   ]);
 });

@@ -161,6 +161,13 @@ export class Watchers {
     this.#states.cancel(watcher);
   }
 
+  /** Ends an active watcher as if the history were compacted up to the store's revision. */
+  endAsCompacted(watcher: Watcher): void {
+    this.#states.cancel(watcher);
+    this.#states.markCompacted(watcher);
+    watcher.receiver.onCompacted(watcher, this.revision);
+  }
+
   /** Call it when a receiver that was full is ready again, so that its stalled watchers go on. */
   resume(receiver: WatchReceiver): void {
     if (this.#states.stalledOf(receiver) === undefined) return;

@@ -27,6 +27,7 @@ import { Walnut } from "../../src/embedding/exports.ts";
 import { walnut } from "../support/binaries.ts";
 import { CommandRunner, type CommandOutput } from "../support/command-runner.ts";
 import { freePort } from "../support/ports.ts";
+import { printedBumpFlags } from "../support/restore-members.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "walnut-restore-url-"));
 const SECRET = "/registry/secrets/shop/login";
@@ -128,50 +129,52 @@ test("the restored member serves the point with a raised revision, and begins th
   assert.match(older.stderr, /of timeline 1 .* revision 3 is bumped to \d{13,}/);
 });
 
-test("members get the same cluster ID only for the same state, and a larger --bump-revision counts", async () => {
-  const cluster = "--initial-cluster=a=http://a:2380,b=http://b:2380";
+/** The flags of the member `name` of two. */
+const oneOfTwo = (name: string, dataDir: string): string[] => [
+  KEY,
+  "--initial-cluster=a=http://a:2380,b=http://b:2380",
+  `--name=${name}`,
+  `--initial-advertise-peer-urls=http://${name}:2380`,
+  `--data-dir=${dataDir}`,
+];
+
+test("several members need the printed flags, and get the same cluster ID only with the same number", async () => {
   let count = 0;
-  const clusterOf = async (name: string, ...flags: string[]): Promise<string> => {
-    const member = [
-      `--name=${name}`,
-      `--initial-advertise-peer-urls=http://${name}:2380`,
-      `--data-dir=m${++count}`,
-    ];
-    const { stderr } = await restore("backup", KEY, cluster, ...member, ...flags);
+  const clusterOf = async (name: string, ...flags: string[]): Promise<string[]> => {
+    const { stderr } = await restore("backup", ...oneOfTwo(name, `m${++count}`), ...flags);
     assert.match(stderr, /restore all other members before you start any/);
-    assert.equal(/restored before.* --bump-revision=\d{13,}/.test(stderr), flags.length === 0);
-    return /bumped to (\d+)[^]* of cluster (\w+)/.exec(stderr)!.slice(1).join(" ");
+    return /bumped to (\d+)[^]* of cluster (\w+)/.exec(stderr)!.slice(1);
   };
-  const first = await clusterOf("a");
-  assert.equal(
-    await clusterOf("b", "--bump-revision=5", "--mark-compacted", "--skip-hash-check"),
-    first,
-  );
-  const [revision, id] = (await clusterOf("b", "--bump-revision=3000000000")).split(" ");
-  assert.equal(revision, "3000000003");
-  assert.notEqual(id, first.split(" ")[1]);
+  // A number that is too small for a backup counts as none.
+  const stopped = await restore("backup", ...oneOfTwo("a", "stopped"), "--bump-revision=5");
+  assert.deepEqual([stopped.code, existsSync(pathOf("stopped"))], [1, false]);
+  const flags = printedBumpFlags(stopped.stderr);
+
+  const first = await clusterOf("a", ...flags);
+  assert.deepEqual(await clusterOf("b", ...flags, "--skip-hash-check"), first);
+  const [revision, id] = await clusterOf("b", "--bump-revision=3000000000");
+  assert.equal(revision, "3000000000");
+  assert.notEqual(id, first[1]);
 });
 
-test("the advised bump does not double a revision that already comes from the clock", async () => {
-  const revisionOf = ({ stderr }: CommandOutput): number =>
-    Number(/bumped to (\d+)/.exec(stderr)![1]);
-  const fromClock = revisionOf(await restore("backup", KEY, "--data-dir=bumped"));
-  assert.ok(fromClock > 1e12, `${fromClock}`);
+test("a backup whose revision comes from the clock is restored at the clock again, also as a copy", async () => {
+  const clockRevision = (): number => (Date.now() - Date.UTC(2025, 0)) * 100;
+  await restore("backup", KEY, "--data-dir=bumped");
   mkdirSync(pathOf("bumped-backup"));
   const server = await start("bumped", "bumped-backup");
   await untilTimeline("bumped-backup", 1).finally(() => server.stop());
 
-  const member = [
-    KEY,
-    "--initial-cluster=a=http://a:2380,b=http://b:2380",
-    "--name=a",
-    "--initial-advertise-peer-urls=http://a:2380",
-  ];
-  const first = await restore("bumped-backup", ...member, "--data-dir=first-attempt");
-  const [advice] = /--bump-revision=\d+/.exec(first.stderr)!;
-  const second = await restore("bumped-backup", ...member, "--data-dir=second-attempt", advice);
-  assert.ok(revisionOf(second) > revisionOf(first) + 1e9, second.stderr);
-  assert.ok(revisionOf(second) < 1.1 * fromClock, second.stderr);
+  const earliest = clockRevision();
+  const stopped = await restore("bumped-backup", ...oneOfTwo("a", "of-two"));
+  for (const flags of [
+    [...oneOfTwo("a", "of-two"), ...printedBumpFlags(stopped.stderr)],
+    [KEY, "--data-dir=alone"],
+    [KEY, "--data-dir=copy", "--copy"],
+  ]) {
+    const { stderr } = await restore("bumped-backup", ...flags);
+    const revision = Number(/bumped to (\d+)/.exec(stderr)![1]);
+    assert.ok(earliest <= revision && revision <= clockRevision(), stderr);
+  }
 });
 
 test("a mistake gives one error, and leaves no file", async () => {
@@ -254,10 +257,7 @@ test("a time selects its timeline, an index the newest, and the other one is nam
     "-o",
     "future.db",
   );
-  assert.match(
-    future.stderr,
-    /is in the future.*Check the time zone before you restore future\.db/,
-  );
+  assert.match(future.stderr, /is in the future.*Check the time zone/);
   const byIndex = await read("recover", "continued", KEY, `--to=${blue.index}`, "-o", "index.db");
   assert.match(
     byIndex.stderr,

@@ -24,6 +24,7 @@ import { freePort } from "../support/ports.ts";
 
 const KEYS = 100;
 const PAGE = 4096;
+const SAME_BUMP = "--bump-revision=1000000000 --mark-compacted";
 const DB = "member/snap/db";
 const DAMAGED =
   /is damaged\. This output is of what can still be read[^]*page \d+[^]*last written in revisions \d+ to \d+/;
@@ -211,7 +212,7 @@ test("a member without root pages whose log has only its IDs gets the db of anot
     "--initial-cluster=m1=http://127.0.0.1:1,m2=http://127.0.0.1:2,m3=http://127.0.0.1:3";
   for (const i of [1, 2]) {
     await run(
-      `snapshot restore backup.db --data-dir m${i} --name m${i} ${peers} --initial-advertise-peer-urls=http://127.0.0.1:${i}`,
+      `snapshot restore backup.db --data-dir m${i} --name m${i} ${SAME_BUMP} ${peers} --initial-advertise-peer-urls=http://127.0.0.1:${i}`,
     );
   }
   for (const name of readdirSync(join(folder, "m1"), { recursive: true, encoding: "utf8" })) {
@@ -229,7 +230,7 @@ test("a member without root pages whose log has only its IDs gets the db of anot
 test("a member of a larger cluster is not called healthy alone, and not salvaged in place, but the printed commands make a new cluster", async () => {
   const peers = "--initial-cluster=a=http://127.0.0.1:1,b=http://127.0.0.1:2,c=http://127.0.0.1:3";
   await run(
-    `snapshot restore backup.db --data-dir a --name a ${peers} --initial-advertise-peer-urls=http://127.0.0.1:1`,
+    `snapshot restore backup.db --data-dir a --name a ${SAME_BUMP} ${peers} --initial-advertise-peer-urls=http://127.0.0.1:1`,
   );
   const sound = await run("doctor a");
   assert.match(

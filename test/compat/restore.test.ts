@@ -232,7 +232,7 @@ test(
 );
 
 test(
-  "three members restored from one snapshot form a cluster, at one raised revision",
+  "under the name etcdutl, three members need no flag, and form a cluster at one raised revision",
   { skip: skipReason() },
   async (t) => {
     const testServers = TestServers.for(t);

@@ -387,8 +387,17 @@ same_hash() { [ "$(etcdctl endpoint hashkv --endpoints="$1" | cut -d' ' -f2 | so
 
 # What a page shows for m1 also happens on m2 and m3. After the restore, all members start.
 wipe_others() { for m in m2 m3; do machine $m; systemctl stop etcd; rm -r var/lib/etcd/cluster; done; }
+# [SOURCE]: sets FLAGS to the flags that a restore prints for all members.
+read_printed_flags() {
+  FLAGS=$(grep -om1 -- '--bump-revision=.*' <<<"$(walnut snapshot restore "$@" --cluster-dir etc/walnut --data-dir var/lib/etcd/cluster --name m1 2>&1)")
+}
+# Restores each member that has no data yet. Without flags for the revision, it takes the printed ones.
 restore_others() {
-  for m in m2 m3; do machine $m; walnut snapshot restore "$@" --cluster-dir etc/walnut --data-dir var/lib/etcd/cluster --name $m; done
+  [[ $* == *--bump-revision* ]] || { read_printed_flags "$@"; set -- "$@" $FLAGS; }
+  for m in m1 m2 m3; do
+    machine $m
+    [ -d var/lib/etcd/cluster/member ] || walnut snapshot restore "$@" --cluster-dir etc/walnut --data-dir var/lib/etcd/cluster --name $m
+  done
   for m in m1 m2 m3; do machine $m; systemctl start etcd; done
 }
 

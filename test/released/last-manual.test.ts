@@ -24,7 +24,13 @@ interface BrokenExample {
   readonly step: string;
 }
 
-const BROKEN_EXAMPLES: readonly BrokenExample[] = [];
+const BROKEN_EXAMPLES: readonly BrokenExample[] = [
+  {
+    page: "recover/restore",
+    text: "snapshot restore --cluster-dir /etc/walnut --to 14:02",
+    step: "add the printed flags",
+  },
+];
 
 const released = lastManual();
 const present = manualRecordOf(PROJECT);

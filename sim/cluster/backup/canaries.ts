@@ -159,7 +159,7 @@ export const BACKUP_CANARIES: readonly Canary[] = [
   ),
   canary("no-revision-bump", "a restore keeps the revision", restores, [
     "backup/continuous/restore",
-    "return Math.max(agreedRevision, bumpedRevision(snapshotRevision, clock));",
+    "return revisionAbove(isAheadOfClock ? snapshotRevision : seenRevision, clockRevision);",
     "return seenRevision;",
   ]),
   canary("loses-leases", "a restored database has no leases", beginsWith("chaos-loss"), [

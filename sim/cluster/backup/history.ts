@@ -10,9 +10,6 @@ import type { DiskOperation } from "../../disk-state.ts";
 import type { Host } from "../autopilot/host.ts";
 import { DurableLog, type EntryMark } from "../durable-log.ts";
 
-/** As the manual says. */
-const REVISION_BUMP = 1_000_000_000;
-
 export interface State {
   revision: number;
   readonly keys: Map<
@@ -101,10 +98,9 @@ export class History {
     const state: State = origin
       ? this.stateAt(origin)
       : { revision: 1, keys: new Map(), leases: new Set(), users: new Set() };
+    // A restore must raise the revision. By how much depends on the clock.
     if (origin) {
-      // As with etcdutl, a database without any write counts as revision 0.
-      const revisionMin = (state.revision > 1 ? state.revision : 0) + REVISION_BUMP;
-      state.revision = Math.max(revisionMin, this.#firstRevisions.get(clusterId) ?? 0);
+      state.revision = Math.max(state.revision + 1, this.#firstRevisions.get(clusterId) ?? 0);
     }
     for (let at = 2; at <= index; at++) {
       const entry = this.entryAt({ clusterId, index: at });

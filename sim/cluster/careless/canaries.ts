@@ -76,8 +76,8 @@ export const CARELESS_CANARIES: readonly Canary[] = [
     "restored-twice",
     [
       "backup/continuous/restore",
-      "return Math.max(agreedRevision, bumpedRevision(snapshotRevision, clock));",
-      "return agreedRevision;",
+      "return revisionAbove(isAheadOfClock ? snapshotRevision : seenRevision, clockRevision);",
+      "return seenRevision + REVISION_BUMP;",
     ],
   ),
   canary(

@@ -79,7 +79,7 @@ export const BACKUP_COMMANDS = {
             default: PEER_URL_DEFAULT,
           },
           "--bump-revision <count>":
-            "increase the revision by this number; without the flag, and for a backup always, by at least 1000000000. 0 keeps that of a file, as etcdutl does",
+            "the number that gives several members the same revision; a restore without it prints it. It is added to the revision of a file, where 0 keeps the revision, as etcdutl does. For a backup, it is the least new revision",
           "--mark-compacted":
             "mark the history up to the new revision as compacted; needed with --bump-revision",
           "--copy":

@@ -26,7 +26,6 @@ import { salvageOptionsOf } from "../../recovery/verdict/salvage/options.ts";
 import { appendDigest } from "../../recovery/replay/recover.ts";
 import { withUnfinishedFile } from "../process/temporary-directories.ts";
 import type { NodePlatform, OwnContext } from "../command-line/command.ts";
-import { readDatabasePoint } from "../../storage/data-directory/database-facts.ts";
 import { note, print } from "../print/print.ts";
 import { restoreAdvice } from "../print/restore-advice.ts";
 import { databasePath, sourceAt } from "../sources/source.ts";
@@ -96,7 +95,7 @@ export async function dbSalvage(
     const written = { output: isWritten ? output : null, keyList };
     print(JSON.stringify({ ...written, ...salvageJson(report, otherReport) }));
   } else {
-    print(...(await resultLines(platform, result, flags.output)));
+    print(...resultLines(result, flags.output));
   }
   return isWritten ? 0 : EXIT_LOSSY;
 }
@@ -172,24 +171,18 @@ async function writeSnapshot(
 }
 
 /** @param output the path of the new snapshot, as the user has typed it */
-async function resultLines(
-  platform: NodePlatform,
+function resultLines(
   { report, otherReport, isWritten, keyList }: SalvageResult,
   output: string,
-): Promise<string[]> {
+): string[] {
   const lines = [...damageLines(report), "", ...salvageLines(report)];
   if (report.loss === null) lines.push(...NOTHING_LOST);
   if (otherReport !== undefined) lines.push(describeOtherBasis(otherReport));
   lines.push("");
   if (!isWritten) return [...lines, NOT_WRITTEN];
 
-  const { revision } = await readDatabasePoint(platform, resolve(output));
   const keyListHint = keyList === null ? "" : ` All these keys are listed in ${keyList}.`;
-  return [
-    ...lines,
-    `Wrote ${output}.${keyListHint}`,
-    ...restoreAdvice(output, revision, platform.clock),
-  ];
+  return [...lines, `Wrote ${output}.${keyListHint}`, ...restoreAdvice(output)];
 }
 
 function describeOtherBasis({ basis, keyCount }: SalvageReport): string {

@@ -71,7 +71,7 @@ export async function recoverPoint(
       ? recoverFromBackup(platform, source.given, target, output, flags)
       : recoverFromFiles(platform, source, target, output, flags),
   );
-  printResult(platform, recovered, output, flags);
+  printResult(recovered, output, flags);
 
   // Suspected corruption of a backup is only a warning, so that the commands after this one in a
   // script still run.
@@ -91,7 +91,6 @@ function unfinishedPath(output: string): string {
 }
 
 function printResult(
-  { clock }: NodePlatform,
   // `access` has the hashes of passwords, so it must not get into the JSON.
   { access, ...recovered }: Recovered,
   output: string,
@@ -100,11 +99,7 @@ function printResult(
   if (flags.json) {
     print(JSON.stringify({ output, ...recovered, withdrawals: access?.withdrawals }));
   } else {
-    print(
-      ...recoveredLines(flags.output, recovered),
-      "",
-      ...restoreAdvice(flags.output, recovered.revision, clock),
-    );
+    print(...recoveredLines(flags.output, recovered), "", ...restoreAdvice(flags.output));
   }
 
   if (access !== undefined) {

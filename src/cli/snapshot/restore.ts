@@ -18,8 +18,9 @@ import { memberIdText } from "../../storage/membership/member.ts";
 import type { Clock } from "../../base/platform/clock.ts";
 import type { Disk } from "../../base/platform/disk.ts";
 import { nodePlatform } from "../../base/platform/node/node-platform.ts";
-import { bumpFlags } from "../../recovery/restore/bump-flags.ts";
+import { fileBumpFlagsWithToken } from "../../recovery/restore/bump-flags.ts";
 import { type Restored, restoreSnapshot } from "../../recovery/restore/restore.ts";
+import { REVISION_BUMP } from "../../recovery/restore/revision-bump.ts";
 import { withReadingBar } from "../print/reading-bar.ts";
 import { withRemovalAtExit } from "../process/temporary-directories.ts";
 import { maybeClusterDir, mustClusterDir, OWN_BACKUP } from "../cluster-dir/layout.ts";
@@ -41,7 +42,7 @@ const READING_PASSES = 2;
 
 export const snapshotRestore: Run<RestoreFlags> = async (context, args, flags) => {
   const { io, globals } = context;
-  const bumpRevision = parseBump(flags);
+  const givenBump = maybeParseBump(flags);
   const clusterDir = maybeClusterDir(globals.clusterDirFlag, io.env);
   const source = await sourceArgument(context, args, clusterDir);
   const isBackup = isBackupUrl(source);
@@ -54,7 +55,7 @@ export const snapshotRestore: Run<RestoreFlags> = async (context, args, flags) =
   const timeRemark = understoodTime("--to", flags.to);
   if (timeRemark !== undefined) note(timeRemark);
   // As in etcdutl, each of these two flags needs the other.
-  const hasExplicitBump = bumpRevision !== "auto" && bumpRevision > 0;
+  const hasExplicitBump = givenBump !== undefined && givenBump > 0;
   if (!isBackup && hasExplicitBump !== (flags.markCompacted === true)) {
     throw badArguments("--mark-compacted required if --revision-bump > 0");
   }
@@ -64,6 +65,7 @@ export const snapshotRestore: Run<RestoreFlags> = async (context, args, flags) =
     flags.copy === true
       ? await copyCluster(flags, clusterDir)
       : await restoredCluster(flags, clusterDir);
+  const bumpRevision = chooseBump(givenBump, clusterSettings, isBackup, io);
   const settings: RestoreSettings = {
     dataDir,
     name: flags.name,
@@ -85,12 +87,9 @@ export const snapshotRestore: Run<RestoreFlags> = async (context, args, flags) =
   }
 };
 
-/**
- * Parses `--bump-revision`. With the flag, the result of the restore is etcdutl's. Without it, the
- * bump is automatic, except for a copy: no client has seen a revision of a copy.
- */
-function parseBump({ bumpRevision, copy }: RestoreFlags): number | "auto" {
-  if (bumpRevision === undefined) return copy === true ? 0 : "auto";
+/** Parses `--bump-revision`. Returns undefined without the flag. */
+function maybeParseBump({ bumpRevision }: RestoreFlags): number | undefined {
+  if (bumpRevision === undefined) return undefined;
   const parsed = parseUnsigned(bumpRevision);
   if (typeof parsed === "number") return parsed;
   const quoted = quoteText(bumpRevision);
@@ -98,6 +97,28 @@ function parseBump({ bumpRevision, copy }: RestoreFlags): number | "auto" {
     ExitCode.error,
     `invalid argument ${quoted} for "--bump-revision" flag: ${parsed}`,
   );
+}
+
+/** Decides how the revision is bumped. `givenBump` is the number in `--bump-revision`. */
+function chooseBump(
+  givenBump: number | undefined,
+  { initialCluster, copyOf }: Pick<RestoreSettings, "initialCluster" | "copyOf">,
+  isBackup: boolean,
+  io: CommandIo,
+): RestoreSettings["bumpRevision"] {
+  const hasPeers = parseInitialCluster(initialCluster).size > 1;
+  if (isBackup) {
+    // A backup is always bumped, and a small number could be the revision of a discarded write.
+    if (givenBump !== undefined && givenBump >= REVISION_BUMP) return givenBump;
+  } else {
+    // With the flag, the result is etcdutl's.
+    if (givenBump !== undefined) return givenBump;
+    // No client has seen a revision of a copy.
+    if (copyOf !== undefined) return 0;
+  }
+
+  // Installers run etcd's tools on each machine, and cannot carry a number from one to the next.
+  return hasPeers && io.isNamedEtcdctl === true ? "fixed" : "auto";
 }
 
 /**
@@ -153,8 +174,8 @@ async function restoreFromFile(
   const { memberId, clusterId, bump, warnings } = await withPlainErrors(restoring);
 
   const lines = [...warnings];
-  if (settings.bumpRevision === "auto") {
-    lines.push(...describeAutomaticBump(bump!, settings.initialCluster, platform.clock));
+  if (typeof settings.bumpRevision !== "number") {
+    lines.push(...describeAutomaticBump(bump!, settings, platform.clock));
   }
   const isCopy = settings.copyOf !== undefined;
   const startAdvice = isCopy
@@ -166,23 +187,22 @@ async function restoreFromFile(
   for (const line of lines) io.err(`walnut: ${line}\n`);
 }
 
-/**
- * Explains a revision bump that the user has not asked for, and what it means for a cluster of
- * several members.
- */
+/** Explains a revision bump that the user has not asked for, and the limits of the fixed bump. */
 function describeAutomaticBump(
   { revision, by }: NonNullable<Restored["bump"]>,
-  initialCluster: string,
+  { bumpRevision, initialClusterToken }: RestoreSettings,
   clock: Clock,
 ): string[] {
   const bumpLine =
     `the revision ${revision - by} is bumped to ${revision}, and marked as compacted, so that watchers read their keys again; ` +
     "--bump-revision=0 keeps the revision and its history";
-  if (parseInitialCluster(initialCluster).size === 1) return [bumpLine];
+  if (bumpRevision === "auto") return [bumpLine];
+
+  const flags = fileBumpFlagsWithToken(revision - by, initialClusterToken, clock);
   return [
     bumpLine,
-    "restore the other members with this program, too: etcdutl and earlier releases would give them another cluster ID",
-    `if this is not the first restore since the file was saved, restore all members with ${bumpFlags(revision - by, clock).join(" ")} instead`,
+    "restore the other members with this program, too: the etcdutl of etcd would give them another cluster ID",
+    `if the cluster has had a restore or a forced start since the file was saved, restore all members with ${flags.join(" ")} instead`,
   ];
 }
 

@@ -1,18 +1,49 @@
 /**
- * Builds the flags `--bump-revision` and `--mark-compacted` for a restore command that Walnut
- * prints. They make the restored cluster skip the revisions of lost writes (`revision-bump.ts`).
+ * The flags with which several members get the same revision bump (`revision-bump.ts`).
+ *
+ * Each member is restored on its own machine, and would read another time there. So the clock is
+ * read once, and the operator carries the number to every machine in `--bump-revision`.
  */
+import { shellWord } from "../../base/display/shell-word.ts";
 import type { Clock } from "../../base/platform/clock.ts";
+import { RestoreError } from "./errors.ts";
 import { bumpedRevision } from "./revision-bump.ts";
 
-/**
- * Returns the flags with an explicit number, for two reasons. The user may run the command with
- * etcdutl, which bumps nothing by default. And all members must get the same revision, which they
- * would not if each calculated the number from its own clock.
- *
- * @param revision the revision of the snapshot, or any lower revision
- */
-export function bumpFlags(revision: number, clock: Pick<Clock, "wallNow">): string[] {
+/** Returns the flags for a snapshot file that has `revision`. As in etcdutl, the number is added. */
+export function fileBumpFlags(revision: number, clock: Pick<Clock, "wallNow">): string[] {
   const bump = bumpedRevision(revision, clock) - revision;
   return [`--bump-revision=${bump}`, "--mark-compacted"];
+}
+
+/**
+ * Returns the flags for a file, as shell words, where every machine prints its own number. Members
+ * with different revisions must not form one cluster, so each number gets its own cluster token.
+ */
+export function fileBumpFlagsWithToken(
+  revision: number,
+  givenToken: string,
+  clock: Pick<Clock, "wallNow">,
+): string[] {
+  const now = Math.floor(clock.wallNow());
+  return [
+    ...fileBumpFlags(revision, { wallNow: () => now }),
+    shellWord(`--initial-cluster-token=${givenToken}-${now}`),
+  ];
+}
+
+/**
+ * Returns the flags for a backup. There the number takes the place of the clock, because a backup
+ * has many states, and the revision of the chosen one is known only after its download. These flags
+ * need no token, because the restore of a backup derives the cluster ID from the new revision.
+ */
+export function backupBumpFlags(clock: Pick<Clock, "wallNow">): string[] {
+  return fileBumpFlags(0, clock);
+}
+
+/** Returns the error for a restore of several members that lacks `flags`, which are shell words. */
+export function missingBumpError(flags: readonly string[]): RestoreError {
+  return new RestoreError("RESTORE_BUMP_MISSING", {
+    finding: "nothing was restored, because all members must get the same new revision",
+    advice: `Repeat this command on every machine with exactly these flags, and use them for no later restore: ${flags.join(" ")}`,
+  });
 }

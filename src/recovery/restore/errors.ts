@@ -5,6 +5,8 @@
 import { CodedError } from "../../base/errors.ts";
 
 export type RestoreErrorCode =
+  /** Several members are restored without the number that gives them the same revision. */
+  | "RESTORE_BUMP_MISSING"
   /** The flags that describe the new cluster are malformed, or contradict each other. */
   | "RESTORE_CLUSTER_INVALID"
   /** The storage version cannot be changed to the target version. */

@@ -233,11 +233,31 @@ test("raising the revision adds a row without a value and schedules a compaction
   assert.equal(meta!["scheduledCompactRev"], raised);
 });
 
-test("by default, several members get one revision, and a cluster ID that keeps out those without the bump", async (t) => {
+test("by default, several members write nothing, and name the flags that give the clock's revision", async (t) => {
   const disk = await diskWithSnapshot(t);
-  const first = await restoreOn(disk, { bumpRevision: "auto" });
+  const operationCount = disk.journal.length;
+  await assert.rejects(restoreAt(disk, 2027, {}), {
+    code: "RESTORE_BUMP_MISSING",
+    message:
+      / --bump-revision=6307199999993 --mark-compacted --initial-cluster-token=etcd-cluster-1798761600000$/,
+  });
+  assert.equal(disk.journal.length, operationCount);
+  const { bump } = await restoreAt(disk, 2028, { bumpRevision: 6_307_199_999_993 });
+  assert.equal(bump!.revision, 6_307_200_000_000);
+
+  const missing = restoreAt(disk, 2027, { snapshot: "/backup/none", dataDir: "/data/m2" });
+  await assert.rejects(missing, { code: "RESTORE_SNAPSHOT_MISSING" });
+});
+
+test("the fixed bump gives several members one revision, and a cluster ID that keeps out those without it", async (t) => {
+  const disk = await diskWithSnapshot(t);
+  const first = await restoreOn(disk, { bumpRevision: "fixed" });
   const other = { name: "c", initialAdvertisePeerUrls: ["http://127.0.0.1:3"] };
-  const second = await restoreAt(disk, 2027, { ...other, dataDir: "/data/m2" });
+  const second = await restoreAt(disk, 2027, {
+    ...other,
+    dataDir: "/data/m2",
+    bumpRevision: "fixed",
+  });
   assert.deepEqual(first.bump, { revision: 1_000_000_007, by: 1_000_000_000 });
   assert.deepEqual([second.bump, second.clusterId], [first.bump, first.clusterId]);
   assert.notEqual(first.clusterId, newCluster(usual).clusterId);

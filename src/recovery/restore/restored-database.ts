@@ -40,11 +40,15 @@ export interface DatabaseOptions {
   /** Accepts a snapshot whose page checksums prove a lost write. */
   readonly acceptLoss?: boolean | undefined;
   /**
-   * How much to add to the revision, so that it exceeds every revision that clients of the lost
-   * cluster have seen. 0 adds nothing, and `auto` adds as much as the members can agree on. The new
-   * revision is marked as compacted, so that watchers learn that they have missed changes.
+   * How to raise the revision above every revision that clients of the lost cluster have seen. The
+   * new revision is marked as compacted, so that watchers learn that they have missed changes.
+   *
+   * - A number is added to the revision. 0 keeps the revision and its history.
+   * - `auto` takes the revision from the clock. It fails for several members (`bump-flags.ts`).
+   * - `fixed` adds `REVISION_BUMP`. It is for several members that cannot be given a number, and
+   *   protects only the first recovery after the snapshot.
    */
-  readonly bumpRevision: number | "auto";
+  readonly bumpRevision: number | "auto" | "fixed";
   /** The version to which a snapshot of a newer version is converted. */
   readonly emulate?: EtcdVersion | undefined;
 }
@@ -115,7 +119,7 @@ export async function writeRestoredDatabase(
     replaceMembers(transaction, cluster);
     let bump: AppliedBump | undefined;
     if (bumpRevision !== 0) {
-      bump = applyBump(transaction, dependencies.clock, cluster, bumpRevision);
+      bump = applyBump(transaction, dependencies.clock, bumpRevision);
     }
     const meta = transaction.createBucketIfNotExists(utf8FromText(BUCKETS.meta));
     prepareRestoredVersion(writableTableOf(transaction), options.emulate);
@@ -171,16 +175,13 @@ function emptyBucket(transaction: WriteTransaction, name: string): WritableBucke
 function applyBump(
   transaction: WriteTransaction,
   clock: Clock,
-  { members }: NewCluster,
-  requestedBump: number | "auto",
+  requestedBump: DatabaseOptions["bumpRevision"],
 ): AppliedBump {
   let formerRevision = 0;
   const revision = writeRevisionBump(transaction, (lastRevision) => {
     formerRevision = lastRevision;
-    if (requestedBump !== "auto") return lastRevision + requestedBump;
-    if (members.length === 1) return bumpedRevision(lastRevision, clock);
-    // Several members must get the same revision, so it cannot depend on the time of each restore.
-    return lastRevision + REVISION_BUMP;
+    if (requestedBump === "auto") return bumpedRevision(lastRevision, clock);
+    return lastRevision + (requestedBump === "fixed" ? REVISION_BUMP : requestedBump);
   });
   return { revision, by: revision - formerRevision };
 }

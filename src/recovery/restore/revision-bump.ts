@@ -5,43 +5,63 @@
  * writes. A client that has seen those revisions would then miss changes. So the database moves to
  * a revision that no client has seen, and its history is marked as compacted. Every watch then
  * fails as compacted, and its client reads the keys again.
+ *
+ * The new revision is the time, counted in revisions. A state does not know of the recoveries that
+ * came after it, but each of them has read an earlier time. Nothing may be added to the clock,
+ * because the next recovery would then land below this one.
  */
 import { utf8FromText } from "../../base/binary/text.ts";
 import type { Clock } from "../../base/platform/clock.ts";
-import type { WriteTransaction } from "../../storage/bolt/transaction.ts";
+import type { ReadTransaction, WriteTransaction } from "../../storage/bolt/transaction.ts";
 import { BUCKETS } from "../../storage/mvcc/backend/backend.ts";
 import { META_KEYS } from "../../storage/mvcc/backend/meta-keys.ts";
 import { mainOf, revisionBytes } from "../../storage/mvcc/revisions/revision.ts";
 
-/** The smallest automatic bump: more revisions than a cluster can have made after the kept state. */
+/**
+ * The bump where the clock is of no use: more revisions than a cluster can have made after the kept
+ * state.
+ */
 export const REVISION_BUMP = 1_000_000_000;
 
 /**
- * A bump grows with the time since this date. The date is recent so that revisions have at most 14
+ * The clock's revision counts from this date. The date is recent so that revisions have at most 14
  * digits until 2056. Lua rounds longer numbers when it prints them.
  */
 const EPOCH_MS = Date.UTC(2025, 0);
-/** The rate at which bumped revisions grow with time. No cluster makes revisions that fast. */
+/** The rate at which the clock's revision grows. No cluster makes revisions that fast. */
 const REVISIONS_PER_MS = 100;
 /** A clock that is wrong by centuries must not use up the integers that a number holds exactly. */
 const ELAPSED_MS_MAX = 10 ** 13;
 
 /**
  * Returns the revision at which a state continues, if it has `revision` and may lack later writes.
- * The result is the higher of two values, which both grow with the clock:
- *
- * - A value that depends only on the time. The lost history may have had a bump of its own, which
- *   the state knows nothing about, and a later time gives a higher revision than that bump did.
- * - `revision` plus a bump. This value wins for a state that was bumped recently. It grows with the
- *   time as well, because two restores of that state would otherwise get the same revision.
- *
- * Members that must agree on a revision cannot each call this function, because their clocks
- * differ.
+ * Members that must agree on a revision cannot each call this function, because each would read
+ * another time (`bump-flags.ts`).
  */
 export function bumpedRevision(revision: number, clock: Pick<Clock, "wallNow">): number {
+  return revisionAbove(revision, clockRevisionOf(clock));
+}
+
+/** Returns the present time, counted in revisions. */
+export function clockRevisionOf(clock: Pick<Clock, "wallNow">): number {
   const sinceEpochMs = Math.floor(clock.wallNow() - EPOCH_MS);
-  const elapsedMs = Math.min(Math.max(0, sinceEpochMs), ELAPSED_MS_MAX);
-  return Math.max(revision + REVISION_BUMP + elapsedMs, elapsedMs * REVISIONS_PER_MS);
+  return Math.min(Math.max(0, sinceEpochMs), ELAPSED_MS_MAX) * REVISIONS_PER_MS;
+}
+
+/** Like `bumpedRevision`, for a clock that has been read already. */
+export function revisionAbove(revision: number, clockRevision: number): number {
+  if (clockRevision > revision) return clockRevision;
+
+  // The state is ahead of the clock: this clock is behind, or an earlier bump was too large. The
+  // result still grows with the time, so that two recoveries of that state get different revisions.
+  const elapsedMs = Math.floor(clockRevision / REVISIONS_PER_MS);
+  return revision + REVISION_BUMP + elapsedMs;
+}
+
+/** Returns the revision to which a bump is added: that of the last row, or 0 without any row. */
+export function lastRowRevision(transaction: ReadTransaction | WriteTransaction): number {
+  const cursor = transaction.bucket(utf8FromText(BUCKETS.key))?.cursor();
+  return cursor?.last() === true ? mainOf(cursor.key) : 0;
 }
 
 /**
@@ -56,9 +76,7 @@ export function writeRevisionBump(
   chooseRevision: (lastRevision: number) => number,
 ): number {
   const rows = transaction.createBucketIfNotExists(utf8FromText(BUCKETS.key));
-  const cursor = rows.cursor();
-  const lastRevision = cursor.last() ? mainOf(cursor.key) : 0;
-  const revision = chooseRevision(lastRevision);
+  const revision = chooseRevision(lastRowRevision(transaction));
   rows.put(revisionBytes(revision, 0), new Uint8Array(0));
 
   const meta = transaction.createBucketIfNotExists(utf8FromText(BUCKETS.meta));

@@ -54,10 +54,7 @@ export async function copyDatabase(
   skipHashCheck: boolean,
 ): Promise<void> {
   const { disk } = dependencies;
-  if ((await disk.stat(sourcePath))?.kind !== "file") {
-    const detail = `open ${sourcePath}: no such file or directory`;
-    throw new RestoreError("RESTORE_SNAPSHOT_MISSING", detail);
-  }
+  await mustBeFile(disk, sourcePath);
 
   const source = await disk.open(sourcePath, "read");
   try {
@@ -98,6 +95,12 @@ export async function copyDatabase(
   } finally {
     await source.close();
   }
+}
+
+/** @throws RestoreError `RESTORE_SNAPSHOT_MISSING`, with etcdutl's text, unless `path` is a file */
+export async function mustBeFile(disk: Disk, path: string): Promise<void> {
+  if ((await disk.stat(path))?.kind === "file") return;
+  throw new RestoreError("RESTORE_SNAPSHOT_MISSING", `open ${path}: no such file or directory`);
 }
 
 /**

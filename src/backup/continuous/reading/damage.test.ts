@@ -322,10 +322,7 @@ for (const [title, lost, named] of [
       await assertNamesPoint(objects, named),
     )) as Outcome;
     assert.match(point, /^1\//);
-    assert.ok(
-      revision > REVISION_BUMP + 30,
-      "raised from the last revision that the lost timeline shows",
-    );
+    assert.ok(revision > REVISION_BUMP + 30, "raised above the revisions of the lost timeline");
     const f = await BackupFixture.start({ machine, objects });
     await f.pass(OWNER_SILENT_MS / 1000);
     await f.write(3);

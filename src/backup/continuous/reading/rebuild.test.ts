@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
+import { clockRevisionOf } from "../../../recovery/restore/revision-bump.ts";
 import { SimDisk } from "../../../../sim/disk.ts";
 import { concatBytes } from "../../../base/binary/bytes.ts";
 import { readAccess } from "../../../recovery/replay/withdraw-access.ts";
@@ -88,16 +89,35 @@ test("a second restore is above the first, although that has left no trace in th
   await fixture.stop();
 });
 
-test("several members that are restored at different times get the same revision", async () => {
+const TWO_MEMBERS = "default=http://localhost:2380,other=http://localhost:2480";
+
+test("several members are told a number, which gives them the clock's revision at any later time", async () => {
   const fixture = await BackupFixture.start();
   await fixture.write(7);
-  const initialCluster = "default=http://localhost:2380,other=http://localhost:2480";
-  const first = await restore(fixture, { initialCluster });
+  const initialCluster = TWO_MEMBERS;
+  const bumpRevision = clockRevisionOf(fixture.d.clock);
+  const error = await restore(fixture, { initialCluster }).catch((thrown: unknown) => thrown);
+  assert.match(String(error), /RESTORE_BUMP_MISSING: .* --bump-revision=\d{13} --mark-compacted$/);
+  assert.equal(await fixture.d.disk.stat("/data/restored"), undefined);
+
+  const first = await restore(fixture, { initialCluster, bumpRevision });
   await fixture.pass(1);
-  const second = await restore(fixture, { initialCluster });
-  assert.equal(second.revision, first.revision);
-  const bumped = await restore(fixture, { initialCluster, bumpRevisionMin: 6e12 });
-  assert.equal(bumped.revisionBump, 6e12);
+  const second = await restore(fixture, { initialCluster, bumpRevision });
+  assert.deepEqual([first.revision, second.revision], [bumpRevision, bumpRevision]);
+  assert.equal(second.clusterId, first.clusterId);
+
+  const mistaken = await restore(fixture, { initialCluster, bumpRevision: bumpRevision + 100 });
+  assert.notEqual(mistaken.clusterId, first.clusterId);
+  await fixture.stop();
+});
+
+test("a number cannot take a single member below the clock, and the fixed bump needs no number", async () => {
+  const fixture = await BackupFixture.start();
+  await fixture.write(7);
+  const clockRevision = clockRevisionOf(fixture.d.clock);
+  assert.ok((await restore(fixture, { bumpRevision: 2e9 })).revision >= clockRevision);
+  const fixed = await restore(fixture, { initialCluster: TWO_MEMBERS, bumpRevision: "fixed" });
+  assert.equal(fixed.revisionBump, 1e9);
   await fixture.stop();
 });
 

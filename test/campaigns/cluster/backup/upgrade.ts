@@ -68,7 +68,8 @@ export const upgrade: Scenario = async ({ store, testServers }, { print, checkou
         }
         const keys = await untilBackedUp(site, writes, { stops: build === release });
         print(await command(site, build, `archive verify ${DIR}`));
-        await command(site, build, `snapshot restore ${DIR} --name=m1 --data-dir=restored-${to}`);
+        const restore = `snapshot restore ${DIR} --name=m1 --bump-revision=1000000000`;
+        await command(site, build, `${restore} --data-dir=restored-${to}`);
         const restored = await command(site, build, `export restored-${to}`);
         assert.deepEqual(
           keys.filter((key) => !restored.includes(`"${key}"`)),

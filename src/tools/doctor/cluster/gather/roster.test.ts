@@ -87,3 +87,16 @@ test("a second server with a member's IDs is a stray, and a second address of th
   // A balancer has taken the metrics from another member.
   assert.deepEqual(sameIdsAt(visit("b:1", "http://a:1", 101, "2")), []);
 });
+
+test("of two clusters without a leader, the one that was restored a minute later is checked", () => {
+  const visit = (clusterId: string, revision: number): Visit => ({
+    ...({} as Visit),
+    sample: { id: "1", clusterId, hasLeader: false, revision, appliedIndex: 1 } as Visit["sample"],
+    list: { clusterId, members: [] },
+  });
+  const visits = new Map([
+    ["old:1", visit("c1", 6_000_000_000_000)],
+    ["new:1", visit("c2", 6_000_006_000_000)],
+  ]);
+  assert.equal(rosterOf(visits).clusterId, "c2");
+});

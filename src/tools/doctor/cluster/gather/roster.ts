@@ -6,6 +6,7 @@
  * a member that is cut off may have an old member list. So the "roster" is the newest member list
  * of the cluster to which most endpoints belong. Any endpoint outside it is reported as a "stray".
  */
+import { REVISION_BUMP } from "../../../../recovery/restore/revision-bump.ts";
 import { parseEndpoint } from "../../../../client/endpoint.ts";
 import {
   isKnown,
@@ -36,9 +37,6 @@ export interface Roster {
   readonly listProblem: string | null;
   readonly members: readonly ListedMember[];
 }
-
-/** Each restore of a backup bumps the revision by at least this number. */
-const REVISIONS_PER_RESTORE = 1e9;
 
 /** Chooses the cluster, and takes its member list from the member that has applied the most. */
 export function rosterOf(visits: Visits): Roster {
@@ -83,10 +81,12 @@ function chooseClusterId(responses: readonly Visit[]): string | null {
 
 /**
  * Ranks the cluster of a member, with a higher number for the newer cluster. A cluster that has a
- * leader counts as the newest. Otherwise the cluster that was restored more often is newer.
+ * leader counts as the newest. Otherwise the cluster that was restored last is newer, and it has
+ * the higher revision. Revisions from before any restore say nothing about that.
  */
 function recencyOf({ sample }: Visit): number {
-  return sample.hasLeader ? Number.MAX_VALUE : Math.floor(sample.revision / REVISIONS_PER_RESTORE);
+  if (sample.hasLeader) return Number.MAX_VALUE;
+  return sample.revision < REVISION_BUMP ? 0 : sample.revision;
 }
 
 /** Returns the untried client URLs of the members that have not responded yet. */

@@ -291,13 +291,26 @@ test("without a majority, the db of a damaged member comes before a survivor tha
 test("all members of a new cluster are restored with one number, from the clock", async () => {
   const disk = await cluster("aged");
   for (const directory of [M1, M2]) await disk.removeTree(layoutOf(directory).walDir);
-  const { template } = clusterWays(await together(disk), CLOCK).find(
-    ({ action }) => action === "new-cluster",
-  )!;
-  const bumps = template!.flatMap(
-    (line) => /--bump-revision=\d{13} --mark-compacted/.exec(line) ?? [],
-  );
-  assert.deepEqual(bumps, [bumps[0], bumps[0], bumps[0]]);
+  const found = await together(disk);
+  const backup = { path: "s3://bucket/prod", hasHash: true, flags: [], index: 1_000_000 };
+  const ways = clusterWays(found, CLOCK, backup).filter(({ action }) => action === "new-cluster");
+  assert.equal(ways.length, 2);
+  for (const { commands, template = commands } of ways) {
+    const bumps = template.flatMap(
+      (line) => /--bump-revision=\d{13} --mark-compacted/.exec(line) ?? [],
+    );
+    assert.deepEqual(bumps, [bumps[0], bumps[0], bumps[0]]);
+  }
+});
+
+test("the number for a file that the user must name is left to the restore, which knows its revision", async () => {
+  const disk = await cluster("aged");
+  for (const directory of ALL) {
+    disk.writeAll(layoutOf(directory).dbPath, new Uint8Array(4096).fill(1));
+  }
+  const text = clusterWays(await together(disk), CLOCK)[0]!.template!.join("\n");
+  assert.match(text, /prints the flags to add to every restore/);
+  assert.doesNotMatch(text, /--bump-revision/);
 });
 
 test("without a log and a db, the snapshot files show that a member is one of several", async () => {

@@ -7,7 +7,7 @@
  * from a backup.
  */
 import type { Clock } from "../../../../base/platform/clock.ts";
-import { bumpFlags } from "../../../../recovery/restore/bump-flags.ts";
+import { backupBumpFlags, fileBumpFlags } from "../../../../recovery/restore/bump-flags.ts";
 import { inferOwner, type ExaminedDirectory } from "../../../../recovery/verdict/clusters.ts";
 import { identityOf, membersOf, ownerOf } from "../../../../recovery/verdict/rules/membership.ts";
 import { historyOf, ownContentOf } from "../../../../recovery/verdict/rules/own-files.ts";
@@ -37,6 +37,8 @@ import {
 } from "./way-out.ts";
 
 const ADD_OTHERS = "add the other members one at a time, each with an empty data directory";
+const ADD_PRINTED_FLAGS =
+  "Run the first restore alone: it stops, and prints the flags to add to every restore.";
 
 /** A data directory into which the new cluster is restored. */
 interface RestoreTarget {
@@ -162,11 +164,13 @@ function restoreWay(
     snapshot = { path: source.facts.layout.dbPath, hasHash: false };
   }
 
-  // 3. A restore bumps the revision, by an amount that depends on the clock. A single member
-  //    computes that amount itself, but several members must all be given the same number.
-  const revision = source === undefined ? 0 : (usableContentOf(source)?.revision ?? 0);
-  const flagsWithBump = [...(snapshot.flags ?? []), ...bumpFlags(revision, clock)];
-  if (initialMembers.length > 1) snapshot = { ...snapshot, flags: flagsWithBump };
+  // 3. A restore takes its revision from the clock. A single member reads the clock itself, but
+  //    several members must all be given the same number.
+  const hasPeers = initialMembers.length > 1;
+  if (hasPeers) {
+    const flags = [...(snapshot.flags ?? []), ...bumpFlagsFor(source, backup, clock)];
+    snapshot = { ...snapshot, flags };
+  }
 
   // 4. Write the commands. With the old token, an old member that comes back would be taken for a
   //    member of the new cluster.
@@ -182,14 +186,26 @@ function restoreWay(
 
   const keptIndex = source === undefined ? backup?.index : lastKeptIndex(cluster, source);
   const origin = source?.facts.directory ?? backup?.path ?? "a backup";
+  const remarks = placeholderRemarks(targets, keptIndex === undefined);
+  if (keptIndex === undefined && hasPeers) remarks.push(ADD_PRINTED_FLAGS);
   return {
     action: "new-cluster",
     title: `Make a new cluster from ${origin}, and start it as before${restoresAllMembers ? "" : `. Then ${ADD_OTHERS}`}`,
     ...(keptIndex === undefined
       ? { ...lossOfKind("since-backup", "all writes since that backup"), needs: "backup" }
       : lossAfterIndex(cluster, keptIndex)),
-    ...commandsOf(placeholderRemarks(targets, keptIndex === undefined), lines),
+    ...commandsOf(remarks, lines),
   };
+}
+
+/** Returns no flags for a file that the user must name, because they depend on its revision. */
+function bumpFlagsFor(
+  source: ExaminedDirectory | undefined,
+  backup: KnownBackup | undefined,
+  clock: Pick<Clock, "wallNow">,
+): string[] {
+  if (source !== undefined) return fileBumpFlags(usableContentOf(source)?.revision ?? 0, clock);
+  return backup === undefined ? [] : backupBumpFlags(clock);
 }
 
 /** Returns the directories that take part in the new cluster. There is always at least one. */

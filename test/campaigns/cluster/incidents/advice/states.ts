@@ -5,7 +5,8 @@
 import assert from "node:assert/strict";
 import { renameSync, rmSync } from "node:fs";
 import type { SeededRandom } from "../../../../../src/base/test-support/seeded-random.ts";
-import { walnut } from "../../../../support/binaries.ts";
+import { runWalnut } from "../../../../support/recovered.ts";
+import { restoreMembers } from "../../../../support/restore-members.ts";
 import { sh } from "../shell.ts";
 import { type Machine, type Machines, QUOTA_BYTES } from "./machines.ts";
 
@@ -77,17 +78,14 @@ export async function setUp(
 
 async function restore(site: Machines, members: readonly Machine[]): Promise<void> {
   await Promise.all(members.map((machine) => machine.stop()));
-  for (const machine of members) {
-    rmSync(machine.dataDir, { recursive: true });
-    await sh(
-      'exec "$@"',
-      ...walnut().command,
-      "snapshot",
-      "restore",
-      site.backupUrl,
-      ...machine.identity,
-    );
-  }
+  for (const { dataDir } of members) rmSync(dataDir, { recursive: true });
+  await restoreMembers(
+    members.map(
+      ({ identity }) =>
+        (flags) =>
+          runWalnut("snapshot", "restore", site.backupUrl, ...identity, ...flags),
+    ),
+  );
   await Promise.all(members.map((machine) => machine.start()));
   await site.level(members, false);
 }

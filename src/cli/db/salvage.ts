@@ -87,7 +87,7 @@ export async function dbSalvage(
   const { report, otherReport, isWritten, keyList } = result;
   if (report.damage.length === 0) {
     note(
-      `${options.path} has no damaged page. If its checksum is wrong, a value has changed unnoticed: find it with walnut diff and another backup`,
+      `${options.path} has no damaged page. If its SHA-256 is wrong, a value has changed unnoticed: find it with walnut diff and another backup`,
     );
     return EXIT_FAILED;
   }

@@ -97,20 +97,20 @@ function questionOnLastWrites(facts: DirectoryFacts, verdict: Verdict): OpenQues
   return { check: "log-end", whether: `writes after entry ${lastIndex} were acknowledged`, why };
 }
 
-/** A lost write is ruled out only if `db` has had a sum of its page checksums from the start. */
+/** A lost write is ruled out only if `db` has had a page checksum from the start. */
 function questionOnLostPageWrites(facts: DirectoryFacts): OpenQuestion | undefined {
   switch (contentOf(facts)?.pageSum) {
     case "none":
       return {
         check: "older-pages",
         whether: "the disk has lost a write to db",
-        why: "etcd and earlier releases store no sum of its page checksums",
+        why: "etcd and earlier releases store no page checksum",
       };
     case "adopted":
       return {
         check: "older-pages",
-        whether: "the disk lost a write to db before db got a sum of its page checksums",
-        why: "an adopted sum proves nothing about earlier losses",
+        whether: "the disk lost a write to db before db got a page checksum",
+        why: "a page checksum that was added later proves nothing about earlier losses",
       };
     case "original":
     case undefined:

@@ -369,6 +369,12 @@ export const WATCH_PROGRESS_MS = 600_000;
 export const WATCH_PROGRESS_MS_MIN = 100;
 
 /**
+ * A revision from here on is taken for the result of a recovery. Every automatic revision bump gets
+ * this far, and few clusters do so by their writes.
+ */
+export const BUMPED_REVISION_MIN = 1_000_000_000;
+
+/**
  * An entry that changes more keys is applied over several event loop iterations. Deleting one key
  * takes about 5 µs.
  */

@@ -11,6 +11,7 @@
  * linearizable read decides, and until then the watcher waits like any other.
  */
 import { CodedError } from "../../../base/errors.ts";
+import { BUMPED_REVISION_MIN } from "../../../base/limits.ts";
 import type { Clock, Timer } from "../../../base/platform/clock.ts";
 import type { Watcher } from "../../../storage/mvcc/watch/watcher.ts";
 import type { Watchers } from "../../../storage/mvcc/watch/watchers.ts";
@@ -20,8 +21,6 @@ import type { FailureHandler } from "../lifecycle.ts";
 /** A watcher may start this far ahead of the cluster. */
 const REVISIONS_AHEAD_MAX = 1_000_000;
 
-/** Every bump lands above this revision, and few clusters get there by their writes. */
-const BUMPED_REVISION_MIN = 1_000_000_000;
 /**
  * The limit for a watcher that starts at a bumped revision. It is smaller, because two bumped
  * histories can lie close together: as close as the two snapshots from which they were restored.
@@ -107,7 +106,7 @@ export class FutureWatchers {
 
   #isFarAhead({ options: { startRevision } }: Watcher): boolean {
     if (startRevision >= UNREACHABLE_REVISION) return false;
-    const isBumped = startRevision > BUMPED_REVISION_MIN;
+    const isBumped = startRevision >= BUMPED_REVISION_MIN;
     const aheadMax = isBumped ? BUMPED_REVISIONS_AHEAD_MAX : REVISIONS_AHEAD_MAX;
     return startRevision > this.#watchers.revision + aheadMax;
   }

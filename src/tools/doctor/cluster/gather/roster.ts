@@ -6,7 +6,7 @@
  * a member that is cut off may have an old member list. So the "roster" is the newest member list
  * of the cluster to which most endpoints belong. Any endpoint outside it is reported as a "stray".
  */
-import { REVISION_BUMP } from "../../../../recovery/restore/revision-bump.ts";
+import { BUMPED_REVISION_MIN } from "../../../../base/limits.ts";
 import { parseEndpoint } from "../../../../client/endpoint.ts";
 import {
   isKnown,
@@ -86,7 +86,7 @@ function chooseClusterId(responses: readonly Visit[]): string | null {
  */
 function recencyOf({ sample }: Visit): number {
   if (sample.hasLeader) return Number.MAX_VALUE;
-  return sample.revision < REVISION_BUMP ? 0 : sample.revision;
+  return sample.revision < BUMPED_REVISION_MIN ? 0 : sample.revision;
 }
 
 /** Returns the untried client URLs of the members that have not responded yet. */

@@ -11,7 +11,6 @@
  */
 import { latin1FromBytes, utf8FromText } from "../../../base/binary/text.ts";
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
-import { RpcError } from "../../../client/errors.ts";
 import { fieldsOf, type Json } from "../../kubernetes/json.ts";
 import { readValue } from "../../kubernetes/read-value.ts";
 import type { UndoPlan } from "../plan.ts";
@@ -118,7 +117,7 @@ export class ServiceAddresses {
         }
       }
     } catch (error) {
-      const isDenied = error instanceof RpcError && error.text.endsWith("permission denied");
+      const isDenied = error instanceof Error && error.message.includes("permission denied");
       if (!isDenied) throw error;
       this.isCheckIncomplete = true;
     }

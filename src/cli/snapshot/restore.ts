@@ -35,6 +35,7 @@ import { copyAdvice, copyCluster, flagsToRepeat, restoredCluster } from "./resto
 import type { RestoreFlags, RestoreSettings } from "./restore-flags.ts";
 import { sourceAt } from "../sources/source.ts";
 import type { CommandIo } from "../command-line/command-io.ts";
+import { withRestoreGivenToOwner } from "../process/file-owner.ts";
 import { withSha256 } from "../sources/with-sha256.ts";
 
 /** About how many times a restore reads the snapshot or its copy, for the progress bar. */
@@ -80,11 +81,11 @@ export const snapshotRestore: Run<RestoreFlags> = async (context, args, flags) =
   // This call only rejects a URL in place of a path.
   if (flags.backupIdentityFile) localPath("--backup-identity-file", flags.backupIdentityFile);
 
-  if (isBackup) {
-    await restoreFromBackup(context, source, settings, flags);
-  } else {
-    await restoreFromFile(io, source, settings);
-  }
+  await withRestoreGivenToOwner(settings, () =>
+    isBackup
+      ? restoreFromBackup(context, source, settings, flags)
+      : restoreFromFile(io, source, settings),
+  );
 };
 
 /** Parses `--bump-revision`. Returns undefined without the flag. */

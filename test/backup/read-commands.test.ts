@@ -258,6 +258,7 @@ test("a time selects its timeline, an index the newest, and the other one is nam
     "future.db",
   );
   assert.match(future.stderr, /is in the future.*Check the time zone/);
+  assert.deepEqual([future.code, existsSync(pathOf("future.db"))], [1, false]);
   const byIndex = await read("recover", "continued", KEY, `--to=${blue.index}`, "-o", "index.db");
   assert.match(
     byIndex.stderr,

@@ -65,6 +65,16 @@ export const CARELESS_CANARIES: readonly Canary[] = [
     FORCE_KEEPS_REVISION,
   ),
   canary(
+    "force-drops-log-end",
+    "--force-new-cluster drops the entries after the logged commit index",
+    "forced-survivor",
+    [
+      "server/member/start/cases/force",
+      "    state,\n    database.progress.consistentIndex,",
+      "{ ...state, entries: state.entries.filter(({ index }) => index <= Math.max(state.hardState.commit, database.progress.consistentIndex)) }, database.progress.consistentIndex,",
+    ],
+  ),
+  canary(
     "force-keeps-revision",
     "--force-new-cluster does not raise the revision",
     "forced-survivor",

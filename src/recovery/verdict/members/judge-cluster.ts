@@ -178,7 +178,7 @@ export function progressOf({ facts }: ExaminedDirectory): {
 }
 
 /** Orders members as raft does in an election: by the last term, and then by the last index. */
-function mostUpToDateFirst(a: ExaminedDirectory, b: ExaminedDirectory): number {
+export function mostUpToDateFirst(a: ExaminedDirectory, b: ExaminedDirectory): number {
   const progressA = progressOf(a);
   const progressB = progressOf(b);
   return progressB.term - progressA.term || progressB.index - progressA.index;

@@ -14,6 +14,7 @@ import { historyOf, ownContentOf } from "../../../../recovery/verdict/rules/own-
 import {
   isRunning,
   type ClusterVerdict,
+  mostUpToDateFirst,
 } from "../../../../recovery/verdict/members/judge-cluster.ts";
 import { usableContentOf } from "../../../../recovery/verdict/members/read-comparison.ts";
 import type { DirectoryFacts } from "../../../../recovery/verdict/read-directory.ts";
@@ -64,8 +65,10 @@ export function clusterWays(
   // For a restore, a usable `db` is enough.
   const mostEntriesFirst = (a: ExaminedDirectory, b: ExaminedDirectory): number =>
     lastKeptIndex(cluster, b) - lastKeptIndex(cluster, a);
-  const survivor = sound.toSorted(mostEntriesFirst)[0];
-  const source = members
+  // The whole log of a sound member is kept, so its end decides between equal commit indexes.
+  const candidates = sound.toSorted(mostUpToDateFirst);
+  const survivor = candidates.toSorted(mostEntriesFirst)[0];
+  const source = [...new Set([...candidates, ...members])]
     .filter((member) => member.verdict.kind !== "diverged")
     .filter((member) => sound.includes(member) || usableContentOf(member) !== undefined)
     .sort(mostEntriesFirst)[0];

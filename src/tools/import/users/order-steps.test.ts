@@ -168,6 +168,12 @@ test("a role is widened after its leaver has left, and before its newcomer joins
   ]);
 });
 
+test("a newcomer waits for its role to shrink, even if another role will give it the same", () => {
+  const present = accessOf({ ann: ["r2"], cy: [] }, { r1: ["b/"], r2: ["a/"] });
+  const listed = accessOf({ ann: ["r1"], cy: ["r1", "r2"] }, { r1: ["a/"], r2: ["b/"] });
+  for (const state of statesOf(present, listed, "keep")) statesOf(state, listed, "keep");
+});
+
 test("a plan without a safe order is rejected, and works once the roles have new names", () => {
   const present = accessOf({ ann: ["r1"], bob: ["r2"] }, { r1: ["a/"], r2: ["b/"] });
   const swapped = accessOf({ ann: ["r2"], bob: ["r1"] }, { r1: ["b/"], r2: ["a/"] });

@@ -7,7 +7,7 @@
  * would be denied while its prefix is widened. So a step waits until these rules allow it:
  *
  * - A role gains access only after the users who leave it have left.
- * - A user gets a role only after that role has lost what the user must not have.
+ * - A user joins a role only after that role has lost the access that it loses.
  * - A revocation takes from a user only what the user lacks at the end, or already has through the
  *   roles and permissions that stay.
  *
@@ -54,7 +54,7 @@ class Transition {
   readonly #start: AuthModel;
   readonly #now: AuthModel;
   readonly #end: AuthModel;
-  /** Caches `#lastingAccessOf` until the next grant. A revocation does not change that access. */
+  /** Caches `#lastingAccessOf` until a grant concerns the user. Revocations do not change it. */
   readonly #lastingAccess = new Map<string, KeyAccess>();
 
   constructor(present: Access, steps: readonly Step[]) {
@@ -73,7 +73,9 @@ class Transition {
       case "delete role":
         return this.#now.usersOf(step.role).size === 0;
       case "grant role":
-        return this.#end.accessOfUser(step.user).covers(this.#now.accessOfRole(step.role));
+        // A new role has nothing to lose.
+        if (this.#start.permissionsOf(step.role).length === 0) return true;
+        return this.#end.accessOfRole(step.role).covers(this.#now.accessOfRole(step.role));
       case "revoke role":
         return this.#mayTake([step.user], this.#now.accessOfRole(step.role));
       case "grant permission": {
@@ -96,7 +98,10 @@ class Transition {
 
   apply(step: Step): void {
     this.#now.apply(step);
-    if (step.kind === "grant role" || step.kind === "grant permission") this.#lastingAccess.clear();
+    if (step.kind === "grant role") this.#lastingAccess.delete(step.user);
+    if (step.kind === "grant permission") {
+      for (const user of this.#now.usersOf(step.role)) this.#lastingAccess.delete(user);
+    }
   }
 
   #mayTake(users: Iterable<string>, lost: KeyAccess): boolean {

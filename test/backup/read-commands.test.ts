@@ -184,7 +184,7 @@ test("a mistake gives one error, and leaves no file", async () => {
     ["backup", ["--backup-identity-file=other-key"], /BACKUP_WRONG_KEY: /],
     ["backup", [KEY, "--timeline=4"], /has no timeline 4: give --timeline one of 1/],
     ["backup", [KEY, "--to=2001-01-01 10:00"], /reaches back to entry \d+ \(revision 1, 20/],
-    ["backup", [KEY, "--name=other"], /couldn't find local name/],
+    ["backup", [KEY, "--name=other"], /couldn't find local name.*\nwalnut: set --name/],
     ["backup", [KEY, "--data-dir=first"], /not empty.*\nwalnut: a restore overwrites nothing/],
     ["backup", [KEY, "--bump-revision=9000000000000000"], /cannot be bumped/],
     ["first", [], /there is no backup at /],

@@ -199,7 +199,7 @@ test("a recovery applies the entries after the commit index, unless they may be 
     const sources = { walDir: WAL_DIRECTORY, snapDir: undefined };
     const replaying = replayTo(machine.platform, sources, { found: [], unusable: [] }, options);
     const { replayed: result } = await timePassesUntil(machine, replaying);
-    return [result?.index, result?.uncommittedCount];
+    return [result?.index, result?.uncommitted?.count ?? 0];
   };
   assert.deepEqual(await recovered("1-5@2, commit 2"), [5, 3]);
   assert.deepEqual(await recovered("1-5@2, commit 2, 3-4@3"), [4, 2]);

@@ -17,12 +17,14 @@ const CHANGES_SHOWN_MAX = 3;
  * Returns the lines before the keys: the two databases, and how their histories relate.
  *
  * @param members set if `a` and `b` are two members whose contents differ after the same log entry
+ * @param uncommitted a side whose history diverges only after its last known commit
  */
 export function summaryLines(
   a: DatabaseFile,
   b: DatabaseFile,
   { kind, revision, changes, sameIndex }: HistoryRelation,
   members: MemberDifference | undefined,
+  uncommitted: "a" | "b" | undefined,
 ): string[] {
   const describe = (side: DatabaseFile): string => `${side.name}: ${historyText(side)}`;
   const revisionsUpTo = (last: number): string =>
@@ -38,6 +40,10 @@ export function summaryLines(
   const lines = [`a  ${describe(a)}`, `b  ${describe(b)}`, ""];
   if (members !== undefined) {
     lines.push(...memberLines(members));
+  } else if (uncommitted !== undefined) {
+    lines.push(
+      `This is no sign of corruption: the log of ${uncommitted} does not show a commit of revision ${revision}. A member drops its failed writes when it rejoins.`,
+    );
   } else if (sameIndex !== undefined) {
     lines.push(
       `Both have applied the log up to entry ${sameIndex}, but are at different revisions: one has diverged.`,
@@ -122,6 +128,7 @@ export function summaryJson(
   b: DatabaseFile,
   { kind, revision }: HistoryRelation,
   members: MemberDifference | undefined,
+  uncommitted: "a" | "b" | undefined,
 ): string {
   const side = ({ name, revision: last, compactRevision, applied }: DatabaseFile): object => ({
     name,
@@ -136,6 +143,7 @@ export function summaryJson(
     a: side(a),
     b: side(b),
     members,
+    uncommitted,
   });
 }
 

@@ -7,7 +7,11 @@ import {
   type MemberDifference,
 } from "../../recovery/verdict/members/compare-two-members.ts";
 import type { DatabaseFile } from "../../tools/database-view/database-file.ts";
-import { areUnrelated, diffDatabases } from "../../tools/database-view/diff.ts";
+import {
+  areUnrelated,
+  diffDatabases,
+  type HistoryRelation,
+} from "../../tools/database-view/diff.ts";
 import { type DatabaseLocation, openDatabase } from "../../tools/database-view/open.ts";
 import type { Source } from "../../tools/inspect/source.ts";
 import { isOutputLost } from "../output.ts";
@@ -15,6 +19,7 @@ import { print, writeSlowly } from "../print/print.ts";
 import { openBar, withBar } from "../print/progress.ts";
 import { keysOf } from "../sources/any-source.ts";
 import type { ReadingPlatform } from "../sources/damage-notes.ts";
+import type { KeyLocation } from "../sources/key-location.ts";
 import { withScratch } from "../sources/scratch.ts";
 import { differenceJson, differenceLine, summaryJson, summaryLines } from "./database-report.ts";
 import { EXIT_DIFFERENT, EXIT_FAILED, totalLines } from "./outcome.ts";
@@ -38,7 +43,7 @@ const DIVERGED_BEFORE_COMPACTION =
 export async function diffDatabaseSources(
   platform: ReadingPlatform,
   sources: readonly Source[],
-  locations: readonly DatabaseLocation[],
+  locations: readonly KeyLocation[],
   flags: ValueFlags,
 ): Promise<number> {
   const opened: DatabaseFile[] = [];
@@ -59,7 +64,7 @@ export async function diffDatabaseSources(
     // Members are compared by digests of their whole content, which a prefix cannot limit.
     const members =
       flags.prefix === undefined ? await compareAsMembers(platform, sources) : undefined;
-    return await printDifferences(a, b, members, flags);
+    return await printDifferences(a, b, locations, members, flags);
   } finally {
     for (const database of opened) await database.close();
   }
@@ -90,10 +95,25 @@ async function compareAsMembers(
   );
 }
 
+/**
+ * Returns a side whose history diverges only after its last known commit. A healthy former leader
+ * has such writes, so they are no sign of corruption.
+ */
+function maybeUncommittedSide(
+  { kind, revision }: HistoryRelation,
+  locations: readonly KeyLocation[],
+): "a" | "b" | undefined {
+  if (kind !== "parted") return undefined;
+  const [committedOfA, committedOfB] = locations.map((each) => each.committedRevision ?? Infinity);
+  if (revision > committedOfA!) return "a";
+  return revision > committedOfB! ? "b" : undefined;
+}
+
 /** Prints the summary, the keys that differ and the totals. Returns the exit code. */
 async function printDifferences(
   a: DatabaseFile,
   b: DatabaseFile,
+  locations: readonly KeyLocation[],
   members: MemberDifference | undefined,
   { prefix, json }: ValueFlags,
 ): Promise<number> {
@@ -111,9 +131,11 @@ async function printDifferences(
 
     // The comparison goes on while the keys are read. So the summary waits for the first
     // difference, and the progress bar stays until then. The bar must not be mixed with the lines.
+    const uncommitted =
+      members === undefined ? maybeUncommittedSide(history, locations) : undefined;
     const summary = json
-      ? [summaryJson(a, b, history, members)]
-      : summaryLines(a, b, history, members);
+      ? [summaryJson(a, b, history, members, uncommitted)]
+      : summaryLines(a, b, history, members, uncommitted);
     let isSummaryPrinted = false;
     const printSummaryOnce = (): void => {
       if (isSummaryPrinted) return;

@@ -22,11 +22,12 @@ export function recoveredLines(output: string, recovered: Recovered): string[] {
 }
 
 /** Says what is uncertain about the last entries of the log. */
-export function endOfLogLines({ uncommittedEntries, logFault, damagedEnd }: Recovered): string[] {
+export function endOfLogLines(recovered: Recovered): string[] {
+  const { uncommittedEntries, committedRevision, logFault, damagedEnd } = recovered;
   const lines: string[] = [];
   if (uncommittedEntries !== undefined) {
     lines.push(
-      `That includes ${counted(uncommittedEntries, "entry", "entries")} whose commit this log does not show. Such a write may have been acknowledged, or may have failed.`,
+      `That includes ${counted(uncommittedEntries, "entry", "entries")} after revision ${committedRevision!}, whose commit this log does not show. Such a write may have been acknowledged, or may have failed.`,
     );
   }
   if (logFault !== undefined) lines.push(`Later entries are left out, because ${logFault}.`);

@@ -6,6 +6,7 @@
  */
 import { join } from "node:path";
 import { CodedError, describeError } from "../../base/errors.ts";
+import type { Recovered } from "../../recovery/replay/recover.ts";
 import type { DatabaseLocation } from "../../tools/database-view/open.ts";
 import type { Source } from "../../tools/inspect/source.ts";
 import type { Clients } from "../connection/client-flags.ts";
@@ -21,6 +22,9 @@ import { withoutSyncs } from "./scratch.ts";
 import { databaseLocation } from "./source.ts";
 import { withSha256 } from "./with-sha256.ts";
 
+/** A location, with the last revision that is known to be committed if it has later entries. */
+export type KeyLocation = DatabaseLocation & { readonly committedRevision?: number | undefined };
+
 /**
  * Runs `work` with the location of the source's newest keys.
  *
@@ -31,7 +35,7 @@ export async function withKeyLocation<Value>(
   source: Source,
   flags: DatabaseFlags,
   clients: Clients | undefined,
-  work: (location: DatabaseLocation) => Promise<Value>,
+  work: (location: KeyLocation) => Promise<Value>,
 ): Promise<Value> {
   const readAsItIs = (): Promise<Value> =>
     withDatabase(platform, source, flags, async (local) =>
@@ -41,20 +45,21 @@ export async function withKeyLocation<Value>(
 
   return withTemporaryDirectory(async (directory) => {
     const path = join(directory, "db");
-    const isApplied = await applyLog(platform, source, path);
-    return isApplied ? work({ path, name: source.given }) : readAsItIs();
+    const recovered = await applyLog(platform, source, path);
+    if (recovered === undefined) return readAsItIs();
+    return work({ path, name: source.given, committedRevision: recovered.committedRevision });
   });
 }
 
 /**
- * Writes the state at the end of the source's log to `output`, and returns whether that has
- * succeeded. If it fails, or may lack writes, the command fails after it has printed what it has.
+ * Writes the state at the end of the source's log to `output`. Returns undefined if that fails.
+ * Then, or if the state may lack writes, the command fails after it has printed what it has.
  */
 async function applyLog(
   platform: ReadingPlatform,
   source: Source,
   output: string,
-): Promise<boolean> {
+): Promise<Recovered | undefined> {
   const { recover } = await import("../../recovery/replay/recover.ts");
   try {
     const sources = await replaySources(platform.disk, source, {});
@@ -77,10 +82,10 @@ async function applyLog(
     ].join(" ");
     if (logFault === undefined && warnings.length === 0) note(summary);
     else platform.onIncomplete(summary);
-    return true;
+    return recovered;
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
     platform.onIncomplete(`the log of ${source.given} cannot be applied: ${describeError(error)}`);
-    return false;
+    return undefined;
   }
 }

@@ -110,12 +110,19 @@ export interface Replayed {
   readonly reached: boolean;
   /** Why there were no further entries. It is undefined if the replay has stopped at its target. */
   readonly end: LogEnd | undefined;
-  /** How many of the applied entries are not known to be committed. See `uncommittedAfter`. */
-  readonly uncommittedCount: number;
+  /** Set if entries were applied that are not known to be committed. See `uncommittedAfter`. */
+  readonly uncommitted?: UncommittedEnd;
+}
+
+/** The last entries of a replay, whose commit the log does not show. */
+interface UncommittedEnd {
+  readonly count: number;
+  /** The revision before these entries. */
+  readonly afterRevision: number;
 }
 
 /** How the application of the log has ended. */
-type AppliedLog = Pick<Replayed, "end" | "uncommittedCount">;
+type AppliedLog = Pick<Replayed, "end" | "uncommitted">;
 
 /**
  * Replays a log into `options.database`. That file may also exist after a failure.
@@ -174,7 +181,7 @@ async function applyLog(
   { walDir, committedTo, uncommittedAfter = Infinity, onEntry, onProgress }: ReplayOptions,
   tracker: TargetTracker,
 ): Promise<AppliedLog> {
-  if (tracker.checkStop()) return { end: undefined, uncommittedCount: 0 };
+  if (tracker.checkStop()) return { end: undefined };
 
   const baseIndex = machine.index;
   const batches = readCommitted(dependencies, walDir, {
@@ -196,7 +203,7 @@ async function applyLog(
         mayBeReplaced: false,
         metadata: undefined,
       });
-      return { end: undefined, uncommittedCount: 0 };
+      return { end: undefined };
     }
     next = await batches.next();
   }
@@ -205,15 +212,16 @@ async function applyLog(
 
   // 2. Apply the entries after the logged commit index. For an only voter, every durable entry is
   //    committed. For any other member, these entries count only on request.
-  const commitIndex = machine.index;
+  const { index: commitIndex, revision: afterRevision } = machine;
   const areCommitted = isOnlyVoter(machine, metadata);
   const areWanted = commitIndex >= uncommittedAfter && !mayBeReplaced;
-  if (!areCommitted && !areWanted) return { end, uncommittedCount: 0 };
+  if (!areCommitted && !areWanted) return { end };
 
   const hasStopped = await applyEntries(machine, uncommitted, onEntry, tracker);
+  const count = areCommitted ? 0 : machine.index - commitIndex;
   return {
     end: hasStopped ? undefined : end,
-    uncommittedCount: areCommitted ? 0 : machine.index - commitIndex,
+    ...(count === 0 ? {} : { uncommitted: { count, afterRevision } }),
   };
 }
 

@@ -25,6 +25,10 @@ test("a sibling, and files that were moved aside, are no sign", async () => {
   }
 });
 
+test("a file server's snapshot of the volume is no sign", async () => {
+  assert.equal(await signAt("/lib/etcd/.snapshot/hourly.0/member"), undefined);
+});
+
 test("a killed restore is a sign, unless it is autopilot's to finish", async () => {
   for (const [directory, rest, isOfAutopilot] of [
     ["/lib/etcd.restoring", "/member", false],

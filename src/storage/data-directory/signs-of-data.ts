@@ -8,7 +8,7 @@
  */
 import { DiskError } from "../../base/platform/disk-error.ts";
 import type { Disk } from "../../base/platform/disk.ts";
-import { baseName } from "../../base/platform/paths.ts";
+import { baseName, joinPath } from "../../base/platform/paths.ts";
 import { layoutOf, PART_NAMES, type Layout } from "./layout.ts";
 import { memberDirsNear } from "./nearby.ts";
 
@@ -17,6 +17,12 @@ export const RESTORING = ".restoring";
 
 /** The suffix of a directory that autopilot has restored, but has not put in place yet. */
 export const RESTORED = ".restored";
+
+/**
+ * A file server such as NetApp's shows the earlier states of a volume in this directory at its
+ * root. They are read-only, so nobody can move them away.
+ */
+const VOLUME_SNAPSHOTS = ".snapshot";
 
 /** A reason not to bootstrap, as two clauses for the operator. */
 export interface SignOfData {
@@ -89,7 +95,8 @@ async function maybeNearbyMemberDir(disk: Disk, layout: Layout): Promise<string 
   return directories.find(
     (directory) =>
       (directory === layout.dataDir || baseName(directory) === PART_NAMES.member) &&
-      !directory.startsWith(`${layout.memberDir}.`),
+      !directory.startsWith(`${layout.memberDir}.`) &&
+      !directory.startsWith(`${joinPath(layout.dataDir, VOLUME_SNAPSHOTS)}/`),
   );
 }
 

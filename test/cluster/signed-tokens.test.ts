@@ -34,6 +34,10 @@ test("root's JWT outlasts a change of roles, but not a new password, also after 
   assert.equal(await admin.ask("RoleAdd", { name: "b" }, tokenOfEtcd), OLD_REVISION);
   assert.equal(await admin.ask("RoleAdd", { name: "b" }, oldToken), "ok");
 
+  // Another issuer cannot know the auth revision, so it gives a high one.
+  const lastingToken = await signToken("HS256", SECRET, { username: "root", revision: 1_000_000 });
+  assert.equal(await admin.ask("RoleAdd", { name: "other" }, lastingToken), "ok");
+
   // A new user of the same name does not inherit a token.
   await admin.addUser("operator", "password", ["root"]);
   const tokenOfDeleted = await admin.login("operator", "password");

@@ -71,6 +71,11 @@ export class TokenEntryWaits {
     return promise;
   }
 
+  /** Works like `waitFor`, for a signed token, which does not name its entry. */
+  waitUntilCaughtUp(context: CallContext): Promise<void> {
+    return this.waitFor(Infinity, context);
+  }
+
   /** Resumes the calls whose entries have been applied. */
   onApplied(): void {
     if (this.#waiters.size === 0) return;

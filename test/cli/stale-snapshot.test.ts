@@ -77,3 +77,20 @@ test("snapshot save at a member that has met damage keeps its file, and fails", 
   assert.deepEqual([code, existsSync(path)], [1, true]);
   assert.match(stderr, /has met damage in its db/);
 });
+
+test("snapshot save succeeds if a proxy lets another member answer for the status", async (t) => {
+  const path = join(TestServers.for(t).folder, "db");
+  const cluster = await startCluster(1);
+  t.after(() => cluster.stop());
+  const { maintenance } = cluster.leader.running!.member;
+  const status = maintenance.status();
+  t.mock.method(maintenance, "status", () => ({
+    ...status,
+    header: { ...status.header, memberId: 1n },
+  }));
+
+  const { code, stderr } = await runInProcess({
+    args: ["snapshot", "save", path, `--endpoints=${cluster.leader.url}`],
+  });
+  assert.equal(code, 0, stderr);
+});

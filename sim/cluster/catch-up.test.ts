@@ -152,8 +152,7 @@ test("the entries for the receiver of a snapshot stay only while the leader's di
   assert.ok(segments().includes(newest));
   assert.equal(logged("may need another snapshot"), 0);
 
-  // This is enough for the next segments, but not for a copy of `db` as well.
-  freeBytes = 5 * options.segmentBytes;
+  freeBytes = options.segmentBytes;
   for (let number = 0; number < 20; number++) await put("without-space");
   assert.ok(segments().length <= options.segmentsKept + 1, segments().join("\n"));
   assert.ok(logged("may need another snapshot", leader) > 0);

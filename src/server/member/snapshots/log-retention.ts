@@ -187,11 +187,8 @@ export class LogRetention {
 
   /** Drops the entries whose segments the disk cannot afford, whoever needs them. */
   #dropUnaffordableEntries(facts: ReserveFacts): void {
-    const { storage, snapshotExchange, currentTables, log } = this.#dependencies;
-    // A WAL with its own directory usually has its own disk, which gets no copy of `db`.
-    const hasOwnDirectory = this.#options.walDir !== undefined;
-    const copyBytes = hasOwnDirectory ? 0 : currentTables.tables.backend.sizeInUseBytes;
-    const firstAffordableIndex = maybeFirstAffordableIndex(facts, copyBytes);
+    const { storage, snapshotExchange, log } = this.#dependencies;
+    const firstAffordableIndex = maybeFirstAffordableIndex(facts);
     if (firstAffordableIndex === undefined) return;
 
     // The segments after the last recorded snapshot stay in any case.

@@ -163,16 +163,15 @@ test("a backup does not keep the segments before the last snapshot interval", ()
   assert.equal(segmentsKeptForBackup(facts, 1_850), SEGMENTS_KEPT);
 });
 
-test("the segments for other members take half of the space that is free beside a copy of db", () => {
-  /** Of 25 segments, 20 are beyond `--max-wals`. Sizes are given in segments. */
-  const deletedCount = (freeSize: number, copySize: number): number | undefined => {
+test("the segments for other members take a third of the spare space", () => {
+  /** Of 25 segments, 20 are beyond `--max-wals`. The free space is given in segments. */
+  const deletedCount = (freeSize: number): number | undefined => {
     const segments = Array.from({ length: 25 }, (_, index) => ({ index }));
     const facts = { segments, freeBytes: freeSize, segmentBytes: 1, segmentsKept: 5 };
-    return maybeFirstAffordableIndex(facts, copySize);
+    return maybeFirstAffordableIndex(facts);
   };
-  assert.equal(deletedCount(Infinity, 30), undefined);
-  assert.equal(deletedCount(54, 30), undefined);
-  assert.equal(deletedCount(44, 30), 5);
-  assert.equal(deletedCount(4, 0), 10);
-  assert.equal(deletedCount(4, 30), 20);
+  assert.equal(deletedCount(Infinity), undefined);
+  assert.equal(deletedCount(44), undefined);
+  assert.equal(deletedCount(29), 5);
+  assert.equal(deletedCount(2), 14);
 });

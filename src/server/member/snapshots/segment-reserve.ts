@@ -52,20 +52,17 @@ export function segmentsKeptForBackup(facts: ReserveFacts, firstIndex: number): 
  * Returns the first index of the oldest segment that the disk can afford for other members, or
  * undefined if the disk can afford all segments.
  *
- * The _spare_ space is what is free beyond a copy of `db` and the next segments. The segments
- * beyond `--max-wals` may take as much space as is still spare. So they never take more than half
- * of it, and a defragmentation remains possible.
- *
- * @param copyBytes the space that a copy of `db` would take on the WAL's disk
+ * The segments beyond `--max-wals` take at most a third of the _spare_ space, which is all that
+ * they could take without touching the reserve for new entries. On a disk of the advised size, the
+ * rest is enough for a defragmentation. The size of `db` does not count: on a smaller disk, it
+ * would leave no entries for the receiver of a snapshot, which might then never catch up.
  */
-export function maybeFirstAffordableIndex(
-  { segments, freeBytes, segmentBytes, segmentsKept }: ReserveFacts,
-  copyBytes: number,
-): number | undefined {
-  const spareSegments = Math.floor((freeBytes - copyBytes) / segmentBytes) - RESERVED_SEGMENTS;
+export function maybeFirstAffordableIndex(facts: ReserveFacts): number | undefined {
+  const { segments, freeBytes, segmentBytes, segmentsKept } = facts;
   const furtherCount = segments.length - segmentsKept;
+  const spareCount = furtherCount + Math.floor(freeBytes / segmentBytes) - RESERVED_SEGMENTS;
+  const affordableCount = Math.max(0, Math.floor(spareCount / 3));
 
-  // Each deleted segment adds to the spare space, so half of the difference has to go.
-  const excessCount = Math.min(furtherCount, Math.ceil((furtherCount - spareSegments) / 2));
+  const excessCount = furtherCount - affordableCount;
   return excessCount > 0 ? segments[excessCount]?.index : undefined;
 }

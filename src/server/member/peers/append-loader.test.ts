@@ -41,7 +41,9 @@ function loaderFixture() {
   };
   const segment = { name: "0.wal", file: { read } as DiskFile };
   const timers = new Set<() => void>();
-  const after = (_delayMs: number, run: () => void): Timer => {
+  const delaysMs: number[] = [];
+  const after = (delayMs: number, run: () => void): Timer => {
+    delaysMs.push(delayMs);
     timers.add(run);
     return { cancel: () => timers.delete(run) };
   };
@@ -56,6 +58,7 @@ function loaderFixture() {
     sent,
     unreadable,
     reads,
+    delaysMs,
     filedAppend: (index: number): Message =>
       appendOf(2n, index - 1, [new FiledEntry(entryOf(index), segment, index)]),
     timeOut: (): Promise<void> => {
@@ -131,6 +134,15 @@ test("reads that hang take only two threads, and reading resumes when one of the
   loader.send([filedAppend(6)]);
   while (reads.length > 0) await endRead();
   assert.deepEqual(sent, [appendOf(2n, 5, [entryOf(6)])]);
+});
+
+test("a disk that has proved to be only slow gets more time for its reads", async () => {
+  const { loader, delaysMs, filedAppend, timeOut, endRead } = loaderFixture();
+  loader.send([filedAppend(1)]);
+  await timeOut();
+  await endRead();
+  loader.send([filedAppend(2)]);
+  assert.deepEqual(delaysMs, [10_000, 60_000]);
 });
 
 test("nothing is sent or read after a stop", async () => {

@@ -11,7 +11,7 @@ import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { NODE_FLAGS } from "../src/cli/start/role.ts";
+import { NODE_FLAGS } from "../src/cli/process/role.ts";
 import { PROJECT, type ServerBinary, walnut } from "../test/support/binaries.ts";
 import { testedNode } from "../test/support/runtime.ts";
 import { type Server, TestServers } from "../test/support/servers.ts";

@@ -1,6 +1,6 @@
 /**
- * Generates `src/tools/kubernetes/generated/schema.ts`: the fields of Kubernetes' built-in kinds as
- * they are stored in etcd, and their names in JSON.
+ * Generates `src/readers/kubernetes/generated/schema.ts`: the fields of Kubernetes' built-in kinds
+ * as they are stored in etcd, and their names in JSON.
  *
  * ```sh
  * node scripts/generate-kubernetes.ts DIR [OUT]   # OUT is another output file, for a test
@@ -53,7 +53,7 @@ if (sourceDirectory === undefined) {
   );
   process.exit(1);
 }
-const output = resolve(outputArgument ?? join(ROOT, "src/tools/kubernetes/generated/schema.ts"));
+const output = resolve(outputArgument ?? join(ROOT, "src/readers/kubernetes/generated/schema.ts"));
 
 const sources = KubernetesSources.read(sourceDirectory);
 const storedMessages = findStoredMessages();

@@ -10,17 +10,17 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { RULES } from "../src/backup/service/ownership.ts";
-import { allCommands } from "../src/cli/command-line/command-names.ts";
-import { documentedFlags, usageOf } from "../src/cli/command-line/command.ts";
-import { GLOBAL_FLAGS } from "../src/cli/connection/global-flag-table.ts";
-import type { Flags } from "../src/cli/server/flag-description.ts";
+import { allCommands } from "../src/main/dispatch/command-names.ts";
+import { documentedFlags, usageOf } from "../src/cli/command/command.ts";
+import { GLOBAL_FLAGS } from "../src/config/environment/global-flag-table.ts";
+import type { Flags } from "../src/config/server/flag-description.ts";
 import {
   FLAG_GROUPS,
   IGNORED_FLAGS,
   UNSUPPORTED_FLAGS,
   UNSUPPORTED_FLAGS_TEXT,
-} from "../src/cli/server/flag-table.ts";
-import { type FlagName, variableOf } from "../src/cli/server/flags.ts";
+} from "../src/config/server/flag-table.ts";
+import { type FlagName, variableOf } from "../src/config/server/flags.ts";
 import { exportedNames } from "./project/exported-names.ts";
 import { ROOT } from "./project/manifest.ts";
 

@@ -2,18 +2,18 @@
  * The manual pages, in roff: `walnut(8)` from the table of the server's flags, `walnut(1)` from the
  * commands.
  */
-import { GLOBAL_FLAGS } from "../../src/cli/connection/global-flag-table.ts";
-import { defaultText, flagNames, type Flags } from "../../src/cli/server/flag-description.ts";
+import { GLOBAL_FLAGS } from "../../src/config/environment/global-flag-table.ts";
+import { defaultText, flagNames, type Flags } from "../../src/config/server/flag-description.ts";
 import {
   FLAG_GROUPS,
   IGNORED_FLAGS,
   UNSUPPORTED_FLAGS,
   UNSUPPORTED_FLAGS_TEXT,
-} from "../../src/cli/server/flag-table.ts";
-import { type FlagName, variableOf } from "../../src/cli/server/flags.ts";
+} from "../../src/config/server/flag-table.ts";
+import { type FlagName, variableOf } from "../../src/config/server/flags.ts";
 import { VERSION } from "../release.ts";
-import { allCommands } from "../../src/cli/command-line/command-names.ts";
-import { type Command, documentedFlags, usageOf } from "../../src/cli/command-line/command.ts";
+import { allCommands } from "../../src/main/dispatch/command-names.ts";
+import { type Command, documentedFlags, usageOf } from "../../src/cli/command/command.ts";
 
 /** The page of the server. */
 export function serverPage(date: Date): string {

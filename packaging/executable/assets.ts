@@ -1,5 +1,5 @@
 /** The names of the files inside the executable. Those of the bundle keep their names. */
-import type { Role } from "../../src/cli/start/role.ts";
+import type { Role } from "../../src/cli/process/role.ts";
 
 /** A package with native code. */
 export interface NativePackage {

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { rolldown } from "rolldown";
 import { KOFFI_VERSION } from "../../src/base/platform/node/koffi-version.ts";
 import { NATIVE_DIRECTORY } from "../../src/base/platform/node/library-directories.ts";
-import { NODE_FLAGS, ROLES } from "../../src/cli/start/role.ts";
-import { THREAD_FILES } from "../../src/cli/start/thread-files.ts";
+import { NODE_FLAGS, ROLES } from "../../src/cli/process/role.ts";
+import { THREAD_FILES } from "../../src/main/launcher/thread-files.ts";
 import { licenses } from "../licenses.ts";
 import { installMonitoring } from "../monitoring.ts";
 import {

@@ -9,8 +9,8 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setFlagsFromString } from "node:v8";
 import { Script } from "node:vm";
-import { wrapAsModule } from "../../src/cli/start/module-loader.ts";
-import { type Role, setFlagsOf } from "../../src/cli/start/role.ts";
+import { wrapAsModule } from "../../src/main/launcher/module-loader.ts";
+import { type Role, setFlagsOf } from "../../src/cli/process/role.ts";
 import { compiledName } from "./assets.ts";
 
 const [role, folder, ...files] = process.argv.slice(2) as [Role, string, ...string[]];

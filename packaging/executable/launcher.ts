@@ -6,9 +6,9 @@
 import { createRequire } from "node:module";
 import { debuglog } from "node:util";
 import { Script } from "node:vm";
-import { moduleLoader, wrapAsModule } from "../../src/cli/start/module-loader.ts";
-import { nameProcess } from "../../src/cli/start/process-name.ts";
-import { roleOf, setFlagsOf } from "../../src/cli/start/role.ts";
+import { moduleLoader, wrapAsModule } from "../../src/main/launcher/module-loader.ts";
+import { nameProcess } from "../../src/main/launcher/process-name.ts";
+import { roleOf, setFlagsOf } from "../../src/cli/process/role.ts";
 import { compiledName } from "./assets.ts";
 import { asset, FOLDER, provideFiles } from "./embedded-files.ts";
 

@@ -13,12 +13,12 @@ import { isInGroup, type ModuleGroup, moduleName, rejectUnmatched } from "./modu
 import { substitutesPlugin } from "./substitutes-plugin.ts";
 import type { Trick } from "./tricks.ts";
 
-const LAUNCHER = join(ROOT, "src/cli/start/launcher.ts");
+const LAUNCHER = join(ROOT, "src/main/launcher/launcher.ts");
 
 /** The inputs besides the package's entry points, by the name of their file without `.cjs`. */
 const INTERNAL_INPUTS = {
   walnut: LAUNCHER,
-  main: join(ROOT, "src/cli/main.ts"),
+  main: join(ROOT, "src/main/main.ts"),
   // The package reaches these three through placeholders (`placeholders.ts`), not through imports.
   "own-client": join(ROOT, "src/embedding/own-client.ts"),
   "member-thread": join(ROOT, "src/embedding/worker/main.ts"),

@@ -10,7 +10,7 @@ import type * as Fs from "node:fs";
 import type * as Path from "node:path";
 import type * as Vm from "node:vm";
 
-/** Where the text of a file lies in a module that is open (`src/cli/start/thread-files.ts`). */
+/** Where the text of a file lies in a module that is open (`src/main/launcher/thread-files.ts`). */
 export interface TextPlace {
   readonly offset: number;
   readonly length: number;

@@ -1,6 +1,6 @@
 /**
- * Reads and writes `src/tools/kubernetes/generated/schema.ts`. The form of a field's text is
- * documented in `src/tools/kubernetes/schema.ts`.
+ * Reads and writes `src/readers/kubernetes/generated/schema.ts`. The form of a field's text is
+ * documented in `src/readers/kubernetes/schema.ts`.
  */
 
 /** The text of each field of a message, by the field's number. */

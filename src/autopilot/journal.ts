@@ -6,10 +6,10 @@
  * periodic check, and mostly reaches the same wait. So a wait is recorded only when its reason
  * changes.
  */
-import type { AutopilotAction, WaitCause } from "../base/reports/autopilot-codes.ts";
+import type { AutopilotAction, WaitCause } from "../server/reports/autopilot-codes.ts";
 import type { Clock } from "../base/platform/clock.ts";
 import type { Log } from "../base/platform/log.ts";
-import type { WaitBrief } from "../base/wait-brief.ts";
+import type { WaitBrief } from "../server/reports/wait-brief.ts";
 import type { Choice } from "./orders/order.ts";
 import type { AutopilotPart } from "./settings.ts";
 

@@ -1,6 +1,6 @@
 /** How the `walnut` command and an embedding program follow and steer the start of their member. */
 import type { Log } from "../base/platform/log.ts";
-import type { DescribeClusterDir } from "../base/reports/security-page.ts";
+import type { DescribeClusterDir } from "../server/reports/security-page.ts";
 import type { Member } from "../server/member/member.ts";
 import type { StartControl } from "../server/member/start-hooks.ts";
 

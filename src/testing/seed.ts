@@ -24,8 +24,8 @@ const CONCURRENT_PUTS_MAX = 500;
 export async function readSeed(seed: StartEtcdOptions["seed"]): Promise<Seed> {
   if (seed === undefined) return [];
   // The imports are dynamic, because most tests have no seed and need no YAML parser.
-  const { keysOfFile } = await import("../tools/key-files/read-keys.ts");
-  const { keysOfObject } = await import("../tools/key-files/key-object.ts");
+  const { keysOfFile } = await import("../readers/key-files/read-keys.ts");
+  const { keysOfObject } = await import("../readers/key-files/key-object.ts");
 
   if (typeof seed === "string") {
     return keysOfFile(seed.startsWith("file://") ? fileURLToPath(seed) : seed);

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import test from "node:test";
 import { parseAllDocuments } from "yaml";
-import { withClusterDir } from "../../src/cli/cluster-dir/server.ts";
-import { parseArguments } from "../../src/cli/server/arguments.ts";
+import { withClusterDir } from "../../src/config/cluster-dir/server.ts";
+import { parseArguments } from "../../src/config/server/arguments.ts";
 import { Walnut } from "../../src/embedding/exports.ts";
 import { SecureSite } from "../support/secure-site.ts";
 

@@ -10,7 +10,7 @@ import { gunzipSync } from "node:zlib";
 import { HANG_MS } from "../../src/base/test-support/until.ts";
 import { proxyFor } from "../../src/net/channel/proxy.ts";
 import { resolveGlobals } from "../../src/cli/connection/global-flags.ts";
-import { processIo } from "../../src/cli/command-line/command-io.ts";
+import { processIo } from "../../src/cli/io/command-io.ts";
 import { Walnut } from "../../src/embedding/exports.ts";
 import { runInProcess } from "../compat/command-lines.ts";
 import { PROJECT } from "../support/binaries.ts";

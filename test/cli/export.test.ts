@@ -6,7 +6,7 @@ import { join } from "node:path";
 import test from "node:test";
 import { parseAllDocuments } from "yaml";
 import { Walnut } from "../../src/embedding/exports.ts";
-import { readSamples } from "../../src/tools/kubernetes/test-support/samples.ts";
+import { readSamples } from "../../src/readers/kubernetes/test-support/samples.ts";
 import { walnut } from "../support/binaries.ts";
 import { run, type Output } from "../support/tools.ts";
 

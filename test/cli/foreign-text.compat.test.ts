@@ -21,15 +21,15 @@ import test, { after, before } from "node:test";
 import { parseAllDocuments } from "yaml";
 import { shellWord } from "../../src/base/display/shell-word.ts";
 import { Walnut } from "../../src/embedding/exports.ts";
-import { storedObject } from "../../src/tools/kubernetes/test-support/stored-object.ts";
+import { storedObject } from "../../src/readers/kubernetes/test-support/stored-object.ts";
 import { nodeLog } from "../../src/base/platform/node/log.ts";
 import { runInProcess } from "../compat/command-lines.ts";
 import { walnut } from "../support/binaries.ts";
 import { type Output, run, skipWithout } from "../support/tools.ts";
 import { damagePageWith } from "./damage-page.ts";
 import { END_OF_COMMAND } from "./end-of-command.ts";
-import { allCommands } from "../../src/cli/command-line/command-names.ts";
-import { isOwn } from "../../src/cli/command-line/command.ts";
+import { allCommands } from "../../src/main/dispatch/command-names.ts";
+import { isOwn } from "../../src/cli/command/command.ts";
 
 /** C0, DEL, C1, bidirectional controls and a line separator. */
 const CONTROLS = "\u001b]0;x\u0007\r\b\u007f\u009b2J\u0085\u202e\u2066\u2028";

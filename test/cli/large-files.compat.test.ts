@@ -6,7 +6,7 @@ import { join } from "node:path";
 import test, { after } from "node:test";
 import { shellWord } from "../../src/base/display/shell-word.ts";
 import { mebibytes } from "../../src/base/units.ts";
-import { runCommand } from "../../src/cli/command-line/dispatch.ts";
+import { runCommand } from "../../src/main/dispatch/dispatch.ts";
 import { walnut } from "../support/binaries.ts";
 import { TestServers } from "../support/servers.ts";
 import { run, skipWithout } from "../support/tools.ts";

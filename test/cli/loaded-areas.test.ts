@@ -28,7 +28,7 @@ async function observed(fleet: Fleet): Promise<{ machine: Machine; loaded: () =>
     "env",
     `NODE_OPTIONS=--require ${JSON.stringify(hook)}`,
     process.execPath,
-    join(PROJECT, "src/cli/main.ts"),
+    join(PROJECT, "src/main/main.ts"),
   ];
   machine.binary = { ...machine.binary, command };
   return {

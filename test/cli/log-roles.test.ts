@@ -9,7 +9,7 @@ import { SimDisk } from "../../sim/disk.ts";
 import { EMPTY_BYTES } from "../../src/base/binary/bytes.ts";
 import { PURGE_INTERVAL_MS } from "../../src/base/limits.ts";
 import { SeededRandom } from "../../src/base/test-support/seeded-random.ts";
-import { reportLines, type LogReport } from "../../src/cli/wal/verify-report.ts";
+import { reportLines, type LogReport } from "../../src/tools/wal/verify-report.ts";
 import {
   DATA_DIR,
   machineOf,

@@ -4,7 +4,7 @@ import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { TestAuthority } from "../../src/net/tls/test-support/authority.ts";
-import { fetchMetrics } from "../../src/cli/check/metrics-page.ts";
+import { fetchMetrics } from "../../src/cli/etcdctl/check/metrics-page.ts";
 
 test("metrics are read only from servers that other calls trust, too", async (t) => {
   const authority = TestAuthority.for(t);

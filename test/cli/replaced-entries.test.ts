@@ -36,7 +36,7 @@ import { ChangeTable } from "../../src/tools/explorer/timeline/read/change-table
 import { LogFacts, readLogChanges } from "../../src/tools/explorer/timeline/read/log-changes.ts";
 import { SlicedRead } from "../../src/tools/explorer/timeline/read/sliced-read.ts";
 import { MemberNames } from "../../src/tools/history/member-names.ts";
-import { sourceOf } from "../../src/tools/history/log-source.ts";
+import { sourceOf } from "../../src/readers/log/log-source.ts";
 import { readLog } from "../../src/tools/history/test-support/read-log.ts";
 import { readTouching } from "../../src/tools/history/touching-entries.ts";
 import { stretchesOf } from "../../src/tools/undo/deduced/log-stretch.ts";

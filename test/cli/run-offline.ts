@@ -4,7 +4,7 @@
  * after each on both outputs.
  */
 import { END_OF_COMMAND } from "./end-of-command.ts";
-import { runCommand } from "../../src/cli/command-line/dispatch.ts";
+import { runCommand } from "../../src/main/dispatch/dispatch.ts";
 
 for (const args of JSON.parse(process.argv[2]!) as string[][]) {
   await runCommand(args);

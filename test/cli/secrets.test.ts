@@ -8,13 +8,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "node:test";
 import { Walnut } from "../../src/embedding/exports.ts";
-import { storedCbor, storedObject } from "../../src/tools/kubernetes/test-support/stored-object.ts";
+import {
+  storedCbor,
+  storedObject,
+} from "../../src/readers/kubernetes/test-support/stored-object.ts";
 import { runInProcess } from "../compat/command-lines.ts";
 import { run } from "../support/tools.ts";
 import { damagePageWith } from "./damage-page.ts";
 import { END_OF_COMMAND } from "./end-of-command.ts";
-import { allCommands } from "../../src/cli/command-line/command-names.ts";
-import { isOwn } from "../../src/cli/command-line/command.ts";
+import { allCommands } from "../../src/main/dispatch/command-names.ts";
+import { isOwn } from "../../src/cli/command/command.ts";
 
 const PASSWORD = "correct-horse";
 const SECRET_VALUES = ["battery-staple-1", "battery-staple-2", "battery-staple-3"] as const;

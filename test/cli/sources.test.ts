@@ -29,8 +29,8 @@ import type {
 } from "../../src/tools/explorer/views.ts";
 import { CommandRunner, type CommandOutput } from "../support/command-runner.ts";
 import { COPIED_ARCHIVE } from "../support/copied-archive.ts";
-import { allCommands } from "../../src/cli/command-line/command-names.ts";
-import { flagsOf, isOwn, usageOf } from "../../src/cli/command-line/command.ts";
+import { allCommands } from "../../src/main/dispatch/command-names.ts";
+import { flagsOf, isOwn, usageOf } from "../../src/cli/command/command.ts";
 
 /**
  * `db` is a part of a directory, but some commands treat it as a file. `serverUrl` and `backupUrl`

@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { join } from "node:path";
 import test from "node:test";
-import { DAMAGED_DATABASE_ERROR } from "../../src/base/reports/status-errors.ts";
+import { DAMAGED_DATABASE_ERROR } from "../../src/server/reports/status-errors.ts";
 import { startCluster, startEtcd } from "../../src/testing/start.ts";
 import { runInProcess } from "../compat/command-lines.ts";
 import { walnut } from "../support/binaries.ts";

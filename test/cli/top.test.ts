@@ -5,7 +5,7 @@ import { createReadStream, existsSync, readFileSync, renameSync, writeFileSync }
 import { join } from "node:path";
 import test from "node:test";
 import { until } from "../../src/base/test-support/until.ts";
-import { screenOf } from "../../src/cli/top/screen.ts";
+import { screenOf } from "../../src/tools/top/command/screen.ts";
 import { Etcd } from "../../src/client/exports.ts";
 import type { Top } from "../../src/tools/top/top-reader.ts";
 import { CHEAP_PASSWORDS } from "../support/auth.ts";

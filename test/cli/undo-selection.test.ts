@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "node:test";
-import { selectionOf } from "../../src/cli/undo/selection-flags.ts";
+import { selectionOf } from "../../src/tools/undo/command/selection-flags.ts";
 import { Walnut } from "../../src/embedding/exports.ts";
 import { runWalnut } from "../support/recovered.ts";
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { PutRequest } from "../../src/base/proto/generated/etcdserverpb/kv.ts";
 import { until } from "../../src/base/test-support/until.ts";
-import { THREAD_FILES } from "../../src/cli/start/thread-files.ts";
+import { THREAD_FILES } from "../../src/main/launcher/thread-files.ts";
 import type { Fleet, Machine } from "../campaigns/cluster/autopilot/fleet.ts";
 import { withFleet } from "../campaigns/cluster/autopilot/scenario.ts";
 import { untilBackedUp } from "../campaigns/cluster/backup/scenario.ts";

@@ -5,16 +5,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { urlAsPathFault } from "../../src/base/addresses/url-as-path.ts";
-import { parseArguments } from "../../src/cli/server/arguments.ts";
-import { parseConfigFile } from "../../src/cli/server/config/config-file.ts";
-import { SERVER_FLAGS } from "../../src/cli/server/flag-table.ts";
-import { flagDescription, type FlagName, variableOf } from "../../src/cli/server/flags.ts";
-import { gatherFlags } from "../../src/cli/server/gather-flags.ts";
-import { settingsOf } from "../../src/cli/server/settings/settings.ts";
+import { parseArguments } from "../../src/config/server/arguments.ts";
+import { parseConfigFile } from "../../src/config/server/file/config-file.ts";
+import { SERVER_FLAGS } from "../../src/config/server/flag-table.ts";
+import { flagDescription, type FlagName, variableOf } from "../../src/config/server/flags.ts";
+import { gatherFlags } from "../../src/config/gather-flags.ts";
+import { settingsOf } from "../../src/config/server/settings/settings.ts";
 import { Walnut } from "../../src/embedding/exports.ts";
 import { CommandRunner } from "../support/command-runner.ts";
-import { allCommands } from "../../src/cli/command-line/command-names.ts";
-import { type Command, flagsOf, isOwn, usageOf } from "../../src/cli/command-line/command.ts";
+import { allCommands } from "../../src/main/dispatch/command-names.ts";
+import { type Command, flagsOf, isOwn, usageOf } from "../../src/cli/command/command.ts";
 
 const URL = "s3://bucket/etcd";
 /** A socket in the working directory, which is empty. */

@@ -11,9 +11,9 @@ import { TestServers, type Server } from "../support/servers.ts";
 import { run } from "../support/tools.ts";
 import { CLIENT_LINES, grantLeases } from "./client-command-lines.ts";
 import { line, runInProcess, normalized, type CommandLine } from "./command-lines.ts";
-import { commandsIn, isOwn } from "../../src/cli/command-line/command.ts";
-import { entryOf } from "../../src/cli/command-line/command-names.ts";
-import { commandWords } from "../../src/cli/command-line/argument-order.ts";
+import { commandsIn, isOwn } from "../../src/cli/command/command.ts";
+import { entryOf } from "../../src/main/dispatch/command-names.ts";
+import { commandWords } from "../../src/main/dispatch/argument-order.ts";
 
 test(
   "the client commands print the same as etcdctl's, with the same exit codes",

@@ -1,6 +1,6 @@
 /** Command lines that are run with both `etcdctl` and `walnut`, and how their output is compared. */
-import { runClientCommand } from "../../src/cli/command-line/run-client.ts";
-import type { CommandIo } from "../../src/cli/command-line/command-io.ts";
+import { runClientCommand } from "../../src/main/dispatch/run-client.ts";
+import type { CommandIo } from "../../src/cli/io/command-io.ts";
 
 export interface CommandLine {
   readonly args: readonly string[];

@@ -10,7 +10,7 @@ import { historyLines } from "../../src/tools/history/history-lines.ts";
 import { readKeyHistory } from "../../src/tools/history/key-history.ts";
 import type { KeyVersion } from "../../src/tools/history/key-version.ts";
 import { readOutcomes } from "../../src/tools/history/outcomes/read-outcomes.ts";
-import { sourceOf } from "../../src/tools/history/log-source.ts";
+import { sourceOf } from "../../src/readers/log/log-source.ts";
 import type { Outcome } from "../../src/tools/history/outcomes/marks.ts";
 import { readLog, UTC } from "../../src/tools/history/test-support/read-log.ts";
 import { nodePlatform } from "../../src/base/platform/node/exports.ts";

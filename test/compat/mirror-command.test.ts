@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import test, { after, before } from "node:test";
 import { until } from "../../src/base/test-support/until.ts";
-import { runClientCommand } from "../../src/cli/command-line/run-client.ts";
+import { runClientCommand } from "../../src/main/dispatch/run-client.ts";
 import { reference, skipReason, underTest, walnut } from "../support/binaries.ts";
 import { AuthAdmin } from "../support/auth.ts";
 import { TestServers, type Server } from "../support/servers.ts";

@@ -1,8 +1,8 @@
 /** Each flag that the manual gives to a command is in the help of that command. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { allCommands } from "../../src/cli/command-line/command-names.ts";
-import { flagsOf } from "../../src/cli/command-line/command.ts";
+import { allCommands } from "../../src/main/dispatch/command-names.ts";
+import { flagsOf } from "../../src/cli/command/command.ts";
 import { PROJECT } from "../support/binaries.ts";
 import { readManual } from "./manual.ts";
 

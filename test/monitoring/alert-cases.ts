@@ -2,9 +2,9 @@
  * For each alert, a fault as Prometheus sees it, and as `walnut doctor` sees it. A test fails if an
  * alert has no case.
  */
-import type { MemberEvent } from "../../src/base/incidents/events.ts";
-import type { PartSpace } from "../../src/base/reports/host-page.ts";
-import type { BackupPage, CheckName, ClusterFacts } from "../../src/tools/doctor/cluster/facts.ts";
+import type { MemberEvent } from "../../src/server/reports/incidents/events.ts";
+import type { PartSpace } from "../../src/server/reports/host-page.ts";
+import type { BackupPage, CheckName, ClusterFacts } from "../../src/readers/cluster/facts.ts";
 import {
   histogram,
   type MemberChange,

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
-import { STALL_CAUSES } from "../../src/base/incidents/events.ts";
+import { STALL_CAUSES } from "../../src/server/reports/incidents/events.ts";
 import { judgeCluster } from "../../src/tools/doctor/cluster/judge-cluster.ts";
 import { PROJECT } from "../support/binaries.ts";
 import { ALERT_CASES } from "./alert-cases.ts";

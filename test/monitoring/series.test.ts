@@ -11,7 +11,7 @@ import { HANG_MS } from "../../src/base/test-support/until.ts";
 import { Client } from "../../src/client/exports.ts";
 import { TestAuthority } from "../../src/net/tls/test-support/authority.ts";
 import { gatherFacts } from "../../src/tools/doctor/cluster/gather/gather.ts";
-import { isKnown, type MemberFacts } from "../../src/tools/doctor/cluster/facts.ts";
+import { isKnown, type MemberFacts } from "../../src/readers/cluster/facts.ts";
 import { walnut } from "../support/binaries.ts";
 import { hasSeries, metricsOf, MIXIN_SERIES } from "../support/metrics-page.ts";
 import { freePort } from "../support/ports.ts";

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import test, { type TestContext } from "node:test";
 import { PACKAGES } from "../../packaging/release.ts";
-import { FLAG_GROUPS } from "../../src/cli/server/flag-table.ts";
+import { FLAG_GROUPS } from "../../src/config/server/flag-table.ts";
 import { EtcdClient } from "../support/client.ts";
 import { run, skipWithout } from "../support/tools.ts";
 import { DebianMachine } from "./debian-machine.ts";

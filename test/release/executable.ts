@@ -21,8 +21,8 @@ import { reference } from "../support/binaries.ts";
 import { COPIED_ARCHIVE } from "../support/copied-archive.ts";
 import { checkSbom } from "../support/sbom.ts";
 import { host, type Program, Root, type Start } from "./root.ts";
-import { allCommands } from "../../src/cli/command-line/command-names.ts";
-import { isOwn } from "../../src/cli/command-line/command.ts";
+import { allCommands } from "../../src/main/dispatch/command-names.ts";
+import { isOwn } from "../../src/cli/command/command.ts";
 
 const WALNUT = "/alone/walnut";
 const AS_USER: Start = { user: [1234, 1234], cwd: "/data" };

@@ -12,7 +12,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
-import { NODE_FLAGS } from "../../src/cli/start/role.ts";
+import { NODE_FLAGS } from "../../src/cli/process/role.ts";
 import { testedNode } from "./runtime.ts";
 
 /** The project's folder. */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
 import { shellWord } from "../../src/base/display/shell-word.ts";
-import type { SwitchReport } from "../../src/cli/switch/report.ts";
+import type { SwitchReport } from "../../src/tools/switch/command/report.ts";
 import { walnut } from "./binaries.ts";
 import { type Output, run } from "./tools.ts";
 

@@ -2,7 +2,7 @@
  * The child process of `CommandRunner`: runs one command line after the other, and reports their
  * output as messages.
  */
-import { runCommand } from "../../src/cli/command-line/dispatch.ts";
+import { runCommand } from "../../src/main/dispatch/dispatch.ts";
 
 /** Output of the running command, or its end. */
 export type CommandMessage =

@@ -2,7 +2,7 @@
  * The faults of a run. Each is applied to a running member, lasts about `ms`, and notes what it
  * did.
  */
-import { eventsPath } from "../../../src/storage/data-directory/events-file.ts";
+import { eventsPath } from "../../../src/server/member/incidents/events-file.ts";
 import { layoutOf } from "../../../src/storage/data-directory/layout.ts";
 import { DISK_PARTS } from "../machine.ts";
 import { ignore, type Host, type Site } from "./site.ts";

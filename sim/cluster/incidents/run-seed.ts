@@ -2,10 +2,10 @@
  * Applies faults that overlap or follow each other, and grades the explanations of `doctor` by what
  * the simulation did.
  */
-import { electionsOf } from "../../../src/base/incidents/elections.ts";
-import { byClock } from "../../../src/base/incidents/events.ts";
-import { incidentsOf, type Incident } from "../../../src/base/incidents/incidents.ts";
-import { Records } from "../../../src/base/incidents/records.ts";
+import { electionsOf } from "../../../src/server/reports/incidents/elections.ts";
+import { byClock } from "../../../src/server/reports/incidents/events.ts";
+import { incidentsOf, type Incident } from "../../../src/server/reports/incidents/incidents.ts";
+import { Records } from "../../../src/server/reports/incidents/records.ts";
 import { SeededRandom } from "../../../src/base/test-support/seeded-random.ts";
 import { FAULTS } from "./faults.ts";
 import { LOOK_MS, Site } from "./site.ts";

@@ -2,7 +2,7 @@
  * A cluster under a light load whose members record their events, with the counters that a kernel
  * would show them.
  */
-import type { EventRecord } from "../../../src/base/incidents/events.ts";
+import type { EventRecord } from "../../../src/server/reports/incidents/events.ts";
 import { majorityOf } from "../../../src/base/majority.ts";
 import { PutRequest } from "../../../src/base/proto/generated/etcdserverpb/kv.ts";
 import type { SeededRandom } from "../../../src/base/test-support/seeded-random.ts";

@@ -3,7 +3,7 @@
  * describes each copy, called a _side_, for that person. A side is the data of this member, of
  * another member, or of the backup.
  */
-import { timeText, type Side } from "../../base/wait-brief.ts";
+import { timeText, type Side } from "../../server/reports/wait-brief.ts";
 import type { BackupComparison } from "../../backup/service/contract.ts";
 import type { MemberHistory } from "../report.ts";
 import { maybeHistoryOf, namesOf, type SurveyResponse, type MemberAddress } from "../survey.ts";

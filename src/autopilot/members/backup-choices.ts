@@ -17,7 +17,7 @@
  */
 import { majorityOf } from "../../base/majority.ts";
 import { shellWord } from "../../base/display/shell-word.ts";
-import { timeText, type WaitBrief } from "../../base/wait-brief.ts";
+import { timeText, type WaitBrief } from "../../server/reports/wait-brief.ts";
 import { revisionWithoutBumps } from "../../storage/data-directory/revision-bumps.ts";
 import { memberIdText } from "../../storage/membership/member.ts";
 import { sharesNoAddress } from "../../backup/service/peer-addresses.ts";

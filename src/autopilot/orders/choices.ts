@@ -11,7 +11,7 @@
  */
 import { counted } from "../../base/display/counted.ts";
 import { shellPath } from "../../base/display/shell-word.ts";
-import type { WaitBrief } from "../../base/wait-brief.ts";
+import type { WaitBrief } from "../../server/reports/wait-brief.ts";
 import { sideText } from "../history/sides.ts";
 import { waitForPerson, type Wait } from "../journal.ts";
 import type { MemberHistory } from "../report.ts";

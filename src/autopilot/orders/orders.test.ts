@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { WaitCause } from "../../base/reports/autopilot-codes.ts";
+import type { WaitCause } from "../../server/reports/autopilot-codes.ts";
 import { SimDisk } from "../../../sim/disk.ts";
 import { machineOf } from "../../server/member/test-support/fixture.ts";
 import { Journal, OVERDUE_MS, waitFor } from "../journal.ts";

@@ -16,7 +16,7 @@
  */
 import type { Disk } from "../../base/platform/disk.ts";
 import type { Platform } from "../../base/platform/platform.ts";
-import type { WaitBrief } from "../../base/wait-brief.ts";
+import type { WaitBrief } from "../../server/reports/wait-brief.ts";
 import { type Layout, layoutOf } from "../../storage/data-directory/layout.ts";
 import { maybeLackOfSpace } from "../../storage/data-directory/revision-bumps.ts";
 import { AutopilotError } from "../errors.ts";

@@ -10,7 +10,7 @@
  * log after them in numbered _frames_. `ownership.ts` explains who may write a backup.
  */
 import type { Entry } from "../../base/proto/raft.ts";
-import type { Rejection } from "../../base/reports/backup-rejection.ts";
+import type { Rejection } from "../../server/reports/backup-rejection.ts";
 import type { LogPoint } from "../../storage/membership/forks.ts";
 import type { Relation, WriteCounts } from "./histories.ts";
 

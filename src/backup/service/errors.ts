@@ -1,6 +1,6 @@
 /** Errors of a backup, with stable codes. */
 import { CodedError } from "../../base/errors.ts";
-import type { Rejection } from "../../base/reports/backup-rejection.ts";
+import type { Rejection } from "../../server/reports/backup-rejection.ts";
 
 /**
  * - `BACKUP_SETTING_INVALID`: The URL, a recipient or the identity file cannot be used.

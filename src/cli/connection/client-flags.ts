@@ -4,9 +4,9 @@
  */
 import { resolve } from "node:path";
 import { maskEndpoint } from "../../base/display/mask.ts";
-import { type Connection, variableOf } from "../../tools/doctor/cluster/command-lines.ts";
+import { type Connection, variableOf } from "../../readers/cluster/command-lines.ts";
 import type { Client, ClientOptions } from "../../client/client.ts";
-import { GLOBAL_FLAGS } from "./global-flag-table.ts";
+import { GLOBAL_FLAGS } from "../../config/environment/global-flag-table.ts";
 import type { ParsedFlags } from "./global-flag-values.ts";
 import {
   currentEndpoint,
@@ -15,9 +15,9 @@ import {
   resolveGlobals,
   withPassword,
 } from "./global-flags.ts";
-import { processIo, promptingOnStderr } from "../command-line/command-io.ts";
-import { CommandFailure, ExitCode } from "../command-line/failure.ts";
-import { cleanEnvironment } from "../environment.ts";
+import { processIo, promptingOnStderr } from "../io/command-io.ts";
+import { CommandFailure, ExitCode } from "../io/failure.ts";
+import { cleanEnvironment } from "../../config/environment/environment.ts";
 
 /** Creates clients that share the credentials and timeouts of one command line, and closes them. */
 export interface Clients {

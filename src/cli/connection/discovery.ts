@@ -3,8 +3,8 @@
  * `_etcd-client-ssl._tcp.DOMAIN` list the HTTPS endpoints, and those of `_etcd-client._tcp.DOMAIN`
  * the HTTP endpoints.
  */
-import type { CommandIo } from "../command-line/command-io.ts";
-import { CommandFailure, ExitCode } from "../command-line/failure.ts";
+import type { CommandIo } from "../io/command-io.ts";
+import { CommandFailure, ExitCode } from "../io/failure.ts";
 
 const SERVICES = [
   { scheme: "https", service: "etcd-client-ssl" },

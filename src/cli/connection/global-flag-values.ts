@@ -4,12 +4,12 @@
  */
 import { formatDuration, parseDuration, parseGoBoolean } from "../../base/go/go-values.ts";
 import type { CommandBehaviour } from "../../base/versions/commands.ts";
-import type { CommandIo } from "../command-line/command-io.ts";
-import { CommandFailure, ExitCode } from "../command-line/failure.ts";
-import { clampInteger, goInteger, quoteAscii, quoteText } from "../command-line/go-text.ts";
-import { shownValue } from "../given-passwords.ts";
-import { COMMENT_ADVICE, variablesWithComments } from "../inline-comments.ts";
-import { GLOBAL_FLAGS, type GlobalFlag } from "./global-flag-table.ts";
+import type { CommandIo } from "../io/command-io.ts";
+import { CommandFailure, ExitCode } from "../io/failure.ts";
+import { clampInteger, goInteger, quoteAscii, quoteText } from "../io/go-text.ts";
+import { shownValue } from "../../config/environment/given-passwords.ts";
+import { COMMENT_ADVICE, variablesWithComments } from "../../config/environment/inline-comments.ts";
+import { GLOBAL_FLAGS, type GlobalFlag } from "../../config/environment/global-flag-table.ts";
 
 /** The flags as the parser returns them, by their names in camel case. */
 export type ParsedFlags = Readonly<Record<string, unknown>>;

@@ -7,7 +7,7 @@
  * 2. The cluster directory, which `walnut init` or `walnut certificate` has written. It supplies
  *    the endpoints and the certificates.
  * 3. The `ETCDCTL_DEFAULT_*` variables, which the Helm chart sets.
- * 4. The default in `global-flag-table.ts`.
+ * 4. The default in `config/environment/global-flag-table.ts`.
  *
  * Variables may be left over from another cluster, so there are two exceptions. If the flag
  * `--cluster-dir` supplies the endpoints, the variables for endpoints and credentials are ignored.
@@ -19,15 +19,19 @@ import { type CommandBehaviour, COMMANDS } from "../../base/versions/commands.ts
 import type { EtcdVersion } from "../../base/versions/server.ts";
 import { Client, type ClientOptions } from "../../client/client.ts";
 import { parseEndpoint } from "../../client/endpoint.ts";
-import type { ClusterDir } from "../cluster-dir/cluster-dir.ts";
-import { clusterDirVariable, maybeClusterDir, rejectCommand } from "../cluster-dir/layout.ts";
-import { type CommandIo, rawLines } from "../command-line/command-io.ts";
-import { CommandFailure, ExitCode } from "../command-line/failure.ts";
-import { commandVersion } from "../emulated-version.ts";
-import type { Environment } from "../environment.ts";
-import { proxyVariables } from "../proxy-variables.ts";
+import type { ClusterDir } from "../../config/cluster-dir/cluster-dir.ts";
+import {
+  clusterDirVariable,
+  maybeClusterDir,
+  rejectCommand,
+} from "../../config/cluster-dir/layout.ts";
+import { type CommandIo, rawLines } from "../io/command-io.ts";
+import { CommandFailure, ExitCode } from "../io/failure.ts";
+import { commandVersion } from "../../config/environment/emulated-version.ts";
+import type { Environment } from "../../config/environment/environment.ts";
+import { proxyVariables } from "../../config/environment/proxy-variables.ts";
 import { discoverEndpoints } from "./discovery.ts";
-import { addEndpoints } from "./global-flag-table.ts";
+import { addEndpoints } from "../../config/environment/global-flag-table.ts";
 import {
   builtInDefault,
   type DefaultValues,
@@ -258,7 +262,7 @@ async function maybeOpenClusterDir(
 ): Promise<ClusterDir | undefined> {
   const path = maybeClusterDir(options["clusterDir"], env);
   if (path === undefined) return undefined;
-  const { ClusterDir } = await import("../cluster-dir/cluster-dir.ts");
+  const { ClusterDir } = await import("../../config/cluster-dir/cluster-dir.ts");
   return new ClusterDir(path);
 }
 

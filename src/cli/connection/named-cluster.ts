@@ -6,8 +6,8 @@
  * - `--endpoints` overrides its variable instead of conflicting with it, because `undo` writes only
  *   if that flag is given.
  */
-import { maybeClusterDir } from "../cluster-dir/layout.ts";
-import { processIo } from "../command-line/command-io.ts";
+import { maybeClusterDir } from "../../config/cluster-dir/layout.ts";
+import { processIo } from "../io/command-io.ts";
 import { parseEndpoints } from "./client-flags.ts";
 import { resolveGlobals } from "./global-flags.ts";
 

@@ -5,8 +5,8 @@
 import type { ClientOptions } from "../../client/client.ts";
 import { PEM_FILE, readLimitedFile } from "../../base/platform/node/limited-file.ts";
 import { describeError } from "../../base/errors.ts";
-import type { ClusterDir } from "../cluster-dir/cluster-dir.ts";
-import { badArguments, localPath } from "../command-line/failure.ts";
+import type { ClusterDir } from "../../config/cluster-dir/cluster-dir.ts";
+import { badArguments, localPath } from "../io/failure.ts";
 
 /** The flags that concern TLS. */
 export interface TlsFlags {

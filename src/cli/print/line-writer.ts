@@ -3,7 +3,7 @@
  * whenever `isFull` is true, and once at the end.
  */
 import { escapeLine } from "../../base/display/control-characters.ts";
-import { writePacedOutput } from "../output.ts";
+import { writePacedOutput } from "../io/output.ts";
 
 const WRITE_CHARACTERS = 64 * 1024;
 

@@ -9,8 +9,8 @@
 import { escapeLine, escapeLines } from "../../base/display/control-characters.ts";
 import { quoteBytes } from "../../base/go/go-quote.ts";
 import { latin1FromBytes } from "../../base/binary/text.ts";
-import { withoutPasswords } from "../given-passwords.ts";
-import { writeOutput, writeError, writePacedOutput } from "../output.ts";
+import { withoutPasswords } from "../../config/environment/given-passwords.ts";
+import { writeOutput, writeError, writePacedOutput } from "../io/output.ts";
 
 /** Prints a few lines. It does not wait for the reader, so use `writeSlowly` for long output. */
 export function print(...lines: readonly string[]): void {

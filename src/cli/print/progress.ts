@@ -4,7 +4,7 @@
  * next `show` draws it again.
  */
 import progress, { type Options, SingleBar } from "cli-progress";
-import { claimTerminal } from "../output.ts";
+import { claimTerminal } from "../io/output.ts";
 
 /** The remaining time is shown only after this long, because the first estimates are far off. */
 const ESTIMATE_AFTER_MS = 2_000;

@@ -6,8 +6,8 @@
  * before any code runs, so `nohup walnut` would end with its terminal. This file finds out what was
  * ignored in three ways:
  *
- * - The launcher of the package looks for traces of Node's reset (`start/inherited-signals.ts`),
- *   and passes its result in an environment variable.
+ * - The launcher of the package looks for traces of Node's reset (`inherited-signals.ts`), and
+ *   passes its result in an environment variable.
  * - If there is no such result, the variable `_` is checked for `nohup`. bash and zsh set that
  *   variable to the program that they start.
  * - On Linux, standard input is always checked, too, which works even under `npx`. If standard
@@ -15,7 +15,7 @@
  */
 import { readFileSync, readlinkSync } from "node:fs";
 import { constants } from "node:os";
-import { hasTraceOfIgnoredHangup, IGNORED_SIGNALS_VARIABLE } from "../start/inherited-signals.ts";
+import { hasTraceOfIgnoredHangup, IGNORED_SIGNALS_VARIABLE } from "./inherited-signals.ts";
 
 const O_ACCESS_MODE = 0o3;
 const O_WRONLY = 0o1;

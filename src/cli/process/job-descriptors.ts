@@ -4,7 +4,7 @@
  * only the standard streams.
  */
 import { IS_NODE } from "../../base/platform/node/runtime.ts";
-import { inheritedDescriptors } from "../start/inherited-descriptors.ts";
+import { inheritedDescriptors } from "./inherited-descriptors.ts";
 
 /** The descriptors above standard error that this process was started with. */
 let extraDescriptors: readonly number[] = [];

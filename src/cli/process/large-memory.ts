@@ -10,7 +10,7 @@ import { tmpdir, totalmem } from "node:os";
 import type { FileMemory } from "../../base/platform/file-memory.ts";
 import { openFileMemory } from "../../base/platform/node/file-memory.ts";
 import { mebibytes } from "../../base/units.ts";
-import { temporaryPath } from "../../tools/database-view/temporary-file.ts";
+import { temporaryPath } from "../../readers/database/temporary-file.ts";
 import { availableBytes } from "../../base/platform/node/process/available-memory.ts";
 import { maybeRead } from "../../base/platform/node/maybe-read.ts";
 

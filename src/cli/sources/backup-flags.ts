@@ -2,11 +2,15 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { BackupPoint } from "../../backup/continuous/reading/backup-point.ts";
-import { SourceError } from "../../tools/inspect/source-parts.ts";
-import type { Source } from "../../tools/inspect/source.ts";
-import { FILES, IDENTITY_VARIABLE, maybeAdministratorDir } from "../cluster-dir/layout.ts";
-import type { Point } from "../command-line/flag-values.ts";
-import { cleanEnvironment } from "../environment.ts";
+import { SourceError } from "../../readers/source/source-parts.ts";
+import type { Source } from "../../readers/source/source.ts";
+import {
+  FILES,
+  IDENTITY_VARIABLE,
+  maybeAdministratorDir,
+} from "../../config/cluster-dir/layout.ts";
+import type { Point } from "../command/flag-values.ts";
+import { cleanEnvironment } from "../../config/environment/environment.ts";
 
 export interface BackupFlags {
   /** The file with the key that decrypts the backup. An empty string means that no key is used. */

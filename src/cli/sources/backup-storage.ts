@@ -4,7 +4,7 @@ import { openBackupDependencies } from "../../backup/continuous/node/dependencie
 import type { RebuildProgress } from "../../backup/continuous/reading/progress.ts";
 import { retryWhileBusy } from "../../backup/continuous/reading/retrying-store.ts";
 import { formatDuration } from "../../base/go/go-values.ts";
-import type { NodePlatform } from "../command-line/command.ts";
+import type { NodePlatform } from "../command/command.ts";
 import { note } from "../print/print.ts";
 import { withBars } from "../print/progress.ts";
 import { type BackupFlags, identityFileOf } from "./backup-flags.ts";

@@ -6,11 +6,11 @@
 import { CodedError } from "../../base/errors.ts";
 import { seconds } from "../../base/units.ts";
 import type { ClientOptions } from "../../client/client.ts";
-import type { ClusterTip } from "../../tools/doctor/cluster/backup-reach.ts";
-import { isKnown } from "../../tools/doctor/cluster/facts.ts";
-import { EndpointProbe } from "../../tools/doctor/cluster/gather/endpoint-probe.ts";
-import { processIo } from "../command-line/command-io.ts";
-import { CommandFailure } from "../command-line/failure.ts";
+import type { ClusterTip } from "../../readers/cluster/backup-reach.ts";
+import { isKnown } from "../../readers/cluster/facts.ts";
+import { EndpointProbe } from "../../readers/cluster/probe/endpoint-probe.ts";
+import { processIo } from "../io/command-io.ts";
+import { CommandFailure } from "../io/failure.ts";
 import { resolveGlobals } from "../connection/global-flags.ts";
 
 const CALL_TIMEOUT_MS = seconds(3);

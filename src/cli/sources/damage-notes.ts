@@ -11,8 +11,8 @@ import {
 } from "../../recovery/restore/findings.ts";
 import { damageLines, lossLines } from "../../recovery/salvage/report-text.ts";
 import type { SalvageReport } from "../../recovery/salvage/report.ts";
-import type { OnDamage } from "../../tools/database-view/salvaged-file.ts";
-import type { NodePlatform } from "../command-line/command.ts";
+import type { OnDamage } from "../../readers/database/salvaged-file.ts";
+import type { NodePlatform } from "../command/command.ts";
 import { note } from "../print/print.ts";
 import { withSha256 } from "./with-sha256.ts";
 

@@ -15,10 +15,10 @@ import {
 import { rebuildPoint } from "../../backup/continuous/reading/rebuild-point.ts";
 import { CodedError } from "../../base/errors.ts";
 import { layoutOfMember } from "../../storage/data-directory/layout.ts";
-import type { ClusterTip } from "../../tools/doctor/cluster/backup-reach.ts";
-import type { LogSource } from "../../tools/history/log-source.ts";
-import type { Source } from "../../tools/inspect/source.ts";
-import type { NodePlatform } from "../command-line/command.ts";
+import type { ClusterTip } from "../../readers/cluster/backup-reach.ts";
+import type { LogSource } from "../../readers/log/log-source.ts";
+import type { Source } from "../../readers/source/source.ts";
+import type { NodePlatform } from "../command/command.ts";
 import { note } from "../print/print.ts";
 import { withTemporaryDirectory } from "../process/temporary-directories.ts";
 import type { BackupFlags } from "./backup-flags.ts";

@@ -7,9 +7,9 @@ import { CodedError } from "../../base/errors.ts";
 import type { Disk } from "../../base/platform/disk.ts";
 import { RestoreError } from "../../recovery/restore/errors.ts";
 import { maybeDataDirAround } from "../../storage/data-directory/locate.ts";
-import { directoryPathOf } from "../../tools/inspect/source-parts.ts";
-import type { CommandIo } from "../command-line/command-io.ts";
-import { CommandFailure, ExitCode } from "../command-line/failure.ts";
+import { directoryPathOf } from "../../readers/source/source-parts.ts";
+import type { CommandIo } from "../io/command-io.ts";
+import { CommandFailure, ExitCode } from "../io/failure.ts";
 import { keysPath, sourceAt } from "./source.ts";
 
 /** The pause between two attempts to open a locked database. */

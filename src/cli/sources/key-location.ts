@@ -7,13 +7,13 @@
 import { join } from "node:path";
 import { CodedError, describeError } from "../../base/errors.ts";
 import type { Recovered } from "../../recovery/replay/recover.ts";
-import type { DatabaseLocation } from "../../tools/database-view/open.ts";
-import type { Source } from "../../tools/inspect/source.ts";
+import type { DatabaseLocation } from "../../readers/database/open.ts";
+import type { Source } from "../../readers/source/source.ts";
 import type { Clients } from "../connection/client-flags.ts";
 import { note } from "../print/print.ts";
 import { withBar } from "../print/progress.ts";
 import { withTemporaryDirectory } from "../process/temporary-directories.ts";
-import { endOfLogLines } from "../recover/report.ts";
+import { endOfLogLines } from "../../tools/recover/report.ts";
 import type { DatabaseFlags } from "./backup-flags.ts";
 import type { ReadingPlatform } from "./damage-notes.ts";
 import { replaySources, withDatabase } from "./local-source.ts";

@@ -12,9 +12,9 @@ import type { Disk } from "../../base/platform/disk.ts";
 import { joinPath } from "../../base/platform/paths.ts";
 import type { Sources } from "../../recovery/replay/base-files.ts";
 import { type Layout, layoutOfMember } from "../../storage/data-directory/layout.ts";
-import { maybeDatabaseFile, maybeLogOf, noLogError } from "../../tools/inspect/source-parts.ts";
-import type { Source } from "../../tools/inspect/source.ts";
-import type { NodePlatform } from "../command-line/command.ts";
+import { maybeDatabaseFile, maybeLogOf, noLogError } from "../../readers/source/source-parts.ts";
+import type { Source } from "../../readers/source/source.ts";
+import type { NodePlatform } from "../command/command.ts";
 import {
   type BackupFlags,
   backupPointOf,

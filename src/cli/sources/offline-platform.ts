@@ -1,6 +1,6 @@
 /** The platform of the commands that work on files. */
 import { nodePlatform } from "../../base/platform/node/node-platform.ts";
-import type { NodePlatform } from "../command-line/command.ts";
+import type { NodePlatform } from "../command/command.ts";
 import { openLargeMemory, openReplayMemory, ownLimitBytes } from "../process/large-memory.ts";
 
 /**

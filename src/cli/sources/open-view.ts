@@ -1,7 +1,7 @@
 /** Opens the `db` of a data directory for `log`, `history` and the other readers of a log. */
 import { tmpdir } from "node:os";
 import type { Disk, DiskFile } from "../../base/platform/disk.ts";
-import type { DbView } from "../../tools/history/log-source.ts";
+import type { DbView } from "../../readers/log/log-source.ts";
 import type { ReadingPlatform } from "./damage-notes.ts";
 
 /**
@@ -15,8 +15,8 @@ export async function openView(
   path: string,
   reading?: ReadingPlatform,
 ): Promise<DbView> {
-  const { cloneFile, openStableFile } = await import("../../tools/database-view/stable-file.ts");
-  const { oneFileDisk } = await import("../../tools/database-view/one-file-disk.ts");
+  const { cloneFile, openStableFile } = await import("../../readers/database/stable-file.ts");
+  const { oneFileDisk } = await import("../../readers/database/one-file-disk.ts");
   const { file } = await openStableFile(path, {
     disk,
     temporaryDirectory: tmpdir(),
@@ -28,7 +28,7 @@ export async function openView(
     close: () => opened.close(),
   });
   const salvage = async (error: unknown): Promise<DbView | undefined> => {
-    const { isDamage, maybeSalvage } = await import("../../tools/database-view/salvaged-file.ts");
+    const { isDamage, maybeSalvage } = await import("../../readers/database/salvaged-file.ts");
     if (reading === undefined || !isDamage(error)) return undefined;
     const salvaged = await maybeSalvage({ ...reading, temporaryDirectory: tmpdir() }, path, file);
     return salvaged === undefined ? undefined : viewOf(salvaged);

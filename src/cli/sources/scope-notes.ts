@@ -9,8 +9,8 @@ import {
   maybeLogOf,
   maybePartText,
   snapshotAdvice,
-} from "../../tools/inspect/source-parts.ts";
-import type { Source } from "../../tools/inspect/source.ts";
+} from "../../readers/source/source-parts.ts";
+import type { Source } from "../../readers/source/source.ts";
 import { note } from "../print/print.ts";
 
 /** Prints a note if the user has named only one file of a log, but the command reads all of it. */

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { UnsyncedDisk } from "../../base/platform/node/disk.ts";
 import type { HistoryOptions } from "../../tools/history/key-history.ts";
-import type { NodePlatform } from "../command-line/command.ts";
+import type { NodePlatform } from "../command/command.ts";
 import { withBar } from "../print/progress.ts";
 import {
   createTemporaryDirectory,

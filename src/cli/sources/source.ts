@@ -3,7 +3,7 @@
  * archive, a backup URL or a server. All commands resolve it here, so that they accept the same
  * paths and give the same advice.
  *
- * `tools/inspect/source.ts` finds the kind of a source. This file adds what a command line needs:
+ * `readers/source/source.ts` finds the kind of a source. This file adds what a command line needs:
  * it looks for a data directory near a wrong path, explains typical mistakes, and prints a note
  * when it reads something other than what was typed. `local-source.ts` then provides the files.
  */
@@ -13,10 +13,10 @@ import { pathToFileURL } from "node:url";
 import { isBackupUrl, urlAsPathFault } from "../../base/addresses/url-as-path.ts";
 import type { Disk } from "../../base/platform/disk.ts";
 import { dataDirsNear } from "../../storage/data-directory/nearby.ts";
-import type { DatabaseLocation } from "../../tools/database-view/open.ts";
-import { databaseOf, snapshotAdvice, SourceError } from "../../tools/inspect/source-parts.ts";
-import { findSource, type Source } from "../../tools/inspect/source.ts";
-import { FILES } from "../cluster-dir/layout.ts";
+import type { DatabaseLocation } from "../../readers/database/open.ts";
+import { databaseOf, snapshotAdvice, SourceError } from "../../readers/source/source-parts.ts";
+import { findSource, type Source } from "../../readers/source/source.ts";
+import { FILES } from "../../config/cluster-dir/layout.ts";
 import type { Clients } from "../connection/client-flags.ts";
 import { note } from "../print/print.ts";
 import { noteUnapplied } from "./scope-notes.ts";

@@ -8,7 +8,7 @@
 import { dbGrowthBytes, isDiskBelowQuota, SMALL_DISK_ADVICE } from "../../base/disk-space.ts";
 import { humanBytes } from "../../base/display/human-bytes.ts";
 import type { Platform } from "../../base/platform/platform.ts";
-import type { PartSpace } from "../../base/reports/host-page.ts";
+import type { PartSpace } from "../../server/reports/host-page.ts";
 import type { PrometheusMetrics } from "../../server/api/metrics.ts";
 import type { Member } from "../../server/member/member.ts";
 import type { MemberOptions } from "../../server/member/options.ts";

@@ -6,7 +6,7 @@
  * The page is for clients that may read the member list.
  */
 import { describeError } from "../../base/errors.ts";
-import { HOST_PATH, type HostPage, type RejectedPeer } from "../../base/reports/host-page.ts";
+import { HOST_PATH, type HostPage, type RejectedPeer } from "../../server/reports/host-page.ts";
 import { plainAnswer } from "../../net/http/messages.ts";
 import { onlyGet } from "../../server/api/http.ts";
 import { isUser, rejectionUnlessRoot } from "../../server/api/root-only.ts";

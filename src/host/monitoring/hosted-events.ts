@@ -6,8 +6,8 @@
  * The page is for clients that may read the member list. Only root sees the fields that name users
  * or keys, and the reasons for autopilot's actions.
  */
-import type { AutopilotAction } from "../../base/reports/autopilot-codes.ts";
-import { EVENTS_PATH } from "../../base/incidents/events.ts";
+import type { AutopilotAction } from "../../server/reports/autopilot-codes.ts";
+import { EVENTS_PATH } from "../../server/reports/incidents/events.ts";
 import type { Platform } from "../../base/platform/platform.ts";
 import { NodeThreadCounters } from "../../base/platform/node/process/thread-counters.ts";
 import { plainAnswer } from "../../net/http/messages.ts";

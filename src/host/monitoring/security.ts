@@ -10,7 +10,7 @@ import {
   SECURITY_PATH,
   type SecurityPage,
   type UsedCertificate,
-} from "../../base/reports/security-page.ts";
+} from "../../server/reports/security-page.ts";
 import { isOnNetwork } from "../../base/addresses/addresses.ts";
 import type { Tls } from "../../net/tls/load-tls.ts";
 import { onlyGet } from "../../server/api/http.ts";

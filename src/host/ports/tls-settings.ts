@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { PEM_FILE, readLimitedFile } from "../../base/platform/node/limited-file.ts";
 import { wallNow } from "../../base/platform/node/real-time.ts";
 import type { Platform } from "../../base/platform/platform.ts";
-import { REVOKED_CLIENTS_FILE } from "../../base/reports/security-page.ts";
+import { REVOKED_CLIENTS_FILE } from "../../server/reports/security-page.ts";
 import { hostOfUrl } from "../../base/addresses/addresses.ts";
 import { issue, MEMBER_NAME, readAuthorities } from "../../net/tls/authority.ts";
 import { autoTls } from "../../net/tls/auto-tls.ts";

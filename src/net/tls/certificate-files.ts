@@ -7,7 +7,7 @@
  * harm.
  */
 import { DAY_MS } from "../../base/units.ts";
-import type { CertificateSummary } from "../../base/reports/security-page.ts";
+import type { CertificateSummary } from "../../server/reports/security-page.ts";
 import { describeError } from "../../base/errors.ts";
 import type { Log } from "../../base/platform/log.ts";
 import { wallNow } from "../../base/platform/node/real-time.ts";

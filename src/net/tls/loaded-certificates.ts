@@ -4,7 +4,7 @@
  */
 import { describeError } from "../../base/errors.ts";
 import { wallNow } from "../../base/platform/node/real-time.ts";
-import { MEMBER_CERTIFICATE_MS } from "../../base/reports/security-page.ts";
+import { MEMBER_CERTIFICATE_MS } from "../../server/reports/security-page.ts";
 import {
   issue,
   MEMBER_NAME,

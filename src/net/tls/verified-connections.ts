@@ -16,7 +16,7 @@ import { DAY_MS } from "../../base/units.ts";
 import { remoteHost } from "../../base/addresses/addresses.ts";
 import type { Log } from "../../base/platform/log.ts";
 import { clearInterval, setInterval, wallNow } from "../../base/platform/node/real-time.ts";
-import { COMMAND_ORGANIZATION, type PortCertificates } from "../../base/reports/security-page.ts";
+import { COMMAND_ORGANIZATION, type PortCertificates } from "../../server/reports/security-page.ts";
 import type { CertificateFiles } from "./certificate-files.ts";
 import { summaryOf } from "./certificate-summary.ts";
 import { Revocations } from "./revocation/revocations.ts";
@@ -188,7 +188,7 @@ export class VerifiedConnections {
   }
 
   /**
-   * Describes the port for the security page (`base/reports/security-page.ts`), which `walnut
+   * Describes the port for the security page (`server/reports/security-page.ts`), which `walnut
    * doctor` reads: the CAs whose keys the member has, the revocations, and the unrevoked
    * certificates that are in use or were used in the last day.
    */

@@ -12,7 +12,7 @@
  */
 import { type Optional, withoutUndefined } from "../../base/input/optional.ts";
 import { REQUEST_OVERHEAD_BYTES } from "../../base/limits.ts";
-import { QUOTAS_PATH } from "../../base/reports/quota-page.ts";
+import { QUOTAS_PATH } from "../reports/quota-page.ts";
 import type { CallObserver, HandlerTable, Traffic } from "../../net/grpc/handler.ts";
 import { BoundPort, type PortTls, type SharedPort } from "../../net/grpc/port.ts";
 import { type HttpHandler, HttpServer } from "../../net/http/server.ts";

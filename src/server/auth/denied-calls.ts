@@ -9,7 +9,7 @@
 import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.ts";
 import type { Clock } from "../../base/platform/clock.ts";
 import type { Log } from "../../base/platform/log.ts";
-import { type DeniedCall, grantCommands } from "../../base/reports/denied-call.ts";
+import { type DeniedCall, grantCommands } from "../reports/denied-call.ts";
 import type { AuthTables } from "./auth-tables.ts";
 import { describeDenial, KEY_BYTES_MAX, type Denial } from "./describe-denial.ts";
 import { DeniedError, type RequiredPermission } from "./errors.ts";

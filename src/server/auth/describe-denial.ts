@@ -15,7 +15,7 @@ import {
   Permission_Type as PermissionType,
   type Role,
 } from "../../base/proto/generated/authpb/auth.ts";
-import type { DeniedCall } from "../../base/reports/denied-call.ts";
+import type { DeniedCall } from "../reports/denied-call.ts";
 import type { AuthTables } from "./auth-tables.ts";
 import type { RequiredPermission } from "./errors.ts";
 

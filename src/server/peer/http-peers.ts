@@ -57,7 +57,7 @@ import { Dialer } from "./dialing/dialer.ts";
 import { noPeerMetrics, type PeerMetrics } from "./metrics.ts";
 import { PeerPort } from "./port/peer-port.ts";
 import { PeerClient } from "./calls/peer-client.ts";
-import type { RejectedPeer } from "../../base/reports/host-page.ts";
+import type { RejectedPeer } from "../reports/host-page.ts";
 import type { ClientTls } from "../../net/tls/client-tls.ts";
 import { loadClientTls } from "../../net/tls/load-tls.ts";
 import type { ServerTls } from "../../net/tls/server-tls.ts";

@@ -5,7 +5,7 @@
  * There is one difference: a failed POST does not deactivate a peer whose streams are all open. An
  * open stream reports no further success, so nothing would make that peer active again.
  */
-import type { DialFailure } from "../../base/incidents/events.ts";
+import type { DialFailure } from "../reports/incidents/events.ts";
 import { memberIdText } from "../../storage/membership/member.ts";
 import type { TransportContext } from "./transport-context.ts";
 

@@ -17,7 +17,7 @@ import { joinPath } from "../../base/platform/paths.ts";
 import { publishFile } from "../../base/platform/publish.ts";
 import { layoutOf } from "./layout.ts";
 
-export { copyIdFrom, isCopyId } from "../../base/reports/copy-id.ts";
+export { copyIdFrom, isCopyId } from "./copy-id.ts";
 
 /** The content of `copy-of.json`, which describes the cluster that was copied. */
 export interface CopyOrigin {

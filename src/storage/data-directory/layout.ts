@@ -13,7 +13,7 @@
  *
  *     autopilot.json              what autopilot remembers (`notesPathOf`)
  *     copy-of.json                the source of a copied cluster (`copy-origin.ts`)
- *     events.json                 the member's recent events (`events-file.ts`)
+ *     events.json                 the member's recent events (`server/member/incidents/events-file.ts`)
  *     raise-revision              a revision bump that is still due (`revision-bumps.ts`)
  *     raises.json                 the revision bumps that were made (`revision-bumps.ts`)
  *

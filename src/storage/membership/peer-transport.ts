@@ -12,7 +12,7 @@
  *
  * Invariant: sending never blocks the caller, and any message may be lost. Raft sends it again.
  */
-import type { DialFailure } from "../../base/incidents/events.ts";
+import type { DialFailure } from "../../server/reports/incidents/events.ts";
 import { mebibytes } from "../../base/units.ts";
 import type { Member } from "./member.ts";
 import type {

@@ -22,20 +22,20 @@ import { fileTimes } from "../../base/platform/node/file-times.ts";
 import { wallNow } from "../../base/platform/node/real-time.ts";
 import { joinPath } from "../../base/platform/paths.ts";
 import { copyDatabaseFile, isDatabaseInUse } from "../../storage/data-directory/copy.ts";
-import type { DatabaseFile } from "../database-view/database-file.ts";
-import { oneFileDisk } from "../database-view/one-file-disk.ts";
-import { openDatabase } from "../database-view/open.ts";
-import { isDamage, maybeSalvage } from "../database-view/salvaged-file.ts";
-import { changedTooFastError, cloneFile } from "../database-view/stable-file.ts";
-import { type LogSource, logSourceOf } from "../history/log-source.ts";
+import type { DatabaseFile } from "../../readers/database/database-file.ts";
+import { oneFileDisk } from "../../readers/database/one-file-disk.ts";
+import { openDatabase } from "../../readers/database/open.ts";
+import { isDamage, maybeSalvage } from "../../readers/database/salvaged-file.ts";
+import { changedTooFastError, cloneFile } from "../../readers/database/stable-file.ts";
+import { type LogSource, logSourceOf } from "../../readers/log/log-source.ts";
 import {
   databaseOf,
   maybeDatabaseFile,
   maybeDatabaseOf,
   maybeLogOf,
   type FoundLog,
-} from "../inspect/source-parts.ts";
-import { findSource, type Source } from "../inspect/source.ts";
+} from "../../readers/source/source-parts.ts";
+import { findSource, type Source } from "../../readers/source/source.ts";
 import {
   type ExplorerDependencies,
   type ExplorerLocation,
@@ -243,7 +243,7 @@ export class DataSource {
     return joinPath(this.scratchDirectory, "salvaged.db");
   }
 
-  /** The dependencies in the form that the readers of `tools/database-view` take. */
+  /** The dependencies in the form that the readers of `readers/database` take. */
   get #readerDependencies(): ExplorerDependencies & { readonly temporaryDirectory: string } {
     return { ...this.#dependencies, temporaryDirectory: this.scratchDirectory };
   }

@@ -8,9 +8,9 @@ import type { Log } from "../../base/platform/log.ts";
 import type { Client } from "../../client/client.ts";
 import type { DirectoryFacts } from "../../recovery/verdict/read-directory.ts";
 import type { Verdict } from "../../recovery/verdict/verdict.ts";
-import type { OnDamage } from "../database-view/salvaged-file.ts";
-import type { Connection } from "../doctor/cluster/command-lines.ts";
-import type { TimeText } from "../history/time-text.ts";
+import type { OnDamage } from "../../readers/database/salvaged-file.ts";
+import type { Connection } from "../../readers/cluster/command-lines.ts";
+import type { TimeText } from "../../readers/log/time-text.ts";
 import type { VerdictView, WarningsView } from "./views.ts";
 
 /** The formatters of the command line. With them, the page uses the same words as the commands. */
@@ -62,7 +62,7 @@ export interface ExplorerDependencies {
   readonly previewMs?: number;
 }
 
-/** A source on the local disk: any that `tools/inspect/source.ts` accepts. */
+/** A source on the local disk: any that `readers/source/source.ts` accepts. */
 export interface FilesLocation {
   /** The absolute path of the source. */
   readonly path: string;

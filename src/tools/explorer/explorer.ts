@@ -14,9 +14,9 @@
  * A source can have gigabytes. So reads run one after another, which bounds the memory however many
  * pages are open, and their results are cached until `reload`.
  */
-import { BufferCollector } from "../database-view/buffer-collector.ts";
-import type { DatabaseFile } from "../database-view/database-file.ts";
-import { SourceError } from "../inspect/source-parts.ts";
+import { BufferCollector } from "../../readers/database/buffer-collector.ts";
+import type { DatabaseFile } from "../../readers/database/database-file.ts";
+import { SourceError } from "../../readers/source/source-parts.ts";
 import { DataSource } from "./data-source.ts";
 import {
   type ExplorerDependencies,

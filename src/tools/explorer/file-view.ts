@@ -3,11 +3,11 @@
  * commands make the file smaller. The page requests this as the view `file`. The figures and the
  * advice are the same as in `walnut sizes`.
  */
-import { type DatabaseFile, historyText } from "../database-view/database-file.ts";
-import { FILE_PARTS } from "../database-view/file-parts.ts";
-import { type Advice, adviseOnSizes } from "../database-view/size-advice.ts";
-import { measureSizes } from "../database-view/sizes.ts";
-import { commandLine, type Connection } from "../doctor/cluster/command-lines.ts";
+import { type DatabaseFile, historyText } from "../../readers/database/database-file.ts";
+import { FILE_PARTS } from "../sizes/file-parts.ts";
+import { type Advice, adviseOnSizes } from "../sizes/size-advice.ts";
+import { measureSizes } from "../sizes/sizes.ts";
+import { commandLine, type Connection } from "../../readers/cluster/command-lines.ts";
 import type { OnProgress } from "./dependencies.ts";
 import type { KeyCatalog } from "./key-catalog.ts";
 import type { CommandsView, FileView } from "./views.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
-import type { KeyHistory } from "../database-view/key-sorter.ts";
+import type { KeyHistory } from "../../readers/database/key-sorter.ts";
 import { nodePlatform } from "../../base/platform/node/node-platform.ts";
 import { KeyCatalog } from "./key-catalog.ts";
 

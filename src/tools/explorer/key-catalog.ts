@@ -8,18 +8,18 @@
  */
 import type { Disk } from "../../base/platform/disk.ts";
 import { mebibytes } from "../../base/units.ts";
-import type { DatabaseFile } from "../database-view/database-file.ts";
-import { KeyRun } from "../database-view/key-run.ts";
-import type { KeyHistory } from "../database-view/key-sorter.ts";
-import { hasPrefix, type ReadOptions } from "../database-view/key-value-source.ts";
-import { RunFile } from "../database-view/run-file.ts";
+import type { DatabaseFile } from "../../readers/database/database-file.ts";
+import { KeyRun } from "../../readers/database/key-run.ts";
+import type { KeyHistory } from "../../readers/database/key-sorter.ts";
+import { hasPrefix, type ReadOptions } from "../../readers/database/key-value-source.ts";
+import { RunFile } from "../../readers/database/run-file.ts";
 
 const MEMORY_BYTES_MAX = mebibytes(16);
 const BATCH_KEYS_MAX = 1_000;
 
 /** Close it after use. */
 export class KeyCatalog {
-  /** The sorted keys, each with a summary of its versions (`database-view/key-run.ts`). */
+  /** The sorted keys, each with a summary of its versions (`readers/database/key-run.ts`). */
   readonly #run: KeyRun;
   /** Holds the parts of `#run` that do not fit into memory. */
   readonly #file: RunFile;

@@ -5,9 +5,9 @@
 import { equalBytes } from "../../base/binary/bytes.ts";
 import { signedLeaseText } from "../../base/display/lease-text.ts";
 import { mebibytes } from "../../base/units.ts";
-import type { DatabaseFile } from "../database-view/database-file.ts";
-import type { KeyHistory } from "../database-view/key-sorter.ts";
-import { type PrefixPart, PrefixSizes } from "../database-view/prefix-sizes.ts";
+import type { DatabaseFile } from "../../readers/database/database-file.ts";
+import type { KeyHistory } from "../../readers/database/key-sorter.ts";
+import { type PrefixPart, PrefixSizes } from "../sizes/prefix-sizes.ts";
 import type { KeyWording } from "./dependencies.ts";
 import type { KeyCatalog } from "./key-catalog.ts";
 import { nameOf, namesAbove, nextSlash } from "./name.ts";

@@ -8,7 +8,7 @@ import { intervalOfPrefix } from "../history/key-interval.ts";
 import { RequestSummaries } from "../history/kubernetes/request-summaries.ts";
 import { markText, outcomeOf, type Mark } from "../history/outcomes/marks.ts";
 import type { TouchingEntry } from "../history/touching-entries.ts";
-import { SECRET_MASK } from "../inspect/kubernetes-secrets.ts";
+import { SECRET_MASK } from "../../readers/log/kubernetes-secrets.ts";
 import type { KeyWording, Wording } from "./dependencies.ts";
 import { senderOf } from "./sender.ts";
 import type { OutcomeView, RequestView } from "./views.ts";

@@ -7,13 +7,13 @@
 import { equalBytes } from "../../base/binary/bytes.ts";
 import { textFromUtf8 } from "../../base/binary/text.ts";
 import { describeChanges } from "../history/value-changes.ts";
-import { isCompressionFrame } from "../kubernetes/compression-frame.ts";
-import { isCbor } from "../kubernetes/decode-cbor.ts";
-import { isProtobufObject } from "../kubernetes/decode-object.ts";
-import { describeValue } from "../kubernetes/describe-value.ts";
-import { fieldManagers } from "../kubernetes/field-managers.ts";
-import { formatJson, isJsonObject, type JsonObject } from "../kubernetes/json.ts";
-import { readShownValue } from "../kubernetes/shown-value.ts";
+import { isCompressionFrame } from "../../readers/kubernetes/compression-frame.ts";
+import { isCbor } from "../../readers/kubernetes/decode-cbor.ts";
+import { isProtobufObject } from "../../readers/kubernetes/decode-object.ts";
+import { describeValue } from "../../readers/kubernetes/describe-value.ts";
+import { fieldManagers } from "../../readers/kubernetes/field-managers.ts";
+import { formatJson, isJsonObject, type JsonObject } from "../../readers/kubernetes/json.ts";
+import { readShownValue } from "../../readers/kubernetes/shown-value.ts";
 import type { VersionView } from "./views.ts";
 
 /** The page shows this many characters of a value. `walnut export` prints the whole value. */
@@ -35,7 +35,7 @@ export function valueText(key: string, value: Uint8Array): ValueText {
   const formattedText = describeValue(key, value, { hideManagedFields: true });
   const shownText = formattedText.slice(0, SHOWN_LENGTH_MAX);
   // The kind `object` is an object of Kubernetes, and `json` is any other JSON object or array
-  // (`kubernetes/read-value.ts`). `masked` lists the masked fields, if there are any.
+  // (`readers/kubernetes/read-value.ts`). `masked` lists the masked fields, if there are any.
   const { kind, masked } = readShownValue(key, value, {});
   const isMasked = masked !== undefined;
 

@@ -3,7 +3,7 @@
  * log to read, as with a snapshot file.
  */
 import { StoredKeyValue } from "../../base/proto/fast/stored-key-value.ts";
-import type { DatabaseFile } from "../database-view/database-file.ts";
+import type { DatabaseFile } from "../../readers/database/database-file.ts";
 import type { KeyVersion } from "../history/key-version.ts";
 import type { OnProgress } from "./dependencies.ts";
 

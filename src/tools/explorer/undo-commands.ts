@@ -4,7 +4,7 @@
  */
 import { isUtf8 } from "node:buffer";
 import { hasControls } from "../../base/display/control-characters.ts";
-import { commandLine, type Connection } from "../doctor/cluster/command-lines.ts";
+import { commandLine, type Connection } from "../../readers/cluster/command-lines.ts";
 import type { KeyVersion } from "../history/key-version.ts";
 import { isLockKey } from "../undo/put-back.ts";
 import type { FilesLocation } from "./dependencies.ts";

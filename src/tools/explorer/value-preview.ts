@@ -7,9 +7,9 @@
 import { hexOfBytes, latin1FromBytes } from "../../base/binary/text.ts";
 import { escapeLine } from "../../base/display/control-characters.ts";
 import { mebibytes } from "../../base/units.ts";
-import { formatJson } from "../kubernetes/json.ts";
-import { objectState } from "../kubernetes/object-state.ts";
-import { readShownValue } from "../kubernetes/shown-value.ts";
+import { formatJson } from "../../readers/kubernetes/json.ts";
+import { objectState } from "../../readers/kubernetes/object-state.ts";
+import { readShownValue } from "../../readers/kubernetes/shown-value.ts";
 import type { PreviewView } from "./views.ts";
 
 const CHARACTERS_MAX = 120;
@@ -33,7 +33,7 @@ export function previewOf(key: Uint8Array, value: Uint8Array): PreviewView {
   if (bytes === 0) return preview("note", "empty");
 
   // The kinds `object`, `encrypted` and `damaged` are all objects of Kubernetes. The last two
-  // cannot be decoded, and `why` gives the reason (`kubernetes/read-value.ts`).
+  // cannot be decoded, and `why` gives the reason (`readers/kubernetes/read-value.ts`).
   const shown = readShownValue(latin1FromBytes(key), value, {});
   switch (shown.kind) {
     case "object":

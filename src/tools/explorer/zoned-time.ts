@@ -4,7 +4,7 @@
  */
 import { zoneText } from "../../base/display/utc-time.ts";
 import { SECOND_MS } from "../../base/units.ts";
-import { describeTime, type TimeBounds, type TimeText } from "../history/time-text.ts";
+import { describeTime, type TimeBounds, type TimeText } from "../../readers/log/time-text.ts";
 
 /** Returns a text such as `2026-12-21 14:02:11 UTC+01:00`. */
 export function zonedTime(ms: number, timeText: TimeText): string {

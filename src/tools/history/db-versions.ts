@@ -15,7 +15,7 @@ import type { ReadTransaction } from "../../storage/bolt/transaction.ts";
 import { tableOf, withDatabaseFile } from "../../storage/data-directory/database-file.ts";
 import { loadAppliedIndex } from "../../storage/data-directory/progress.ts";
 import { isTombstoneKey, mainOf, revisionBytes } from "../../storage/mvcc/revisions/revision.ts";
-import type { DbSource } from "./log-source.ts";
+import type { DbSource } from "../../readers/log/log-source.ts";
 import type { KeyRow } from "./match-versions.ts";
 
 /** Only the newest versions are kept, up to this number and this total size of their values. */
@@ -99,8 +99,8 @@ async function hasDatabase({ disk }: DbDependencies, { db }: DbSource): Promise<
 
 /**
  * Calls `work` in a read transaction. If the source has `viewOf`, the read uses that view, which
- * does not change while a member writes (`log-source.ts`). If the read fails, it tries again with a
- * salvaged view, which has what is left of the damaged database.
+ * does not change while a member writes (`readers/log/log-source.ts`). If the read fails, it tries
+ * again with a salvaged view, which has what is left of the damaged database.
  */
 async function withRead<Value>(
   dependencies: DbDependencies,

@@ -5,16 +5,16 @@ import { leaseText } from "../../base/display/lease-text.ts";
 import { quoteBytes } from "../../base/go/go-quote.ts";
 import { base64FromBytes } from "../../base/proto/base64.ts";
 import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
-import { SECRET_MASK, withoutKubernetesSecrets } from "../inspect/kubernetes-secrets.ts";
-import { formatJson, type JsonObject } from "../kubernetes/json.ts";
-import { newestTime, readObjectFacts } from "../kubernetes/object-facts.ts";
-import { readShownValue } from "../kubernetes/shown-value.ts";
-import { formatYaml, withoutManagedFields } from "../kubernetes/yaml.ts";
+import { SECRET_MASK, withoutKubernetesSecrets } from "../../readers/log/kubernetes-secrets.ts";
+import { formatJson, type JsonObject } from "../../readers/kubernetes/json.ts";
+import { newestTime, readObjectFacts } from "../../readers/kubernetes/object-facts.ts";
+import { readShownValue } from "../../readers/kubernetes/shown-value.ts";
+import { formatYaml, withoutManagedFields } from "../../readers/kubernetes/yaml.ts";
 import { intervalOfKey } from "./key-interval.ts";
 import type { KeyVersion } from "./key-version.ts";
 import { RequestSummaries } from "./kubernetes/request-summaries.ts";
 import { requestJson, requestText } from "./plain-request.ts";
-import { describeTime, timeJson, type TimeText } from "./time-text.ts";
+import { describeTime, timeJson, type TimeText } from "../../readers/log/time-text.ts";
 import { describeChanges, textOf } from "./value-changes.ts";
 
 /** The text format shortens longer values. It still shows what has changed in them. */
@@ -101,7 +101,7 @@ function* shownVersions(
     const object = decoded?.kind === "object" ? decoded.object : undefined;
     // `masked` is set if credentials in the value were masked, which `showSecrets` turns off. A
     // `damaged` Kubernetes object cannot be searched for credentials, so it counts as secret, too
-    // (`../kubernetes/shown-value.ts`).
+    // (`../../readers/kubernetes/shown-value.ts`).
     const isSecret = decoded?.masked !== undefined || (decoded?.kind === "damaged" && !showSecrets);
 
     let changes: readonly string[] = [];

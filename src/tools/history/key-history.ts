@@ -18,7 +18,7 @@ import { effectsOn } from "../../recovery/inference/writes.ts";
 import { readDbVersions, type KnownDbVersions } from "./db-versions.ts";
 import { intervalOfKey } from "./key-interval.ts";
 import { versionOfRow, type KeyVersion } from "./key-version.ts";
-import { sourceOf, type DbSource, type LogSource } from "./log-source.ts";
+import { sourceOf, type DbSource, type LogSource } from "../../readers/log/log-source.ts";
 import { factsAfter, matchVersions } from "./match-versions.ts";
 import { isRejected, type Marks, outcomeOf } from "./outcomes/marks.ts";
 import { readOutcomes } from "./outcomes/read-outcomes.ts";

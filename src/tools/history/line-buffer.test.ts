@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { latin1FromBytes, textFromUtf8 } from "../../base/binary/text.ts";
-import { describeRequest } from "../inspect/describe-request.ts";
+import { describeRequest } from "../../readers/log/describe-request.ts";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { putRequest } from "../../server/member/test-support/fixture.ts";
 import { LineBuffer } from "./line-buffer.ts";

@@ -5,7 +5,7 @@
  * strings.
  */
 import { utf8FromText } from "../../base/binary/text.ts";
-import { quote, TEXT_BYTES_MAX } from "../inspect/describe-request.ts";
+import { quote, TEXT_BYTES_MAX } from "../../readers/log/describe-request.ts";
 
 const INITIAL_BYTES = 1024 * 1024;
 const QUOTE = 0x22;

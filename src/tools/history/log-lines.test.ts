@@ -18,7 +18,7 @@ import {
 import { parseSegmentName } from "../../storage/wal/segment-names.ts";
 import { WAL_DIRECTORY, WalFixture } from "../../storage/wal/test-support/fixture.ts";
 import { indexAtTime } from "./index-at-time.ts";
-import { sourceOf } from "./log-source.ts";
+import { sourceOf } from "../../readers/log/log-source.ts";
 import { readLog, UTC } from "./test-support/read-log.ts";
 
 const WAL = `${DATA_DIR}/member/wal`;

@@ -34,11 +34,11 @@ import type { SegmentName } from "../../storage/wal/segment-names.ts";
 import { CLOCK_DIFFERENCE_MS, EntryTimes } from "./entry-times.ts";
 import { FileDates, type ReadFileTimes } from "./file-dates.ts";
 import { LineBuffer } from "./line-buffer.ts";
-import { sourceOf, type LogSource } from "./log-source.ts";
+import { sourceOf, type LogSource } from "../../readers/log/log-source.ts";
 import { MemberNames } from "./member-names.ts";
 import { MemberSearch } from "./member-search.ts";
 import { RequestLines, type RequestLineOptions } from "./request-lines.ts";
-import type { TimeText } from "./time-text.ts";
+import type { TimeText } from "../../readers/log/time-text.ts";
 
 /** The mark of an uncommitted entry. `walnut wal dump` uses the same words. */
 const UNCOMMITTED = "[not committed in this log]";

@@ -18,7 +18,7 @@ import type { EntryParts } from "../../base/proto/entry-parts.ts";
 import { ConfChangeType, decodeConfChange } from "../../base/proto/raft.ts";
 import { SnapshotStore } from "../../storage/snap/snapshot-store.ts";
 import { decodeV2Store } from "../../storage/snap/v2-store.ts";
-import type { LogSource } from "./log-source.ts";
+import type { LogSource } from "../../readers/log/log-source.ts";
 
 interface NamedMember {
   readonly id: bigint;

@@ -2,15 +2,15 @@
  * Describes a request for `walnut log` and `walnut history` in one line of plain words, such as
  * `grant role "editor" to user "ann"`. Somebody who reads a log for the first time does not know
  * etcd's protobuf messages. Requests on keys, and kinds without a wording here, are left to
- * `inspect/describe-request.ts`.
+ * `readers/log/describe-request.ts`.
  */
 import { isOpenEnd } from "../../base/key-ranges.ts";
 import { unicodeEscape } from "../../base/display/control-characters.ts";
 import { CodedError } from "../../base/errors.ts";
 import { quoteBytes } from "../../base/go/go-quote.ts";
 import { leaseText } from "../../base/display/lease-text.ts";
-import { describeEntryRequest, describeRequest } from "../inspect/describe-request.ts";
-import { readObjectFacts } from "../kubernetes/object-facts.ts";
+import { describeEntryRequest, describeRequest } from "../../readers/log/describe-request.ts";
+import { readObjectFacts } from "../../readers/kubernetes/object-facts.ts";
 import {
   decodeAttributes,
   decodeChangeContext,

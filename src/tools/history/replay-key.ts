@@ -12,7 +12,7 @@ import { MvccError } from "../../storage/mvcc/errors.ts";
 import { listSegments } from "../../storage/wal/segment-files.ts";
 import { readDbVersions } from "./db-versions.ts";
 import { versionOfRow, type KeyVersion } from "./key-version.ts";
-import type { LogSource } from "./log-source.ts";
+import type { LogSource } from "../../readers/log/log-source.ts";
 import type { TouchingDependencies, TouchingEntries, TouchingEntry } from "./touching-entries.ts";
 
 interface ReplayKeyOptions {

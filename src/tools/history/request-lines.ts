@@ -16,11 +16,11 @@ import { decodeRaftRequest } from "../../base/proto/raft-request.ts";
 import { EntryType } from "../../base/proto/raft.ts";
 import type { V2Request } from "../../base/proto/v2-request.ts";
 import type { EntryFields } from "../../storage/wal/format/entry-fields.ts";
-import { describeData, describeEntryRequest } from "../inspect/describe-request.ts";
-import { entryRequestJson } from "../inspect/request-json.ts";
-import { withoutKubernetesSecrets } from "../inspect/kubernetes-secrets.ts";
-import { withoutSecrets } from "../inspect/secrets.ts";
-import { mayHaveCredentials } from "../kubernetes/shown-value.ts";
+import { describeData, describeEntryRequest } from "../../readers/log/describe-request.ts";
+import { entryRequestJson } from "../../readers/log/request-json.ts";
+import { withoutKubernetesSecrets } from "../../readers/log/kubernetes-secrets.ts";
+import { withoutSecrets } from "../../readers/log/secrets.ts";
+import { mayHaveCredentials } from "../../readers/kubernetes/shown-value.ts";
 import { EntryFilter, type FilterOptions } from "./entry-filter.ts";
 import type { EntryTimes } from "./entry-times.ts";
 import { RequestSummaries } from "./kubernetes/request-summaries.ts";
@@ -35,7 +35,7 @@ import {
   requestJson,
   requestText,
 } from "./plain-request.ts";
-import { describeTime, timeJson, type TimeText } from "./time-text.ts";
+import { describeTime, timeJson, type TimeText } from "../../readers/log/time-text.ts";
 
 /** The fields of `InternalRaftRequest` for the requests that get no line, since they change nothing. */
 const HIDDEN_KINDS: ReadonlySet<number> = new Set([

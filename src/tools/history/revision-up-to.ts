@@ -1,9 +1,9 @@
 /**
  * Finds the store revision at a log entry, or at a write shortly before it, for commands that are
- * given a time (`cli/sources/entry-up-to.ts`). That works even if the log cannot be replayed
- * because its beginning is purged, since the member's database may still have the history of the
- * keys. The search takes the last writes up to the entry, and looks for each of them in the history
- * of a key that it has written.
+ * given a time (`tools/history/command/entry-up-to.ts`). That works even if the log cannot be
+ * replayed because its beginning is purged, since the member's database may still have the history
+ * of the keys. The search takes the last writes up to the entry, and looks for each of them in the
+ * history of a key that it has written.
  */
 import { EntryParts, RequestField } from "../../base/proto/entry-parts.ts";
 import type { RequestOp } from "../../base/proto/generated/etcdserverpb/kv.ts";
@@ -12,7 +12,7 @@ import { decodeRaftRequest } from "../../base/proto/raft-request.ts";
 import { IgnoringReceiver, LogReader } from "../../storage/wal/follow/log-reader.ts";
 import type { EntryFields } from "../../storage/wal/format/entry-fields.ts";
 import { readKeyHistory, type HistoryOptions } from "./key-history.ts";
-import type { LogSource } from "./log-source.ts";
+import type { LogSource } from "../../readers/log/log-source.ts";
 import type { TouchingDependencies } from "./touching-entries.ts";
 
 /** At most this many writes are tried, newest first. Each attempt reads the whole log. */

@@ -6,7 +6,7 @@ import { encodeV2Request, makeV2Request } from "../../base/proto/v2-request.ts";
 import { dateSegments } from "./file-dates.ts";
 import { RequestTimes } from "./request-times.ts";
 import { UTC } from "./test-support/read-log.ts";
-import { describeTime, timeJson } from "./time-text.ts";
+import { describeTime, timeJson } from "../../readers/log/time-text.ts";
 
 const START = Date.UTC(2026, 11, 21, 14);
 const MEMBER = 0x694dn << 48n;

@@ -24,10 +24,10 @@ import { EntryFilter } from "./entry-filter.ts";
 import { EntryTimes } from "./entry-times.ts";
 import { FileDates, type ReadFileTimes } from "./file-dates.ts";
 import { intervalOfKey } from "./key-interval.ts";
-import type { LogSource } from "./log-source.ts";
+import type { LogSource } from "../../readers/log/log-source.ts";
 import type { MatchableEntry } from "./match-versions.ts";
 import { MemberNames } from "./member-names.ts";
-import type { TimeBounds } from "./time-text.ts";
+import type { TimeBounds } from "../../readers/log/time-text.ts";
 
 /** Only the newest entries are kept, up to this number and this total size. */
 const ENTRIES_MAX = 50_000;

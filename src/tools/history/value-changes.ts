@@ -5,7 +5,7 @@
  */
 import { equalBytes } from "../../base/binary/bytes.ts";
 import { textFromUtf8, utf8FromText } from "../../base/binary/text.ts";
-import { formatJson, isJsonObject, parseJson } from "../kubernetes/json.ts";
+import { formatJson, isJsonObject, parseJson } from "../../readers/kubernetes/json.ts";
 
 /** At most this many changes are listed, each with at most this many characters. */
 const CHANGES_MAX = 20;

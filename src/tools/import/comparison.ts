@@ -7,7 +7,7 @@ import { quoteBytes } from "../../base/go/go-quote.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 import type { Client } from "../../client/client.ts";
 import { RpcError } from "../../client/errors.ts";
-import { ServerKeyValues } from "../database-view/server-key-values.ts";
+import { ServerKeyValues } from "../../readers/database/server-key-values.ts";
 import { ImportError } from "./errors.ts";
 import { type KeySource, locationOfKey, type SourceKeyValue } from "./key-source.ts";
 import { type Match, matchSorted } from "./matches.ts";

@@ -2,8 +2,8 @@
  * The form in which `walnut import` and `walnut diff` read any input, or source: a file, a
  * directory, a database or a running cluster. All of them become a sorted stream of key-values.
  */
-import { locationOf } from "../key-files/errors.ts";
-import type { KeyAndValue } from "../key-files/key-value.ts";
+import { locationOf } from "../../readers/key-files/errors.ts";
+import type { KeyAndValue } from "../../readers/key-files/key-value.ts";
 
 export interface SourceKeyValue extends KeyAndValue {
   /**

@@ -5,8 +5,8 @@
  */
 import { compareBytes, equalBytes } from "../../base/binary/bytes.ts";
 import { mebibytes } from "../../base/units.ts";
-import { advanceCursors, BatchCursor } from "../database-view/batch-cursor.ts";
-import type { KeyAndValue } from "../key-files/key-value.ts";
+import { advanceCursors, BatchCursor } from "../../readers/database/batch-cursor.ts";
+import type { KeyAndValue } from "../../readers/key-files/key-value.ts";
 import type { KeySource, SourceKeyValue } from "./key-source.ts";
 
 /** A batch of matches ends at either of these limits. */

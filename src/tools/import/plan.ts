@@ -17,7 +17,7 @@
  *     32      uint8    index into `KINDS`
  */
 import { mebibytes } from "../../base/units.ts";
-import { BufferCollector } from "../database-view/buffer-collector.ts";
+import { BufferCollector } from "../../readers/database/buffer-collector.ts";
 import type { KeySource, SourceKeyValue } from "./key-source.ts";
 import { Spool, type TemporaryDirectory } from "./spool.ts";
 

@@ -7,9 +7,9 @@
  */
 import { equalBytes } from "../../base/binary/bytes.ts";
 import { kibibytes, mebibytes } from "../../base/units.ts";
-import { BufferCollector } from "../database-view/buffer-collector.ts";
-import { KeySorter } from "../database-view/key-sorter.ts";
-import { locationOf, repeatedKeyError } from "../key-files/errors.ts";
+import { BufferCollector } from "../../readers/database/buffer-collector.ts";
+import { KeySorter } from "../../readers/database/key-sorter.ts";
+import { locationOf, repeatedKeyError } from "../../readers/key-files/errors.ts";
 import { chooseKeyValue, combinedSource } from "./combine-sources.ts";
 import type { KeySource, SourceKeyValue } from "./key-source.ts";
 import { Spool, type TemporaryDirectory } from "./spool.ts";

@@ -5,7 +5,7 @@
  */
 import type { Disk, DiskFile } from "../../base/platform/disk.ts";
 import { kibibytes, mebibytes } from "../../base/units.ts";
-import { createTemporaryFile } from "../database-view/temporary-file.ts";
+import { createTemporaryFile } from "../../readers/database/temporary-file.ts";
 
 /** The appended bytes move to the file when they take more memory than this. */
 const MEMORY_BYTES_MAX = mebibytes(1);

@@ -11,7 +11,7 @@
  *    It shows whether both servers apply them alike, which matters while they share a cluster.
  *
  * The member's own files are only read. A result that could not be obtained is an `Unknown`, which
- * has the reason (`doctor/cluster/facts.ts`).
+ * has the reason (`readers/cluster/facts.ts`).
  */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -34,9 +34,9 @@ import { copyDatabaseFile } from "../../storage/data-directory/copy.ts";
 import { tableOf, withDatabaseFile } from "../../storage/data-directory/database-file.ts";
 import { type Layout, layoutOf } from "../../storage/data-directory/layout.ts";
 import { scanWal } from "../../storage/wal/scan.ts";
-import { fetchSnapshot } from "../database-view/server-snapshot.ts";
-import { isKnown, type KeysHash, type Unknown } from "../doctor/cluster/facts.ts";
-import { reasonOf } from "../doctor/cluster/gather/endpoint-probe.ts";
+import { fetchSnapshot } from "../../readers/database/server-snapshot.ts";
+import { isKnown, type KeysHash, type Unknown } from "../../readers/cluster/facts.ts";
+import { reasonOf } from "../../readers/cluster/probe/endpoint-probe.ts";
 import { copyAndClose, copyLog, copySnapshots } from "./copy-directory.ts";
 
 /** The result of a replay up to the state that etcd has hashed. */

@@ -9,7 +9,7 @@
  * what could not be checked this time, and `limits` lists what no run can check.
  *
  * The checks of the settings, the service and the memory need the server's flags and limits, so
- * they are in `cli/switch/`.
+ * they are in `tools/switch/command/`.
  */
 import { counted } from "../../base/display/counted.ts";
 import { maybeTooOld } from "../../base/versions/mixed-cluster.ts";
@@ -21,7 +21,7 @@ import {
   nameOf,
   namesOf,
 } from "../doctor/cluster/cluster-view.ts";
-import { isKnown, type Unknown } from "../doctor/cluster/facts.ts";
+import { isKnown, type Unknown } from "../../readers/cluster/facts.ts";
 import { type Outcome, type Problem, type Severity, step } from "../doctor/cluster/finding.ts";
 import type { ClusterReport } from "../doctor/cluster/judge-cluster.ts";
 import type { Comparison, DryRun, StartedDryRun } from "./dry-run.ts";

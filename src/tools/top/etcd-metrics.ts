@@ -3,7 +3,7 @@
  * Walnut, etcd serves no report on who causes its load, so its counters are the only source.
  * Nothing here does I/O.
  */
-import { Metrics } from "../doctor/cluster/gather/metrics.ts";
+import { Metrics } from "../../readers/cluster/probe/metrics.ts";
 import { EMPTY_LOAD, type Load, NO_RATES, type RateRow, type Rates } from "./rates.ts";
 
 /** The values of the metrics in one scrape. */

@@ -6,7 +6,7 @@ import { fieldsOf, maybeJson } from "../../base/input/json.ts";
 import { fetchPage } from "../../client/http-page.ts";
 import type { ClientOptions } from "../../client/client.ts";
 import { USAGE_PATH, USAGE_TABLES, type UsagePage } from "../../server/usage/report.ts";
-import { reasonOf, timeoutSignal } from "../doctor/cluster/gather/endpoint-probe.ts";
+import { reasonOf, timeoutSignal } from "../../readers/cluster/probe/endpoint-probe.ts";
 
 /** The outcome of a request for the report. */
 export type ReportResponse =

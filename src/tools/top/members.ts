@@ -6,15 +6,15 @@
  */
 import type { Member } from "../../base/proto/generated/etcdserverpb/cluster.ts";
 import type { ClientOptions } from "../../client/client.ts";
-import { reasonOf, singleClient } from "../doctor/cluster/gather/endpoint-probe.ts";
-import { isDowngrade } from "../doctor/cluster/gather/log-in.ts";
+import { reasonOf, singleClient } from "../../readers/cluster/probe/endpoint-probe.ts";
+import { isDowngrade } from "../../readers/cluster/probe/log-in.ts";
 import {
   type Advertised,
   advertisedOf,
   type Contact,
   locate,
   urlsOfMissing,
-} from "../doctor/cluster/gather/discovery.ts";
+} from "../../readers/cluster/probe/discovery.ts";
 
 /** Which members are asked for their load. */
 export interface Coverage {
@@ -93,7 +93,7 @@ function maybeEndpointOf(
   results: readonly MemberListResult[],
 ): string | undefined {
   // `silent` means that the member has not responded at its own URLs. In the two remaining cases,
-  // its URLs are shared with other members or lead to them (`doctor/cluster/gather/discovery.ts`).
+  // its URLs are shared with other members or lead to them (`readers/cluster/probe/discovery.ts`).
   const location = locate(member, allMembers, results);
   if (location.kind === "answers") return location.contact.url;
   if (location.kind === "silent") return location.tried.find((result) => "problem" in result)?.url;

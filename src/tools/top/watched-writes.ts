@@ -8,7 +8,7 @@ import { runToCompletion } from "../../base/cooperative-task.ts";
 import { WatchCreateRequest } from "../../base/proto/generated/etcdserverpb/watch.ts";
 import { Client, type ClientOptions } from "../../client/client.ts";
 import { RecentUsage } from "../../server/usage/recent-usage.ts";
-import { reasonOf } from "../doctor/cluster/gather/endpoint-probe.ts";
+import { reasonOf } from "../../readers/cluster/probe/endpoint-probe.ts";
 import { loadOfReport, NO_RATES, type RateRow } from "./rates.ts";
 
 const ALL_KEYS = WatchCreateRequest.create({ key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) });

@@ -16,7 +16,7 @@ import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { parseArgs } from "node:util";
 import * as grpc from "@grpc/grpc-js";
-import { NODE_FLAGS } from "../../../src/cli/start/role.ts";
+import { NODE_FLAGS } from "../../../src/cli/process/role.ts";
 import { attack, endsAs } from "../../grpc/hostile.ts";
 import { HOSTILE_SCRIPTS } from "../../grpc/hostile-table.ts";
 import { PROJECT } from "../../support/binaries.ts";

@@ -15,7 +15,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { NODE_FLAGS } from "../../../src/cli/start/role.ts";
+import { NODE_FLAGS } from "../../../src/cli/process/role.ts";
 import { Walnut } from "../../../src/embedding/exports.ts";
 import { nodePlatform } from "../../../src/base/platform/node/exports.ts";
 import { silentLog } from "../../../src/base/platform/log.ts";

@@ -11,7 +11,7 @@ import { promisify } from "node:util";
 import { generateIdentity } from "age-encryption";
 import { shellWord } from "../../../src/base/display/shell-word.ts";
 import { CREDENTIAL, HTML } from "../../../src/tools/explorer/test-support/sample-keys.ts";
-import { readSamples } from "../../../src/tools/kubernetes/test-support/samples.ts";
+import { readSamples } from "../../../src/readers/kubernetes/test-support/samples.ts";
 import { reference, walnut } from "../../support/binaries.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { freePort } from "../../support/ports.ts";

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { nodePlatform } from "../../../src/base/platform/node/exports.ts";
 import { encodeKeyValue } from "../../../src/base/proto/fast/key-value.ts";
-import { NODE_FLAGS } from "../../../src/cli/start/role.ts";
+import { NODE_FLAGS } from "../../../src/cli/process/role.ts";
 import { Walnut } from "../../../src/embedding/exports.ts";
 import { buildFile, type SortedKeyValues } from "../../../src/storage/bolt/salvage/build-file.ts";
 import { tableOf, withDatabaseFile } from "../../../src/storage/data-directory/database-file.ts";

@@ -30,11 +30,11 @@ import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
 import type { SnapshotStatus } from "../../../recovery/restore/status.ts";
 import type { CommandBehaviour } from "../../../base/versions/commands.ts";
 import type { Chunks } from "../../../client/calls/chunks.ts";
-import { CommandFailure, ExitCode } from "../../command-line/failure.ts";
+import { CommandFailure, ExitCode } from "../../io/failure.ts";
 import { type RangePiece, readRange } from "./encoded-range.ts";
 import type { AtEndpoint } from "./rows.ts";
 import { joinIntoWrites, type OutputPart } from "./writes.ts";
-import type { CommandIo } from "../../command-line/command-io.ts";
+import type { CommandIo } from "../../io/command-io.ts";
 import type { EndpointHealth, FormattedResponse, Printer, PrinterOptions } from "./printer.ts";
 
 /**

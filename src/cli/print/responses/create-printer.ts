@@ -1,6 +1,6 @@
 /** Selects the printer for the format that `--write-out` names. */
-import type { CommandIo } from "../../command-line/command-io.ts";
-import { CommandFailure, ExitCode } from "../../command-line/failure.ts";
+import type { CommandIo } from "../../io/command-io.ts";
+import { CommandFailure, ExitCode } from "../../io/failure.ts";
 import { FieldsPrinter } from "./fields-printer.ts";
 import { JsonPrinter } from "./json-printer.ts";
 import type { Printer, PrinterOptions } from "./printer.ts";

@@ -24,7 +24,7 @@ import type {
 import type { WatchResponse } from "../../../base/proto/generated/etcdserverpb/watch.ts";
 import type { SnapshotStatus } from "../../../recovery/restore/status.ts";
 import type { CommandBehaviour } from "../../../base/versions/commands.ts";
-import { goJson, goJsonParts, type GoJson } from "../../command-line/go-json.ts";
+import { goJson, goJsonParts, type GoJson } from "./go-json.ts";
 import {
   alarmJson,
   asHexText,

@@ -25,7 +25,7 @@ import type { WatchResponse } from "../../../base/proto/generated/etcdserverpb/w
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
 import { base64FromBytes } from "../../../base/proto/base64.ts";
 import type { CommandBehaviour } from "../../../base/versions/commands.ts";
-import type { GoJson } from "../../command-line/go-json.ts";
+import type { GoJson } from "./go-json.ts";
 
 /** Converts the ID of a member or a cluster to JSON: a number, or with `--hex` a string. */
 export type IdForm = (id: bigint) => GoJson;

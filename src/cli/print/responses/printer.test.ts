@@ -16,7 +16,7 @@ import {
 } from "../../../base/proto/generated/etcdserverpb/maintenance.ts";
 import { COMMANDS } from "../../../base/versions/commands.ts";
 import type { EtcdVersion } from "../../../base/versions/server.ts";
-import type { CommandIo } from "../../command-line/command-io.ts";
+import type { CommandIo } from "../../io/command-io.ts";
 import { createPrinter } from "./create-printer.ts";
 import type { Printer } from "./printer.ts";
 

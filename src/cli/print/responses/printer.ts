@@ -33,7 +33,7 @@ import type { WatchResponse } from "../../../base/proto/generated/etcdserverpb/w
 import type { SnapshotStatus } from "../../../recovery/restore/status.ts";
 import type { CommandBehaviour } from "../../../base/versions/commands.ts";
 import type { Chunks } from "../../../client/calls/chunks.ts";
-import type { GoJson } from "../../command-line/go-json.ts";
+import type { GoJson } from "./go-json.ts";
 import type { AtEndpoint } from "./rows.ts";
 
 /** The global flags that change the output. */

@@ -24,7 +24,7 @@ import {
 import type { WatchResponse } from "../../../base/proto/generated/etcdserverpb/watch.ts";
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
 import type { SnapshotStatus } from "../../../recovery/restore/status.ts";
-import { hexEscaped } from "../../command-line/go-text.ts";
+import { hexEscaped } from "../../io/go-text.ts";
 import {
   type AtEndpoint,
   fileHashRows,

@@ -3,7 +3,7 @@
  * right-aligned.
  */
 import type { CommandBehaviour } from "../../../base/versions/commands.ts";
-import { wrapText } from "../../wrapped-text.ts";
+import { wrapText } from "../wrapped-text.ts";
 import type { Rows } from "./rows.ts";
 
 /** In the style `ascii`, a cell that is wider than this is wrapped between words. */

@@ -3,7 +3,7 @@
  *
  * Invariant: time is given to a cause only as far as a counter shows it. The rest is `unknown`.
  */
-import { STALL_CAUSES, type StallCause } from "../../../base/incidents/events.ts";
+import { STALL_CAUSES, type StallCause } from "../../reports/incidents/events.ts";
 import type { Sample } from "./counter-sampler.ts";
 
 /** The share of a delay that a cause must explain to be named as its cause. */

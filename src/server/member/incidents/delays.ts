@@ -6,7 +6,7 @@
  * once it amounts to half an election timeout, which makes it a stall. `counter-sampler.ts`
  * collects the evidence, and `delay-causes.ts` weighs it.
  */
-import type { StallCause } from "../../../base/incidents/events.ts";
+import type { StallCause } from "../../reports/incidents/events.ts";
 import type { ThreadCounters } from "../../../base/platform/thread-counters.ts";
 import { CounterSampler, type Sample } from "./counter-sampler.ts";
 import {

@@ -17,12 +17,12 @@ import {
   isStartOrEnd,
   type MemberEvent,
   shifted,
-} from "../../../base/incidents/events.ts";
+} from "../../reports/incidents/events.ts";
 import type { Clock, Timer } from "../../../base/platform/clock.ts";
 import type { Disk } from "../../../base/platform/disk.ts";
 import type { Log } from "../../../base/platform/log.ts";
 import { utf8FromText } from "../../../base/binary/text.ts";
-import { eventsPath, maybeReadEvents } from "../../../storage/data-directory/events-file.ts";
+import { eventsPath, maybeReadEvents } from "./events-file.ts";
 import type { Layout } from "../../../storage/data-directory/layout.ts";
 
 const EVENTS_PER_KIND = 100;

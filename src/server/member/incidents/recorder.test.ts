@@ -1,7 +1,7 @@
 /** Tests of the times that a member records. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { MemberEvent } from "../../../base/incidents/events.ts";
+import type { MemberEvent } from "../../reports/incidents/events.ts";
 import { silentLog } from "../../../base/platform/log.ts";
 import { noMetrics } from "../metrics.ts";
 import { Recorder, type RecorderDependencies, type Recording } from "./recorder.ts";

@@ -9,13 +9,13 @@
  * can conclude alone is also logged, in the same sentences that `walnut doctor` uses.
  */
 import { CodedError } from "../../../base/errors.ts";
-import { isOrderly } from "../../../base/incidents/causes.ts";
+import { isOrderly } from "../../reports/incidents/causes.ts";
 import {
   type MemberEvent,
   STALL_CAUSES,
   type TransferReason,
-} from "../../../base/incidents/events.ts";
-import { maybeOwnIncident } from "../../../base/incidents/incidents.ts";
+} from "../../reports/incidents/events.ts";
+import { maybeOwnIncident } from "../../reports/incidents/incidents.ts";
 import { DiskError } from "../../../base/platform/disk-error.ts";
 import type { Log } from "../../../base/platform/log.ts";
 import type { ThreadCounters } from "../../../base/platform/thread-counters.ts";

@@ -5,7 +5,7 @@
  * A silence is recorded once it has lasted for half an election timeout. That time is counted in
  * ticks, so that a pause of this process is not held against a peer.
  */
-import type { MemberEvent } from "../../../base/incidents/events.ts";
+import type { MemberEvent } from "../../reports/incidents/events.ts";
 import type { Clock } from "../../../base/platform/clock.ts";
 import { NONE } from "../../../raft/ids.ts";
 import { memberIdText } from "../../../storage/membership/member.ts";

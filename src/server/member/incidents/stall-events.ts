@@ -5,7 +5,7 @@
  * lasts. A delay usually gives one event. If its cause changes, the event ends, and a new event
  * covers the rest of the delay.
  */
-import type { MemberEvent } from "../../../base/incidents/events.ts";
+import type { MemberEvent } from "../../reports/incidents/events.ts";
 import type { Clock } from "../../../base/platform/clock.ts";
 import type { Delay } from "./delays.ts";
 import { truncateEventText } from "./event-log.ts";

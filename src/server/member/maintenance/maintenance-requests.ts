@@ -4,7 +4,7 @@
  * `db`.
  */
 import { describeError } from "../../../base/errors.ts";
-import { DAMAGED_DATABASE_ERROR } from "../../../base/reports/status-errors.ts";
+import { DAMAGED_DATABASE_ERROR } from "../../reports/status-errors.ts";
 import type { Membership } from "../../../storage/membership/membership.ts";
 import { storageVersionIn } from "../../../storage/membership/storage-version.ts";
 import type { Clock } from "../../../base/platform/clock.ts";

@@ -14,7 +14,7 @@ import { quoteBytes } from "../../../base/go/go-quote.ts";
 import { quotaBytesText } from "../../../base/display/human-bytes.ts";
 import type { Timer } from "../../../base/platform/clock.ts";
 import type { Platform } from "../../../base/platform/platform.ts";
-import { type PrefixQuota, type QuotaPage, quotaShare } from "../../../base/reports/quota-page.ts";
+import { type PrefixQuota, type QuotaPage, quotaShare } from "../../reports/quota-page.ts";
 import { bytesFromLatin1, textFromUtf8 } from "../../../base/binary/text.ts";
 import type { Store } from "../../../storage/mvcc/store.ts";
 import { RequestError } from "../errors.ts";

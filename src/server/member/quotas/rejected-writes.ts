@@ -3,7 +3,7 @@
  * client may retry without end, so both the memory and the number of log lines are bounded.
  */
 import type { Platform } from "../../../base/platform/platform.ts";
-import type { QuotaRejection } from "../../../base/reports/quota-page.ts";
+import type { QuotaRejection } from "../../reports/quota-page.ts";
 
 /** The most prefixes that are remembered, and also the most that are logged in one interval. */
 const PREFIXES_MAX = 20;

@@ -16,7 +16,7 @@ import {
   type MixedCluster,
 } from "../../../base/versions/mixed-cluster.ts";
 import { SERVERS } from "../../../base/versions/server.ts";
-import { maybeReadEvents } from "../../../storage/data-directory/events-file.ts";
+import { maybeReadEvents } from "../incidents/events-file.ts";
 import type { Layout } from "../../../storage/data-directory/layout.ts";
 import { type Member, memberIdText } from "../../../storage/membership/member.ts";
 import type { Membership } from "../../../storage/membership/membership.ts";

@@ -2,7 +2,7 @@
  * Remembers the members of other clusters that request a stream from this member, so that `walnut
  * doctor` can report them.
  */
-import type { RejectedPeer } from "../../../base/reports/host-page.ts";
+import type { RejectedPeer } from "../../reports/host-page.ts";
 import type { Clock } from "../../../base/platform/clock.ts";
 
 /**

@@ -1,8 +1,8 @@
 /** A check is good, bad or not checked, and the third is never shown as one of the others. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import type { PartSpace, RejectedPeer } from "../../../base/reports/host-page.ts";
-import type { BackupPage, ClusterFacts } from "./facts.ts";
+import type { PartSpace, RejectedPeer } from "../../../server/reports/host-page.ts";
+import type { BackupPage, ClusterFacts } from "../../../readers/cluster/facts.ts";
 import { type JudgedCluster, judgeCluster, uncheckedIn } from "./judge-cluster.ts";
 import { histogram, type MemberChange, sampleFacts } from "./test-support/sample-facts.ts";
 

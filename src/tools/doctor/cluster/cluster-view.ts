@@ -1,7 +1,7 @@
 /**
  * Answers the questions that all checks of `walnut doctor --endpoints` ask about a cluster's facts
- * (`facts.ts`): who responds, who leads, who is down. It also builds the commands and steps that
- * several findings (`finding.ts`) need.
+ * (`readers/cluster/facts.ts`): who responds, who leads, who is down. It also builds the commands
+ * and steps that several findings (`finding.ts`) need.
  *
  * A member that does not respond is called "silent". Silence alone proves little, because only this
  * machine may be unable to reach the member. So the view also asks what the other members, and the
@@ -9,8 +9,12 @@
  * URL is known to lead to it. It counts as silent, too.
  */
 import { majorityOf } from "../../../base/majority.ts";
-import { MEMBER_CERTIFICATE_MS, type PortSecurity } from "../../../base/reports/security-page.ts";
-import { commandLine, type CommandOptions, type Connection } from "./command-lines.ts";
+import { MEMBER_CERTIFICATE_MS, type PortSecurity } from "../../../server/reports/security-page.ts";
+import {
+  commandLine,
+  type CommandOptions,
+  type Connection,
+} from "../../../readers/cluster/command-lines.ts";
 import {
   type Alarm,
   type CertificateFacts,
@@ -21,7 +25,7 @@ import {
   type MemberState,
   type AutopilotFacts,
   type Unknown,
-} from "./facts.ts";
+} from "../../../readers/cluster/facts.ts";
 import { type Step, step } from "./finding.ts";
 
 /** A member's clock counts as wrong if it differs from this machine's clock by more than this. */

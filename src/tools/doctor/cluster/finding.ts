@@ -2,8 +2,8 @@
  * The results of the checks of `walnut doctor --endpoints` and `walnut check switch`. They are
  * plain values, and `--json` prints a finding as it is.
  */
-import type { WaitBrief } from "../../../base/wait-brief.ts";
-import type { CheckName } from "./facts.ts";
+import type { WaitBrief } from "../../../server/reports/wait-brief.ts";
+import type { CheckName } from "../../../readers/cluster/facts.ts";
 
 export type Severity =
   /** The state may be intended. */

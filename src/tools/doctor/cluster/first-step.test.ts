@@ -1,8 +1,13 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import type { Rejection } from "../../../base/reports/backup-rejection.ts";
-import type { SecurityPage } from "../../../base/reports/security-page.ts";
-import type { BackupPage, ClusterFacts, AutopilotFacts, Unknown } from "./facts.ts";
+import type { Rejection } from "../../../server/reports/backup-rejection.ts";
+import type { SecurityPage } from "../../../server/reports/security-page.ts";
+import type {
+  BackupPage,
+  ClusterFacts,
+  AutopilotFacts,
+  Unknown,
+} from "../../../readers/cluster/facts.ts";
 import { isAlternative } from "./finding.ts";
 import { foldFindings } from "./fold.ts";
 import { judgeCluster } from "./judge-cluster.ts";

@@ -3,11 +3,11 @@
  * `walnut open`. Each fault is shown once, and what repeats is "folded" into one sentence. The JSON
  * output and the output to a pipe have the complete report.
  */
-import type { Incident } from "../../../base/incidents/incidents.ts";
+import type { Incident } from "../../../server/reports/incidents/incidents.ts";
 import { groupsOf } from "../../../base/majority.ts";
 import { explains, matchesCode } from "./causes.ts";
 import { namesOf } from "./cluster-view.ts";
-import type { ClusterFacts } from "./facts.ts";
+import type { ClusterFacts } from "../../../readers/cluster/facts.ts";
 import type { Finding } from "./finding.ts";
 
 /**

@@ -6,8 +6,13 @@
  * Each row has a code. It also has a reason in words, but only for clients that may read the member
  * list.
  */
-import { AUTOPILOT_ACTIONS, AUTOPILOT_WAITS } from "../../../base/reports/autopilot-codes.ts";
-import { type ClusterFacts, isKnown, type JournalRow, type AutopilotFacts } from "./facts.ts";
+import { AUTOPILOT_ACTIONS, AUTOPILOT_WAITS } from "../../../server/reports/autopilot-codes.ts";
+import {
+  type ClusterFacts,
+  isKnown,
+  type JournalRow,
+  type AutopilotFacts,
+} from "../../../readers/cluster/facts.ts";
 
 /** One or more whole sentences, in two parts that can be shown differently. */
 export interface JournalSentence {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { PREVIOUS_RELEASE } from "./checks/versions.ts";
-import { commandLine, type Connection } from "./command-lines.ts";
-import type { CertificateFacts, ClusterFacts } from "./facts.ts";
+import { commandLine, type Connection } from "../../../readers/cluster/command-lines.ts";
+import type { CertificateFacts, ClusterFacts } from "../../../readers/cluster/facts.ts";
 import type { Finding } from "./finding.ts";
 import { type ClusterVerdict, judgeCluster } from "./judge-cluster.ts";
 import { histogram, type MemberChange, sampleFacts as facts } from "./test-support/sample-facts.ts";

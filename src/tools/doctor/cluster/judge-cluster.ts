@@ -17,8 +17,8 @@
  * To add a check, name it in `CHECK_NAMES`, write its function in `checks/`, and list it in
  * `CHECKS`.
  */
-import { isCopyId } from "../../../base/reports/copy-id.ts";
-import type { Incident } from "../../../base/incidents/incidents.ts";
+import { isCopyId } from "../../../storage/data-directory/copy-id.ts";
+import type { Incident } from "../../../server/reports/incidents/incidents.ts";
 import { causesFirst } from "./causes.ts";
 import { checkAuthorities, issuesCertificates } from "./checks/authorities.ts";
 import { checkAutopilot } from "./checks/autopilot.ts";
@@ -40,8 +40,14 @@ import { checkReclaimable, checkSize } from "./checks/space.ts";
 import { checkTimeouts, showsTimeouts } from "./checks/timeouts.ts";
 import { checkVersions } from "./checks/versions.ts";
 import { type RespondingMember, ClusterView } from "./cluster-view.ts";
-import type { Connection } from "./command-lines.ts";
-import { backupPageOf, CHECK_NAMES, type CheckName, type ClusterFacts, isKnown } from "./facts.ts";
+import type { Connection } from "../../../readers/cluster/command-lines.ts";
+import {
+  backupPageOf,
+  CHECK_NAMES,
+  type CheckName,
+  type ClusterFacts,
+  isKnown,
+} from "../../../readers/cluster/facts.ts";
 import type { Finding, Outcome } from "./finding.ts";
 
 const CHECKS: Readonly<Record<CheckName, (cluster: ClusterView) => Outcome>> = {

@@ -15,7 +15,7 @@ import { parseEndpoint } from "../../../client/endpoint.ts";
 import { LoginError } from "../../../client/errors.ts";
 import { usesTls } from "../../../client/http-page.ts";
 import { asUrl } from "../../doctor/cluster/gather/gather.ts";
-import { logIn, withoutUser } from "../../doctor/cluster/gather/log-in.ts";
+import { logIn, withoutUser } from "../../../readers/cluster/probe/log-in.ts";
 
 /** The least time between two logins. Each costs the cluster a bcrypt hash and a log entry. */
 const LOGIN_PAUSE_MS = 3_000;

@@ -1,7 +1,7 @@
 /** Classifies and describes the errors of the calls that `walnut open` makes to a running cluster. */
 import { escapeLine } from "../../../base/display/control-characters.ts";
 import { RpcError } from "../../../client/errors.ts";
-import { reasonOf } from "../../doctor/cluster/gather/endpoint-probe.ts";
+import { reasonOf } from "../../../readers/cluster/probe/endpoint-probe.ts";
 
 export function isPermissionDenied(error: unknown): boolean {
   return error instanceof RpcError && error.text.endsWith("permission denied");

@@ -16,7 +16,7 @@
  * calls to the cluster, so the page does not poll them.
  */
 import type { ClientOptions } from "../../../client/client.ts";
-import type { Connection } from "../../doctor/cluster/command-lines.ts";
+import type { Connection } from "../../../readers/cluster/command-lines.ts";
 import type { KeyWording, ServerLocation } from "../dependencies.ts";
 import { idOfBytes } from "../name.ts";
 import { keyParameter, numberParameter, type ViewRequest } from "../parameters.ts";

@@ -3,8 +3,8 @@
  * called a view. The page and its HTTP server both import these types. All times are milliseconds
  * since 1970.
  */
-import type { Incident } from "../../../base/incidents/incidents.ts";
-import type { PrefixQuota } from "../../../base/reports/quota-page.ts";
+import type { Incident } from "../../../server/reports/incidents/incidents.ts";
+import type { PrefixQuota } from "../../../server/reports/quota-page.ts";
 import type { CommandsView, Name, PreviewView, VersionsView } from "../views.ts";
 
 /** A member of the cluster, whether it responds or not. */
@@ -119,7 +119,8 @@ export interface CheckupView {
   readonly autopilot: readonly AutopilotRowView[] | null;
   /**
    * The incidents of the last hour, the newest first. An incident is a sentence on something that
-   * has happened to the cluster, such as a change of the leader (`base/incidents/incidents.ts`).
+   * has happened to the cluster, such as a change of the leader
+   * (`server/reports/incidents/incidents.ts`).
    */
   readonly incidents: readonly Pick<Incident, "time" | "kind" | "sentence">[];
   /** The quotas on prefixes, the fullest first. */

@@ -3,7 +3,7 @@
  * numbers into bars of equal width, and labels it. Bars and labels begin at round values.
  */
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../base/units.ts";
-import type { TimeText } from "../../history/time-text.ts";
+import type { TimeText } from "../../../readers/log/time-text.ts";
 import { zoneOffset } from "../zoned-time.ts";
 import type { TickView } from "./views.ts";
 

@@ -12,7 +12,7 @@ import { reachFrom } from "../../../storage/wal/index-ranges.ts";
 import { indexAtTime } from "../../history/index-at-time.ts";
 import { readKeyHistory } from "../../history/key-history.ts";
 import { writeLog } from "../../history/log-lines.ts";
-import type { LogSource } from "../../history/log-source.ts";
+import type { LogSource } from "../../../readers/log/log-source.ts";
 import { isRejected, type Marks } from "../../history/outcomes/marks.ts";
 import type { SourceFiles } from "../data-source.ts";
 import type { ExplorerDependencies, OnProgress, Wording } from "../dependencies.ts";

@@ -12,8 +12,8 @@
  *   has exceptions for other writes below it.
  */
 import { utf8FromText } from "../../../base/binary/text.ts";
-import { hasPrefix } from "../../database-view/key-value-source.ts";
-import { SourceError } from "../../inspect/source-parts.ts";
+import { hasPrefix } from "../../../readers/database/key-value-source.ts";
+import { SourceError } from "../../../readers/source/source-parts.ts";
 import { type Change, isKeyPrefix, totalOf } from "./read/change.ts";
 import type { MassDeletion } from "./read/deletions/deletion.ts";
 import { kubernetesObjectOf, mayReachNamespace } from "./read/deletions/kubernetes-keys.ts";

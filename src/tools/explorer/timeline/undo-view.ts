@@ -2,7 +2,7 @@
  * Builds the `walnut undo` commands for the requests that the user has selected on the Timeline of
  * `walnut open`. This file does no I/O.
  */
-import { commandLine } from "../../doctor/cluster/command-lines.ts";
+import { commandLine } from "../../../readers/cluster/command-lines.ts";
 import { type ExplorerLocation, type FilesLocation, isServerLocation } from "../dependencies.ts";
 import { NO_CONNECTION, undoSourceOfFiles } from "../undo-commands.ts";
 import type { Range, UndoView } from "./views.ts";

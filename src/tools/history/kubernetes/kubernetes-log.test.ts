@@ -10,10 +10,10 @@ import {
   storedCbor,
   storedObject,
   type Fields,
-} from "../../kubernetes/test-support/stored-object.ts";
+} from "../../../readers/kubernetes/test-support/stored-object.ts";
 import { indexAtTime } from "../index-at-time.ts";
 import type { LogDependencies } from "../log-lines.ts";
-import { sourceOf } from "../log-source.ts";
+import { sourceOf } from "../../../readers/log/log-source.ts";
 import { readLog } from "../test-support/read-log.ts";
 import { readTouching } from "../touching-entries.ts";
 

@@ -16,7 +16,7 @@ import { IgnoringReceiver, LogReader } from "../../../storage/wal/follow/log-rea
 import type { EntryFields } from "../../../storage/wal/format/entry-fields.ts";
 import { listSegments } from "../../../storage/wal/segment-files.ts";
 import type { SegmentName } from "../../../storage/wal/segment-names.ts";
-import { newestTime, readObjectFacts } from "../../kubernetes/object-facts.ts";
+import { newestTime, readObjectFacts } from "../../../readers/kubernetes/object-facts.ts";
 import type { RequestTimes } from "../request-times.ts";
 import { apiWriteOf } from "./api-write.ts";
 import { ObjectTimes, type Stamp } from "./object-times.ts";

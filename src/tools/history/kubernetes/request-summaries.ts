@@ -13,9 +13,13 @@ import { latin1FromBytes } from "../../../base/binary/text.ts";
 import { leaseText } from "../../../base/display/lease-text.ts";
 import { quoteBytes } from "../../../base/go/go-quote.ts";
 import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.ts";
-import { newestTime, readObjectFacts, type ObjectFacts } from "../../kubernetes/object-facts.ts";
-import { objectAtKey, type ObjectName } from "../../kubernetes/object-keys.ts";
-import type { TimeBounds } from "../time-text.ts";
+import {
+  newestTime,
+  readObjectFacts,
+  type ObjectFacts,
+} from "../../../readers/kubernetes/object-facts.ts";
+import { objectAtKey, type ObjectName } from "../../../readers/kubernetes/object-keys.ts";
+import type { TimeBounds } from "../../../readers/log/time-text.ts";
 import { apiWriteOf } from "./api-write.ts";
 
 /** When this many keys are remembered, they are all forgotten to save memory. */

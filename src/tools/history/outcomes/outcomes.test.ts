@@ -31,7 +31,7 @@ import {
 } from "../../../storage/mvcc/test-support/requests.ts";
 import { listSegments } from "../../../storage/wal/segment-files.ts";
 import { readKeyHistory } from "../key-history.ts";
-import { sourceOf, type LogSource } from "../log-source.ts";
+import { sourceOf, type LogSource } from "../../../readers/log/log-source.ts";
 import { readLog } from "../test-support/read-log.ts";
 import { isOpen, type Mark } from "./marks.ts";
 import { readOutcomes, type OutcomeOptions, type Outcomes } from "./read-outcomes.ts";

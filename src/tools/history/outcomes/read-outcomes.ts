@@ -34,7 +34,7 @@ import {
 import type { EntryFields } from "../../../storage/wal/format/entry-fields.ts";
 import { maybeRequestIn } from "../../undo/deduced/log-stretch.ts";
 import { EntryFilter, type FilterOptions } from "../entry-filter.ts";
-import type { LogSource } from "../log-source.ts";
+import type { LogSource } from "../../../readers/log/log-source.ts";
 import { Admission } from "./admission.ts";
 import { KnownState } from "./known-state.ts";
 import { isOpen, type Mark, Marks } from "./marks.ts";

@@ -2,7 +2,7 @@
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 import { intervalOfKey } from "../key-interval.ts";
 import { type LogDependencies, type LogOptions, writeLog } from "../log-lines.ts";
-import type { TimeText } from "../time-text.ts";
+import type { TimeText } from "../../../readers/log/time-text.ts";
 
 /** Universal time. */
 export const UTC: TimeText = {

@@ -4,7 +4,7 @@
  * location if the value has another type.
  */
 import { closestWord } from "../../../base/display/closest-word.ts";
-import { KeyFileError } from "../../key-files/errors.ts";
+import { KeyFileError } from "../../../readers/key-files/errors.ts";
 import { scalarText } from "./write-file.ts";
 
 export class FileValue {

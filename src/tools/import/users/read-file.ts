@@ -12,14 +12,14 @@
  *     roles: [shop]
  * ```
  *
- * The file is parsed by the reader of key files (`tools/key-files/`), which are the input of
+ * The file is parsed by the reader of key files (`readers/key-files/`), which are the input of
  * `walnut import`. So the same encodings apply. That reader sees a map with the keys `roles` and
  * `users`, and returns the value of each section as JSON, a long section in several parts.
  */
 import { isOpenPrefix } from "../../../base/input/open-prefix.ts";
 import { EVERYTHING_FROM, type KeyRange, prefixEnd } from "../../../base/key-ranges.ts";
-import { locationOf } from "../../key-files/errors.ts";
-import { bytesOfBase64, type FileKeyValue } from "../../key-files/key-value.ts";
+import { locationOf } from "../../../readers/key-files/errors.ts";
+import { bytesOfBase64, type FileKeyValue } from "../../../readers/key-files/key-value.ts";
 import {
   type Access,
   ACCESS_TYPES,

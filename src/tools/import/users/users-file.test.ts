@@ -5,7 +5,7 @@ import test from "node:test";
 import * as fc from "fast-check";
 import { escapeLines } from "../../../base/display/control-characters.ts";
 import { prefixEnd } from "../../../base/key-ranges.ts";
-import { readKeyStream } from "../../key-files/read-keys.ts";
+import { readKeyStream } from "../../../readers/key-files/read-keys.ts";
 import { type Access, ACCESS_TYPES, hasAnyKey, type Permissions, permissionsOf } from "./access.ts";
 import { checkSteps } from "./check-steps.ts";
 import { planSteps, type UnlistedPolicy } from "./plan-steps.ts";

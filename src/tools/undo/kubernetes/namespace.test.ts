@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { bytesOf, textOf } from "../../../server/member/test-support/fixture.ts";
-import { storedObject } from "../../kubernetes/test-support/stored-object.ts";
+import { storedObject } from "../../../readers/kubernetes/test-support/stored-object.ts";
 import { BACKUP, UndoFixture, type Selection } from "../test-support/fixture.ts";
 
 const NAMESPACE = "/registry/namespaces/shop";

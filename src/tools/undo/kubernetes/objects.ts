@@ -3,8 +3,8 @@
  * put back, and in which order.
  */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
-import { formatJson, isJsonObject, type Json } from "../../kubernetes/json.ts";
-import { readValue } from "../../kubernetes/read-value.ts";
+import { formatJson, isJsonObject, type Json } from "../../../readers/kubernetes/json.ts";
+import { readValue } from "../../../readers/kubernetes/read-value.ts";
 import type { KeyState } from "../timeline.ts";
 
 /** The default of the API server's `--etcd-prefix`. */

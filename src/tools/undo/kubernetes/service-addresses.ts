@@ -11,8 +11,8 @@
  */
 import { latin1FromBytes, utf8FromText } from "../../../base/binary/text.ts";
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
-import { fieldsOf, type Json } from "../../kubernetes/json.ts";
-import { readValue } from "../../kubernetes/read-value.ts";
+import { fieldsOf, type Json } from "../../../readers/kubernetes/json.ts";
+import { readValue } from "../../../readers/kubernetes/read-value.ts";
 import type { UndoPlan } from "../plan.ts";
 import type { ChangeOutline } from "../timeline.ts";
 import { objectKeyOf } from "./objects.ts";

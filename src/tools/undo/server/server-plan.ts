@@ -20,10 +20,13 @@ import { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
 import type { Client } from "../../../client/client.ts";
 import { RpcError } from "../../../client/errors.ts";
 import { ReplayError } from "../../../recovery/replay/errors.ts";
-import { ServerKeyValues, type ServerReadOptions } from "../../database-view/server-key-values.ts";
+import {
+  ServerKeyValues,
+  type ServerReadOptions,
+} from "../../../readers/database/server-key-values.ts";
 import { type Match, matchSorted } from "../../import/matches.ts";
 import { Spool, type TemporaryDirectory } from "../../import/spool.ts";
-import type { KeyAndValue } from "../../key-files/key-value.ts";
+import type { KeyAndValue } from "../../../readers/key-files/key-value.ts";
 import type { UndoPlan } from "../plan.ts";
 import type { KeyChange, KeyState, Points, Steps } from "../timeline.ts";
 

@@ -13,7 +13,7 @@ import type { Duplex } from "node:stream";
 import { shellWord } from "../../../../src/base/display/shell-word.ts";
 import { etcd, walnut } from "../../../support/binaries.ts";
 import { run, type Output } from "../../../support/tools.ts";
-import { runCommand } from "../../../../src/cli/command-line/dispatch.ts";
+import { runCommand } from "../../../../src/main/dispatch/dispatch.ts";
 
 /**
  * Sends the number of its arguments and the arguments, each followed by a zero byte, and waits for

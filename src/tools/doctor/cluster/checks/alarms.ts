@@ -3,7 +3,7 @@
  * writes until they are cleared.
  */
 import { type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
-import { isKnown } from "../facts.ts";
+import { isKnown } from "../../../../readers/cluster/facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 import { checkHashes } from "./hashes.ts";
 import { freeSpaceSteps } from "./space.ts";

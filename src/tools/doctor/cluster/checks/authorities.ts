@@ -11,9 +11,13 @@
 import {
   COMMAND_ORGANIZATION,
   type UsedCertificate,
-} from "../../../../base/reports/security-page.ts";
+} from "../../../../server/reports/security-page.ts";
 import { type ClusterView, namesOf } from "../cluster-view.ts";
-import { type ClusterFacts, type MemberFacts, securityPageOf } from "../facts.ts";
+import {
+  type ClusterFacts,
+  type MemberFacts,
+  securityPageOf,
+} from "../../../../readers/cluster/facts.ts";
 import { type Outcome, type Problem, step } from "../finding.ts";
 
 const PORTS = ["peer", "client"] as const;

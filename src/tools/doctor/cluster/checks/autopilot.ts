@@ -3,7 +3,7 @@
  *
  * Autopilot is the mode in which members free space, replace wiped members and repair damage by
  * themselves (docs/operate/autopilot.md). When it cannot act, it reports a "wait", whose `name` is
- * a code for the cause. `base/reports/autopilot-codes.ts` explains all codes. These matter most
+ * a code for the cause. `server/reports/autopilot-codes.ts` explains all codes. These matter most
  * here:
  *
  * - `forked`: The member's history conflicts with that of another member or of the backup.
@@ -21,7 +21,11 @@
 import { counted } from "../../../../base/display/counted.ts";
 import { groupsOf } from "../../../../base/majority.ts";
 import { type ClusterView, autopilotName } from "../cluster-view.ts";
-import type { JournalWait, AutopilotChoice, AutopilotFacts } from "../facts.ts";
+import type {
+  JournalWait,
+  AutopilotChoice,
+  AutopilotFacts,
+} from "../../../../readers/cluster/facts.ts";
 import { asAlternative, type Outcome, type Problem, type Step, step } from "../finding.ts";
 import { waitSentence } from "../journal-sentences.ts";
 

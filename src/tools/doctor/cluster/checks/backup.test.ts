@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import type { BackupPage } from "../facts.ts";
+import type { BackupPage } from "../../../../readers/cluster/facts.ts";
 import { type ClusterReport, judgeCluster } from "../judge-cluster.ts";
 import { type MemberChange, sampleFacts, samplePilot } from "../test-support/sample-facts.ts";
 

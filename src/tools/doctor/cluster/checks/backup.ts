@@ -15,8 +15,13 @@ import { wholeSecondsText } from "../../../../base/display/durations.ts";
 import { shellWord } from "../../../../base/display/shell-word.ts";
 import { utcText } from "../../../../base/display/utc-time.ts";
 import { type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.ts";
-import { LONG_COMMAND } from "../command-lines.ts";
-import { backupPageOf, type BackupPage, type ClusterFacts, isKnown } from "../facts.ts";
+import { LONG_COMMAND } from "../../../../readers/cluster/command-lines.ts";
+import {
+  backupPageOf,
+  type BackupPage,
+  type ClusterFacts,
+  isKnown,
+} from "../../../../readers/cluster/facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 import { failureProblems } from "./backup/failures.ts";
 import {

@@ -14,7 +14,7 @@ import {
   type OwnCertificate,
   securityPageOf,
   type Unknown,
-} from "../facts.ts";
+} from "../../../../readers/cluster/facts.ts";
 import type { Outcome, Problem, Severity } from "../finding.ts";
 import { clientsInUse } from "./authorities.ts";
 import { unfinishedTlsMoveProblems, openPortProblems } from "./open-ports.ts";

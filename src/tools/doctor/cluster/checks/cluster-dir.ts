@@ -8,10 +8,14 @@
  * `facts.folder` is the user's own copy, which is undefined without `--cluster-dir`.
  */
 import { groupsOf } from "../../../../base/majority.ts";
-import type { ClusterDirFile } from "../../../../base/reports/security-page.ts";
+import type { ClusterDirFile } from "../../../../server/reports/security-page.ts";
 import { shellWord } from "../../../../base/display/shell-word.ts";
 import { type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.ts";
-import { type MemberFacts, type OwnClusterDir, securityPageOf } from "../facts.ts";
+import {
+  type MemberFacts,
+  type OwnClusterDir,
+  securityPageOf,
+} from "../../../../readers/cluster/facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 
 /** The files of one copy of the cluster directory. */

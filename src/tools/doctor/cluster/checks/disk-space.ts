@@ -3,12 +3,12 @@
  * enough free space for the write-ahead log and for `db`. A member stops if a write fails for lack
  * of space.
  */
-import type { PartSpace } from "../../../../base/reports/host-page.ts";
+import type { PartSpace } from "../../../../server/reports/host-page.ts";
 import { isDiskBelowQuota, SMALL_DISK_ADVICE } from "../../../../base/disk-space.ts";
 import { SEGMENT_BYTES } from "../../../../base/limits.ts";
 import { humanBytes } from "../../../../base/display/human-bytes.ts";
 import { type RespondingMember, type ClusterView, nameOf, namesOf } from "../cluster-view.ts";
-import { hostPageOf, isKnown, type MemberState } from "../facts.ts";
+import { hostPageOf, isKnown, type MemberState } from "../../../../readers/cluster/facts.ts";
 import type { PartialOutcome, Problem } from "../finding.ts";
 
 /** A disk with less free space counts as full: even a snapshot file or a small write may fail. */

@@ -7,7 +7,7 @@
  */
 import { RECENT_MINUTES } from "../../../../base/limits.ts";
 import { type RespondingMember, type ClusterView, nameOf } from "../cluster-view.ts";
-import { type Histogram, isKnown } from "../facts.ts";
+import { type Histogram, isKnown } from "../../../../readers/cluster/facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 import { lacksSpace } from "./disk-space.ts";
 import { recentStalls, totalMs } from "./incidents.ts";

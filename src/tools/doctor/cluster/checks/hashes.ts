@@ -15,8 +15,8 @@ import {
   nameOf,
   namesOf,
 } from "../cluster-view.ts";
-import { LONG_COMMAND } from "../command-lines.ts";
-import { isKnown, type KeysHash } from "../facts.ts";
+import { LONG_COMMAND } from "../../../../readers/cluster/command-lines.ts";
+import { isKnown, type KeysHash } from "../../../../readers/cluster/facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 import { moveDataAsideLines } from "../machine-lines.ts";
 import { isDamaged } from "./lost-write.ts";

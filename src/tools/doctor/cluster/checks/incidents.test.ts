@@ -1,7 +1,7 @@
 /** Tests of when the recent past is a warning. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import type { MemberEvent } from "../../../../base/incidents/events.ts";
+import type { MemberEvent } from "../../../../server/reports/incidents/events.ts";
 import { judgeCluster } from "../judge-cluster.ts";
 import { histogram, type MemberChange, sampleFacts } from "../test-support/sample-facts.ts";
 

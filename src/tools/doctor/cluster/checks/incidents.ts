@@ -3,18 +3,30 @@
  * lately (docs/operate/diagnosis.md#why-did-the-leader-change). A stall is a period in which a
  * member's thread or disk is late.
  *
- * Members of Walnut record events, from which `base/incidents` builds incidents with their causes.
- * etcd records none, so for etcd only a few counters in its metrics are left.
+ * Members of Walnut record events, from which `server/reports/incidents` builds incidents with
+ * their causes. etcd records none, so for etcd only a few counters in its metrics are left.
  */
 import { secondsText } from "../../../../base/display/durations.ts";
 import { counted } from "../../../../base/display/counted.ts";
-import { isOrderly, reasonOfEnd, reasonOfStall } from "../../../../base/incidents/causes.ts";
-import { type EventRecord, eventsOf, type MemberEvent } from "../../../../base/incidents/events.ts";
-import { type Incident, incidentsOf, REPORTED_MS } from "../../../../base/incidents/incidents.ts";
-import { Records, type Period } from "../../../../base/incidents/records.ts";
+import {
+  isOrderly,
+  reasonOfEnd,
+  reasonOfStall,
+} from "../../../../server/reports/incidents/causes.ts";
+import {
+  type EventRecord,
+  eventsOf,
+  type MemberEvent,
+} from "../../../../server/reports/incidents/events.ts";
+import {
+  type Incident,
+  incidentsOf,
+  REPORTED_MS,
+} from "../../../../server/reports/incidents/incidents.ts";
+import { Records, type Period } from "../../../../server/reports/incidents/records.ts";
 import { groupsOf } from "../../../../base/majority.ts";
 import { type RespondingMember, type ClusterView, idsOf, nameOf } from "../cluster-view.ts";
-import { isKnown } from "../facts.ts";
+import { isKnown } from "../../../../readers/cluster/facts.ts";
 import { type Outcome, type Problem, step } from "../finding.ts";
 
 /**

@@ -5,7 +5,7 @@
  */
 import { counted } from "../../../../base/display/counted.ts";
 import { type RespondingMember, type ClusterView, nameOf, namesOf } from "../cluster-view.ts";
-import type { MemberFacts } from "../facts.ts";
+import type { MemberFacts } from "../../../../readers/cluster/facts.ts";
 import { type Outcome, type Problem, step } from "../finding.ts";
 import { entriesBehind, LAG_ENTRIES_MAX } from "./replication.ts";
 

@@ -5,7 +5,7 @@
 import { counted } from "../../../../base/display/counted.ts";
 import { RECENT_MINUTES } from "../../../../base/limits.ts";
 import { type RespondingMember, type ClusterView, nameOf } from "../cluster-view.ts";
-import { isKnown, type Load, type MemberFacts } from "../facts.ts";
+import { isKnown, type Load, type MemberFacts } from "../../../../readers/cluster/facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 
 /**

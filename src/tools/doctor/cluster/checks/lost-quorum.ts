@@ -16,7 +16,7 @@ import {
   namesOf,
   autopilotName,
 } from "../cluster-view.ts";
-import { LONG_COMMAND } from "../command-lines.ts";
+import { LONG_COMMAND } from "../../../../readers/cluster/command-lines.ts";
 import {
   isKnown,
   isUnasked,
@@ -24,7 +24,7 @@ import {
   type AutopilotChoice,
   type AutopilotFacts,
   type Unknown,
-} from "../facts.ts";
+} from "../../../../readers/cluster/facts.ts";
 import { type Problem, type Step, step } from "../finding.ts";
 import {
   COPY_DIRECTORY,

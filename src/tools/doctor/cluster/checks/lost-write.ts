@@ -8,7 +8,7 @@
  * (docs/recover/damaged-disk.md#a-disk-has-lost-a-write).
  */
 import { type RespondingMember, type ClusterView, nameOf } from "../cluster-view.ts";
-import { hostPageOf } from "../facts.ts";
+import { hostPageOf } from "../../../../readers/cluster/facts.ts";
 import { type Problem, type Step, step } from "../finding.ts";
 
 /** Whether the member has found a wrong page checksum or a malformed page in its `db`. */

@@ -15,7 +15,7 @@ import {
   type MemberFacts,
   type StrayEndpoint,
   type Unknown,
-} from "../facts.ts";
+} from "../../../../readers/cluster/facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 import { READ_WAIT_REASON_STEP } from "./autopilot.ts";
 import { isDamaged } from "./lost-write.ts";

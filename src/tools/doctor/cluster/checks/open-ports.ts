@@ -5,7 +5,7 @@
  */
 import { isOnNetwork } from "../../../../base/addresses/addresses.ts";
 import { type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
-import { isKnown, type MemberFacts, securityPageOf } from "../facts.ts";
+import { isKnown, type MemberFacts, securityPageOf } from "../../../../readers/cluster/facts.ts";
 import { type Problem, step } from "../finding.ts";
 
 const REMEDIES = {

@@ -8,7 +8,7 @@
  */
 import { hostOfUrl, isLoopback } from "../../../../base/addresses/addresses.ts";
 import { type RespondingMember, type ClusterView, nameOf } from "../cluster-view.ts";
-import { hostPageOf } from "../facts.ts";
+import { hostPageOf } from "../../../../readers/cluster/facts.ts";
 import { type PartialOutcome, type Problem, step } from "../finding.ts";
 
 /** The default of `--initial-advertise-peer-urls`. */

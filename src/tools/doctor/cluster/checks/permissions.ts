@@ -8,11 +8,11 @@ import {
   type DeniedCall,
   type Grant,
   grantCommands,
-} from "../../../../base/reports/denied-call.ts";
+} from "../../../../server/reports/denied-call.ts";
 import { groupsOf } from "../../../../base/majority.ts";
 import { utcText } from "../../../../base/display/utc-time.ts";
 import { type ClusterView, idsOf } from "../cluster-view.ts";
-import { type MemberFacts, securityPageOf } from "../facts.ts";
+import { type MemberFacts, securityPageOf } from "../../../../readers/cluster/facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 
 /** Returns the calls that a member has denied. The check applies if any member has denied a call. */

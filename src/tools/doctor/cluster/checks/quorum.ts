@@ -15,7 +15,7 @@
 import { counted } from "../../../../base/display/counted.ts";
 import { BLOCKING_WAITS, matchesCode } from "../causes.ts";
 import { type ClusterView, idsOf, autopilotName } from "../cluster-view.ts";
-import { isKnown, type JournalWait, type Unknown } from "../facts.ts";
+import { isKnown, type JournalWait, type Unknown } from "../../../../readers/cluster/facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 import { READ_WAIT_REASON_STEP } from "./autopilot.ts";
 import { lostQuorumProblem, offersToContinue, OR_REPAIR_NETWORK } from "./lost-quorum.ts";

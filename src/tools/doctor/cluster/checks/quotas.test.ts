@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import type { QuotaPage } from "../../../../base/reports/quota-page.ts";
+import type { QuotaPage } from "../../../../server/reports/quota-page.ts";
 import { parseSize } from "../../../../base/input/typed-values.ts";
 import { type ClusterReport, judgeCluster } from "../judge-cluster.ts";
 import { sampleFacts } from "../test-support/sample-facts.ts";

@@ -10,7 +10,7 @@ import {
   type PrefixQuota,
   QUOTA_WARNING_SHARE,
   quotaShare,
-} from "../../../../base/reports/quota-page.ts";
+} from "../../../../server/reports/quota-page.ts";
 import { utcText } from "../../../../base/display/utc-time.ts";
 import {
   type RespondingMember,
@@ -19,7 +19,7 @@ import {
   nameOf,
   namesOf,
 } from "../cluster-view.ts";
-import { type ClusterFacts, isKnown, type MemberFacts } from "../facts.ts";
+import { type ClusterFacts, isKnown, type MemberFacts } from "../../../../readers/cluster/facts.ts";
 import { type Outcome, type Problem, step } from "../finding.ts";
 
 /** A summary names at most this many prefixes, and counts the rest. */

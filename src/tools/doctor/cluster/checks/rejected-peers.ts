@@ -5,9 +5,9 @@
  * If only one of three members is restored, it becomes a cluster of its own, and every other check
  * finds it healthy. Only the calls of its former peers, which it rejects, show the split.
  */
-import type { RejectedPeer } from "../../../../base/reports/host-page.ts";
+import type { RejectedPeer } from "../../../../server/reports/host-page.ts";
 import { type RespondingMember, type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
-import { hostPageOf, isKnown } from "../facts.ts";
+import { hostPageOf, isKnown } from "../../../../readers/cluster/facts.ts";
 import type { PartialOutcome, Problem } from "../finding.ts";
 
 export function checkRejectedPeers(cluster: ClusterView): PartialOutcome {

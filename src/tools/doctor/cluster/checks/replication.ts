@@ -10,7 +10,7 @@ import {
   nameOf,
   namesOf,
 } from "../cluster-view.ts";
-import { isKnown } from "../facts.ts";
+import { isKnown } from "../../../../readers/cluster/facts.ts";
 import { type Outcome, type Problem, step } from "../finding.ts";
 
 /**

@@ -7,9 +7,9 @@
  * revocations that any of them knows.
  */
 import { counted } from "../../../../base/display/counted.ts";
-import { REVOKED_CLIENTS_FILE } from "../../../../base/reports/security-page.ts";
+import { REVOKED_CLIENTS_FILE } from "../../../../server/reports/security-page.ts";
 import { type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
-import { type MemberFacts, securityPageOf } from "../facts.ts";
+import { type MemberFacts, securityPageOf } from "../../../../readers/cluster/facts.ts";
 import { type Problem, step } from "../finding.ts";
 
 export function revocationProblems(cluster: ClusterView): Problem[] {

@@ -11,8 +11,8 @@ import {
   nameOf,
   namesOf,
 } from "../cluster-view.ts";
-import { LONG_COMMAND } from "../command-lines.ts";
-import { isKnown, type MemberState } from "../facts.ts";
+import { LONG_COMMAND } from "../../../../readers/cluster/command-lines.ts";
+import { isKnown, type MemberState } from "../../../../readers/cluster/facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 import { DEFRAGMENT_OFFLINE } from "../machine-lines.ts";
 import { checkDiskSpace, quotaOf } from "./disk-space.ts";

@@ -4,7 +4,7 @@
  */
 import { groupsOf } from "../../../../base/majority.ts";
 import { type RespondingMember, type ClusterView, idsOf, namesOf } from "../cluster-view.ts";
-import { isKnown, type MemberFacts } from "../facts.ts";
+import { isKnown, type MemberFacts } from "../../../../readers/cluster/facts.ts";
 import { type Outcome, step } from "../finding.ts";
 
 /** Whether a member has reported its timeouts. The check applies if at least two members have. */

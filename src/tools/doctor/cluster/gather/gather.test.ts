@@ -17,10 +17,10 @@ import { Client, type ClientOptions } from "../../../../client/client.ts";
 import { LoginError } from "../../../../client/errors.ts";
 import { TestAuthority } from "../../../../net/tls/test-support/authority.ts";
 import { startCluster, startEtcd } from "../../../../testing/start.ts";
-import { type ClusterFacts, isKnown } from "../facts.ts";
+import { type ClusterFacts, isKnown } from "../../../../readers/cluster/facts.ts";
 import { type ClusterReport, judgeCluster } from "../judge-cluster.ts";
 import { gatherFacts } from "./gather.ts";
-import { isDowngrade } from "./log-in.ts";
+import { isDowngrade } from "../../../../readers/cluster/probe/log-in.ts";
 
 /** For servers that answer: a busy machine must not look like a fault. */
 const PATIENT = { dialTimeoutMs: HANG_MS, callTimeoutMs: HANG_MS, proxyVariables: {} };

@@ -1,6 +1,6 @@
 /**
- * Gathers the facts (`../facts.ts`) of a running cluster of etcd or Walnut, which `walnut doctor
- * --endpoints` then judges.
+ * Gathers the facts (`../../../../readers/cluster/facts.ts`) of a running cluster of etcd or
+ * Walnut, which `walnut doctor --endpoints` then judges.
  *
  * It is used on a cluster in trouble, so it must neither add to that trouble nor hang:
  *
@@ -9,7 +9,7 @@
  *   within 11 times the longer of the dial timeout and the call timeout, whatever the members do,
  *   and however many there are.
  */
-import { isCopyId } from "../../../../base/reports/copy-id.ts";
+import { isCopyId } from "../../../../storage/data-directory/copy-id.ts";
 import { wallNow } from "../../../../base/platform/node/real-time.ts";
 import { usesTls } from "../../../../client/http-page.ts";
 import type { ClientOptions } from "../../../../client/client.ts";
@@ -21,9 +21,9 @@ import {
   type Journal,
   type AutopilotFacts,
   type Unknown,
-} from "../facts.ts";
-import { EndpointProbe, type Visit } from "./endpoint-probe.ts";
-import { isDowngrade, logIn, withoutUser } from "./log-in.ts";
+} from "../../../../readers/cluster/facts.ts";
+import { EndpointProbe, type Visit } from "../../../../readers/cluster/probe/endpoint-probe.ts";
+import { isDowngrade, logIn, withoutUser } from "../../../../readers/cluster/probe/log-in.ts";
 import { readClientCertificates, readPeerCertificates } from "./read-certificates.ts";
 import { readStates } from "./read-states.ts";
 import {
@@ -65,7 +65,7 @@ export async function gatherFacts(
 
   try {
     // 2. Visit the user's endpoints, and learn the member list, the roster. A visit is the first
-    //    round of requests to one URL (`endpoint-probe.ts`). This takes at most three timeouts.
+    //    round of requests to one URL (`readers/cluster/probe/endpoint-probe.ts`). This takes at most three timeouts.
     const endpointVisits = new Map(await visitAll(endpoints));
     const roster = rosterOf(endpointVisits);
 
@@ -113,7 +113,7 @@ export function asUrl(endpoint: string, client: ClientOptions): string {
 
 /**
  * Reads autopilot's journal at each endpoint, and finds the member to which each belongs. A journal
- * lists what autopilot has done, and what it waits for (`journal.ts`).
+ * lists what autopilot has done, and what it waits for (`readers/cluster/probe/journal.ts`).
  */
 async function readAutopilots(
   probes: readonly EndpointProbe[],

@@ -8,8 +8,8 @@ import {
   type MemberState,
   type OwnCertificate,
   type Unknown,
-} from "../facts.ts";
-import type { Metrics } from "./metrics.ts";
+} from "../../../../readers/cluster/facts.ts";
+import type { Metrics } from "../../../../readers/cluster/probe/metrics.ts";
 
 type Measurements = Pick<MemberState, "disk" | "load" | "timeouts" | "certificates" | "quotaLines">;
 

@@ -11,8 +11,8 @@ import {
 } from "../../../../client/http-page.ts";
 import type { ClientOptions } from "../../../../client/client.ts";
 import { parseEndpoint } from "../../../../client/endpoint.ts";
-import type { CertificateFacts, CertificateUse } from "../facts.ts";
-import { reasonOf, timeoutSignal } from "./endpoint-probe.ts";
+import type { CertificateFacts, CertificateUse } from "../../../../readers/cluster/facts.ts";
+import { reasonOf, timeoutSignal } from "../../../../readers/cluster/probe/endpoint-probe.ts";
 
 /** What the TLS handshake with one port has shown. */
 interface PortReading {

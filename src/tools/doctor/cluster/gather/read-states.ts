@@ -1,15 +1,20 @@
 /**
  * Completes the state of each member for `walnut doctor`. Each member has had a "visit" already:
- * the first requests to its endpoint (`endpoint-probe.ts`), which include a "sample" of its
- * progress (`sample.ts`).
+ * the first requests to its endpoint (`readers/cluster/probe/endpoint-probe.ts`), which include a
+ * "sample" of its progress (`readers/cluster/probe/sample.ts`).
  *
  * The visits took place in two rounds, and may have waited for an election. So the members are
  * sampled again, now all at the same time, and their hashes are read at one common revision.
  */
-import { isKnown, type KeysHash, type MemberState, type Unknown } from "../facts.ts";
-import type { Visit } from "./endpoint-probe.ts";
+import {
+  isKnown,
+  type KeysHash,
+  type MemberState,
+  type Unknown,
+} from "../../../../readers/cluster/facts.ts";
+import type { Visit } from "../../../../readers/cluster/probe/endpoint-probe.ts";
 import { measurementsOf, NOT_IN_METRICS } from "./measurements.ts";
-import type { Sample } from "./sample.ts";
+import type { Sample } from "../../../../readers/cluster/probe/sample.ts";
 
 /** A member that has responded twice. */
 interface SampledMember {

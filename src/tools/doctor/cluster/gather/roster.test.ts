@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import type { Visit } from "./endpoint-probe.ts";
-import { Metrics } from "./metrics.ts";
+import type { Visit } from "../../../../readers/cluster/probe/endpoint-probe.ts";
+import { Metrics } from "../../../../readers/cluster/probe/metrics.ts";
 import { memberAt, rosterOf, straysAmong } from "./roster.ts";
 
 test("a silent endpoint belongs to the one member whose host it abbreviates, or whose name its autopilot has", () => {

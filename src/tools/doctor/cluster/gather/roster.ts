@@ -14,9 +14,15 @@ import {
   type AutopilotFacts,
   type StrayEndpoint,
   type Unknown,
-} from "../facts.ts";
-import type { Visit } from "./endpoint-probe.ts";
-import { advertisersOf, type Contact, isSameAddress, locate, urlsOfMissing } from "./discovery.ts";
+} from "../../../../readers/cluster/facts.ts";
+import type { Visit } from "../../../../readers/cluster/probe/endpoint-probe.ts";
+import {
+  advertisersOf,
+  type Contact,
+  isSameAddress,
+  locate,
+  urlsOfMissing,
+} from "../../../../readers/cluster/probe/discovery.ts";
 import { areSeparateServers } from "./same-ids.ts";
 
 /**

@@ -5,8 +5,8 @@
  * machines that each restore a snapshot with the default flags become separate clusters with equal
  * IDs. A clone of a member's disk has its IDs, too.
  */
-import { isKnown } from "../facts.ts";
-import type { Visit } from "./endpoint-probe.ts";
+import { isKnown } from "../../../../readers/cluster/facts.ts";
+import type { Visit } from "../../../../readers/cluster/probe/endpoint-probe.ts";
 
 /** Whether two visits with the same IDs differ in something that one process has only once. */
 export function areSeparateServers(a: Visit, b: Visit): boolean {

@@ -5,7 +5,7 @@ import type {
   MemberFacts,
   MemberState,
   AutopilotFacts,
-} from "../facts.ts";
+} from "../../../../readers/cluster/facts.ts";
 
 /** Changes of one member; `down` for one that does not respond. */
 export type MemberChange =

@@ -4,8 +4,8 @@ import { AuthDefinition } from "../../../../base/proto/generated/etcdserverpb/au
 import { HANG_MS, until } from "../../../../base/test-support/until.ts";
 import { Client } from "../../../../client/client.ts";
 import { startEtcd } from "../../../../testing/start.ts";
-import type { Unknown } from "../../../doctor/cluster/facts.ts";
-import { EndpointProbe } from "../../../doctor/cluster/gather/endpoint-probe.ts";
+import type { Unknown } from "../../../../readers/cluster/facts.ts";
+import { EndpointProbe } from "../../../../readers/cluster/probe/endpoint-probe.ts";
 import { ClusterAccess } from "../access.ts";
 import { EndpointPoller } from "./endpoint-poller.ts";
 

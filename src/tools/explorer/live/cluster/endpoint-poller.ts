@@ -5,8 +5,8 @@
  */
 import { monotonicNow, wallNow } from "../../../../base/platform/node/real-time.ts";
 import type { ClientOptions } from "../../../../client/client.ts";
-import { type Histogram, isKnown } from "../../../doctor/cluster/facts.ts";
-import { EndpointProbe } from "../../../doctor/cluster/gather/endpoint-probe.ts";
+import { type Histogram, isKnown } from "../../../../readers/cluster/facts.ts";
+import { EndpointProbe } from "../../../../readers/cluster/probe/endpoint-probe.ts";
 import type { ClusterAccess } from "../access.ts";
 import { type EndpointState, isResponding } from "./endpoint-state.ts";
 
@@ -86,7 +86,7 @@ export class EndpointPoller {
     this.#silentSince = monotonicNow();
     try {
       // A sample is the member's status. If a call of the probe fails, it returns the reason in the
-      // field `unknown` instead of throwing, and `isKnown` is false (`doctor/cluster/facts.ts`).
+      // field `unknown` instead of throwing, and `isKnown` is false (`readers/cluster/facts.ts`).
       // A rejection is a response, too. The probe then takes the sample from the metrics.
       const sample = await probe.sample(() => {
         this.#silentSince = undefined;

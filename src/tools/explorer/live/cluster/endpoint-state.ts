@@ -6,13 +6,13 @@
  * A URL belongs to the member whose ID is in its responses, whichever member advertises the URL.
  */
 import type { Member } from "../../../../base/proto/generated/etcdserverpb/cluster.ts";
-import type { Histogram } from "../../../doctor/cluster/facts.ts";
+import type { Histogram } from "../../../../readers/cluster/facts.ts";
 import {
   advertisedOf,
   type Contact,
   urlsOfMissing,
-} from "../../../doctor/cluster/gather/discovery.ts";
-import type { Sample } from "../../../doctor/cluster/gather/sample.ts";
+} from "../../../../readers/cluster/probe/discovery.ts";
+import type { Sample } from "../../../../readers/cluster/probe/sample.ts";
 import { isSameUrl } from "../access.ts";
 
 /** The members of a cluster, as one of them lists them. */

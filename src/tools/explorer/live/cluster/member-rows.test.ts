@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import type { Sample } from "../../../doctor/cluster/gather/sample.ts";
+import type { Sample } from "../../../../readers/cluster/probe/sample.ts";
 import type { EndpointState } from "./endpoint-state.ts";
 import { memberRows } from "./member-rows.ts";
 

@@ -7,14 +7,14 @@
  */
 import { escapeLine } from "../../../../base/display/control-characters.ts";
 import { percentile99Ms } from "../../../doctor/cluster/checks/disks.ts";
-import { type Histogram, versionText } from "../../../doctor/cluster/facts.ts";
+import { type Histogram, versionText } from "../../../../readers/cluster/facts.ts";
 import {
   type Advertised,
   advertisedOf,
   locate,
   type Whereabouts,
-} from "../../../doctor/cluster/gather/discovery.ts";
-import type { Sample } from "../../../doctor/cluster/gather/sample.ts";
+} from "../../../../readers/cluster/probe/discovery.ts";
+import type { Sample } from "../../../../readers/cluster/probe/sample.ts";
 import { isSameUrl } from "../access.ts";
 import type { MemberStateView, MemberView } from "../views.ts";
 import {
@@ -55,7 +55,7 @@ export function memberRows(
 /**
  * Returns the row of a listed member. The first case that applies decides.
  *
- * @param whereabouts where the member was found (`doctor/cluster/gather/discovery.ts`). Its field
+ * @param whereabouts where the member was found (`readers/cluster/probe/discovery.ts`). Its field
  *   `tried` has the polled URLs that only this member advertises.
  */
 function rowOfMember(

@@ -24,7 +24,7 @@ import type { IndexRange } from "../../../../storage/wal/index-ranges.ts";
 import type { SegmentName } from "../../../../storage/wal/segment-names.ts";
 import { EntryTimes } from "../../../history/entry-times.ts";
 import { FileDates } from "../../../history/file-dates.ts";
-import type { LogSource } from "../../../history/log-source.ts";
+import type { LogSource } from "../../../../readers/log/log-source.ts";
 import type { MemberNames } from "../../../history/member-names.ts";
 import { Admission } from "../../../history/outcomes/admission.ts";
 import type { ExplorerDependencies } from "../../dependencies.ts";

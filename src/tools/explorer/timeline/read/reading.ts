@@ -18,9 +18,9 @@
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { CodedError, describeError } from "../../../../base/errors.ts";
-import { releaseMemory } from "../../../database-view/buffer-collector.ts";
-import type { DatabaseFile } from "../../../database-view/database-file.ts";
-import type { LogSource } from "../../../history/log-source.ts";
+import { releaseMemory } from "../../../../readers/database/buffer-collector.ts";
+import type { DatabaseFile } from "../../../../readers/database/database-file.ts";
+import type { LogSource } from "../../../../readers/log/log-source.ts";
 import { MemberNames } from "../../../history/member-names.ts";
 import type { Admission } from "../../../history/outcomes/admission.ts";
 import { readOutcomes } from "../../../history/outcomes/read-outcomes.ts";

@@ -1,7 +1,7 @@
 /** Reads from a database what each revision did to the keys, for the Timeline of `walnut open`. */
 import { hashOf } from "../../../../base/collections/row-table.ts";
 import { decodeKeyValue } from "../../../../base/proto/fast/key-value.ts";
-import type { DatabaseFile } from "../../../database-view/database-file.ts";
+import type { DatabaseFile } from "../../../../readers/database/database-file.ts";
 import { type Change, commonPrefix, type Counts, shownKeyOf, TEXT_BYTES_MAX } from "./change.ts";
 
 /** The revision of a database in which no key has ever been written. */

@@ -7,7 +7,7 @@ import { readFileSync, symlinkSync } from "node:fs";
 import { basename, join } from "node:path";
 import { IMAGE_NAME, PACKAGES, VERSION } from "../../../../../packaging/release.ts";
 import { until } from "../../../../../src/base/test-support/until.ts";
-import type { SwitchReport } from "../../../../../src/cli/switch/report.ts";
+import type { SwitchReport } from "../../../../../src/tools/switch/command/report.ts";
 import { Client } from "../../../../../src/client/exports.ts";
 import {
   FORCE_WITH_KUBEADM,

@@ -11,7 +11,7 @@ import {
   backupPageOf,
   type ClusterFacts,
   isKnown,
-} from "../../../../../src/tools/doctor/cluster/facts.ts";
+} from "../../../../../src/readers/cluster/facts.ts";
 import { walnut } from "../../../../support/binaries.ts";
 import { EtcdClient } from "../../../../support/client.ts";
 import { describeExit, Running, whileRunning } from "../../../../support/running.ts";

@@ -7,9 +7,9 @@
  */
 import { shellWord } from "../../../../../base/display/shell-word.ts";
 import { groupsOf } from "../../../../../base/majority.ts";
-import { isKnownCause } from "../../../../../base/reports/backup-rejection.ts";
+import { isKnownCause } from "../../../../../server/reports/backup-rejection.ts";
 import { type ClusterView, idsOf, namesOf } from "../../cluster-view.ts";
-import type { BackupProblem } from "../../facts.ts";
+import type { BackupProblem } from "../../../../../readers/cluster/facts.ts";
 import { asAlternative, type Problem, type Step, step } from "../../finding.ts";
 import { incidentsIn } from "../incidents.ts";
 import { stopLeftOverStep } from "../members.ts";
@@ -127,7 +127,7 @@ function otherLeaderSteps(
 /**
  * Returns the ways to a working backup for a cluster whose URL has the backup of another cluster.
  * The cluster can use another URL, take the backup's data, or take the backup over.
- * `base/reports/backup-rejection.ts` defines the causes. These have steps of their own:
+ * `server/reports/backup-rejection.ts` defines the causes. These have steps of their own:
  *
  * - `left-over`: This cluster was restored, and gets the backup once the last member of the former
  *   cluster has stopped.

@@ -3,7 +3,7 @@
  * member's "page", the JSON document at `/walnut/backup` that reports on its continuous backup.
  */
 import { type RespondingMember, type ClusterView, nameOf } from "../../cluster-view.ts";
-import { backupPageOf, type BackupPage } from "../../facts.ts";
+import { backupPageOf, type BackupPage } from "../../../../../readers/cluster/facts.ts";
 import { type Step, step } from "../../finding.ts";
 
 /**

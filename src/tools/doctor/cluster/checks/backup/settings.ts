@@ -3,7 +3,7 @@
  * backup. Normally the leader uploads. Any member may become the leader, so all of them need the
  * same URL and the same encryption keys.
  */
-import { isCopyId } from "../../../../../base/reports/copy-id.ts";
+import { isCopyId } from "../../../../../storage/data-directory/copy-id.ts";
 import {
   type ClusterView,
   idsOf,

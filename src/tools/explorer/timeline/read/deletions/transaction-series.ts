@@ -6,7 +6,7 @@
  * transactions that one user sends without a pause, and a smaller transaction with the remainder.
  * The keys of the large transactions may have any prefix.
  */
-import { hasPrefix } from "../../../../database-view/key-value-source.ts";
+import { hasPrefix } from "../../../../../readers/database/key-value-source.ts";
 import { nextSlash } from "../../../name.ts";
 import { type Change, totalOf } from "../change.ts";
 import {
